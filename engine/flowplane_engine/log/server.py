@@ -11,6 +11,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -27,6 +28,8 @@ SYSTEM_USER: Final = "observer"
 # Records are smaller than this (`node.records`).
 MAX_PAYLOAD_BYTES: Final = 8 * 1024 * 1024
 
+# It reads its files before it listens.
+_START_SECONDS: Final = 60.0
 _STOP_SECONDS: Final = 20.0
 _POLL_SECONDS: Final = 0.003
 _PR_SET_PDEATHSIG: Final = 1
@@ -116,13 +119,17 @@ class LogServer:
         """Return where the server listens, once it does.
 
         Raises:
-            LogUnavailable: the process has ended.
+            LogUnavailable: the process has ended, or cannot serve.
         """
         assert self._process is not None
         ports = self.folder / f"nats-server_{self._process.pid}.ports"
+        give_up_at = time.monotonic() + _START_SECONDS
         while True:
             with suppress(FileNotFoundError, ValueError, LookupError):
                 return str(json.loads(ports.read_bytes())["nats"][0])
+            if time.monotonic() > give_up_at:
+                self.kill()
+                raise LogUnavailable(f"the log server does not listen after {_START_SECONDS:.0f} seconds")
             if not self.is_running:
                 raise LogUnavailable(f"the log server ended with status {self._process.returncode}")
             await asyncio.sleep(_POLL_SECONDS)

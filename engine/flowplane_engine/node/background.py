@@ -8,13 +8,18 @@ from __future__ import annotations
 
 import ctypes
 import gc
+import logging
 import os
 import signal
 import sys
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.node.failures import describe_failure
+
 if TYPE_CHECKING:
     from collections.abc import Callable
+
+logger = logging.getLogger(__name__)
 
 _NICENESS: Final = 10
 _PR_SET_PDEATHSIG: Final = 1
@@ -69,5 +74,7 @@ def _run(work: Callable[[], None], parent: int) -> None:
             os.nice(_NICENESS)
             work()
             status = 0
+    except Exception as error:  # noqa: BLE001 - nobody above could handle it in this process
+        logger.error("background_work_failed reason=%s", describe_failure(error))
     finally:
         os._exit(status)

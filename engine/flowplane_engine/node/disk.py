@@ -7,18 +7,23 @@ import time
 from pathlib import Path
 from typing import Final
 
-# Enough to complete what is running, and to write the snapshot that lets the log be cut.
+# Enough to complete what is running.
 DEFAULT_RESERVE_BYTES: Final = 128 * 1024 * 1024
-# The log server gives up somewhat before the last byte.
-_FULL_BYTES: Final = 8 * 1024 * 1024
+# The log server fails when it meets the end of the disk, so nothing is written to the very last byte.
+FULL_BYTES: Final = 8 * 1024 * 1024
 _LOOK_SECONDS: Final = 0.5
 
 
 class DataDisk:
-    """Looks twice a second at most, when somebody asks."""
+    """Looks twice a second at most, when somebody asks.
+
+    Attributes:
+        snapshot_bytes: what the next snapshot will take. It lets the log be cut, so there must always be room for it.
+    """
 
     def __init__(self, folder: Path, reserve_bytes: int = DEFAULT_RESERVE_BYTES) -> None:
         """Keep this much free."""
+        self.snapshot_bytes = 0
         self._folder = folder
         self._reserve_bytes = reserve_bytes
         self._free_bytes = 0
@@ -37,9 +42,9 @@ class DataDisk:
     @property
     def is_low(self) -> bool:
         """Tell whether so little space is left that the data must not grow."""
-        return self.free_bytes < self._reserve_bytes
+        return self.free_bytes < self._reserve_bytes + self.snapshot_bytes
 
     @property
     def is_full(self) -> bool:
         """Tell whether nothing more can be written."""
-        return self.free_bytes < _FULL_BYTES
+        return self.free_bytes < FULL_BYTES

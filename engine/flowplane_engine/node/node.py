@@ -45,7 +45,7 @@ class Node:
         self._disk = disk
         self._log = log
         self._snapshots = SnapshotFolder(folder.path / "snapshots")
-        self._snapshotting = Snapshotting(self._snapshots, log)
+        self._snapshotting = Snapshotting(self._snapshots, log, disk)
         self._writer = RecordWriter(secrets.randbits(63))
         self._is_stopping = False
 
@@ -114,6 +114,7 @@ class Node:
     async def _lead_once(self, failed_item: int) -> int:
         """Read the log, and lead until memory may differ from it. Return what failed then, 0 for nothing."""
         try:
+            await self._wait_for_space()
             engine = await self._load()
             self.problem = None
             if self._is_stopping:
@@ -125,12 +126,20 @@ class Node:
         except AnotherWriter:
             logger.error("log_has_another_writer")
         except (LogUnavailable, OSError) as error:
-            self.problem = Problem.DISK_FULL if self._disk.is_full else Problem.LOG_SERVER_FAILED
+            self.problem = Problem.LOG_SERVER_FAILED
             logger.error("node_blocked problem=%s reason=%s", self.problem.code, error)
             await asyncio.sleep(_RETRY_SECONDS)
         finally:
             await self._snapshotting.cancel()
         return 0
+
+    async def _wait_for_space(self) -> None:
+        """Return once the log server can start: on a full disk it would fail in many ways."""
+        while self._disk.is_full and not self._is_stopping:
+            if self.problem is not Problem.DISK_FULL:
+                logger.error("node_blocked problem=%s free_bytes=%d", Problem.DISK_FULL.code, self._disk.free_bytes)
+                self.problem = Problem.DISK_FULL
+            await asyncio.sleep(_RETRY_SECONDS)
 
     def stop(self) -> None:
         """Write what is open, and let `run` return."""
@@ -162,6 +171,7 @@ class Node:
             )
         engine = Engine.restore(snapshot.state) if snapshot is not None else Engine()
         del snapshot
+        self._snapshotting.restart_count()
         reader = RecordReader()
         async for found, record in log.read(position):
             self._snapshotting.note_written(len(record))
@@ -174,7 +184,7 @@ class Node:
 
     async def _write(self, batch: Batch) -> None:
         records = self._writer.split(batch.time, batch.events) if batch.events else []
-        if self.partition.is_leading:
+        if self.partition.is_leading and not self._disk.is_full:
             self._snapshotting.take_if_due(self.partition.engine, self._log.last_position + len(records))
         for record in records:
             await self._log.append(record)

@@ -32,6 +32,7 @@ MAX_OPEN_CALLERS = 10_000
 MAX_OPEN_BYTES = 64 * 1024 * 1024
 # A machine's clock may be set forwards while this node waits for the next timer.
 LONGEST_TIMER_SECONDS = 10.0
+FULL_DISK_PAUSE_MS = 1000
 # Commands that make the data grow. They are refused while the disk is nearly full; all others help to free space.
 GROWING_COMMANDS = frozenset({"deploy", "create_instance", "publish_message", "broadcast_signal", "modify_instance"})
 
@@ -49,6 +50,10 @@ class Disk(Protocol):
     @property
     def is_low(self) -> bool:
         """Tell whether so little space is left that the data must not grow."""
+
+    @property
+    def is_full(self) -> bool:
+        """Tell whether nothing more can be written."""
 
 
 @dataclass(slots=True)
@@ -264,6 +269,9 @@ class Partition:
         if is_full:
             self.counts.refusals += 1
             raise Overloaded
+        if self._disk.is_full:
+            self.counts.refusals += 1
+            raise Overloaded("The node's disk is full. Nothing can be done until there is space again.")
         if self._disk.is_low and command.__name__ in GROWING_COMMANDS:
             self.counts.refusals += 1
             raise Overloaded(
@@ -282,7 +290,7 @@ class Partition:
 
     def _close_batch(self) -> Batch:
         """Hand out jobs, and begin a new open batch."""
-        if self._failure is None:
+        if self._failure is None and not self._disk.is_full:
             # The failure is noted, and what was complete before it is still written.
             with suppress(CommandFailed):
                 self.jobs.hand_out()
@@ -311,15 +319,15 @@ class Partition:
     def _process_due(self) -> None:
         """Do what is to be done by itself at this time."""
         self._timer = None
-        if self.is_leading and len(self.engine.events) < MAX_OPEN_EVENTS:
+        if self.is_leading and len(self.engine.events) < MAX_OPEN_EVENTS and not self._disk.is_full:
             # The failure is noted, and its item is set aside once memory is read again.
             with suppress(CommandFailed):
                 self.execute(self.engine.process_due)
         self._wake.set()
 
     def _set_timer(self) -> None:
-        """Wake up when the next thing is due."""
-        due = self.engine.next_due()
+        """Wake up when the next thing is due, or to see whether a full disk has space again."""
+        due = self._clock.read_ms() + FULL_DISK_PAUSE_MS if self._disk.is_full else self.engine.next_due()
         if due == self._timer_due and self._timer is not None:
             return
         if self._timer is not None:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import logging
 import os
+import shutil
 import struct
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from flowplane_engine.node.disk import FULL_BYTES
 from flowplane_engine.node.folder import FORMAT
 from flowplane_engine.node.problems import CannotRun, Problem
 
@@ -72,6 +75,9 @@ class SnapshotFolder:
     def write(self, position: int, state: bytes) -> None:
         """Write a snapshot beside the others; it counts once `publish` has given it its name."""
         self._path.mkdir(mode=0o700, exist_ok=True)
+        if shutil.disk_usage(self._path).free < len(state) + FULL_BYTES:
+            # To try would take the space that the log needs.
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         header = _HEADER.pack(_MAGIC, FORMAT, position, len(state), hashlib.sha256(state).digest())
         with self._new_file(position).open("wb") as file:
             file.write(header)

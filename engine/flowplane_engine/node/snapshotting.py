@@ -14,6 +14,7 @@ from flowplane_engine.node.failures import describe_failure
 if TYPE_CHECKING:
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.log.stream import Log
+    from flowplane_engine.node.disk import DataDisk
     from flowplane_engine.node.snapshots import SnapshotFolder
 
 logger = logging.getLogger(__name__)
@@ -31,10 +32,11 @@ class SnapshotFailed(Exception):
 class Snapshotting:
     """Takes the snapshots of one partition."""
 
-    def __init__(self, snapshots: SnapshotFolder, log: Log) -> None:
-        """Keep snapshots in this folder, and cut this log behind them."""
+    def __init__(self, snapshots: SnapshotFolder, log: Log, disk: DataDisk) -> None:
+        """Keep snapshots in this folder, and cut this log behind them. The disk learns what the next one may take."""
         self._snapshots = snapshots
         self._log = log
+        self._disk = disk
         self._written_bytes = 0
         self._not_before = 0.0
         self._running: asyncio.Task[None] | None = None
@@ -45,9 +47,17 @@ class Snapshotting:
         """The position of the newest snapshot; 0 without one."""
         return max(self._snapshots.positions, default=0)
 
+    def restart_count(self) -> None:
+        """Begin to count anew what stands in the log behind the newest snapshot."""
+        self._written_bytes = 0
+        position = self.position
+        self._disk.snapshot_bytes = self._snapshots.size(position) if position else 0
+
     def note_written(self, size: int) -> None:
-        """Count what was written to the log, or read from it, since the last snapshot."""
+        """Count what was written to the log, or read from it, behind the newest snapshot."""
         self._written_bytes += size
+        # It can hold no more than the last one and what was written since.
+        self._disk.snapshot_bytes += size
 
     def request(self) -> asyncio.Future[int]:
         """Have a snapshot taken with the next batch, and return its position, or raise `SnapshotFailed`."""
@@ -109,5 +119,6 @@ class Snapshotting:
 
     async def _publish(self, position: int) -> None:
         oldest = self._snapshots.publish(position)
+        self._disk.snapshot_bytes = self._snapshots.size(position) + self._written_bytes
         logger.info("snapshot_taken position=%d", position)
         await self._log.delete_before(oldest + 1)
