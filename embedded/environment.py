@@ -147,6 +147,7 @@ def environment(
         "FLOWPLANE_EMAIL_URL": f"mailbox://{home.mailbox}",
         "FLOWPLANE_HOME": str(home.region),
         "FLOWPLANE_CACHE": str(home.cache),
+        "FLOWPLANE_ENGINE_RELEASES": str(parts.engine),
         "FLOWPLANE_CA_CERT_FILE": str(home.certificate),
         "FLOWPLANE_CA_KEY_FILE": str(certificates.authority_key_file(home)),
         **({"FLOWPLANE_ENGINE_USER": home.account.name} if home.account else {}),

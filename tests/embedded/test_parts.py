@@ -2,8 +2,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+import pytest
+
 from embedded import parts
-from embedded.home import Home, prepare
+from embedded.engine import provide_engine
+from embedded.home import Home, locate, prepare
 from embedded.processes import run
 
 if TYPE_CHECKING:
@@ -12,8 +15,14 @@ if TYPE_CHECKING:
     from embedded.parts import Parts
 
 
-def provide(home: Home) -> Parts:
+@pytest.fixture(autouse=True)
+def release_of_all(home: Home) -> None:
+    """Install the engine once for all tests: it takes the longest."""
     prepare(home)
+    (home.cache / "engine").symlink_to(provide_engine(locate().cache).parent)
+
+
+def provide(home: Home) -> Parts:
     return parts.provide(home.cache)
 
 
@@ -23,8 +32,6 @@ def test_the_programs_run_as_the_service_user(home: Home) -> None:
         [programs.postgres / "bin" / "postgres", "--version"],
         [programs.redis / "redis-server", "--version"],
         [programs.rclone / "rclone", "version"],
-        # -Xshare:on refuses to start without the class archive that we add.
-        [programs.java / "bin" / "java", "-Xshare:on", "-version"],
     )
     for argv in commands:
         run(argv, purpose="Running a part", cwd=home.redis, account=home.account)
@@ -32,13 +39,12 @@ def test_the_programs_run_as_the_service_user(home: Home) -> None:
 
 def test_a_second_time_copies_nothing_and_clears_nothing_but_leftovers(home: Home) -> None:
     first = provide(home)
-    before = (first.postgres.stat().st_ino, first.java.stat().st_ino)
+    before = (first.postgres.stat().st_ino, first.redis.stat().st_ino)
     assert provide(home) == first
-    assert (first.postgres.stat().st_ino, first.java.stat().st_ino) == before
+    assert (first.postgres.stat().st_ino, first.redis.stat().st_ino) == before
 
 
 def test_a_copy_that_was_cut_short_is_made_anew(home: Home) -> None:
-    prepare(home)
     leftover = home.cache / "redis" / ".unfinished-killed"
     leftover.mkdir(parents=True)
     programs = parts.provide(home.cache)
@@ -47,8 +53,5 @@ def test_a_copy_that_was_cut_short_is_made_anew(home: Home) -> None:
 
 
 def test_the_name_in_the_cache_follows_the_content() -> None:
-    names = {
-        parts.content_digest(part, parts._find(part))
-        for part in (parts.POSTGRES, parts.REDIS, parts.JAVA, parts.RCLONE)
-    }
-    assert len(names) == 4
+    names = {parts.content_digest(part, parts._find(part)) for part in (parts.POSTGRES, parts.REDIS, parts.RCLONE)}
+    assert len(names) == 3

@@ -30,9 +30,10 @@ def test_without_apt_the_missing_packages_are_named_with_their_reason(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    tools = (Tool("mvn", ("maven",), "fetches the engine"), Tool("npm", ("nodejs", "npm"), "fetches files"))
+    tools = (Tool("faketime", ("faketime",), "moves a clock"), Tool("npm", ("nodejs", "npm"), "fetches files"))
     with pytest.raises(
-        SetupError, match=r"Please install maven nodejs npm and try again \(mvn fetches the engine; npm fetches files\)"
+        SetupError,
+        match=r"Please install faketime nodejs npm and try again \(faketime moves a clock; npm fetches files\)",
     ):
         provide_tools(tools, find_python())
 
@@ -59,7 +60,7 @@ def test_set_up_uses_nothing_but_the_standard_library() -> None:
 
 def test_lock_files_name_hashes_and_no_download_addresses() -> None:
     locks = [*(CHECKOUT / "requirements").glob("*.txt"), CHECKOUT / "package-lock.json"]
-    assert len(locks) == 5
+    assert len(locks) == 6
     for lock in locks:
         text = lock.read_text()
         assert "sha256:" in text or "sha512-" in text
@@ -74,5 +75,5 @@ def test_a_failed_set_up_ends_with_a_sentence_and_not_a_traceback(tmp_path: Path
     argv = [sys.executable, "-m", "embedded.setup", "development"]
     finished = subprocess.run(argv, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
     assert finished.returncode == 1
-    assert finished.stderr.startswith("Set-up stopped. Please install maven")
+    assert finished.stderr.startswith("Set-up stopped. Please install nodejs npm")
     assert "Traceback" not in finished.stderr

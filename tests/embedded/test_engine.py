@@ -1,0 +1,41 @@
+"""The engine's release: a folder of its own that needs nothing of this checkout."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+
+from embedded.engine import provide_engine
+from embedded.home import locate, service_account
+from embedded.processes import run
+
+
+def provide(version=None):
+    return provide_engine(locate().cache, version=version)
+
+
+def test_the_service_user_runs_a_node_from_the_release_alone():
+    release = provide()
+
+    said = run(
+        [release / "flowplane-engine", "--version"], purpose="Asking", cwd="/", env={}, account=service_account()
+    )
+
+    assert said.strip() == release.name.split("-")[0] == "1.0.0"
+
+
+def test_the_release_does_not_change_and_is_made_once():
+    release = provide()
+    made = release.stat().st_mtime_ns
+
+    assert provide() == release
+    assert release.stat().st_mtime_ns == made
+    assert not os.access(release, os.W_OK) or os.geteuid() == 0
+
+
+def test_the_same_code_can_be_built_as_a_later_release():
+    later = provide("1.0.1")
+
+    assert later.parent == provide().parent
+    assert later.name.startswith("1.0.1-")
+    assert subprocess.check_output([later / "flowplane-engine", "--version"], text=True) == "1.0.1\n"
