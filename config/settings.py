@@ -248,6 +248,11 @@ HOME_DIR = Path(env.text("HOME"))
 CACHE_DIR = Path(env.text("CACHE"))
 # Earlier releases needed these for the engine that they ran.
 SETTINGS_WITHOUT_EFFECT = env.accept_without_effect("OFFERING", "CAMUNDA_LICENSE_KEY", "JAVA_HOME")
+# The local region's engine releases: folders, separated by commas, whose names begin with the release's version.
+ENGINE_RELEASES = {
+    folder.name.partition("-")[0]: folder / "flowplane-engine"
+    for folder in map(Path, filter(None, env.text("ENGINE_RELEASES", "").split(",")))
+}
 CA_CERT_FILE = Path(env.text("CA_CERT_FILE"))
 CA_KEY_FILE = Path(env.text("CA_KEY_FILE"))
 ENGINE_USER = env.text("ENGINE_USER", "")

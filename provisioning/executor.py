@@ -41,6 +41,7 @@ def _local(region_slug: str) -> ClusterBackend:
             ca_cert=settings.CA_CERT_FILE,
             ca_key=settings.CA_KEY_FILE,
             ports=settings.ENGINE_PORTS,
+            releases=settings.ENGINE_RELEASES,
             engine_user=settings.ENGINE_USER or None,
             memory_budget_mib=settings.ENGINE_MEMORY_MIB,
             store=_store(),

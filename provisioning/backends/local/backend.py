@@ -14,6 +14,7 @@ from provisioning.backends.local import ending, fence
 from provisioning.backends.local.files import on_disk, read_json, write_json, write_whole
 from provisioning.backends.local.inventory import list_belongings, take_inventory
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
+from provisioning.backends.local.node import SERVING, ask_status
 from provisioning.backends.local.record import EngineRecord, running
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.starting import Start, write_card
@@ -29,8 +30,6 @@ from provisioning.spec import (
     ReleaseState,
 )
 
-NO_PROGRAM = "This release of Flowplane comes without an engine. Install the next one."
-
 
 class LocalBackend:
     """A `ClusterBackend`. Keeps nothing in memory: any number of processes may have one of the same region."""
@@ -41,7 +40,7 @@ class LocalBackend:
 
     @on_disk()
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
-        """See `ClusterBackend`. Reads three small files.
+        """See `ClusterBackend`. Reads three small files, and asks the node.
 
         Raises:
             RegionUnreachable: the region's folder is missing or cannot be read.
@@ -49,21 +48,30 @@ class LocalBackend:
         self._require_region()
         cluster = self._region.cluster(desired.cluster_id)
         record = EngineRecord.read(cluster)
-        state = ReleaseState.READY if self._settings.program else ReleaseState.FAILED
+        missing = self._explain_missing(desired.release)
+        broker = None if record is None else _look_at(record, cluster)
+        is_serving = broker is not None and broker.healthy
         return ObservedCluster(
             exists=cluster.path.exists() or bool(self._region.trash_of(desired.cluster_id)),
-            brokers=() if record is None else (_describe(record, cluster),),
-            release=state,
-            release_detail="" if self._settings.program else NO_PROGRAM,
+            brokers=() if broker is None else (broker,),
+            available=is_serving,
+            healthy_partitions=1 if is_serving else 0,
+            members=(0,) if is_serving else (),
+            release=ReleaseState.FAILED if missing else ReleaseState.READY,
+            release_detail=missing,
             endpoint=Endpoint(f"{self._settings.address}:{record.ports.grpc}") if record else None,
             restarts=record.starts if record else 0,
             last_exit=_last_exit(record, cluster) if record else "",
         )
 
     def prepare(self, release: DesiredRelease) -> None:
-        """See `ClusterBackend`. There is nothing to prepare: the engine comes with Flowplane."""
-        if not self._settings.program:
-            raise ReleaseUnavailable(NO_PROGRAM)
+        """See `ClusterBackend`. There is nothing to prepare: set-up installs the engine's releases.
+
+        Raises:
+            ReleaseUnavailable: it has not installed this one.
+        """
+        if missing := self._explain_missing(release):
+            raise ReleaseUnavailable(missing)
 
     @on_disk()
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
@@ -180,6 +188,15 @@ class LocalBackend:
         self._require_region()
         return Watch(self._region, hears).run()
 
+    def _explain_missing(self, release: DesiredRelease) -> str:
+        """Return a sentence about a release that is not installed, "" when it is."""
+        if release.version in self._settings.releases:
+            return ""
+        return (
+            f"The engine release {release.version} is not installed on this machine. "
+            "Name its folder in FLOWPLANE_ENGINE_RELEASES."
+        )
+
     def _require_region(self) -> None:
         if not self._region.engines.is_dir():
             raise RegionUnreachable(
@@ -188,8 +205,9 @@ class LocalBackend:
             )
 
 
-def _describe(record: EngineRecord, cluster: ClusterFolder) -> ObservedBroker:
+def _look_at(record: EngineRecord, cluster: ClusterFolder) -> ObservedBroker:
     is_running = record.is_running()
+    status = ask_status(cluster.data) if is_running else None
     stopping_seconds = record.stopping_seconds(cluster) if is_running else None
     return ObservedBroker(
         node=0,
@@ -198,6 +216,8 @@ def _describe(record: EngineRecord, cluster: ClusterFolder) -> ObservedBroker:
         stopping_seconds=stopping_seconds or 0.0,
         digest=record.digest,
         release=record.release,
+        answers=status is not None,
+        healthy=status is not None and status.get("state") == SERVING,
     )
 
 

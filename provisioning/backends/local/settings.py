@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from provisioning.backends.engine.store import BackupStore
@@ -16,7 +17,7 @@ class LocalSettings:
         region_home: holds all state of the region's engines; made by `create_region`.
         ca_cert, ca_key: the installation's certificate authority (PEM), which signs the certificates.
         ports: engines listen on ports of this range only; each takes a block of `layout.PORTS_PER_ENGINE`.
-        program: the command that runs a node of the engine; () when this release of Flowplane has none.
+        releases: the engine releases that are installed, and the program that runs a node of each.
         engine_user: the account engines run as; needs root. None runs them as the invoking user.
         memory_budget_mib: what all engines together may reserve; None means what the machine has available.
         address: the name under which clients of this machine reach the engines.
@@ -27,7 +28,7 @@ class LocalSettings:
     ca_cert: Path
     ca_key: Path
     ports: range
-    program: tuple[str, ...] = ()
+    releases: Mapping[str, Path] = field(default_factory=dict)
     engine_user: str | None = None
     memory_budget_mib: int | None = None
     address: str = "localhost"

@@ -15,7 +15,7 @@ from typing import Any
 
 from common.errors import Permanent
 from provisioning.backends.engine.tls import load_authority
-from provisioning.backends.local import admission
+from provisioning.backends.local import admission, node
 from provisioning.backends.local.files import DISK_ERRORS, exclusive, read_json, write_json
 from provisioning.backends.local.layout import ClusterFolder, Ports, RegionFolder
 from provisioning.backends.local.record import EngineRecord
@@ -111,8 +111,8 @@ class Start:
                 "console": str(self.cluster.console),
                 "user": self.settings.engine_user if os.geteuid() == 0 else None,
                 "folder": str(self.cluster.data),
-                "argv": self.settings.program,
-                "env": {"LANG": "C.UTF-8"},
+                "argv": [str(self.settings.releases[self.desired.release.version])],
+                "env": node.environment(self.desired, self.cluster, self.region, ports, self.settings.address),
             }
         )
 

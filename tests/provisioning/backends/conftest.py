@@ -36,7 +36,8 @@ SMALL = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=64
 TRIO = DesiredSize(brokers=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=256)
 # What a machine with nothing else to do shows within a second.
 PATIENCE_SECONDS = 120.0
-SLEEPER = ("/bin/sleep", "300")
+# Sleeps whatever it is told.
+SLEEPER = "#!/bin/sh\nexec /bin/sleep 300\n"
 
 
 @dataclass
@@ -177,13 +178,16 @@ def stage(open_folder: Path) -> Iterator[LocalStage]:
     home = Path(tempfile.mkdtemp(prefix="region-", dir=open_folder))
     create_region(home)
     first_port = 20000 + os.getpid() % 100 * 60
+    sleeper = home / "sleeper"
+    sleeper.write_text(SLEEPER)
+    sleeper.chmod(0o755)
     yield LocalStage(
         LocalSettings(
             region_home=home,
             ca_cert=open_folder / "ca.pem",
             ca_key=open_folder / "ca.key",
             ports=range(first_port, first_port + 60),
-            program=SLEEPER,
+            releases={"1.0.0": sleeper},
             memory_budget_mib=10_000,
         )
     )
