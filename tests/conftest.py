@@ -15,12 +15,14 @@ import hypothesis
 import pytest
 from django.conf import settings
 from django.core.cache import cache
-from django.db import connection
+from django.db import connection, transaction
 from django.test import Client
+from pytest_django.plugin import DjangoDbBlocker
 from rest_framework.test import APIClient
 
 from billing.models import Plan
 from billing.plans import STARTING_PLANS
+from provisioning.models import Channel, Release
 from tenants import tokens
 from tenants.auth import ORGANIZATION_KEY
 from tenants.models import Organization
@@ -39,12 +41,28 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--every-kill", action="store_true", help="kill workers at every point of every turn")
     parser.addoption("--outage-seconds", type=int, default=60, help="how long a region's API server is down")
     parser.addoption("--rounds", type=int, default=30, help="how often a cluster is made and removed under one name")
-    parser.addoption("--off-seconds", type=int, default=120, help="how long everything of ours is switched off")
+    parser.addoption("--off-seconds", type=int, default=30, help="how long everything of ours is switched off")
 
 
 @pytest.fixture(scope="session")
-def django_db_setup() -> None:
-    """Use the database as it is: `make test` has made and migrated it as its owner, which tests may not be."""
+def django_db_setup(django_db_blocker: DjangoDbBlocker) -> None:
+    """Use the database as it is: `make test` has made and migrated it as its owner, which tests may not be.
+
+    Its catalogue gets a second release of the engine, so that there is something to upgrade to.
+    """
+    with django_db_blocker.unblock(), transaction.atomic():
+        set_role("flowplane_system")
+        offer_later_release()
+    connection.close()
+
+
+def offer_later_release() -> None:
+    """Have release 1.0.1 follow 1.0.0 on the channel `next`, node by node where there are several."""
+    paths = {"upgrades_from": ["1.0.0"], "rolls_from": ["1.0.0"], "serves_rest": True}
+    later, _ = Release.objects.get_or_create(version="1.0.1", defaults=paths)
+    channel = Channel.objects.get(pk="next")
+    channel.releases.add(later)
+    Channel.objects.filter(pk="next").update(default_release=later)
 
 
 @pytest.fixture(autouse=True)

@@ -58,13 +58,13 @@ FORMS: dict[str, dict[str, Any]] = {
     },
     "/clusters/<uuid:cluster_id>/resize": {"plan_type": "small-plus"},
     "/clusters/<uuid:cluster_id>/settings": {"name": "renamed", "stage": "dev"},
-    "/clusters/<uuid:cluster_id>/upgrade": {"release": "8.6.0"},
+    "/clusters/<uuid:cluster_id>/upgrade": {"release": "1.0.1"},
     "/clusters/new": {
         "name": "more",
         "stage": "dev",
         "region": "pretend",
         "plan_type": "small",
-        "release": "stable/8.5.8",
+        "release": "stable/1.0.0",
     },
     "/members": {"email": "someone@example.com", "role": "viewer"},
     "/members/<uuid:membership_id>/role": {"role": "viewer"},
@@ -99,7 +99,7 @@ def set_the_scene(acorns: Belongings, route: Route) -> dict[str, str]:
     elif deed == "retry":
         Operation.objects.filter(pk=ids["operation_id"]).update(state=OperationState.FAILED, error_code="internal")
     elif deed == "upgrade":
-        Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk="8.6.0"))
+        Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk="1.0.1"))
     return ids
 
 

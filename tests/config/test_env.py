@@ -51,6 +51,20 @@ def test_a_file_that_cannot_be_read_is_named_by_its_variable(tmp_path: Path) -> 
         environment(NAME_FILE=str(tmp_path / "empty")).text("NAME")
 
 
+def test_a_setting_without_effect_is_accepted_named_and_never_read() -> None:
+    given = environment(OLD="x", OLDER_FILE="/absent")
+    assert given.accept_without_effect("OLD", "OLDER", "OLDEST") == ["FLOWPLANE_OLD", "FLOWPLANE_OLDER_FILE"]
+    given.refuse_unknown()
+
+
+def test_several_addresses_are_read_one_by_one() -> None:
+    given = environment(URLS="https://a.example/, http://b.example", BAD="https://a.example,b.example")
+    assert given.web_addresses("URLS") == ("https://a.example", "http://b.example")
+    assert given.web_addresses("NONE") == ()
+    with pytest.raises(ImproperlyConfigured, match="separated by commas"):
+        given.web_addresses("BAD")
+
+
 def test_what_belongs_together_is_there_as_a_whole_or_not_at_all() -> None:
     assert environment().all_or_none("KEY", "SECRET") is None
     assert environment(KEY="k", SECRET="s").all_or_none("KEY", "SECRET") == {"KEY": "k", "SECRET": "s"}

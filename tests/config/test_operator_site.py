@@ -74,7 +74,7 @@ def note_find(alice: Person, **card: str) -> Leftover:
     """Something in the region that no cluster of ours stands for, with a card that says it is Acorn's."""
     card = {
         "organization": str(alice.organization.pk), "name": "lost", "stage": "dev", "plan_type": "small",
-        "channel": "stable", "release": "8.5.8", "partitions": "1", "data_epoch": "0", **card,
+        "channel": "stable", "release": "1.0.0", "partitions": "1", "data_epoch": "0", **card,
     }  # fmt: skip
     find = Find(uuid4(), card=card, parts=("an engine that runs", "a folder of 3 MB"))
     leftovers.note_finds(Region.objects.get(slug="pretend"), [find])
@@ -295,9 +295,9 @@ def test_a_new_kubernetes_region_has_a_limit_unless_one_is_given(site: WebClient
 
 def test_the_releases_of_a_channel_are_on_record_by_their_versions(site: WebClient, region: PretendRegion) -> None:
     url = reverse("admin:provisioning_channel_change", args=["stable"])
-    assert site.post(url, opened(site, url) | {"releases": ["8.5.8", "8.6.0"]}).status_code == 302
+    assert site.post(url, opened(site, url) | {"releases": ["1.0.0", "1.0.1"]}).status_code == 302
     event = AuditEvent.objects.get(action="operator.channel.changed", target_id="stable")
-    assert event.changes == {"releases": [["8.5.8"], ["8.5.8", "8.6.0"]]}
+    assert event.changes == {"releases": [["1.0.0"], ["1.0.0", "1.0.1"]]}
 
 
 def test_an_organization_is_put_on_another_plan(site: WebClient, alice: Person) -> None:

@@ -17,7 +17,7 @@ REGION = "nowhere"
 @pytest.fixture(autouse=True)
 def region(db: None) -> Region:
     """A region on offer."""
-    return Region.objects.create(slug=REGION, name="Nowhere", backend="local", domain="nowhere.example")
+    return Region.objects.create(slug=REGION, name="Nowhere", backend="pretend", domain="nowhere.example")
 
 
 @pytest.fixture
@@ -31,4 +31,4 @@ def orders(alice: Person) -> ClusterView:
 @pytest.fixture
 def wish() -> dict[str, str]:
     """The form of a new cluster, filled in well."""
-    return {"name": "payments", "stage": "dev", "region": REGION, "plan_type": "small", "release": "stable/8.5.8"}
+    return {"name": "payments", "stage": "dev", "region": REGION, "plan_type": "small", "release": "stable/1.0.0"}

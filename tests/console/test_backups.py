@@ -215,9 +215,9 @@ def test_a_new_cluster_from_a_backup_is_filled_in(browser: Browser, alice: Perso
     assert "Medium" not in text
     form = answer.context["form"]
     assert [choice for choice, _ in form.fields["plan_type"].choices] == ["small", "small-plus"]
-    assert ("next/8.6.0", "Next: Zeebe 8.6.0 (default)") in form.fields["release"].choices
-    assert form.initial["release"] == "stable/8.5.8"
-    wish = {"name": "copy", "stage": "dev", "region": "nowhere", "plan_type": "small", "release": "stable/8.5.8"}
+    assert ("next/1.0.1", "Next: 1.0.1 (default)") in form.fields["release"].choices
+    assert form.initial["release"] == "stable/1.0.0"
+    wish = {"name": "copy", "stage": "dev", "region": "nowhere", "plan_type": "small", "release": "stable/1.0.0"}
     wish |= {"from_backup": str(backup.pk)}
     plan = session.post(page("cluster_plan"), wish).content.decode()
     assert "Fetch the backup’s data" in plan

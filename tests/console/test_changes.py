@@ -23,7 +23,7 @@ Browser = Callable[[Person], WebClient]
 @pytest.fixture
 def healthy(alice: Person) -> Cluster:
     """Alice's cluster on a channel that goes on, healthy."""
-    request = ClusterRequest("orders", "dev", REGION, "small", "next", "8.5.8")
+    request = ClusterRequest("orders", "dev", REGION, "small", "next", "1.0.0")
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
@@ -38,7 +38,7 @@ def test_the_page_offers_what_is_possible(browser: Browser, alice: Person, healt
     text = text_of(session, address)
     assert page("cluster_resize", healthy.pk) in text
     assert page("cluster_upgrade", healthy.pk) in text
-    Release.objects.filter(pk="8.6.0").update(is_offered=False)
+    Release.objects.filter(pk="1.0.1").update(is_offered=False)
     PlanType.objects.filter(pk="small-plus").update(is_offered=False)
     text = text_of(session, address)
     assert page("cluster_resize", healthy.pk) not in text
@@ -65,23 +65,23 @@ def test_an_upgrade_shows_its_plan_first(browser: Browser, alice: Person, health
     assert "Clients will notice" in text
     assert "goes back by itself to the former release" in text
     assert operations(alice).count() == 1
-    bare = {"generation": 1, "release": "8.6.0", "without_backup": "on"}
+    bare = {"generation": 1, "release": "1.0.1", "without_backup": "on"}
     plan = session.post(page("cluster_upgrade_plan", healthy.pk), bare).content.decode()
     assert "Take a backup" not in plan
     assert "<title>" not in plan
     foreseen = session.post(address, {**bare, "foresee": "yes"}).content.decode()
     assert "Take a backup" not in foreseen
     assert operations(alice).count() == 1
-    answer = session.post(address, {"generation": 1, "release": "8.6.0", "accept": "yes"})
+    answer = session.post(address, {"generation": 1, "release": "1.0.1", "accept": "yes"})
     assert answer.headers["Location"] == page("cluster", healthy.pk)
     upgrade = operations(alice).latest("created_at")
     assert upgrade.kind == OperationKind.UPGRADE
     assert healthy.backups.get().state == BackupState.WANTED
     text = text_of(session, page("cluster", healthy.pk))
-    assert "on trial; 8.5.8 before" in text
+    assert "on trial; 1.0.0 before" in text
     assert page("cluster_upgrade", healthy.pk) not in text, "one at a time"
     assert page("cluster_suspend", healthy.pk) not in text
-    assert "8.5.8 → 8.6.0" in text_of(session, page("operation", upgrade.pk))
+    assert "1.0.0 → 1.0.1" in text_of(session, page("operation", upgrade.pk))
 
 
 def test_a_resize_shows_its_plan_first(browser: Browser, alice: Person, healthy: Cluster) -> None:

@@ -10,13 +10,14 @@ from django.db.models.functions import Now
 from django.urls import reverse
 
 from provisioning import services
-from provisioning.models import Cluster, ClusterQuerySet, Operation, OperationStep, Region
+from provisioning.models import Cluster, ClusterQuerySet, Operation, OperationStep, Region, Release
 from provisioning.selectors import ClusterView
 from provisioning.states import StepKind
 from tenants.scoping import OrganizationQuerySet
 from tests.conftest import WebClient
 from tests.console.conftest import REGION
 from tests.factories import Person
+from tests.provisioning.rows import make_healthy
 
 Browser = Callable[[Person], WebClient]
 
@@ -51,7 +52,6 @@ def test_a_filled_in_form_makes_a_cluster_and_shows_it(browser: Browser, alice: 
         ({"name": ""}, "Give it a name: it is empty."),
         ({"name": "x" * 51}, "This name has 51 characters; 50 is the most."),
         ({"name": "pay\u202ements"}, "Character 4 of this name (U+202E) is invisible"),
-        ({"stage": "prod", "release": "next/8.6.0"}, "does not cover the stage “prod”"),
         ({"plan_type": "gigantic"}, "gigantic is not one of the available choices"),
         ({"region": "atlantis"}, "atlantis is not one of the available choices"),
         ({"release": "stable/1.0"}, "1.0 is not one of the available choices"),
@@ -132,7 +132,6 @@ def test_the_plan_follows_the_form_and_writes_nothing(browser: Browser, alice: P
     text = browser(alice).post(page("cluster_plan"), wish).content.decode()
     assert "Make the engine release ready" in text
     assert "Usually takes about" in text
-    assert "inside one company" in text
     assert not operations(alice).exists()
 
 
@@ -142,9 +141,30 @@ def test_without_scripts_a_button_shows_the_plan(browser: Browser, alice: Person
     assert not clusters(alice).exists()
 
 
-def test_the_plan_says_why_the_licence_refuses(browser: Browser, alice: Person, wish: dict[str, str]) -> None:
-    answer = browser(alice).post(page("cluster_plan"), {**wish, "stage": "prod", "release": "next/8.6.0"})
-    assert "does not cover the stage “prod”" in answer.content.decode()
+def test_what_this_machine_cannot_do_yet_is_said_and_not_offered(
+    browser: Browser, alice: Person, orders: ClusterView
+) -> None:
+    make_healthy(orders.row)
+    Region.objects.update(backend="local")
+    session = browser(alice)
+    form = session.get(page("cluster_new"))
+    assert [size for size, _ in form.context["form"].fields["plan_type"].choices] == ["small", "small-plus"]
+    assert "not available yet: Resilient, " in form.content.decode()
+    backups = session.get(page("cluster_backups", orders.row.pk)).content.decode()
+    assert "Backups are not available yet." in backups
+    assert "Take a backup now" not in backups
+    assert "Backups are not available yet" in session.get(page("backups")).content.decode()
+    assert "act-upgrade" not in session.get(page("cluster", orders.row.pk)).content.decode()
+
+
+def test_a_cluster_of_a_former_engine_is_shown_with_the_reason_and_without_buttons(
+    browser: Browser, alice: Person, orders: ClusterView
+) -> None:
+    Release.objects.create(version="8.5.8")
+    Cluster.objects.filter(pk=orders.row.pk).update(release="8.5.8")
+    text = browser(alice).get(page("cluster", orders.row.pk)).content.decode()
+    assert "Flowplane does not manage clusters on engine release 8.5.8 any more." in text
+    assert 'id="act-' not in text
 
 
 def test_the_page_asks_every_second_while_something_moves_and_rarely_after(

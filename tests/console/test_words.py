@@ -72,12 +72,12 @@ def test_a_drill_is_called_so() -> None:
 def test_changes_are_told_before_and_after() -> None:
     changes: dict[str, Any] = {
         "data_epoch": [0, 4],
-        "release": ["8.5.8", "8.6.0"],
+        "release": ["1.0.0", "1.0.1"],
         "name": [None, "orders"],
         "is_protected": [False, True],
     }
     assert changes_of(changes) == [
-        ("Name", "orders"), ("Engine release", "8.5.8 → 8.6.0"), ("Protected", "no → yes"),
+        ("Name", "orders"), ("Engine release", "1.0.0 → 1.0.1"), ("Protected", "no → yes"),
     ]  # fmt: skip
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import os
+import signal
 import socket
 import subprocess
 import sys
@@ -27,11 +28,12 @@ from embedded.environment import Ports
 from embedded.errors import SetupError
 from embedded.home import Home, purge
 from embedded.machine import Machine, furnish, wait_for_web
+from embedded.processes import Process, identity
 from embedded.setup import CHECKOUT
 from embedded.supervision import Supervisor
 
-# An engine's first start fetches 200 MB when the cache is cold.
-PATIENCE_SECONDS = 600.0
+# Far longer than anything takes, on a machine that does other work as well.
+PATIENCE_SECONDS = 300.0
 
 
 class Customer(Visitor):
@@ -184,9 +186,13 @@ class Stack:
             with contextlib.suppress(OSError):
                 words = (entry / "cmdline").read_bytes()
                 folder = str((entry / "cwd").readlink())
-                if b"StandaloneBroker" in words and folder.startswith(str(self.home.region)) and cluster_id in folder:
+                if b"flowplane_engine" in words and folder.startswith(str(self.home.region)) and cluster_id in folder:
                     found.append(int(entry.name))
         return found
+
+    def until_running(self, cluster_id: str) -> list[int]:
+        """Wait for a cluster's engine, of which the row may tell how it was before; its process numbers."""
+        return wait_for(lambda: self.engines(cluster_id) or None, seconds=120, what="The engine's process")
 
     def database_address(self, database: str = "flowplane") -> str:
         """Where the administrator of the database's server enters it."""
@@ -199,6 +205,31 @@ class Stack:
     def manage(self, role: str, *arguments: str) -> str:
         """Run a Django command against this stack."""
         return self.machine.manage(role, *arguments)
+
+
+@contextlib.contextmanager
+def restarted_by_hand(stack: Stack, engine: int) -> Iterator[int]:
+    """End an engine and run it again exactly as it ran, for the length of the block."""
+    before = Process(engine)
+    command, variables, folder = before.command[:-1], before.environment, before.working_directory
+    os.kill(engine, signal.SIGTERM)
+    wait_for(lambda: None if is_alive(engine) else True, seconds=120, what="The engine's end")
+    again = subprocess.Popen(
+        command,
+        env=variables,
+        cwd=folder,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        start_new_session=True,
+        umask=0o077,
+        **identity(stack.home.account),
+    )
+    try:
+        yield again.pid
+    finally:
+        again.terminate()
+        again.wait(120)
 
 
 def free_port() -> int:

@@ -7,13 +7,11 @@ import json
 import os
 import signal
 import socket
-import subprocess
 import time
 from collections.abc import Iterator
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, NamedTuple
-from uuid import uuid4
 
 import grpc
 import psutil
@@ -21,8 +19,7 @@ import pytest
 
 from embedded.doors import wait_for
 from embedded.errors import SetupError
-from embedded.processes import Process, identity
-from tests.e2e.stack import Customer, Stack, is_alive, topology
+from tests.e2e.stack import Customer, Stack, is_alive, restarted_by_hand, topology
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -73,18 +70,6 @@ def test_orders_are_fulfilled_with_nothing_but_the_env_file(stack: Stack, variab
     assert done.returncode == 0, done.stdout + done.stderr
     summary = events(done.stdout)[-1]
     assert (summary["fulfilled"], summary["refused"], summary["payment_retried"]) == (4, 1, 1)
-
-
-def test_zbctl_needs_nothing_but_the_env_file_either(stack: Stack, variables: dict[str, str]) -> None:
-    (zbctl,) = stack.home.cache.glob("engines/*/dist/bin/zbctl")
-    # zbctl keeps a token in the home folder; this one is the test's own.
-    home = {"HOME": str(stack.home.root / "demo")}
-    done = subprocess.run([zbctl, "status"], env={**variables, **home}, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
-    assert "Partition 1 : Leader, Healthy" in done.stdout
-    wrong = {**variables, **home, "ZEEBE_TOKEN_AUDIENCE": str(uuid4())}
-    done = subprocess.run([zbctl, "status"], env=wrong, capture_output=True, text=True, check=False)
-    assert done.returncode != 0
 
 
 def test_another_clusters_token_is_refused_though_its_worker_died_in_the_making(
@@ -184,54 +169,20 @@ def test_an_engine_that_is_restarted_while_flowplane_is_off_accepts_the_tokens_i
             assert stack.engines(cluster["id"]) == [by_hand]
         assert stack.engines(cluster["id"]) == []
 
-    def brought_back() -> list[int] | None:
-        return stack.engines(cluster["id"]) or None
-
-    assert len(wait_for(brought_back, seconds=120, what="Flowplane's own engine")) == 1
+    assert len(stack.until_running(cluster["id"])) == 1
     customer.until(cluster["id"], "healthy")
     until_accepted(variables, token)
 
 
-@contextlib.contextmanager
-def restarted_by_hand(stack: Stack, engine: int) -> Iterator[int]:
-    """End an engine and run it again exactly as it ran, for the length of the block."""
-    before = Process(engine)
-    command, variables, folder = before.command[:-1], before.environment, before.working_directory
-    os.kill(engine, signal.SIGTERM)
-    wait_for(lambda: None if is_alive(engine) else True, seconds=120, what="The engine's end")
-    again = subprocess.Popen(
-        command,
-        env=variables,
-        cwd=folder,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.DEVNULL,
-        stderr=subprocess.DEVNULL,
-        start_new_session=True,
-        umask=0o077,
-        **identity(stack.home.account),
-    )
-    try:
-        yield again.pid
-    finally:
-        again.terminate()
-        again.wait(120)
-
-
-def test_nothing_of_ours_listens_beyond_loopback_but_the_engines_two_datagram_sockets(
-    stack: Stack, customer: Customer, cluster: dict[str, Any]
-) -> None:
+def test_nothing_of_ours_listens_beyond_loopback(stack: Stack, customer: Customer, cluster: dict[str, Any]) -> None:
     customer.until(cluster["id"], "healthy")
-    runner = psutil.Process(stack.supervisor.pid)
-    ours = {child.pid for child in (runner, *runner.children(recursive=True))}
-    engines = set(stack.engines(cluster["id"]))
-    listening = [one for pid in ours | engines for one in listeners(pid)]
-    beyond = [one for one in listening if not one.is_loopback]
+    runners = [psutil.Process(pid) for pid in (stack.supervisor.pid, *stack.engines(cluster["id"]))]
+    pids = {child.pid for runner in runners for child in (runner, *runner.children(recursive=True))}
+    listening = [one for pid in pids for one in listeners(pid)]
 
-    assert {stack.machine.ports.plain, stack.machine.ports.tls} <= {one.port for one in listening if one.pid in ours}
-    assert {one.pid for one in listening if one.is_tcp} >= engines
-    assert [one for one in beyond if one.is_tcp or one.pid not in engines] == []
-    # docs/access.md, "What listens where": the engine's own, which no setting turns off.
-    assert len(beyond) <= 2 * len(engines)
+    expected = {stack.machine.ports.plain, stack.machine.ports.tls, int(cluster["endpoint"]["grpc"].rpartition(":")[2])}
+    assert expected <= {one.port for one in listening}
+    assert [one for one in listening if not one.is_loopback] == []
 
 
 class Listener(NamedTuple):

@@ -18,8 +18,8 @@ from pyzeebe.proto import gateway_pb2_grpc
 import examples.order_fulfilment
 from embedded.doors import wait_for
 from tests.e2e.canaries import files, hits, listening, our_files, postgres_dump, postgres_files, redis_keys
+from tests.e2e.engine import insist
 from tests.e2e.stack import Stack
-from tests.provisioning.backends.tokens import insist
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 

@@ -13,13 +13,10 @@ from pyzeebe.proto import gateway_pb2, gateway_pb2_grpc
 
 from examples.order_fulfilment.orders import COMMAND_PATIENCE_SECONDS
 from examples.order_fulfilment.patience import WORTH_ASKING_AGAIN, delays
-from tests.provisioning.backends.tokens import PROCESS, insist
+from tests.e2e.engine import PROCESS, PROCESS_ID, insist
 
 CALL_SECONDS = 5.0
 PAUSE_SECONDS = 0.05
-
-# A deployment is answered before every partition has it (camunda/camunda#5648).
-PASSING = WORTH_ASKING_AGAIN | {grpc.StatusCode.NOT_FOUND}
 
 
 @dataclass
@@ -45,7 +42,7 @@ class Traffic:
         self.counts = Counts()
 
     def __enter__(self) -> Traffic:
-        resource = gateway_pb2.Resource(name="kept.bpmn", content=PROCESS.encode())
+        resource = gateway_pb2.Resource(name="one-step.bpmn", content=PROCESS.encode())
         request = gateway_pb2.DeployResourceRequest(resources=[resource])
         insist(lambda: self._gateway.DeployResource(request, metadata=self._metadata, timeout=15, wait_for_ready=True))
         self._thread.start()
@@ -68,14 +65,14 @@ class Traffic:
     def _ask(self, deadline: float) -> str:
         """Have an instance run to its end; "" when it did, else why not."""
         request = gateway_pb2.CreateProcessInstanceWithResultRequest(
-            request=gateway_pb2.CreateProcessInstanceRequest(bpmnProcessId="kept", version=-1, variables="{}"),
+            request=gateway_pb2.CreateProcessInstanceRequest(bpmnProcessId=PROCESS_ID, version=-1, variables="{}"),
             requestTimeout=int(CALL_SECONDS * 1000),
         )
         for delay in delays():
             try:
                 self._gateway.CreateProcessInstanceWithResult(request, metadata=self._metadata, timeout=CALL_SECONDS)
             except grpc.RpcError as error:
-                if error.code() not in PASSING or time.monotonic() > deadline:
+                if error.code() not in WORTH_ASKING_AGAIN or time.monotonic() > deadline:
                     return f"{error.code().name}: {error.details()}"
                 self.counts.retries += 1
                 time.sleep(delay)

@@ -1,22 +1,17 @@
 from __future__ import annotations
 
-import re
-
 import pytest
 from django.core.management import call_command
 
 from provisioning.catalogue import CHANNELS, PLAN_TYPES, RELEASES
-from provisioning.licences import Licence, Offering, refusal
 from provisioning.models import PlanType
-from provisioning.states import Stage
+from provisioning.spec import is_managed
 
 VERSIONS = {release.version: release for release in RELEASES}
 
 
-def test_every_release_names_a_whole_checksum_and_its_coordinates() -> None:
-    for release in RELEASES:
-        assert re.fullmatch(r"[0-9a-f]{64}", release.sha256), release.version
-        assert release.coordinates.split(":")[2] == release.version
+def test_only_our_own_engines_releases_are_in_the_catalogue() -> None:
+    assert all(is_managed(release.version) for release in RELEASES)
 
 
 def test_channels_and_upgrade_paths_name_releases_that_exist() -> None:
@@ -25,12 +20,6 @@ def test_channels_and_upgrade_paths_name_releases_that_exist() -> None:
         assert set(channel.releases) <= VERSIONS.keys()
     for release in RELEASES:
         assert set(release.upgrades_from) <= VERSIONS.keys() - {release.version}
-
-
-def test_the_first_channels_default_may_run_in_production_inside_a_company() -> None:
-    licence = VERSIONS[CHANNELS[0].default_release].licence
-    assert licence is Licence.ZEEBE_COMMUNITY_1_1
-    assert refusal(licence, stage=Stage.PROD, offering=Offering.INTERNAL, has_license_key=False) is None
 
 
 def test_sizes_fit_together() -> None:

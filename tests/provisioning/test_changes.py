@@ -40,14 +40,14 @@ PAGE = Page(limit=50)
 
 @pytest.fixture
 def three(alice: Person, region: PretendRegion) -> Cluster:
-    """A healthy cluster of three brokers on 8.5.8, on a channel that goes on to 8.6.0."""
-    return made(alice, ask(name="three", plan_type="resilient", channel="next", release="8.5.8"))
+    """A healthy cluster of three brokers on 1.0.0, on a channel that goes on to 1.0.1."""
+    return made(alice, ask(name="three", plan_type="resilient", channel="next", release="1.0.0"))
 
 
 @pytest.fixture
 def healthy(alice: Person, region: PretendRegion) -> Cluster:
-    """A healthy cluster of one broker on 8.5.8."""
-    return made(alice, ask(channel="next", release="8.5.8"))
+    """A healthy cluster of one broker on 1.0.0."""
+    return made(alice, ask(channel="next", release="1.0.0"))
 
 
 def made(person: Person, request: Any) -> Cluster:
@@ -103,7 +103,7 @@ def test_a_broker_less_is_let_go_first_and_then_removed(alice: Person, three: Cl
     [
         ("delete", services.request_deletion, {"purge": True}),
         ("retire", services.resize_cluster, {"plan_type": "resilient"}),
-        ("let_go", services.upgrade_cluster, {"release": "8.6.0", "without_backup": True}),
+        ("let_go", services.upgrade_cluster, {"release": "1.0.1", "without_backup": True}),
     ],
 )
 def test_what_goes_bit_by_bit_is_not_stuck_for_being_asked_for_again(
@@ -115,7 +115,7 @@ def test_what_goes_bit_by_bit_is_not_stuck_for_being_asked_for_again(
     wish: dict[str, Any],
 ) -> None:
     cluster = made(
-        alice, ask(plan_type="resilient-4" if verb == "retire" else "small", channel="next", release="8.5.8")
+        alice, ask(plan_type="resilient-4" if verb == "retire" else "small", channel="next", release="1.0.0")
     )
     monkeypatch.setattr(region, verb, lambda *_, **__: False)
     change(actor=alice.actor, cluster_id=cluster.pk, **wish)
@@ -208,16 +208,16 @@ def test_a_dead_broker_of_three_is_started_again_alone(alice: Person, three: Clu
 
 def test_an_upgrade_takes_a_backup_first(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     region.calls.clear()
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     kinds = [StepKind(step.kind) for step in operation.steps.all()]
     assert kinds[0] is StepKind.TAKE_BACKUP
     turn_until_rest(healthy)
     assert region.verbs() == ["back_up", "stop", "start", "let_go"]
-    assert region.clusters[healthy.pk].brokers[0].release == "8.6.0"
+    assert region.clusters[healthy.pk].brokers[0].release == "1.0.1"
     row = fresh(healthy)
-    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("8.6.0", None, False)
+    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("1.0.1", None, False)
     backup = Backup.objects.get(cluster=healthy)
-    assert (backup.state, backup.reason, backup.release_id) == ("completed", "before_upgrade", "8.5.8")
+    assert (backup.state, backup.reason, backup.release_id) == ("completed", "before_upgrade", "1.0.0")
     assert latest(healthy, alice).state is OperationState.SUCCEEDED
 
 
@@ -225,14 +225,14 @@ def test_the_former_release_serves_until_the_backup_is_complete(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     region.slow = True
-    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
+    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     for _ in range(3):
         make_due(healthy)
         reconciler.turn(healthy.pk)
     region.kill(healthy.pk)
     make_due(healthy)
     reconciler.turn(healthy.pk)
-    assert region.clusters[healthy.pk].brokers[0].release == "8.5.8", "it was upgraded before its backup was complete"
+    assert region.clusters[healthy.pk].brokers[0].release == "1.0.0", "it was upgraded before its backup was complete"
 
 
 @pytest.mark.parametrize("cluster_fixture", ["healthy", "three"])
@@ -240,32 +240,32 @@ def test_an_engine_that_does_not_run_on_the_new_release_goes_back(
     alice: Person, region: PretendRegion, cluster_fixture: str, request: pytest.FixtureRequest
 ) -> None:
     cluster: Cluster = request.getfixturevalue(cluster_fixture)
-    region.crashing_release = "8.6.0"
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=cluster.pk, release="8.6.0")
+    region.crashing_release = "1.0.1"
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=cluster.pk, release="1.0.1")
     for _ in range(40):
         make_due(cluster)
         reconciler.turn(cluster.pk)
     operation.refresh_from_db()
     assert (operation.state, operation.error_code) == (OperationState.FAILED, "upgrade_failed")
-    assert "goes back to 8.5.8" in operation.error_message
+    assert "goes back to 1.0.0" in operation.error_message
     row = fresh(cluster)
-    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("8.5.8", None, False)
+    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("1.0.0", None, False)
     assert selectors.cluster(alice.actor, cluster.pk).phase is Phase.HEALTHY
     brokers = region.clusters[cluster.pk].brokers.values()
-    assert {broker.release for broker in brokers} == {"8.5.8"}
+    assert {broker.release for broker in brokers} == {"1.0.0"}
     assert not any(broker.former for broker in brokers)
 
 
 def test_an_upgrade_that_fails_half_way_stays_where_it_is_and_serves(
     alice: Person, three: Cluster, region: PretendRegion
 ) -> None:
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=three.pk, release="8.6.0")
-    while region.clusters[three.pk].brokers[2].release != "8.6.0":
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=three.pk, release="1.0.1")
+    while region.clusters[three.pk].brokers[2].release != "1.0.1":
         make_due(three)
         reconciler.turn(three.pk)
     make_due(three)
     reconciler.turn(three.pk)
-    region.crashing_release = "8.6.0"
+    region.crashing_release = "1.0.1"
     for _ in range(12):
         make_due(three)
         reconciler.turn(three.pk)
@@ -274,14 +274,14 @@ def test_an_upgrade_that_fails_half_way_stays_where_it_is_and_serves(
     assert "no way back but the backup" in operation.error_message
     view = selectors.cluster(alice.actor, three.pk)
     assert view.is_available
-    assert view.row.former_release_id == "8.5.8"
+    assert view.row.former_release_id == "1.0.0"
     assert not selectors.operation(alice.actor, operation.pk).can_cancel
     region.crashing_release = ""
     services.retry_operation(actor=alice.actor, operation_id=operation.pk)
     turn_until_rest(three)
     operation.refresh_from_db()
     assert operation.state == OperationState.SUCCEEDED
-    assert {broker.release for broker in region.clusters[three.pk].brokers.values()} == {"8.6.0"}
+    assert {broker.release for broker in region.clusters[three.pk].brokers.values()} == {"1.0.1"}
     assert fresh(three).former_release_id is None
 
 
@@ -290,13 +290,13 @@ def test_a_backup_that_fails_ends_the_upgrade_before_it_began(
 ) -> None:
     region.calls.clear()
     region.failing.add("backup")
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     for _ in range(5):
         make_due(healthy)
         reconciler.turn(healthy.pk)
     operation.refresh_from_db()
     assert (operation.state, operation.error_code) == (OperationState.FAILED, "backup_failed")
-    assert fresh(healthy).release_id == "8.5.8"
+    assert fresh(healthy).release_id == "1.0.0"
     assert region.verbs() == ["back_up"]
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
     assert Leftover.objects.filter(cluster_id=healthy.pk, kind="backup").count() == 1
@@ -306,7 +306,7 @@ def test_an_upgrade_goes_back_in_time_also_when_nobody_recorded_its_start(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     """As when its worker died just then, and the region keeps the engine's process up without its ever being well."""
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0", without_backup=True)
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1", without_backup=True)
     region.after["start"] = [Temporary("The answer was lost.")]
     while region.after["start"]:
         region.slow = not region.clusters[healthy.pk].brokers[0].running
@@ -323,11 +323,11 @@ def test_an_upgrade_goes_back_in_time_also_when_nobody_recorded_its_start(
     turn_until_rest(healthy)
     operation.refresh_from_db()
     assert operation.error_code == "upgrade_failed"
-    assert region.clusters[healthy.pk].brokers[0].release == "8.5.8"
+    assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
 
 
 def test_an_upgrade_that_is_not_well_in_time_goes_back(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     for _ in range(3):
         make_due(healthy)
         reconciler.turn(healthy.pk)
@@ -341,7 +341,7 @@ def test_an_upgrade_that_is_not_well_in_time_goes_back(alice: Person, healthy: C
     Region.objects.filter(pk="pretend").update(silent_since=Now())
     make_due(healthy)
     reconciler.turn(healthy.pk)
-    assert fresh(healthy).release_id == "8.6.0", "the time of a silence is given back first"
+    assert fresh(healthy).release_id == "1.0.1", "the time of a silence is given back first"
     Region.objects.filter(pk="pretend").update(silent_since=None)
     make_due(healthy)
     reconciler.turn(healthy.pk)
@@ -350,12 +350,12 @@ def test_an_upgrade_that_is_not_well_in_time_goes_back(alice: Person, healthy: C
     turn_until_rest(healthy)
     operation.refresh_from_db()
     assert operation.error_code == "upgrade_failed"
-    assert region.clusters[healthy.pk].brokers[0].release == "8.5.8"
+    assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
 
 
 def test_an_upgrade_can_be_called_off_until_it_is_well(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     region.slow = True
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     make_due(healthy)
     reconciler.turn(healthy.pk)
     services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
@@ -363,8 +363,8 @@ def test_an_upgrade_can_be_called_off_until_it_is_well(alice: Person, healthy: C
     region.finish()
     turn_until_rest(healthy)
     row = fresh(healthy)
-    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("8.5.8", None, False)
-    assert region.clusters[healthy.pk].brokers[0].release == "8.5.8"
+    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("1.0.0", None, False)
+    assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
     assert Backup.objects.get(cluster=healthy).state == BackupState.FAILED
 
 
@@ -372,11 +372,11 @@ def test_a_java_that_is_missing_for_the_new_release_leaves_the_former_one(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     region.faults["stop"] = [JavaMissing("There is no Java.")]
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     turn_until_rest(healthy)
     operation.refresh_from_db()
     assert operation.error_code == "java_missing"
-    assert fresh(healthy).release_id == "8.5.8"
+    assert fresh(healthy).release_id == "1.0.0"
     turn_until_rest(healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
@@ -384,14 +384,14 @@ def test_a_java_that_is_missing_for_the_new_release_leaves_the_former_one(
 @pytest.mark.parametrize(
     ("release", "code", "words"),
     [
-        ("8.5.8", "", ""),
+        ("1.0.0", "", ""),
         ("9.9.9", "invalid_spec", "no release “9.9.9” on the channel"),
-        ("8.4.0", "path_blocked", "can only follow"),
+        ("0.9.0", "path_blocked", "can only follow"),
     ],
 )
 def test_blocked_paths_are_refused(alice: Person, healthy: Cluster, release: str, code: str, words: str) -> None:
-    older = Release.objects.get(pk="8.5.8")
-    older.pk, older.upgrades_from = "8.4.0", []
+    older = Release.objects.get(pk="1.0.0")
+    older.pk, older.upgrades_from = "0.9.0", []
     older.save(force_insert=True)
     Channel.objects.get(pk="next").releases.add(older)
     if not code:
@@ -405,22 +405,16 @@ def test_blocked_paths_are_refused(alice: Person, healthy: Cluster, release: str
 
 
 def test_a_release_never_goes_back(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
+    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     turn_until_rest(healthy)
-    refused = refusal(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release="8.5.8")
+    refused = refusal(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release="1.0.0")
     assert "never goes back" in refused.message
-
-
-def test_a_licence_that_does_not_cover_the_stage_refuses_the_upgrade(alice: Person, healthy: Cluster) -> None:
-    services.update_cluster(actor=alice.actor, cluster_id=healthy.pk, stage="prod")
-    refused = refusal(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
-    assert refused.code == "licence_refuses"
 
 
 def test_nothing_else_is_accepted_while_an_upgrade_is_under_way(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
-    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
+    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     for change in (services.suspend_cluster, services.revoke_access, services.back_up_cluster):
         assert refusal(change, actor=alice.actor, cluster_id=healthy.pk).code == "change_under_way"
     resize = refusal(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, plan_type="small")
@@ -438,7 +432,7 @@ def test_an_engine_that_is_not_healthy_is_neither_backed_up_nor_upgraded(
     turn_until_rest(healthy)
     named = {"actor": alice.actor, "cluster_id": healthy.pk}
     assert refusal(services.back_up_cluster, **named).code == "not_available"
-    assert refusal(services.upgrade_cluster, **named, release="8.6.0").code == "not_available"
+    assert refusal(services.upgrade_cluster, **named, release="1.0.1").code == "not_available"
 
 
 # --- backups ----------------------------------------------------------------------------------------------------------
@@ -446,7 +440,7 @@ def test_an_engine_that_is_not_healthy_is_neither_backed_up_nor_upgraded(
 
 def test_a_backup_is_an_operation_of_one_step(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     backup = backed_up(alice, healthy)
-    assert (backup.brokers, backup.partitions, backup.release_id) == (1, 1, "8.5.8")
+    assert (backup.brokers, backup.partitions, backup.release_id) == (1, 1, "1.0.0")
     assert backup.finished_at is not None
     operation = latest(healthy, alice)
     assert (operation.kind, operation.state) == (OperationKind.BACK_UP, OperationState.SUCCEEDED)
@@ -602,15 +596,15 @@ def test_a_copy_starts_on_another_clusters_backup(alice: Person, healthy: Cluste
     region.calls.clear()
     copy = made(alice, ask(name="copy", channel="next", from_backup=backup.pk))
     assert region.verbs() == ["restore", "start"]
-    assert (copy.data_epoch, copy.data_source_id, copy.release_id) == (1, backup.pk, "8.5.8")
+    assert (copy.data_epoch, copy.data_source_id, copy.release_id) == (1, backup.pk, "1.0.0")
     entry = Leftover.objects.get(cluster_id=copy.pk)
     assert (entry.kind, entry.reference) == ("backup", str(backup.number)), "the copied log takes that backup again"
 
 
 def test_a_copy_may_rehearse_the_next_release(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     backup = backed_up(alice, healthy)
-    copy = made(alice, ask(name="copy", channel="next", release="8.6.0", from_backup=backup.pk))
-    assert copy.release_id == "8.6.0"
+    copy = made(alice, ask(name="copy", channel="next", release="1.0.1", from_backup=backup.pk))
+    assert copy.release_id == "1.0.1"
 
 
 def test_a_backup_fits_its_own_layout_only(alice: Person, healthy: Cluster, three: Cluster) -> None:
@@ -631,7 +625,7 @@ def test_another_organizations_backup_is_not_there(
     alice: Person, charlie: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     backup = backed_up(alice, healthy)
-    other = made(charlie, ask(name="other", channel="next", release="8.5.8"))
+    other = made(charlie, ask(name="other", channel="next", release="1.0.0"))
     calls: list[tuple[Callable[..., Any], dict[str, Any]]] = [
         (services.restore_backup, {"cluster_id": other.pk, "backup_id": backup.pk}),
         (services.create_cluster, {"request": ask(name="theft", channel="next", from_backup=backup.pk)}),

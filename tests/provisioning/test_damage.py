@@ -22,7 +22,7 @@ ENDS = pytest.mark.parametrize("ends", [False, True], ids=["runs on", "ends"])
 
 @pytest.fixture
 def healthy(alice: Person, region: PretendRegion) -> Cluster:
-    return made(alice, ask(channel="next", release="8.5.8"))
+    return made(alice, ask(channel="next", release="1.0.0"))
 
 
 def take_turns(cluster: Cluster, number: int = 8) -> None:

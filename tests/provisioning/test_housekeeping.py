@@ -43,13 +43,13 @@ database = pytest.mark.django_db
 
 @pytest.fixture
 def healthy(alice: Person, region: PretendRegion) -> Cluster:
-    return made(alice, ask(channel="next", release="8.5.8"))
+    return made(alice, ask(channel="next", release="1.0.0"))
 
 
 @pytest.fixture
 def other(alice: Person, healthy: Cluster) -> Cluster:
     """Another one of the same organization and layout."""
-    return made(alice, ask(name="other", channel="next", release="8.5.8"))
+    return made(alice, ask(name="other", channel="next", release="1.0.0"))
 
 
 @pytest.fixture

@@ -26,8 +26,6 @@ from provisioning.services import TurnOutcome
 from provisioning.states import OperationState
 from tenants.models import AuditEvent
 from tests.factories import Person, make_person
-from tests.provisioning.backends.faults.test_kills import WISHES as ON_SIMULATED_PODS
-from tests.provisioning.backends.test_kubernetes_kills import WISHES as ON_REAL_ENGINES
 from tests.provisioning.conftest import ask
 from tests.provisioning.kills import (
     Point,
@@ -57,7 +55,7 @@ class Stage:
     region: SharedRegion
 
     def create(self, **overrides: Any) -> Operation:
-        request = ask(region="killing", channel="next", release="8.5.8", **overrides)
+        request = ask(region="killing", channel="next", release="1.0.0", **overrides)
         return services.create_cluster(actor=self.person.actor, request=request)
 
     def healthy(self, **overrides: Any) -> Cluster:
@@ -101,12 +99,12 @@ def undeletion(stage: Stage) -> Operation:
 def going_back(stage: Stage) -> Operation:
     cluster = stage.healthy()
     with stage.region.opened() as region:
-        region.crashing_release = "8.6.0"
-    return stage.ask(services.upgrade_cluster, cluster, release="8.6.0")
+        region.crashing_release = "1.0.1"
+    return stage.ask(services.upgrade_cluster, cluster, release="1.0.1")
 
 
 def calling_off(stage: Stage) -> Operation:
-    operation = stage.ask(services.upgrade_cluster, stage.healthy(), release="8.6.0", without_backup=True)
+    operation = stage.ask(services.upgrade_cluster, stage.healthy(), release="1.0.1", without_backup=True)
     for _ in range(2):
         take_turn(operation.cluster_id)
     return services.cancel_operation(actor=stage.person.actor, operation_id=operation.pk)
@@ -122,8 +120,8 @@ SCENARIOS = [
     Scenario("a broker more", from_healthy(services.resize_cluster, "resilient", plan_type="resilient-4")),
     Scenario("a broker less", shrinking),
     Scenario("more memory", from_healthy(services.resize_cluster, plan_type="small-plus")),
-    Scenario("upgrade", from_healthy(services.upgrade_cluster, release="8.6.0")),
-    Scenario("upgrade three brokers", from_healthy(services.upgrade_cluster, "resilient", release="8.6.0")),
+    Scenario("upgrade", from_healthy(services.upgrade_cluster, release="1.0.1")),
+    Scenario("upgrade three brokers", from_healthy(services.upgrade_cluster, "resilient", release="1.0.1")),
     Scenario("upgrade that goes back", going_back),
     Scenario("upgrade called off", calling_off),
     Scenario("back up", from_healthy(services.back_up_cluster)),
@@ -250,10 +248,6 @@ def test_every_action_of_the_planners_is_somewhere_on_these_ways(stage: Callable
     assert set(get_args(planner.Action)) - {Wait} <= done
 
 
-def test_every_lifecycle_is_on_a_real_kubernetes_as_well() -> None:
-    assert {*ON_SIMULATED_PODS, *ON_REAL_ENGINES} >= {scenario.name for scenario in SCENARIOS}
-
-
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.name)
 def test_doing_every_action_twice_is_doing_it_once(stage: Callable[[], Stage], scenario: Scenario) -> None:
     expected = undisturbed(stage, scenario).end
@@ -343,5 +337,5 @@ def assert_as_before(stage: Stage, cluster: Cluster) -> None:
     if cluster.drill_of_id is not None:
         assert (facts, cluster.deleted_at is not None) == ({}, True)
         return
-    assert (cluster.release_id, cluster.former_release_id) == ("8.5.8", None)
-    assert set(facts["brokers"].values()) == {(True, "8.5.8", None)}
+    assert (cluster.release_id, cluster.former_release_id) == ("1.0.0", None)
+    assert set(facts["brokers"].values()) == {(True, "1.0.0", None)}

@@ -201,7 +201,7 @@ def test_a_card_that_does_not_say_enough_is_not_adopted(
     alice: Person, place: RegionRow, change: dict[str, Any], sentence: str
 ) -> None:
     card = {"organization": str(alice.organization.pk), "name": "lost", "stage": "dev", "plan_type": "small"}
-    card |= {"channel": "stable", "release": "8.5.8", "partitions": "1", "data_epoch": "0", **change}
+    card |= {"channel": "stable", "release": "1.0.0", "partitions": "1", "data_epoch": "0", **change}
     find = Find(uuid4(), card={key: value for key, value in card.items() if value is not None})
     leftovers.note_finds(place, [find])
     entry = Leftover.objects.get(cluster_id=find.cluster_id)

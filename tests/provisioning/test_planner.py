@@ -43,9 +43,9 @@ from provisioning.spec import (
 )
 from provisioning.states import StepKind
 
-RELEASE = DesiredRelease("8.5.8", "io.camunda:camunda-zeebe:8.5.8:tar.gz", "ab" * 32, "Main", serves_rest=False)
-NEXT = replace(RELEASE, version="8.6.0", sha256="cd" * 32)
-ROLLING = replace(NEXT, rolls_from=("8.5.8",))
+RELEASE = DesiredRelease("1.0.0")
+NEXT = DesiredRelease("1.0.1")
+ROLLING = replace(NEXT, rolls_from=("1.0.0",))
 SIZE = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=1024)
 THREE = DesiredSize(brokers=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=1024)
 FOUR = replace(THREE, brokers=4)
@@ -63,7 +63,7 @@ def of_three(**overrides: Any) -> DesiredCluster:
 
 DIGEST = desired().digest
 DIGEST_OF_THREE = of_three().digest
-WELL = ObservedBroker(0, running=True, digest=DIGEST, release="8.5.8", answers=True, healthy=True)
+WELL = ObservedBroker(0, running=True, digest=DIGEST, release="1.0.0", answers=True, healthy=True)
 HEALTHY = ObservedCluster(exists=True, brokers=(WELL,), available=True, release=ReleaseState.READY)
 STOPPED = ObservedCluster(exists=True, brokers=(ObservedBroker(0, digest=DIGEST),), release=ReleaseState.READY)
 NOTHING = ObservedCluster()
@@ -82,7 +82,7 @@ def well(node: int, **overrides: Any) -> ObservedBroker:
 
 
 def down(node: int, **overrides: Any) -> ObservedBroker:
-    return ObservedBroker(node, digest=DIGEST_OF_THREE, release="8.5.8", **overrides)
+    return ObservedBroker(node, digest=DIGEST_OF_THREE, release="1.0.0", **overrides)
 
 
 def one(**overrides: Any) -> ObservedCluster:
@@ -167,7 +167,7 @@ def test_three_brokers_run_together(observed: ObservedCluster, expected: Action 
 
 def test_brokers_are_replaced_one_by_one_and_only_while_all_the_others_are_well() -> None:
     wish = of_three(audience="a/2")
-    ahead = well(2, release="8.5.8")
+    ahead = well(2, release="1.0.0")
     assert plan(wish, seen()) == StopEngine((2,), StepKind.ROLL_BROKERS)
     stopping = seen(well(0), well(1), well(2, stopping=True, healthy=False))
     assert plan(wish, stopping) == Wait(StepKind.ROLL_BROKERS)
@@ -189,7 +189,7 @@ def test_a_release_that_cannot_work_beside_the_former_one_replaces_all_brokers_a
 
 def test_a_release_that_is_taken_back_ends_only_the_broker_that_tried_it() -> None:
     """A stop of all would be an outage, and would put a copy from before beside brokers that have said yes since."""
-    tried = replace(well(2), digest="later", release="8.6.0", healthy=False)
+    tried = replace(well(2), digest="later", release="1.0.1", healthy=False)
     assert plan(of_three(), seen(well(0), well(1), tried)) == StopEngine((2,), StepKind.ROLL_BROKERS)
     stopping = replace(tried, stopping=True)
     assert plan(of_three(), seen(well(0), well(1), stopping)) == Wait(StepKind.ROLL_BROKERS)
@@ -208,13 +208,13 @@ def test_a_release_that_is_taken_back_ends_only_the_broker_that_tried_it() -> No
         (well(0), down(1)),
         (well(0), replace(well(1), stopping=True)),
         (well(0), replace(well(1), digest="old")),
-        (well(0), replace(well(1), digest="later", release="8.6.0")),
+        (well(0), replace(well(1), digest="later", release="1.0.1")),
     ],
 )
 def test_all_are_replaced_when_those_that_cannot_work_beside_them_are_many_or_the_others_not_well(
     others: tuple[ObservedBroker, ...],
 ) -> None:
-    tried = replace(well(2), digest="later", release="8.6.0")
+    tried = replace(well(2), digest="later", release="1.0.1")
     running = tuple(one.node for one in (*others, tried) if one.running)
     assert plan(of_three(), seen(*others, tried)) == StopEngine(running)
 
@@ -374,7 +374,7 @@ def test_what_is_foreseen_ends_where_it_is_not_known_what_a_broker_was_started_w
 
 
 def test_what_is_foreseen_ends_while_a_broker_that_is_replaced_is_stopping() -> None:
-    tried = replace(well(2, stopping=True), digest="later", release="8.6.0")
+    tried = replace(well(2, stopping=True), digest="later", release="1.0.1")
     replaced = seen(well(0), well(1), well(2, stopping=True, healthy=False))
     assert foresee(of_three(audience="a/2"), replaced) == (StepKind.ROLL_BROKERS, StepKind.AWAIT_HEALTHY)
     assert StepKind.STOP_ENGINE not in foresee(of_three(), seen(well(0), well(1), tried))
@@ -410,7 +410,7 @@ def worlds(draw: st.DrawFn) -> tuple[DesiredCluster, ObservedCluster]:
         stopping=st.booleans(),
         stopping_seconds=st.floats(0, 100),
         digest=st.sampled_from(["", "old", wish.digest]),
-        release=st.sampled_from(["", "8.5.8", "8.6.0"]),
+        release=st.sampled_from(["", "1.0.0", "1.0.1"]),
         answers=st.booleans(),
         healthy=st.booleans(),
         has_wished_data=st.booleans(),

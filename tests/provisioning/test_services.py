@@ -15,7 +15,6 @@ from provisioning.errors import (
     AlreadyDeleting,
     DeletionProtected,
     InvalidSpec,
-    LicenceRefuses,
     NotCancellable,
     NotRetryable,
     StaleGeneration,
@@ -63,14 +62,13 @@ def test_an_accepted_wish_has_an_operation_steps_and_an_audit_event(alice: Perso
         ({"region": "a\0b"}, InvalidSpec, "region"),
         ({"plan_type": "huge"}, InvalidSpec, "plan_type"),
         ({"channel": "nightly"}, InvalidSpec, "channel"),
-        ({"release": "1.0.0"}, InvalidSpec, "release"),
-        ({"release": "8.6.0"}, InvalidSpec, "release"),
+        ({"release": "9.9.9"}, InvalidSpec, "release"),
+        ({"release": "1.0.1"}, InvalidSpec, "release"),
         ({"stage": "production"}, InvalidSpec, "stage"),
         ({"name": ""}, InvalidName, "name"),
         ({"name": "x" * 51}, InvalidName, "name"),
         ({"name": "a\u202eb"}, InvalidName, "name"),
         ({"name": "tab\there"}, InvalidName, "name"),
-        ({"channel": "next", "stage": "prod"}, LicenceRefuses, None),
     ],
 )
 def test_a_wish_that_cannot_be_met_is_refused_whole(
@@ -166,12 +164,6 @@ def test_a_change_that_changes_nothing_is_no_change(alice: Person, cluster: Clus
     services.resume_cluster(actor=alice.actor, cluster_id=cluster.pk)
     assert rows_of(alice) == before
     assert Cluster.objects.get(pk=cluster.pk).spec_generation == 1
-
-
-def test_a_stage_that_the_licence_does_not_cover_is_refused_later_too(alice: Person, region: PretendRegion) -> None:
-    made = services.create_cluster(actor=alice.actor, request=ask(channel="next"))
-    with pytest.raises(LicenceRefuses):
-        services.update_cluster(actor=alice.actor, cluster_id=made.cluster_id, stage="prod")
 
 
 def test_protection_holds_until_it_is_switched_off(alice: Person, cluster: Cluster) -> None:

@@ -10,9 +10,8 @@ def test_the_digest_changes_with_all_that_needs_a_restart() -> None:
     wish = desired()
     changed = [
         replace(wish, audience="a/2"),
-        replace(wish, release=replace(RELEASE, version="8.6.0")),
+        replace(wish, release=replace(RELEASE, version="1.0.1")),
         replace(wish, size=replace(SIZE, heap_mib=192)),
-        replace(wish, license_key="key"),
         replace(wish, host_name="b.example"),
         replace(wish, gateway=Gateway.STANDALONE),
     ]

@@ -172,7 +172,7 @@ def test_a_tombstone_is_never_woken(cluster: Cluster) -> None:
 def test_public_keys_reach_every_region(region: PretendRegion) -> None:
     tokens.ensure_signing_key()
     sweeper.publish_keys()
-    assert region.jwks == tokens.public_jwks()
+    assert region.jwks == tokens.engine_keys()
     assert region.jwks is not None
     for key in region.jwks["keys"]:
         assert not {"d", "p", "q", "dp", "dq", "qi"} & key.keys(), "a private part was published"

@@ -29,12 +29,12 @@ pytestmark = pytest.mark.django_db
 
 @pytest.fixture
 def healthy(alice: Person, region: PretendRegion) -> Cluster:
-    return made(alice, ask(channel="next", release="8.5.8"))
+    return made(alice, ask(channel="next", release="1.0.0"))
 
 
 @pytest.fixture
 def three(alice: Person, region: PretendRegion) -> Cluster:
-    return made(alice, ask(name="three", plan_type="resilient", channel="next", release="8.5.8"))
+    return made(alice, ask(name="three", plan_type="resilient", channel="next", release="1.0.0"))
 
 
 def code_of(change: Callable[..., Any], **arguments: Any) -> str:
@@ -59,7 +59,7 @@ def test_nothing_else_is_changed_while_a_restore_is_on_trial(
     for change in (services.suspend_cluster, services.resume_cluster, services.revoke_access, services.back_up_cluster):
         assert code_of(change, **named) == "change_under_way"
     assert code_of(services.resize_cluster, **named, plan_type="small-plus") == "change_under_way"
-    assert code_of(services.upgrade_cluster, **named, release="8.6.0") == "change_under_way"
+    assert code_of(services.upgrade_cluster, **named, release="1.0.1") == "change_under_way"
     assert code_of(services.restore_backup, **named, backup_id=backup.pk) == "change_under_way"
     services.update_cluster(**named, name="renamed")
     services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
@@ -90,17 +90,17 @@ def test_a_deletion_takes_the_trial_back_and_undoing_it_finds_what_was_before(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     region.slow = True
-    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
+    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     turn(healthy, 2)
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
     row = fresh(healthy)
-    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("8.5.8", None, False)
+    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("1.0.0", None, False)
     region.slow = False
     region.finish()
     turn(healthy, 4)
     services.restore_cluster(actor=alice.actor, cluster_id=healthy.pk)
     turn_until_rest(healthy)
-    assert region.clusters[healthy.pk].brokers[0].release == "8.5.8"
+    assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
@@ -114,7 +114,7 @@ def test_there_is_no_way_back_once_what_was_kept_for_it_may_be_gone(
     if kind == "restore":
         services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
     else:
-        services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
+        services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     while region.after["let_go"]:
         turn(healthy)
     operation = Operation.objects.filter(cluster=healthy).latest("created_at")
@@ -142,11 +142,11 @@ def test_a_backup_that_fails_does_not_end_the_healing(alice: Person, healthy: Cl
 
 def half_upgraded(person: Person, three: Cluster, region: PretendRegion) -> Operation:
     """One broker of three is on the new release and does not get well there: no way back, and no way on."""
-    operation = services.upgrade_cluster(actor=person.actor, cluster_id=three.pk, release="8.6.0")
-    while region.clusters[three.pk].brokers[2].release != "8.6.0":
+    operation = services.upgrade_cluster(actor=person.actor, cluster_id=three.pk, release="1.0.1")
+    while region.clusters[three.pk].brokers[2].release != "1.0.1":
         turn(three)
     turn(three)
-    region.crashing_release = "8.6.0"
+    region.crashing_release = "1.0.1"
     turn(three, 12)
     operation.refresh_from_db()
     assert (operation.state, operation.error_code) == (OperationState.FAILED, "upgrade_failed")
@@ -185,7 +185,7 @@ def test_an_entrance_that_is_opened_again_is_no_start_of_the_engine(
     alice: Person, three: Cluster, region: PretendRegion
 ) -> None:
     region.slow = True
-    services.upgrade_cluster(actor=alice.actor, cluster_id=three.pk, release="8.6.0", without_backup=True)
+    services.upgrade_cluster(actor=alice.actor, cluster_id=three.pk, release="1.0.1", without_backup=True)
     region.release = ReleaseState.PREPARING
     region.clusters[three.pk].entrance = False
     turn(three, 2)
@@ -207,14 +207,14 @@ def test_a_failed_upgrade_can_be_retried_with_a_new_limit_or_left_by_a_restore(
     services.restore_backup(actor=alice.actor, cluster_id=three.pk, backup_id=backup.pk)
     turn_until_rest(three)
     row = fresh(three)
-    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("8.6.0", None, False)
+    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("1.0.1", None, False)
     assert {one.data_epoch for one in region.clusters[three.pk].brokers.values()} == {row.data_epoch}
 
 
 def test_a_rolling_upgrade_that_waits_for_a_sick_broker_can_be_called_off(
     alice: Person, three: Cluster, region: PretendRegion
 ) -> None:
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=three.pk, release="8.6.0", without_backup=True)
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=three.pk, release="1.0.1", without_backup=True)
     for broker in region.clusters[three.pk].brokers.values():
         broker.healthy = False
     region.slow = True
@@ -222,12 +222,12 @@ def test_a_rolling_upgrade_that_waits_for_a_sick_broker_can_be_called_off(
     step = operation.steps.get(kind=StepKind.ROLL_BROKERS)
     assert (step.state, step.attempts) == ("running", 0)
     services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
-    assert fresh(three).release_id == "8.5.8"
+    assert fresh(three).release_id == "1.0.0"
 
 
 def test_a_parked_upgrade_is_retried_with_its_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     region.slow = True
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     past = Now() - timedelta(seconds=1)
     Cluster.objects.filter(pk=healthy.pk).update(deaths=9, due_at=past, lease_expires_at=past)
     reconciler.turn(healthy.pk)
@@ -237,7 +237,7 @@ def test_a_parked_upgrade_is_retried_with_its_backup(alice: Person, healthy: Clu
     services.retry_operation(actor=alice.actor, operation_id=operation.pk)
     turn_until_rest(healthy)
     assert Backup.objects.filter(cluster=healthy, state=BackupState.COMPLETED).count() == 1
-    assert region.clusters[healthy.pk].brokers[0].release == "8.6.0"
+    assert region.clusters[healthy.pk].brokers[0].release == "1.0.1"
 
 
 # --- force and the breaker --------------------------------------------------------------------------------------------
@@ -307,11 +307,11 @@ def test_a_mistake_that_was_mended_is_released_without_a_removal(
 def test_an_engine_on_a_later_release_than_is_wished_goes_on(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
-    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="8.6.0")
+    services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     turn_until_rest(healthy)
     region.calls.clear()
     # What a restore of an older account database makes of it, and an operator who releases it without a look.
-    Cluster.objects.filter(pk=healthy.pk).update(release="8.5.8", hold=Hold.SET_BACK)
+    Cluster.objects.filter(pk=healthy.pk).update(release="1.0.0", hold=Hold.SET_BACK)
     installation.release_hold(actor=OPERATOR, cluster=fresh(healthy))
     turn(healthy, 3)
     assert region.calls == []
@@ -375,7 +375,7 @@ def test_a_backup_that_a_wish_needs_is_not_removed_meanwhile(alice: Person, heal
 def test_one_cluster_that_cannot_be_served_by_the_schedule_keeps_nobody_back(
     alice: Person, bob: Person, healthy: Cluster, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    other = made(alice, ask(name="other", channel="next", release="8.5.8"))
+    other = made(alice, ask(name="other", channel="next", release="1.0.0"))
     Cluster.objects.filter(pk=healthy.pk).update(backup_every_hours=1, backup_due_at=Now() - timedelta(hours=2))
     Cluster.objects.filter(pk=other.pk).update(backup_every_hours=1, backup_due_at=Now())
     begin = services.back_up_cluster

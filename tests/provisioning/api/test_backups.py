@@ -31,8 +31,8 @@ BACKUPS = "/api/v1/backups"
 
 @pytest.fixture
 def healthy(alice: Person, region: PretendRegion) -> Cluster:
-    """A healthy cluster on 8.5.8, on a channel that goes on to 8.6.0."""
-    request = ask(channel="next", release="8.5.8")
+    """A healthy cluster on 1.0.0, on a channel that goes on to 1.0.1."""
+    request = ask(channel="next", release="1.0.0")
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
@@ -58,7 +58,7 @@ def test_a_backup_is_taken_and_found(api: Api, alice: Person, region: PretendReg
     assert (wanted["state"], wanted["reason"], wanted["finished_at"]) == ("wanted", "asked_for", None)
     turn_until_rest(cluster)
     taken = client.get(f"{BACKUPS}/{wanted['id']}").json()
-    assert (taken["state"], taken["cluster_name"], taken["release"]) == ("completed", "orders", "8.5.8")
+    assert (taken["state"], taken["cluster_name"], taken["release"]) == ("completed", "orders", "1.0.0")
     assert (taken["brokers"], taken["partitions"], taken["replication_factor"]) == (1, 1, 1)
     assert client.get(url).json()["last_backup_at"] == taken["created_at"]
     assert client.get(answer["Location"]).json()["state"] == "succeeded"
@@ -182,7 +182,7 @@ def test_a_restore_needs_the_right_to_delete(api: Api, bob: Person, backup: Back
         ({"state": "failed"}, "backup_not_usable"),
         ({"state": "removed"}, "backup_not_usable"),
         ({"partitions": 3}, "backup_not_usable"),
-        ({"release_id": "8.6.0"}, "backup_not_usable"),
+        ({"release_id": "1.0.1"}, "backup_not_usable"),
     ],
 )
 def test_a_backup_that_does_not_fit_is_refused(
@@ -208,7 +208,7 @@ def test_a_new_cluster_starts_on_a_backup(api: Api, alice: Person, backup: Backu
     answer = api(alice).post(CLUSTERS, body, format="json")
     assert answer.status_code == 202, answer.content
     copy = answer.json()["cluster"]
-    assert (copy["release"], copy["data_source"]["cluster_id"]) == ("8.5.8", str(backup.cluster_id))
+    assert (copy["release"], copy["data_source"]["cluster_id"]) == ("1.0.0", str(backup.cluster_id))
     assert "restore_data" in [step["kind"] for step in answer.json()["operation"]["steps"]]
 
 

@@ -25,8 +25,8 @@ Api = Callable[[Person], APIClient]
 
 @pytest.fixture
 def healthy(alice: Person, region: PretendRegion) -> Cluster:
-    """A healthy cluster on 8.5.8, on a channel that goes on to 8.6.0."""
-    request = ask(channel="next", release="8.5.8")
+    """A healthy cluster on 1.0.0, on a channel that goes on to 1.0.1."""
+    request = ask(channel="next", release="1.0.0")
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
@@ -65,28 +65,28 @@ def test_a_size_that_cannot_be_is_refused(
 
 def test_an_upgrade_is_foreseen_with_its_backup_and_its_way_back(api: Api, alice: Person, healthy: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
-    assert client.get(url).json()["upgrades"] == ["8.6.0"]
-    foreseen = client.post(f"{url}/upgrade?dry_run=true", {"release": "8.6.0"}, format="json").json()
+    assert client.get(url).json()["upgrades"] == ["1.0.1"]
+    foreseen = client.post(f"{url}/upgrade?dry_run=true", {"release": "1.0.1"}, format="json").json()
     assert [step["kind"] for step in foreseen["steps"]][:2] == ["take_backup", "prepare_release"]
     assert foreseen["interrupts_engine"] is True
     assert foreseen["reversible"] is False
     assert "goes back by itself to the former release" in foreseen["way_back"]
     assert "can be started from the backup" in foreseen["way_back"]
-    bare = {"release": "8.6.0", "without_backup": True}
+    bare = {"release": "1.0.1", "without_backup": True}
     foreseen = client.post(f"{url}/upgrade?dry_run=true", bare, format="json").json()
     assert "take_backup" not in [step["kind"] for step in foreseen["steps"]]
     assert "can be started from the backup" not in foreseen["way_back"]
-    assert client.get(url).json()["release"] == "8.5.8"
+    assert client.get(url).json()["release"] == "1.0.0"
 
 
 def test_an_upgrade_broker_by_broker_says_that_it_only_goes_forward(
     api: Api, alice: Person, region: PretendRegion
 ) -> None:
-    Release.objects.filter(pk="8.6.0").update(rolls_from=["8.5.8"])
-    request = ask(name="three", plan_type="resilient", channel="next", release="8.5.8")
+    Release.objects.filter(pk="1.0.1").update(rolls_from=["1.0.0"])
+    request = ask(name="three", plan_type="resilient", channel="next", release="1.0.0")
     cluster = make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
     url = f"{CLUSTERS}/{cluster.pk}/upgrade?dry_run=true"
-    foreseen = api(alice).post(url, {"release": "8.6.0"}, format="json").json()
+    foreseen = api(alice).post(url, {"release": "1.0.1"}, format="json").json()
     assert "roll_brokers" in [step["kind"] for step in foreseen["steps"]]
     assert foreseen["interrupts_engine"] is False
     assert "it only goes forward" in foreseen["way_back"]
@@ -101,13 +101,13 @@ def test_a_purge_is_not_called_off(api: Api, alice: Person, healthy: Cluster) ->
 
 def test_an_upgrade_that_is_called_off_cannot_be_called_on_again(api: Api, alice: Person, healthy: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
-    upgrade = client.post(f"{url}/upgrade", {"release": "8.6.0"}, format="json").json()
+    upgrade = client.post(f"{url}/upgrade", {"release": "1.0.1"}, format="json").json()
     assert upgrade["can_cancel"] is True
     assert client.get(url).json()["upgrades"] == [], "one at a time"
     undone = client.post(f"/api/v1/operations/{upgrade['id']}/cancel").json()
-    assert undone["changes"] == {"release": ["8.6.0", "8.5.8"]}
+    assert undone["changes"] == {"release": ["1.0.1", "1.0.0"]}
     assert undone["can_cancel"] is False
-    assert client.get(url).json()["release"] == "8.5.8"
+    assert client.get(url).json()["release"] == "1.0.0"
     assert [one["state"] for one in client.get(f"{url}/backups").json()["items"]] == ["failed"]
 
 
@@ -116,7 +116,7 @@ def test_an_upgrade_that_is_called_off_cannot_be_called_on_again(api: Api, alice
     [
         ({"release": "9.9.9"}, (400, "invalid_spec", "release")),
         ({"release": ""}, (400, "invalid_request", "release")),
-        ({"release": "8.6.0", "without_backup": "perhaps"}, (400, "invalid_request", "without_backup")),
+        ({"release": "1.0.1", "without_backup": "perhaps"}, (400, "invalid_request", "without_backup")),
     ],
 )
 def test_a_release_that_cannot_be_is_refused(
@@ -126,28 +126,28 @@ def test_a_release_that_cannot_be_is_refused(
 
 
 def test_a_path_that_is_blocked_is_refused(api: Api, alice: Person, healthy: Cluster) -> None:
-    later = Release.objects.get(pk="8.6.0")
-    later.pk, later.upgrades_from = "8.10.0", ["8.6.0"]
+    later = Release.objects.get(pk="1.0.1")
+    later.pk, later.upgrades_from = "1.0.10", ["1.0.1"]
     later.save(force_insert=True)
     Channel.objects.get(pk="next").releases.add(later)
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
-    assert refusal_of(client, f"{url}/upgrade", {"release": "8.10.0"}) == (409, "path_blocked", "release")
-    assert client.get(url).json()["upgrades"] == ["8.6.0"]
-    Release.objects.filter(pk="8.10.0").update(upgrades_from=["8.5.8"])
-    assert client.get(url).json()["upgrades"] == ["8.6.0", "8.10.0"]
-    Release.objects.filter(pk="8.6.0").update(is_offered=False)
-    assert client.get(url).json()["upgrades"] == ["8.10.0"]
+    assert refusal_of(client, f"{url}/upgrade", {"release": "1.0.10"}) == (409, "path_blocked", "release")
+    assert client.get(url).json()["upgrades"] == ["1.0.1"]
+    Release.objects.filter(pk="1.0.10").update(upgrades_from=["1.0.0"])
+    assert client.get(url).json()["upgrades"] == ["1.0.1", "1.0.10"]
+    Release.objects.filter(pk="1.0.1").update(is_offered=False)
+    assert client.get(url).json()["upgrades"] == ["1.0.10"]
 
 
 def test_only_a_healthy_engine_is_upgraded(api: Api, alice: Person, cluster: Cluster) -> None:
-    Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk="8.6.0"))
-    answer = refusal_of(api(alice), f"{CLUSTERS}/{cluster.pk}/upgrade", {"release": "8.6.0"})
+    Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk="1.0.1"))
+    answer = refusal_of(api(alice), f"{CLUSTERS}/{cluster.pk}/upgrade", {"release": "1.0.1"})
     assert answer == (409, "not_available", "")
 
 
 @pytest.mark.parametrize(
     ("path", "body"),
-    [("resize", {"plan_type": "small-plus"}), ("upgrade", {"release": "8.6.0"}), ("backups", None)],
+    [("resize", {"plan_type": "small-plus"}), ("upgrade", {"release": "1.0.1"}), ("backups", None)],
 )
 def test_every_change_has_a_dry_run_and_a_precondition(
     api: Api, alice: Person, healthy: Cluster, path: str, body: Any
@@ -171,8 +171,8 @@ def test_the_catalogue_says_what_follows_what(api: Api, alice: Person, region: P
     offer = api(alice).get("/api/v1/catalogue").json()
     following = next(channel for channel in offer["channels"] if channel["slug"] == "next")
     assert {release["version"]: release["upgrades_from"] for release in following["releases"]} == {
-        "8.5.8": [],
-        "8.6.0": ["8.5.8"],
+        "1.0.0": [],
+        "1.0.1": ["1.0.0"],
     }
 
 

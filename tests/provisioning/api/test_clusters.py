@@ -29,7 +29,7 @@ def test_a_wish_is_accepted_with_its_operation_and_where_to_follow_it(
     assert answer.status_code == 202, answer.content
     cluster, operation = answer.json()["cluster"], answer.json()["operation"]
     assert cluster["phase"] == "creating"
-    assert cluster["release"] == "8.5.8"
+    assert cluster["release"] == "1.0.0"
     assert cluster["current_operation"] == operation["id"]
     assert [step["kind"] for step in operation["steps"]] == ["prepare_release", "start_engine", "await_healthy"]
     assert answer["Location"] == f"/api/v1/operations/{operation['id']}"
@@ -141,7 +141,6 @@ def test_deleting_while_creating_is_accepted_and_ends_the_creation(api: Api, ali
         ({"plan_type": "huge"}, 400, "invalid_spec", "plan_type"),
         ({"channel": "beta"}, 400, "invalid_spec", "channel"),
         ({"release": "9.9.9"}, 400, "invalid_spec", "release"),
-        ({"channel": "next", "release": "8.6.0", "stage": "prod"}, 403, "licence_refuses", None),
         ({"nmae": "orders"}, 400, "invalid_request", "nmae"),
         ({"spec_generation": 7}, 400, "invalid_request", "spec_generation"),
     ],
@@ -246,13 +245,26 @@ def test_nobody_gets_in_without_signing_in(anonymous: APIClient, cluster: Cluste
     assert answer["WWW-Authenticate"].startswith("Bearer")
 
 
-def test_the_catalogue_says_what_each_licence_allows(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_the_catalogue_says_what_there_is_to_choose(api: Api, alice: Person, region: PretendRegion) -> None:
     offer = api(alice).get("/api/v1/catalogue").json()
     place = next(place for place in offer["regions"] if place["slug"] == "pretend")
     assert place == {
         "slug": "pretend", "name": "Pretend", "labels": [], "maintenance_since": None, "silent_since": None,
     }  # fmt: skip
     stable = next(channel for channel in offer["channels"] if channel["slug"] == "stable")
-    assert stable["default_release"] == "8.5.8"
-    assert "production included" in stable["releases"][0]["licence_allows"]
+    assert stable["default_release"] == "1.0.0"
+    assert stable["releases"][0]["licence"] == "apache-2.0"
+    assert all(size["is_available"] for size in offer["plan_types"])
     assert offer["stages"] == ["dev", "test", "stage", "prod"]
+
+
+@pytest.mark.usefixtures("region")
+def test_what_this_machine_cannot_do_yet_is_told_and_refused_with_one_code(api: Api, alice: Person) -> None:
+    client = api(alice)
+    Region.objects.exclude(slug="local").delete()
+    sizes = {size["slug"]: size["is_available"] for size in client.get("/api/v1/catalogue").json()["plan_types"]}
+    assert (sizes["small"], sizes["resilient"]) == (True, False)
+    wish = {"name": "orders", "stage": "dev", "region": "local", "plan_type": "resilient", "channel": "stable"}
+    answer = client.post("/api/v1/clusters", wish, format="json")
+    assert (answer.status_code, answer.json()["code"]) == (409, "not_available_yet")
+    assert answer.json()["detail"] == "Sizes with several nodes or partitions are not available yet."
