@@ -7,9 +7,10 @@ import logging
 import sys
 
 from flowplane_engine.log.server import LogServer
+from flowplane_engine.node.disk import DataDisk
 from flowplane_engine.node.folder import DataFolder
-from flowplane_engine.node.problems import CannotRun
-from flowplane_engine.node.settings import read_settings
+from flowplane_engine.node.problems import CannotRun, Problem
+from flowplane_engine.node.settings import Settings, read_settings
 
 
 def main() -> None:
@@ -20,18 +21,40 @@ def main() -> None:
     gc.set_threshold(50_000, 20, 100)
     try:
         folder = DataFolder(settings.data)
-        folder.open()
-        server = LogServer(folder.path / "log", [folder.log_lock])
-        server.start()
-        # While the log server starts.
-        import uvloop  # noqa: PLC0415
-
-        from flowplane_engine.node.process import serve  # noqa: PLC0415
-
-        uvloop.run(serve(settings, folder, server))
+        if settings.salvage:
+            _salvage(folder)
+        else:
+            _serve(settings, folder)
     except CannotRun as error:
-        sys.stderr.write(f"flowplane-engine: {error}\n")
+        # The code is for a control plane, which is not this process's parent and so never learns its exit status.
+        sys.stderr.write(f"flowplane-engine: {error} [{error.problem.code}]\n")
         sys.exit(error.problem.exit_code)
+
+
+def _serve(settings: Settings, folder: DataFolder) -> None:
+    folder.open()
+    disk = DataDisk(folder.path, settings.disk_reserve_bytes)
+    server = LogServer(folder.log)
+    try:
+        # On a full disk the node waits for space, and starts the server then.
+        if not disk.is_full:
+            server.start()
+    except OSError as error:
+        raise CannotRun(Problem.LOG_SERVER_FAILED, f"The log server cannot be started: {error}") from error
+    # These take as long as the log server's start, so both happen side by side.
+    import uvloop  # noqa: PLC0415
+
+    from flowplane_engine.node.process import serve  # noqa: PLC0415
+
+    uvloop.run(serve(settings, folder, disk, server))
+
+
+def _salvage(folder: DataFolder) -> None:
+    import uvloop  # noqa: PLC0415
+
+    from flowplane_engine.node.salvage import salvage  # noqa: PLC0415
+
+    sys.stdout.write(uvloop.run(salvage(folder)) + "\n")
 
 
 if __name__ == "__main__":

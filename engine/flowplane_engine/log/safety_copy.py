@@ -7,9 +7,10 @@ first, and put back when something is missing afterwards: they may still hold mo
 from __future__ import annotations
 
 import logging
-import os
 import shutil
 from typing import TYPE_CHECKING
+
+from flowplane_engine.files import rename_durably, sync
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -39,34 +40,24 @@ class SafetyCopy:
             shutil.rmtree(self._unfinished, ignore_errors=True)
             logger.warning("log_not_copied files=%d", len(error.args[0]))
         else:
-            self._rename(self._unfinished, self._copy)
+            for folder in self._unfinished.glob("**/"):
+                sync(folder)
+            rename_durably(self._unfinished, self._copy)
 
     def restore(self) -> None:
         """Put the files back, if there is a copy."""
         if self._copy.exists():
             shutil.rmtree(self._folder, ignore_errors=True)
-            self._rename(self._copy, self._folder)
+            rename_durably(self._copy, self._folder)
 
     def discard(self) -> None:
         """Delete the copy: the log is whole. From now on it may grow."""
         if self._copy.exists():
             # In one step, and for good: a part of the copy, or an old one, must never be put back.
-            self._rename(self._copy, self._unfinished)
+            rename_durably(self._copy, self._unfinished)
             shutil.rmtree(self._unfinished, ignore_errors=True)
-
-    def _rename(self, old: Path, new: Path) -> None:
-        old.rename(new)
-        folder = os.open(new.parent, os.O_RDONLY)
-        try:
-            os.fsync(folder)
-        finally:
-            os.close(folder)
 
 
 def _copy_durably(source: str, target: str) -> None:
     shutil.copy2(source, target)
-    file = os.open(target, os.O_RDONLY)
-    try:
-        os.fsync(file)
-    finally:
-        os.close(file)
+    sync(target)

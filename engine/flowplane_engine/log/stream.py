@@ -42,13 +42,15 @@ class Log:
         bytes: what the records take.
     """
 
-    def __init__(self, server: LogServer, name: str, last_position: int = 0) -> None:
-        """Use the stream of this name. It has had a record at `last_position`, as far as is known."""
+    def __init__(self, server: LogServer, last_position: int, partition: int = 1) -> None:
+        """Use the stream of a partition. It has had a record at `last_position`, as far as is known."""
         self.first_position = 1
         self.last_position = last_position
         self.bytes = 0
         self._server = server
-        self._name = name
+        self._name = f"partition-{partition}"
+        self._is_new = last_position == 0
+        self._is_whole = False
         self._client: LogClient | None = None
         self._connecting = asyncio.Lock()
 
@@ -59,6 +61,7 @@ class Log:
             LogDamaged: records are missing.
             LogUnavailable: the server does not serve it.
         """
+        self._is_whole = False
         try:
             state = await self._find_state(await self._connect())
         except RequestFailed as error:
@@ -67,17 +70,28 @@ class Log:
             raise LogUnavailable(f"the log server does not serve the log: {error}") from error
         self.first_position, self.last_position, self.bytes = state["first_seq"], state["last_seq"], state["bytes"]
 
-    async def read(self, after: int) -> AsyncIterator[tuple[int, bytes]]:
-        """Yield position and content of every record behind this position.
+    async def create(self) -> None:
+        """Open a new log whose records follow `last_position`, for a state that a snapshot holds. Raises as `open`."""
+        self._is_new = True
+        await self.open()
+
+    def confirm_whole(self) -> None:
+        """Note that all records were read. Until then `close` puts the files back as they were."""
+        self._is_whole = True
+        self._server.safety_copy.discard()
+
+    async def read(self, after: int, last: int) -> AsyncIterator[tuple[int, bytes]]:
+        """Yield position and content of the records behind one position, up to another.
 
         Raises:
             LogDamaged: one of them is missing.
             LogUnavailable: the server went away.
         """
         position = after
-        while position < self.last_position:
+        while position < last:
+            count = min(last - position, _READ_RECORDS)
             try:
-                records = await (await self._connect()).read(self._name, position + 1, _READ_RECORDS, _READ_BYTES)
+                records = await (await self._connect()).read(self._name, position + 1, count, _READ_BYTES)
             except RequestFailed as error:
                 await self._disconnect()
                 raise LogUnavailable(f"the log cannot be read: {error}") from error
@@ -144,6 +158,7 @@ class Log:
             "discard": "new",
             "num_replicas": 1,
             "deny_delete": True,
+            "first_seq": self.last_position + 1,
             # Records are read without a consumer, which the server would have to keep.
             "allow_direct": True,
         }
@@ -158,9 +173,14 @@ class Log:
                 await self._check_durability(address)
                 client = LogClient()
                 await client.connect(address, USER, self._server.password)
-                await self._find_state(client)
-                self._server.safety_copy.discard()
+                try:
+                    await self._find_state(client)
+                except BaseException:
+                    await client.close()
+                    raise
                 self._client = client
+                if self._is_whole:
+                    self.confirm_whole()
             return self._client
 
     async def _find_state(self, client: LogClient) -> dict[str, int]:
@@ -174,15 +194,14 @@ class Log:
         except RequestFailed as error:
             if error.code != STREAM_NOT_FOUND:
                 raise
-            if self.last_position > 0:
-                raise LogDamaged(f"it is gone, and had record {self.last_position}") from None
+            if not self._is_new:
+                raise LogDamaged(f"the log is gone, and had record {self.last_position}") from None
             stream = await client.request(f"$JS.API.STREAM.CREATE.{self._name}", self._configuration())
+        self._is_new = False
         state: dict[str, int] = stream["state"]
         state["first_seq"] = max(state["first_seq"], 1)
         if state["last_seq"] < self.last_position:
-            raise LogDamaged(f"it ends at record {state['last_seq']}, and had record {self.last_position}")
-        if missing := state["last_seq"] - state["first_seq"] + 1 - state["messages"]:
-            raise LogDamaged(f"{missing} records between {state['first_seq']} and {state['last_seq']} are missing")
+            raise LogDamaged(f"the log ends at record {state['last_seq']}, and had record {self.last_position}")
         return state
 
     async def _check_durability(self, address: str) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import mmap
 import os
@@ -10,6 +11,7 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.files import write_durably
 from flowplane_engine.node.problems import CannotRun, Problem
 
 if TYPE_CHECKING:
@@ -27,14 +29,15 @@ _POSITION = struct.Struct("<q")
 class DataFolder:
     """Belongs to one node at a time.
 
-    A lock is held by every process that has its file open. The log server inherits `log_lock`, so that no second one
+    A lock is held by every process that has its file open. The log server inherits `log.lock`, so that no second one
     can open the same log, even if the first has outlived its node.
     """
 
     def __init__(self, path: Path) -> None:
         """Name the folder; `open` makes and locks it."""
         self.path = path
-        self.log_lock = -1
+        self.log = path / "log"
+        self.snapshots = path / "snapshots"
 
     def open(self) -> None:
         """Make the folder if it is missing, and take it.
@@ -45,13 +48,12 @@ class DataFolder:
         try:
             self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
             self._lock("node.lock", wait_seconds=0)
-            self.log_lock = self._lock("log.lock", wait_seconds=_LOG_LOCK_SECONDS)
+            os.set_inheritable(self._lock("log.lock", wait_seconds=_LOG_LOCK_SECONDS), True)
             self._check_format()
             self._last_position = self._open_last_position()
         except OSError as error:
-            raise CannotRun(
-                Problem.FOLDER_NOT_WRITABLE, f"The folder {self.path} cannot be used: {error.strerror}."
-            ) from error
+            problem = Problem.DISK_FULL if error.errno == errno.ENOSPC else Problem.FOLDER_NOT_WRITABLE
+            raise CannotRun(problem, f"The folder {self.path} cannot be used: {error.strerror}.") from error
 
     def _lock(self, name: str, wait_seconds: float) -> int:
         file = os.open(self.path / name, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -69,7 +71,7 @@ class DataFolder:
         try:
             found = int(path.read_text())
         except FileNotFoundError:
-            path.write_text(f"{FORMAT}\n")
+            write_durably(path, b"%d\n" % FORMAT)
             return
         except ValueError:
             raise CannotRun(Problem.DATA_DAMAGED, f"{path} does not hold the number of a format.") from None
@@ -86,7 +88,8 @@ class DataFolder:
         file = os.open(self.path / "position", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
             if os.fstat(file).st_size < _POSITION.size:
-                os.ftruncate(file, _POSITION.size)
+                # Written, not only sized: to fill a hole through the map would end the process on a full disk.
+                os.write(file, _POSITION.pack(0))
             return mmap.mmap(file, _POSITION.size)
         finally:
             os.close(file)

@@ -9,7 +9,7 @@ import asyncio
 import json
 import socket
 import stat
-from contextlib import suppress
+from contextlib import chdir, suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -114,7 +114,9 @@ def _open_socket(path: Path) -> socket.socket:
             path.unlink()
     listener = socket.socket(socket.AF_UNIX)
     try:
-        listener.bind(str(path))
+        # The name that a socket is bound to has 107 bytes at most.
+        with chdir(path.parent):
+            listener.bind(path.name)
         path.chmod(0o600)
     except OSError:
         listener.close()

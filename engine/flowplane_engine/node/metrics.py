@@ -9,6 +9,8 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4 as CONTENT_TYPE
 from prometheus_client.registry import Collector
 
+from flowplane_engine.core.instances import Incident
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
@@ -22,7 +24,6 @@ GAUGES = {
     "log_bytes": "Size of the log",
     "disk_free_bytes": "Free space on the disk of the data",
     "clock_ahead_ms": "How far the engine's time is ahead of the machine's clock",
-    "incidents": "Open incidents",
 }
 COUNTERS = {
     "commands": "Commands that were run",
@@ -42,7 +43,10 @@ class _NodeCollector(Collector):
 
     def collect(self) -> Iterator[Metric]:
         state, partition = self._node.partition.engine.state, self._node.partition
-        yield GaugeMetricFamily("flowplane_engine_ready", "Whether commands are taken", value=partition.is_leading)
+        is_ready = self._status["state"] == "serving"
+        yield GaugeMetricFamily("flowplane_engine_ready", "Whether commands are taken", value=is_ready)
+        incidents = sum(type(wait) is Incident for wait in state.waits.values())
+        yield GaugeMetricFamily("flowplane_engine_incidents", "Open incidents", value=incidents)
         for name, text in GAUGES.items():
             yield GaugeMetricFamily(f"flowplane_engine_{name}", text, value=self._status[name])
         yield GaugeMetricFamily(

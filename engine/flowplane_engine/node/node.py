@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.log.errors import AnotherWriter, LogDamaged, LogUnavailable
 from flowplane_engine.node.clock import EngineClock
-from flowplane_engine.node.failures import describe_failure
+from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.partition import MemoryInvalid, Partition
 from flowplane_engine.node.problems import CannotRun, Problem
-from flowplane_engine.node.records import RecordReader, RecordWriter, StoredBatch, UnknownRecord
+from flowplane_engine.node.records import RecordWriter, UnknownRecord
+from flowplane_engine.node.replay import Replay
 from flowplane_engine.node.snapshots import SnapshotFolder
 from flowplane_engine.node.snapshotting import Snapshotting
 
@@ -44,7 +45,7 @@ class Node:
         self._folder = folder
         self._disk = disk
         self._log = log
-        self._snapshots = SnapshotFolder(folder.path / "snapshots")
+        self._snapshots = SnapshotFolder(folder.snapshots)
         self._snapshotting = Snapshotting(self._snapshots, log, disk)
         self._writer = RecordWriter(secrets.randbits(63))
         self._is_stopping = False
@@ -57,7 +58,7 @@ class Node:
         if self._is_stopping:
             return "stopping"
         if self.partition.is_leading:
-            return "serving"
+            return "blocked" if self._disk.is_full else "serving"
         return "starting" if self.problem is None else "blocked"
 
     @property
@@ -82,7 +83,8 @@ class Node:
             Unavailable: commands are not taken.
             SnapshotFailed: it was not written.
         """
-        self.partition.check_leading()
+        if self.state != "serving":
+            raise Unavailable("The node takes no commands now.")
         wanted = self._snapshotting.request()
         self.partition.request_commit()
         return await asyncio.shield(wanted)
@@ -97,11 +99,13 @@ class Node:
         """
         try:
             failed_item = 0
-            while not self._is_stopping:
+            while await self._wait_for_space():
                 failed_item = await self._lead_once(failed_item)
         except LogDamaged as error:
             raise CannotRun(
-                Problem.DATA_DAMAGED, f"The log in {self._folder.path} is damaged: {error}. Nothing was deleted."
+                Problem.DATA_DAMAGED,
+                f"The data in {self._folder.path} is damaged: {error}. Nothing was deleted. "
+                "Restore a copy of the folder, or use --salvage to keep what can still be read.",
             ) from error
         except UnknownRecord as error:
             raise CannotRun(
@@ -114,7 +118,6 @@ class Node:
     async def _lead_once(self, failed_item: int) -> int:
         """Read the log, and lead until memory may differ from it. Return what failed then, 0 for nothing."""
         try:
-            await self._wait_for_space()
             engine = await self._load()
             self.problem = None
             if self._is_stopping:
@@ -133,13 +136,14 @@ class Node:
             await self._snapshotting.cancel()
         return 0
 
-    async def _wait_for_space(self) -> None:
-        """Return once the log server can start: on a full disk it would fail in many ways."""
+    async def _wait_for_space(self) -> bool:
+        """Wait while the disk is full, where the log server would fail in many ways. Return False after `stop`."""
         while self._disk.is_full and not self._is_stopping:
             if self.problem is not Problem.DISK_FULL:
                 logger.error("node_blocked problem=%s free_bytes=%d", Problem.DISK_FULL.code, self._disk.free_bytes)
                 self.problem = Problem.DISK_FULL
             await asyncio.sleep(_RETRY_SECONDS)
+        return not self._is_stopping
 
     def stop(self) -> None:
         """Write what is open, and let `run` return."""
@@ -161,26 +165,15 @@ class Node:
             gc.enable()
 
     async def _read(self) -> Engine:
-        log = self._log
-        await log.open()
-        snapshot = self._snapshots.load_newest()
-        position = snapshot.position if snapshot is not None else 0
-        if not log.first_position - 1 <= position <= log.last_position:
-            raise LogDamaged(
-                f"it holds records {log.first_position} to {log.last_position}, and the snapshot ends at {position}"
-            )
-        engine = Engine.restore(snapshot.state) if snapshot is not None else Engine()
-        del snapshot
-        self._snapshotting.restart_count()
-        reader = RecordReader()
-        async for found, record in log.read(position):
-            self._snapshotting.note_written(len(record))
-            batch = reader.read(record)
-            if batch is not None:
-                _apply(engine, batch, found)
-        self.clock.continue_from(engine.state.now)
-        logger.info("log_read from=%d to=%d", position, log.last_position)
-        return engine
+        await self._log.open()
+        replay = Replay(self._snapshots.load_newest())
+        await replay.read(self._log)
+        self._log.confirm_whole()
+        self._snapshots.set_damaged_aside()
+        self._snapshotting.restart_count(replay.read_bytes)
+        self.clock.continue_from(replay.engine.state.now)
+        logger.info("log_read from=%d to=%d", self.snapshot_position, replay.position)
+        return replay.engine
 
     async def _write(self, batch: Batch) -> None:
         records = self._writer.split(batch.time, batch.events) if batch.events else []
@@ -190,11 +183,3 @@ class Node:
             await self._log.append(record)
             self._snapshotting.note_written(len(record))
         self._folder.last_position = self._log.last_position
-
-
-def _apply(engine: Engine, batch: StoredBatch, position: int) -> None:
-    try:
-        engine.apply_all(batch.events)
-    except Exception as error:  # noqa: BLE001 - whatever it is, its own message may hold workflow data
-        raise LogDamaged(f"record {position} cannot be applied, {describe_failure(error)}") from None
-    engine.state.now = max(engine.state.now, batch.time)

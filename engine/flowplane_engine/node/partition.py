@@ -136,9 +136,9 @@ class Partition:
             result = self.execute(command, *args, **kwargs)
         except CommandRejected:
             # The reason may be an event that is not on disk yet, such as the same command from another caller.
-            await self._wait_for_disk()
+            await self.wait_for_disk()
             raise
-        await self._wait_for_disk()
+        await self.wait_for_disk()
         return result
 
     async def create_and_wait(
@@ -197,6 +197,15 @@ class Partition:
             self._wake.set()
             logger.error("command_failed command=%s reason=%s", command.__name__, describe_failure(error))
             raise CommandFailed from None
+
+    async def wait_for_disk(self) -> None:
+        """Return once everything that is in memory now is on disk."""
+        if not self.engine.events and not self._is_writing:
+            return
+        future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._callers.append(future)
+        self._wake.set()
+        await future
 
     def request_commit(self) -> None:
         """Have the open batch written as soon as the one before it is on disk."""
@@ -278,15 +287,6 @@ class Partition:
                 "The node's disk is nearly full, so nothing new can begin. What is running can be completed."
             )
         self._open_bytes += size
-
-    async def _wait_for_disk(self) -> None:
-        """Return once everything that is in memory now is on disk."""
-        if not self.engine.events and not self._is_writing:
-            return
-        future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._callers.append(future)
-        self._wake.set()
-        await future
 
     def _close_batch(self) -> Batch:
         """Hand out jobs, and begin a new open batch."""

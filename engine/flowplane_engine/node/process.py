@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import signal
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.gateway import methods
 from flowplane_engine.log.stream import Log
-from flowplane_engine.node.disk import DataDisk
 from flowplane_engine.node.management import ManagementServer
 from flowplane_engine.node.node import Node
 from flowplane_engine.node.problems import CannotRun, Problem
@@ -19,20 +19,22 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from flowplane_engine.log.server import LogServer
+    from flowplane_engine.node.disk import DataDisk
     from flowplane_engine.node.folder import DataFolder
     from flowplane_engine.node.settings import Settings
+
+logger = logging.getLogger(__name__)
 
 _GRACE_SECONDS: Final = 2.0
 
 
-async def serve(settings: Settings, folder: DataFolder, log_server: LogServer) -> None:
+async def serve(settings: Settings, folder: DataFolder, disk: DataDisk, log_server: LogServer) -> None:
     """Run the node until SIGTERM or SIGINT.
 
     Raises:
         CannotRun: it cannot start, or its data cannot be read.
     """
-    disk = DataDisk(folder.path, settings.disk_reserve_bytes)
-    node = Node(folder, Log(log_server, "partition-1", folder.last_position), disk)
+    node = Node(folder, Log(log_server, folder.last_position), disk)
     management = ManagementServer(NodeStatus(node, disk).routes)
     server = RpcServer(methods(node.partition, lambda: _find_address(settings, server), _make_token_check(settings)))
     await management.start(settings.management)
@@ -43,6 +45,13 @@ async def serve(settings: Settings, folder: DataFolder, log_server: LogServer) -
             Problem.ADDRESS_NOT_AVAILABLE,
             f"Cannot listen on {settings.listen.host}:{settings.listen.port}: {error.strerror}.",
         ) from error
+    logger.info(
+        "listening address=%s:%d tls=%s tokens=%s",
+        settings.listen.host,
+        server.port,
+        "on" if settings.tls_key else "off",
+        "on" if settings.token_keys else "off",
+    )
     running = asyncio.create_task(node.run())
     await _wait_for_end(running)
     node.partition.jobs.end_waits()

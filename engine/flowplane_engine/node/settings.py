@@ -42,6 +42,7 @@ class Settings:
     token_keys: Path | None
     audience: str
     disk_reserve_bytes: int
+    salvage: bool
 
 
 class _Parser(argparse.ArgumentParser):
@@ -54,7 +55,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
     """Return the settings; an option wins over its environment variable. End the process when one is wrong."""
     parser = _Parser(
         prog="flowplane-engine",
-        description="Run a node of the engine. Each option can also be set by an environment variable: "
+        description="Run a node of the engine. Each option with a value can also be set by an environment variable: "
         f"--data is {PREFIX}DATA, and so on.",
         allow_abbrev=False,
     )
@@ -79,6 +80,9 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         type=_parse_megabytes,
         default=str(DEFAULT_RESERVE_BYTES // MEGABYTE),
     )
+    parser.add_argument(
+        "--salvage", action="store_true", help="give up what stands behind the damage in a damaged log, and exit"
+    )
     parser.add_argument("--version", action="version", version=__version__)
     given = parser.parse_args(sys.argv[1:] if arguments is None else arguments)
     if given.data is None:
@@ -97,6 +101,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         token_keys=given.token_keys,
         audience=given.audience or "",
         disk_reserve_bytes=given.disk_reserve,
+        salvage=given.salvage,
     )
 
 

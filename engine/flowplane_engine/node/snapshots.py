@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from flowplane_engine.files import rename_durably
 from flowplane_engine.node.disk import FULL_BYTES
 from flowplane_engine.node.folder import FORMAT
 from flowplane_engine.node.problems import CannotRun, Problem
@@ -21,8 +22,10 @@ logger = logging.getLogger(__name__)
 # The second one is for the day when the first turns out to be damaged.
 KEPT: Final = 2
 
-# What the file is, its format, the position, and the length and checksum of the state that follows.
-_HEADER = struct.Struct("<8sIQQ32s")
+# What the file is, its format and its position. The state follows, and then the SHA-256 of both. Later formats keep
+# this frame, so that a damaged file can be told from a newer one.
+_HEADER = struct.Struct("<8sIQ")
+_CHECKSUM_BYTES: Final = 32
 _MAGIC: Final = b"fpsnap\r\n"
 
 
@@ -44,13 +47,15 @@ class SnapshotFolder:
     def __init__(self, path: Path) -> None:
         """Use this folder; it is made with the first snapshot."""
         self._path = path
+        self._damaged: list[int] = []
         for left in path.glob("*.new"):
             left.unlink()
 
     @property
     def positions(self) -> list[int]:
         """The positions of all snapshots, the newest first."""
-        return sorted((int(file.stem) for file in self._path.glob("*.snapshot")), reverse=True)
+        names = (file.stem for file in self._path.glob("*.snapshot"))
+        return sorted((int(name) for name in names if name.isdecimal()), reverse=True)
 
     def load_newest(self) -> Snapshot | None:
         """Return the newest snapshot that is whole, or None.
@@ -58,19 +63,21 @@ class SnapshotFolder:
         Raises:
             CannotRun: a later release wrote it.
         """
-        damaged: list[int] = []
+        self._damaged = []
         for position in self.positions:
             try:
-                snapshot = Snapshot(position, self._read(position))
+                return Snapshot(position, self._read(position))
             except (OSError, _Damaged) as error:
                 logger.error("snapshot_damaged position=%d reason=%s", position, error)
-                damaged.append(position)
-            else:
-                for each in damaged:
-                    # Kept for whoever looks into it, and no longer counted.
-                    self._file(each).rename(self._path / f"{each:020}.damaged")
-                return snapshot
+                self._damaged.append(position)
         return None
+
+    def set_damaged_aside(self) -> None:
+        """Stop counting the snapshots that `load_newest` could not read. Their files stay for an operator."""
+        for position in self._damaged:
+            file = self._file(position)
+            file.rename(file.with_suffix(".damaged"))
+        self._damaged = []
 
     def write(self, position: int, state: bytes) -> None:
         """Write a snapshot beside the others; it counts once `publish` has given it its name."""
@@ -78,25 +85,25 @@ class SnapshotFolder:
         if shutil.disk_usage(self._path).free < len(state) + FULL_BYTES:
             # To try would take the space that the log needs.
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-        header = _HEADER.pack(_MAGIC, FORMAT, position, len(state), hashlib.sha256(state).digest())
+        header = _HEADER.pack(_MAGIC, FORMAT, position)
+        checksum = hashlib.sha256(header)
+        checksum.update(state)
         with self._new_file(position).open("wb") as file:
-            file.write(header)
-            file.write(state)
+            file.writelines((header, state, checksum.digest()))
             file.flush()
             os.fsync(file.fileno())
 
     def publish(self, position: int) -> int:
-        """Make a written snapshot count, and delete those beyond two. Return the position of the oldest one kept."""
-        self._new_file(position).replace(self._file(position))
-        folder = os.open(self._path, os.O_RDONLY)
-        try:
-            os.fsync(folder)
-        finally:
-            os.close(folder)
+        """Make a written snapshot count, and delete those beyond two.
+
+        Returns:
+            The position up to which the log is not needed, even if this snapshot gets damaged.
+        """
+        rename_durably(self._new_file(position), self._file(position))
         positions = self.positions
         for superfluous in positions[KEPT:]:
             self._file(superfluous).unlink()
-        return positions[:KEPT][-1]
+        return positions[KEPT - 1] if len(positions) >= KEPT else 0
 
     def discard(self, position: int) -> None:
         """Delete a written snapshot that must not count."""
@@ -113,15 +120,13 @@ class SnapshotFolder:
         return self._path / f"{position:020}.new"
 
     def _read(self, position: int) -> bytes:
-        content = self._file(position).read_bytes()
-        if len(content) < _HEADER.size:
-            raise _Damaged("too short")
-        magic, written_format, found_position, length, checksum = _HEADER.unpack_from(content)
+        whole = memoryview(self._file(position).read_bytes())
+        content, checksum = whole[:-_CHECKSUM_BYTES], whole[-_CHECKSUM_BYTES:]
+        if len(content) < _HEADER.size or hashlib.sha256(content).digest() != checksum:
+            raise _Damaged("checksum differs")
+        magic, written_format, found_position = _HEADER.unpack_from(content)
         if magic != _MAGIC or found_position != position:
-            raise _Damaged("no snapshot")
+            raise _Damaged("no snapshot of this position")
         if written_format > FORMAT:
             raise CannotRun(Problem.NEWER_FORMAT, f"A later release of the engine wrote {self._file(position)}.")
-        state = content[_HEADER.size :]
-        if len(state) != length or hashlib.sha256(state).digest() != checksum:
-            raise _Damaged("checksum differs")
-        return state
+        return bytes(content[_HEADER.size :])

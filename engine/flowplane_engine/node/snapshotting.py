@@ -47,14 +47,14 @@ class Snapshotting:
         """The position of the newest snapshot; 0 without one."""
         return max(self._snapshots.positions, default=0)
 
-    def restart_count(self) -> None:
-        """Begin to count anew what stands in the log behind the newest snapshot."""
-        self._written_bytes = 0
+    def restart_count(self, log_bytes: int) -> None:
+        """Begin to count anew, with what stands in the log behind the newest snapshot."""
+        self._written_bytes = log_bytes
         position = self.position
-        self._disk.snapshot_bytes = self._snapshots.size(position) if position else 0
+        self._disk.snapshot_bytes = log_bytes + (self._snapshots.size(position) if position else 0)
 
     def note_written(self, size: int) -> None:
-        """Count what was written to the log, or read from it, behind the newest snapshot."""
+        """Count what was written to the log behind the newest snapshot."""
         self._written_bytes += size
         # It can hold no more than the last one and what was written since.
         self._disk.snapshot_bytes += size
@@ -79,8 +79,12 @@ class Snapshotting:
         await self.cancel()
         position = self._log.last_position
         if position > self.position:
-            self._snapshots.write(position, engine.snapshot())
-            await self._publish(position)
+            try:
+                self._snapshots.write(position, engine.snapshot())
+                await self._publish(position)
+            except OSError as error:
+                # The log holds everything, so the next start only takes longer.
+                logger.error("snapshot_failed position=%d reason=%s", position, describe_failure(error))
 
     async def cancel(self) -> None:
         """Give up a snapshot that is being written."""
@@ -118,7 +122,8 @@ class Snapshotting:
             self._running = None
 
     async def _publish(self, position: int) -> None:
-        oldest = self._snapshots.publish(position)
+        unneeded = self._snapshots.publish(position)
         self._disk.snapshot_bytes = self._snapshots.size(position) + self._written_bytes
         logger.info("snapshot_taken position=%d", position)
-        await self._log.delete_before(oldest + 1)
+        if unneeded >= self._log.first_position:
+            await self._log.delete_before(unneeded + 1)

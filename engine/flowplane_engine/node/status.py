@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import time
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from flowplane_engine import __version__
-from flowplane_engine.core.instances import Incident
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.folder import FORMAT
 from flowplane_engine.node.management import Answer, json_answer
+from flowplane_engine.node.problems import Problem
 from flowplane_engine.node.snapshotting import SnapshotFailed
 
 if TYPE_CHECKING:
@@ -19,8 +18,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.disk import DataDisk
     from flowplane_engine.node.node import Node
 
-# Incidents are found among all that instances wait for, which may take some milliseconds.
-_COUNT_SECONDS: Final = 2.0
+_NOT_READY = json_answer({"error": "not_ready"}, HTTPStatus.SERVICE_UNAVAILABLE)
 
 
 class NodeStatus:
@@ -30,8 +28,6 @@ class NodeStatus:
         """Tell of this node."""
         self._node = node
         self._disk = disk
-        self._incidents = 0
-        self._counted_at = float("-inf")
 
     @property
     def routes(self) -> dict[tuple[str, str], Callable[[], Awaitable[Answer]]]:
@@ -40,6 +36,7 @@ class NodeStatus:
             ("GET", "/healthz"): self._tell_alive,
             ("GET", "/readyz"): self._tell_ready,
             ("GET", "/status"): self._tell_status,
+            ("GET", "/usage"): self._tell_usage,
             ("GET", "/metrics"): self._tell_metrics,
             ("POST", "/snapshot"): self._take_snapshot,
         }
@@ -48,14 +45,14 @@ class NodeStatus:
         return json_answer({"alive": True})
 
     async def _tell_ready(self) -> Answer:
-        is_ready = self._node.partition.is_leading
+        is_ready = self._node.state == "serving"
         return json_answer({"ready": is_ready}, HTTPStatus.OK if is_ready else HTTPStatus.SERVICE_UNAVAILABLE)
 
     async def _tell_status(self) -> Answer:
         return json_answer(self.describe())
 
     def describe(self) -> dict[str, Any]:
-        """Return all that the control plane may know."""
+        """Return how the node is."""
         node = self._node
         return {
             "version": __version__,
@@ -67,23 +64,25 @@ class NodeStatus:
             "log_bytes": node.log_bytes,
             "disk_free_bytes": self._disk.free_bytes,
             "clock_ahead_ms": node.clock.ahead_ms,
-            "incidents": self._count_incidents(),
-            # Empty until the log is read.
-            "instances_started": sorted(node.partition.engine.state.started_by_hour.items()),
         }
 
     def _find_reason(self) -> str:
+        if self._disk.is_full:
+            return Problem.DISK_FULL.code
         if self._node.problem is not None:
             return self._node.problem.code
         return "disk_low" if self._disk.is_low else ""
 
-    def _count_incidents(self) -> int:
-        now = time.monotonic()
-        if now - self._counted_at >= _COUNT_SECONDS:
-            waits = self._node.partition.engine.state.waits
-            self._incidents = sum(type(wait) is Incident for wait in waits.values())
-            self._counted_at = now
-        return self._incidents
+    async def _tell_usage(self) -> Answer:
+        partition = self._node.partition
+        try:
+            partition.check_leading()
+            counts = sorted(partition.engine.state.started_by_hour.items())
+            # A count that was told is billed, so no kill may take it back.
+            await partition.wait_for_disk()
+        except Unavailable:
+            return _NOT_READY
+        return json_answer({"instances_started": counts})
 
     async def _tell_metrics(self) -> Answer:
         # Only nodes that are scraped pay for the library.
@@ -95,6 +94,6 @@ class NodeStatus:
         try:
             return json_answer({"position": await self._node.take_snapshot()})
         except Unavailable:
-            return json_answer({"error": "not_ready"}, HTTPStatus.SERVICE_UNAVAILABLE)
+            return _NOT_READY
         except SnapshotFailed:
             return json_answer({"error": "snapshot_failed"}, HTTPStatus.INTERNAL_SERVER_ERROR)

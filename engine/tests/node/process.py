@@ -20,6 +20,12 @@ ROOT = Path(__file__).parents[2]
 ONE_TASK = process(start(), service_task("pay"), end())
 
 
+def run_command(*options):
+    """Run the engine's command to its end."""
+    command = [sys.executable, "-m", "flowplane_engine", *map(str, options)]
+    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=100, check=False)
+
+
 class UnixConnection(http.client.HTTPConnection):
     def __init__(self, path):
         super().__init__("localhost", timeout=30)
@@ -34,7 +40,7 @@ class UnixConnection(http.client.HTTPConnection):
 class NodeProcess:
     """A node on a free port, with its data in a folder that outlives it."""
 
-    def __init__(self, folder, *options, program=("-m", "flowplane_engine")):
+    def __init__(self, folder, *options, program=("-m", "flowplane_engine"), wrapper=()):
         self.folder = folder
         # Paths of sockets must be short.
         self._beside = tempfile.TemporaryDirectory(prefix="node")
@@ -42,6 +48,12 @@ class NodeProcess:
         self._errors = Path(self._beside.name) / "errors"
         self._options = options
         self._program = program
+        self._wrapper = wrapper
+        # Bound and not listening: the node can listen there, and the system gives the port to nobody else meanwhile.
+        self._reserved = socket.socket()
+        self._reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        self._reserved.bind(("127.0.0.1", 0))
+        self.port = self._reserved.getsockname()[1]
         self.process = None
         self.channel = None
 
@@ -51,21 +63,31 @@ class NodeProcess:
 
     def __exit__(self, *_):
         self.kill()
+        self._reserved.close()
         self._beside.cleanup()
 
     # Its life ---------------------------------------------------------------------------------------------------------
 
     def launch(self, *program):
         """Start the process without waiting for it."""
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.port = free.getsockname()[1]
         address = f"127.0.0.1:{self.port}"
         command = [sys.executable, *(program or self._program), "--data", str(self.folder), "--listen", address]
         command += ["--management", f"unix:{self.socket}", *self._options]
         with self._errors.open("ab") as errors:
-            self.process = subprocess.Popen(command, cwd=ROOT, stderr=errors)
-        self.channel = grpc.insecure_channel(address, options=[("grpc.initial_reconnect_backoff_ms", 50)])
+            self.process = subprocess.Popen([*self._wrapper, *command], cwd=ROOT, stderr=errors)
+        self.channel = self.connect()
         self.gateway = gateway_pb2_grpc.GatewayStub(self.channel)
+
+    def connect(self):
+        options = {"initial_reconnect_backoff_ms": 50, "max_reconnect_backoff_ms": 100, "use_local_subchannel_pool": 1}
+        return grpc.insecure_channel(
+            f"127.0.0.1:{self.port}", [(f"grpc.{key}", value) for key, value in options.items()]
+        )
+
+    def fail_to_start(self):
+        """Start a node that cannot run, and return its exit code and last line."""
+        self.launch()
+        return self.wait(), self.errors.splitlines()[-1]
 
     def start(self, *program):
         self.launch(*program)
@@ -124,7 +146,7 @@ class NodeProcess:
         return json.loads(self.ask("/status")[1])
 
     def instances_started(self):
-        return sum(count for _, count in self.status()["instances_started"])
+        return sum(count for _, count in json.loads(self.ask("/usage")[1])["instances_started"])
 
     def deploy(self, *files):
         resources = [pb.Resource(name="model.bpmn", content=file) for file in files or (ONE_TASK,)]
@@ -135,6 +157,10 @@ class NodeProcess:
             bpmnProcessId=process_id, version=-1, variables=json.dumps(variables or {})
         )
         return self.gateway.CreateProcessInstance(request, **options).processInstanceKey
+
+    def waiting_instances(self):
+        """Return the instances whose job is on offer. The jobs are taken."""
+        return {job.processInstanceKey for job in self.take_jobs()}
 
     def take_jobs(self, job_type="pay", limit=100_000, timeout_ms=600_000, wait_ms=-1):
         """Activate all jobs there are, and return them."""

@@ -60,7 +60,7 @@ def test_a_log_server_killed_on_the_way_to_the_disk(node, trigger, point):
     assert node.instances_started() == len(acknowledged) == 5
     node.kill()
     node.start()
-    assert {job.processInstanceKey for job in node.take_jobs()} == acknowledged
+    assert node.waiting_instances() == acknowledged
     assert node.instances_started() == 5
 
 
@@ -104,7 +104,7 @@ def test_a_kill_while_a_snapshot_is_taken(node, trigger, point, victim):
     assert not trigger.exists()
     node.start()
 
-    assert {job.processInstanceKey for job in node.take_jobs()} == keys
+    assert node.waiting_instances() == keys
     assert node.instances_started() == len(keys)
 
 
@@ -125,4 +125,4 @@ def test_a_kill_during_the_start(node, trigger, point, victim):
         start(node, point, victim, trigger)
     assert not trigger.exists()
 
-    assert {job.processInstanceKey for job in node.take_jobs()} == keys
+    assert node.waiting_instances() == keys

@@ -6,13 +6,6 @@ import signal
 import psutil
 import pytest
 from tests.node.pages import unwritten_pages
-from tests.node.process import NodeProcess
-
-
-@pytest.fixture
-def node(tmp_path):
-    with NodeProcess(tmp_path / "data") as node:
-        yield node
 
 
 def test_everything_is_there_after_a_clean_stop(node):
@@ -24,7 +17,7 @@ def test_everything_is_there_after_a_clean_stop(node):
 
     status = node.status()
     assert status["snapshot_position"] == status["position"] > 0
-    assert {job.processInstanceKey for job in node.take_jobs()} == keys
+    assert node.waiting_instances() == keys
     assert node.instances_started() == 5
 
 
@@ -36,7 +29,7 @@ def test_everything_is_there_after_a_kill(node):
     node.start()
 
     assert node.status()["snapshot_position"] == 0
-    assert {job.processInstanceKey for job in node.take_jobs()} == keys
+    assert node.waiting_instances() == keys
     assert node.instances_started() == 5
 
 
@@ -63,7 +56,7 @@ def test_a_log_server_that_is_killed_alone_comes_back_and_no_caller_notices(node
 
     node.kill()
     node.start()
-    assert {job.processInstanceKey for job in node.take_jobs()} == keys
+    assert node.waiting_instances() == keys
     assert len(keys) == 4
 
 

@@ -1,0 +1,32 @@
+"""Changes of files that survive a power failure."""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+
+def sync(path: Path | str) -> None:
+    """Return once a file's content, or a folder's list of names, is on the disk."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def rename_durably(old: Path, new: Path) -> None:
+    """Rename a file or folder within its folder."""
+    old.replace(new)
+    sync(new.parent)
+
+
+def write_durably(path: Path, content: bytes) -> None:
+    """Write a file whole or not at all."""
+    unfinished = path.with_suffix(".new")
+    unfinished.write_bytes(content)
+    sync(unfinished)
+    rename_durably(unfinished, path)

@@ -1,0 +1,64 @@
+"""Makes the engine's state again: from a snapshot, and the records that follow it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.engine import Engine
+from flowplane_engine.log.errors import LogDamaged
+from flowplane_engine.node.failures import describe_failure
+from flowplane_engine.node.records import RecordReader
+
+if TYPE_CHECKING:
+    from flowplane_engine.log.stream import Log
+    from flowplane_engine.node.snapshots import Snapshot
+
+
+class RecordNotApplied(LogDamaged):
+    """A record is whole, but its events do not fit the state. Some of them may have been applied."""
+
+
+class Replay:
+    """One pass over a log.
+
+    Attributes:
+        position: the last record that was read, or the snapshot's.
+        read_bytes: the size of the records that were read.
+    """
+
+    def __init__(self, snapshot: Snapshot | None) -> None:
+        """Begin with a snapshot, or with nothing."""
+        self.engine = Engine() if snapshot is None else Engine.restore(snapshot.state)
+        self.position = 0 if snapshot is None else snapshot.position
+        self.read_bytes = 0
+
+    async def read(self, log: Log) -> None:
+        """Apply all further records of an open log.
+
+        Raises:
+            LogDamaged: a record is missing. The records before it are applied.
+            RecordNotApplied, UnknownRecord, LogUnavailable: the engine must not be used.
+        """
+        if not log.first_position - 1 <= self.position <= log.last_position:
+            raise LogDamaged(
+                f"the log holds records {log.first_position} to {log.last_position}, "
+                f"and the snapshots that can be read end at {self.position}"
+            )
+        snapshot_position = self.position
+        await self._apply(log)
+        # The state does not need the earlier records. But after a crash the server cuts off a damaged one with all
+        # that follows it in its file, so nothing may be written behind it.
+        async for _ in log.read(log.first_position - 1, snapshot_position):
+            pass
+
+    async def _apply(self, log: Log) -> None:
+        reader = RecordReader()
+        async for position, record in log.read(self.position, log.last_position):
+            if (batch := reader.read(record)) is not None:
+                try:
+                    self.engine.apply_all(batch.events)
+                except Exception as error:  # noqa: BLE001 - whatever it is, its own message may hold workflow data
+                    raise RecordNotApplied(f"record {position} cannot be applied, {describe_failure(error)}") from None
+                self.engine.state.now = batch.time
+            self.position = position
+            self.read_bytes += len(record)

@@ -1,0 +1,204 @@
+"""Damaged files and files of a later release: the node keeps all it can, and never serves with a silent gap."""
+
+import hashlib
+import shutil
+
+import pytest
+from tests.node.process import run_command
+
+DAMAGED, NEWER = 6, 5
+
+
+def create(node, *marks):
+    return {node.create({"mark": f"<{mark}>"}) for mark in marks}
+
+
+def snapshots(node):
+    return sorted(node.folder.glob("snapshots/*.snapshot"))
+
+
+def block(node):
+    (file,) = node.folder.glob("log/jetstream/LOG/streams/*/msgs/*.blk")
+    return file
+
+
+def flip(file, at):
+    content = bytearray(file.read_bytes())
+    content[at] ^= 0x10
+    file.write_bytes(content)
+
+
+def flip_record(node, mark):
+    flip(block(node), block(node).read_bytes().index(f"<{mark}>".encode()))
+
+
+def cut_in_record(node, mark):
+    content = block(node).read_bytes()
+    block(node).write_bytes(content[: content.index(f"<{mark}>".encode())])
+
+
+def crash(node):
+    """End node and log server so that neither closes its files."""
+    server = node.log_server()
+    server.kill()
+    node.kill()
+    server.wait(30)
+
+
+def kill_node(node):
+    """End the node alone, upon which its log server closes its files."""
+    server = node.log_server()
+    node.kill()
+    server.wait(30)
+
+
+@pytest.mark.parametrize("count", [1, 3])
+@pytest.mark.parametrize(
+    "damage",
+    [lambda file: flip(file, -40), lambda file: flip(file, 9), lambda file: file.write_bytes(b"")],
+    ids=["in the state", "in the number of the format", "empty"],
+)
+def test_the_log_makes_up_for_a_damaged_snapshot(node, damage, count):
+    node.deploy()
+    keys = set()
+    for number in range(count):
+        keys |= create(node, number)
+        node.ask("/snapshot", "POST")
+    node.stop()
+    newest = snapshots(node)[-1]
+    damage(newest)
+
+    node.start()
+
+    assert node.waiting_instances() == keys
+    assert node.instances_started() == count
+    assert newest.with_suffix(".damaged").exists()
+
+
+def test_without_a_whole_snapshot_a_log_that_was_cut_is_refused(node):
+    node.deploy()
+    node.ask("/snapshot", "POST")
+    keys = create(node, 1)
+    node.stop()
+    for file in snapshots(node):
+        flip(file, -40)
+
+    code, line = node.fail_to_start()
+
+    assert (code, line.split()[-1]) == (DAMAGED, "[data_damaged]")
+    flip(snapshots(node)[0], -40)
+    node.start()
+    assert node.waiting_instances() == keys
+
+
+@pytest.mark.parametrize("end", [crash, kill_node])
+@pytest.mark.parametrize("damage", [flip_record, cut_in_record])
+def test_a_damaged_log_is_refused_untouched_and_can_be_salvaged(node, damage, end):
+    node.deploy()
+    kept, lost = create(node, 1, 2), create(node, 3, 4)
+    end(node)
+    damage(node, 3)
+    found = block(node).read_bytes()
+
+    for _ in range(2):
+        code, line = node.fail_to_start()
+        assert code == DAMAGED
+        assert "--salvage" in line
+        assert block(node).read_bytes() == found
+    report = run_command("--data", node.folder, "--salvage")
+
+    assert "3 of 5 known records were salvaged, 2 lost" in report.stdout, report.stderr
+    assert [file.read_bytes() for file in node.folder.glob("log.damaged-*/**/*.blk")] == [found]
+    node.start()
+    new = node.create()
+    assert new > max(lost)
+    node.kill()
+    node.start()
+    assert node.waiting_instances() == kept | {new}
+
+
+def test_a_lost_log_is_not_taken_for_a_new_one(node):
+    node.deploy()
+    keys = create(node, 1, 2)
+    node.stop()
+    shutil.rmtree(node.folder / "log")
+
+    assert node.fail_to_start()[0] == DAMAGED
+
+    assert "0 lost" in run_command("--data", node.folder, "--salvage").stdout
+    node.start()
+    assert node.waiting_instances() == keys
+
+
+def test_a_record_that_a_power_failure_tore_was_never_acknowledged_and_is_dropped(node):
+    node.deploy()
+    keys = create(node, 1)
+    position = (node.folder / "position").read_bytes()
+    create(node, 2)
+    crash(node)
+    cut_in_record(node, 2)
+    (node.folder / "position").write_bytes(position)
+
+    node.start()
+
+    keys |= create(node, 3)
+    crash(node)
+    node.start()
+    assert node.waiting_instances() == keys
+
+
+def test_damage_that_a_snapshot_covers_is_found_and_costs_nothing(node):
+    node.deploy()
+    keys = create(node, 1, 2)
+    node.ask("/snapshot", "POST")
+    keys |= create(node, 3)
+    kill_node(node)
+    flip_record(node, 1)
+
+    assert node.fail_to_start()[0] == DAMAGED
+
+    assert "0 lost" in run_command("--data", node.folder, "--salvage").stdout
+    node.start()
+    assert node.waiting_instances() == keys
+
+
+def test_a_mistyped_folder_is_not_called_whole(tmp_path):
+    assert "No such file" in run_command("--data", tmp_path / "dta", "--salvage").stderr
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_whole_data_is_not_salvaged(node):
+    node.deploy()
+    keys = create(node, 1)
+    kill_node(node)
+
+    assert "Nothing was changed" in run_command("--data", node.folder, "--salvage").stdout
+
+    assert snapshots(node) == []
+    node.start()
+    assert node.waiting_instances() == keys
+
+
+def test_a_folder_of_a_later_release_is_refused_untouched(node):
+    node.deploy()
+    node.stop()
+    (node.folder / "format").write_text("2\n")
+    before = {file: file.read_bytes() for file in node.folder.rglob("*") if file.is_file()}
+
+    code, line = node.fail_to_start()
+
+    assert code == run_command("--data", node.folder, "--salvage").returncode == NEWER
+    assert "it has format 2, and this release reads up to 1" in line
+    assert {file: file.read_bytes() for file in node.folder.rglob("*") if file.is_file()} == before
+
+
+def test_a_snapshot_of_a_later_release_is_not_taken_for_a_damaged_one(node):
+    node.deploy()
+    node.stop()
+    (file,) = snapshots(node)
+    content = bytearray(file.read_bytes()[:-32])
+    content[8] = 2
+    file.write_bytes(content + hashlib.sha256(content).digest())
+
+    assert node.fail_to_start()[0] == NEWER
+    assert snapshots(node) == [file]

@@ -1,0 +1,120 @@
+"""A node on a small disk of its own, which becomes full."""
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import grpc
+import pytest
+from pyzeebe.proto import gateway_pb2 as pb
+from tests.node.process import ROOT, NodeProcess
+
+MEGABYTE = 1024 * 1024
+
+
+class SmallDisk:
+    """A file system in a namespace of its own, so that it needs no root and is gone with the test."""
+
+    def __init__(self, holder, path):
+        self.path = path
+        self.enter = ["nsenter", f"--target={holder}", "--user", "--mount", "--preserve-credentials"]
+        self._filler = Path(f"/proc/{holder}/root{path}/filler")
+
+    def fill(self, free_megabytes):
+        with self._filler.open("wb") as file:
+            size = shutil.disk_usage(self._filler).free - free_megabytes * MEGABYTE
+            os.posix_fallocate(file.fileno(), 0, size)
+
+    def free(self):
+        self._filler.unlink()
+
+
+@pytest.fixture
+def disk(tmp_path):
+    script = 'mount -t tmpfs -o size=96m disk "$0" && echo mounted && exec cat'
+    command = ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c", script, tmp_path]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        assert holder.stdout.readline() == b"mounted\n"
+        yield SmallDisk(holder.pid, tmp_path)
+
+
+@pytest.fixture
+def node(disk):
+    with NodeProcess(disk.path / "data", "--disk-reserve", "32", wrapper=[*disk.enter, "env", "-C", ROOT]) as node:
+        node.deploy()
+        yield node
+
+
+def wait_for(node, state, reason):
+    node.wait_until(lambda: (status := node.status())["state"] == state and status["reason"] == reason)
+
+
+def refusal(call):
+    with pytest.raises(grpc.RpcError) as refused:
+        call()
+    assert refused.value.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
+    return refused.value.details()
+
+
+def test_on_a_nearly_full_disk_nothing_begins_and_running_work_is_completed(node, disk):
+    node.create()
+    disk.fill(free_megabytes=20)
+    wait_for(node, "serving", "disk_low")
+
+    assert "nearly full" in refusal(node.create)
+    (job,) = node.take_jobs()
+    node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
+
+    disk.free()
+    wait_for(node, "serving", "")
+    assert {node.create()} == node.waiting_instances()
+
+
+def test_on_a_full_disk_the_node_waits_and_goes_on_by_itself(node, disk):
+    keys = {node.create()}
+    disk.fill(free_megabytes=0)
+    wait_for(node, "blocked", "disk_full")
+
+    assert "disk is full" in refusal(node.create)
+    assert node.ask("/readyz")[0] == 503
+    assert node.ask("/snapshot", "POST")[0] == 503
+
+    disk.free()
+    wait_for(node, "serving", "")
+    keys.add(node.create())
+    assert node.waiting_instances() == keys
+
+
+def test_a_node_stops_and_starts_on_a_full_disk(node, disk):
+    keys = {node.create()}
+    disk.fill(free_megabytes=0)
+    assert node.stop() == 0
+
+    node.launch()
+    wait_for(node, "blocked", "disk_full")
+    disk.free()
+
+    wait_for(node, "serving", "")
+    assert node.waiting_instances() == keys
+
+
+def test_a_disk_that_becomes_full_under_a_write_loses_nothing(node, disk):
+    keys = {node.create()}
+    server = node.log_server()
+    server.suspend()
+    request = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1, variables=f'{{"a":"{"x" * 99999}"}}')
+    call = node.gateway.CreateProcessInstance.future(request)
+    node.wait_until(lambda: b"flowplane_engine_element_instances 5.0" in node.ask("/metrics")[1])
+    disk.fill(free_megabytes=0)
+    server.resume()
+
+    assert call.exception().code() is grpc.StatusCode.UNAVAILABLE
+    wait_for(node, "blocked", "disk_full")
+    disk.free()
+
+    wait_for(node, "serving", "")
+    keys.add(node.create())
+    node.kill()
+    node.start()
+    assert node.waiting_instances() == keys

@@ -1,0 +1,80 @@
+"""The management interface: codes and numbers, and never content."""
+
+import json
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from prometheus_client.parser import text_string_to_metric_families
+from pyzeebe.proto import gateway_pb2 as pb
+from tests.bpmn.build import end, process, service_task, start
+
+
+def metrics(node):
+    families = text_string_to_metric_families(node.ask("/metrics")[1].decode())
+    return {each.name.removeprefix("flowplane_engine_"): each.value for family in families for each in family.samples}
+
+
+def test_it_counts_the_work_and_repeats_nothing_of_it(node):
+    node.deploy(process(start(), service_task("canary-task"), end(), process_id="canary-process"))
+    node.create({"canary-name": "canary-value"}, "canary-process")
+    (job,) = node.take_jobs("canary-task")
+    node.gateway.FailJob(pb.FailJobRequest(jobKey=job.key, retries=0, errorMessage="canary-error"))
+
+    assert metrics(node).items() >= {"ready": 1, "incidents": 1, "position": 4, "batches_total": 4}.items()
+    assert node.status().items() >= {"state": "serving", "reason": "", "position": 4, "format": 1}.items()
+    for path in ("/healthz", "/readyz", "/status", "/usage", "/metrics"):
+        status, body = node.ask(path)
+        assert status == 200
+        assert b"canary" not in body
+    node.stop()
+    assert "canary" not in node.errors
+
+
+def test_instances_are_counted_in_the_hour_of_their_start(node):
+    node.deploy()
+    first_hour = time.time() // 3600
+    node.create()
+
+    ((hour, count),) = json.loads(node.ask("/usage")[1])["instances_started"]
+
+    assert count == 1
+    assert first_hour <= hour <= time.time() // 3600
+
+
+def test_a_count_is_told_only_when_it_is_on_the_disk(node):
+    node.deploy()
+    server = node.log_server()
+    server.suspend()
+    call = node.gateway.CreateProcessInstance.future(
+        pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1)
+    )
+    node.wait_until(lambda: metrics(node)["element_instances"] > 1)
+
+    with ThreadPoolExecutor() as pool:
+        count = pool.submit(node.instances_started)
+        try:
+            with pytest.raises(TimeoutError):
+                count.result(0.3)
+        finally:
+            server.resume()
+        assert count.result() == 1
+    assert call.exception() is None
+
+
+def test_snapshots_come_by_themselves_and_the_log_is_cut_behind_them(node):
+    node.deploy(process(start(), end()))
+    for _ in range(3):
+        before = node.status()["snapshot_position"]
+        while node.status()["snapshot_position"] == before:
+            node.create({"text": "x" * 1_000_000})
+    written = node.instances_started() * 1_000_000
+
+    node.wait_until(lambda: node.status()["log_bytes"] < written - 16_000_000)
+    assert len(list(node.folder.glob("snapshots/*.snapshot"))) == 2
+
+
+def test_only_the_nodes_user_reaches_it_and_other_requests_are_refused(node):
+    assert node.socket.stat().st_mode & 0o777 == 0o600
+    assert node.ask("/instances")[0] == 404
+    assert node.ask("/snapshot")[0] == 405
