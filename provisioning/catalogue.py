@@ -69,8 +69,7 @@ CHANNELS = (
     ChannelEntry("next", "Next", default_release="1.0.0", releases=("1.0.0",)),
 )
 
-# Reckoned, not measured for each: a broker with one partition was seen to take 500 to 600 MiB (a third of it heap);
-# each further one is counted with 32 MiB of RocksDB and its share of buffers.
+# A node keeps its state in memory, so memory decides how many instances can wait (docs/performance.md).
 PLAN_TYPES = (
     PlanTypeEntry("small", "Small", 1, 1, 1, memory_mib=640, heap_mib=160, disk_mib=1024),
     PlanTypeEntry("small-plus", "Small plus", 1, 1, 1, memory_mib=1024, heap_mib=480, disk_mib=2048),

@@ -194,15 +194,9 @@ class UpgradeFailed(Permanent):
 
 
 class ReleaseUnavailable(Permanent):
-    """The engine archive could not be fetched or its checksum is wrong."""
+    """The region does not have this release of the engine, and cannot get it."""
 
     code = "release_unavailable"
-
-
-class JavaMissing(Permanent):
-    """No Java runtime is where the region expects it."""
-
-    code = "java_missing"
 
 
 class WorkerKeepsDying(Permanent):

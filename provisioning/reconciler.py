@@ -14,7 +14,7 @@ from uuid import UUID
 from django.db import connection
 
 from common.errors import Permanent, Temporary
-from provisioning import executor, planner, services, wakeups
+from provisioning import executor, features, planner, services, wakeups
 from provisioning import selectors as read
 from provisioning.absence import Absence
 from provisioning.backends.base import ClusterBackend
@@ -528,10 +528,10 @@ def _damaged(subject: read.TurnSubject, observed: ObservedCluster) -> Permanent:
     """Waiting does not mend it, and neither does another start."""
     if _is_trial(subject):
         return _trial_failed(subject, observed, observed.damage)
-    return DataDamaged(
-        f"{observed.damage} They are left as they are, for somebody to examine. Restore a backup into this cluster; or "
-        "suspend it, have an operator put sound files in their place, and resume it."
-    )
+    remedy = "Suspend the cluster, have an operator repair its files, and resume it."
+    if features.is_available(features.Feature.BACKUPS, subject.row.region.backend):
+        remedy = f"Restore a backup into this cluster. Without one: {remedy}"
+    return DataDamaged(f"{observed.damage} They are left as they are, for an operator to examine. {remedy}")
 
 
 def _refuse_endless_trial(subject: read.TurnSubject, observed: ObservedCluster) -> None:

@@ -11,7 +11,7 @@ from enum import StrEnum
 from hashlib import sha256
 from uuid import UUID
 
-# Zeebe flushes and closes its log in 1.4 to 4.6 s when it is asked to stop; past this it is ended by force.
+# A node writes a snapshot when it is asked to stop. Past this it is ended by force, which loses nothing.
 STOP_GRACE_SECONDS = 30.0
 
 
@@ -80,9 +80,9 @@ class DesiredRelease:
 class DesiredSize:
     """Hardware and layout of one engine cluster; sizes in MiB.
 
-    `memory_mib` is what admission reserves for each broker, `heap_mib` the part of it that is Java heap,
-    `disk_mib` what must be free before a broker starts. Partitions and replication are fixed when the cluster is
-    created; the number of brokers may change as long as it does not fall below the replication factor.
+    `memory_mib` is what admission reserves for each broker, `disk_mib` what must be free before it starts. Our engine
+    has no use for `heap_mib`, but digests and the chart contain it. Partitions and replication are fixed when the
+    cluster is created; the number of brokers may change as long as it does not fall below the replication factor.
     """
 
     brokers: int

@@ -60,7 +60,7 @@ class Phase(StrEnum):
 
 
 class Stage(StrEnum):
-    """What a cluster is for; the engine's licence may depend on it."""
+    """What a cluster is for."""
 
     DEV = "dev"
     TEST = "test"

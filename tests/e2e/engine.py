@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
 from collections.abc import Callable
 
 import grpc
+
+from embedded.doors import wait_for
+from tests.e2e.stack import topology
 
 PROCESS_ID = "one-step"
 PROCESS = f"""<?xml version="1.0" encoding="UTF-8"?>
@@ -31,3 +35,23 @@ def insist(call: Callable[[], object]) -> None:
             time.sleep(0.2)
         else:
             return
+
+
+def refused(variables: dict[str, str], token: str) -> bool:
+    try:
+        topology(variables, token)
+    except grpc.RpcError as error:
+        return error.code() is grpc.StatusCode.UNAUTHENTICATED
+    return False
+
+
+def accepted(variables: dict[str, str], token: str) -> bool:
+    """Whether the engine answers the token's bearer; an engine that does not answer at all does not."""
+    with contextlib.suppress(grpc.RpcError):
+        return bool(topology(variables, token).partitionsCount)
+    return False
+
+
+def until_accepted(variables: dict[str, str], token: str) -> None:
+    """Wait until the engine answers: for a moment the row may tell how the engine before it was."""
+    wait_for(lambda: accepted(variables, token) or None, seconds=120, what="The engine's answer")

@@ -13,13 +13,13 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import grpc
 import psutil
 import pytest
 
 from embedded.doors import wait_for
 from embedded.errors import SetupError
-from tests.e2e.stack import Customer, Stack, is_alive, restarted_by_hand, topology
+from tests.e2e.engine import accepted, refused, until_accepted
+from tests.e2e.stack import Customer, Stack, is_alive, restarted_by_hand
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -43,26 +43,6 @@ def variables(customer: Customer, cluster: dict[str, Any]) -> dict[str, str]:
 
 def events(lines: str) -> list[dict[str, Any]]:
     return [json.loads(line) for line in lines.splitlines()]
-
-
-def refused(variables: dict[str, str], token: str) -> bool:
-    try:
-        topology(variables, token)
-    except grpc.RpcError as error:
-        return error.code() is grpc.StatusCode.UNAUTHENTICATED
-    return False
-
-
-def accepted(variables: dict[str, str], token: str) -> bool:
-    """Whether the engine answers the token's bearer; an engine that does not answer at all does not."""
-    with contextlib.suppress(grpc.RpcError):
-        return bool(topology(variables, token).partitionsCount)
-    return False
-
-
-def until_accepted(variables: dict[str, str], token: str) -> None:
-    """Wait until the engine answers: for a moment the row may tell how the engine before it was."""
-    wait_for(lambda: accepted(variables, token) or None, seconds=120, what="The engine's answer")
 
 
 def test_orders_are_fulfilled_with_nothing_but_the_env_file(stack: Stack, variables: dict[str, str]) -> None:

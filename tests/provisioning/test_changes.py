@@ -15,7 +15,7 @@ from django.utils import timezone
 
 from common.errors import ControlPlaneError, NotFound, Temporary
 from provisioning import reconciler, selectors, services, wakeups
-from provisioning.errors import JavaMissing, NoCapacity, RegionUnreachable
+from provisioning.errors import NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Backup, Channel, Cluster, Leftover, Operation, Region, Release
 from provisioning.services import leftovers, schedules
 from provisioning.states import (
@@ -371,11 +371,11 @@ def test_an_upgrade_can_be_called_off_until_it_is_well(alice: Person, healthy: C
 def test_a_java_that_is_missing_for_the_new_release_leaves_the_former_one(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
-    region.faults["stop"] = [JavaMissing("There is no Java.")]
+    region.faults["stop"] = [ReleaseUnavailable("It is not installed.")]
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     turn_until_rest(healthy)
     operation.refresh_from_db()
-    assert operation.error_code == "java_missing"
+    assert operation.error_code == "release_unavailable"
     assert fresh(healthy).release_id == "1.0.0"
     turn_until_rest(healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY

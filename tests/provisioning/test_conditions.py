@@ -60,7 +60,7 @@ def test_a_stall_carries_its_reason_and_sentence() -> None:
     assert (stalled.status, stalled.reason, stalled.message) == (Truth.TRUE, "ReleaseUnavailable", "why")
 
 
-@pytest.mark.parametrize("code", ["release_unavailable", "java_missing", "internal"])
+@pytest.mark.parametrize("code", ["release_unavailable", "data_damaged", "internal"])
 def test_a_reason_can_be_read_back_as_the_code_it_came_from(code: str) -> None:
     assert code_of(facts(desired(), STOPPED, stalled=code)[ConditionType.STALLED]) == code
 

@@ -14,7 +14,7 @@ from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
 from provisioning import planner, reconciler, selectors, services, wakeups
-from provisioning.errors import Fenced, JavaMissing, NoCapacity, RegionUnreachable
+from provisioning.errors import Fenced, NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Cluster, Operation
 from provisioning.spec import ObservedBroker, ObservedCluster, ReleaseState
 from provisioning.states import OPEN_STATES, ConditionType, OperationKind, OperationState, Phase, StepKind, StepState
@@ -176,7 +176,7 @@ def test_missing_capacity_is_for_those_to_free_who_hold_some(
 
 
 def test_a_rename_does_not_end_a_stall(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
-    region.faults["prepare"] = [JavaMissing("There is no Java.")]
+    region.faults["prepare"] = [ReleaseUnavailable("It is not installed.")]
     reconciler.turn(cluster.pk)
     region.calls.clear()
     services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name="renamed")
@@ -260,7 +260,7 @@ def test_a_damaged_archive_stalls_until_somebody_retries(
 def test_a_failure_that_a_later_change_replaced_offers_nothing_more(
     alice: Person, cluster: Cluster, region: PretendRegion
 ) -> None:
-    region.faults["prepare"] = [JavaMissing("There is no Java.")]
+    region.faults["prepare"] = [ReleaseUnavailable("It is not installed.")]
     reconciler.turn(cluster.pk)
     failed = latest(cluster, alice)
     assert (failed.can_retry, failed.can_cancel) == (True, True)
@@ -351,7 +351,7 @@ def test_a_dead_engine_comes_back_by_itself_when_its_cause_is_mended(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     region.kill(healthy.pk)
-    region.faults["start"] = [JavaMissing("There is no Java.")]
+    region.faults["start"] = [ReleaseUnavailable("It is not installed.")]
     make_due(healthy)
     reconciler.turn(healthy.pk)
     assert Cluster.objects.get(pk=healthy.pk).due_at is not None

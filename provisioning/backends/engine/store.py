@@ -13,21 +13,23 @@ from dataclasses import astuple, dataclass, field
 from functools import cached_property
 from hashlib import sha256
 from itertools import chain, islice
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 from uuid import UUID
 
 import urllib3
-from minio import Minio
-from minio.datatypes import Object
-from minio.deleteobjects import DeleteObject
-from minio.error import MinioException, S3Error
 from urllib3.exceptions import HTTPError
 
 from common.errors import Temporary
 from provisioning.backends.engine.names import parse_id
 from provisioning.backends.engine.origins import rank
 from provisioning.spec import BackupRef
+
+# Most processes never ask the store, and its library is slow to load: it is imported where it is used.
+# ruff: noqa: PLC0415
+if TYPE_CHECKING:
+    from minio import Minio
+    from minio.datatypes import Object
 
 TIMEOUT = urllib3.Timeout(connect=2.0, read=10.0)
 # Within a turn, whose lease is 20 s: the engine is asked for a backup's state (5 s, see `admin`), the store (5 s), the
@@ -114,6 +116,8 @@ class Store:
 
     def remove(self, backup: BackupRef) -> bool:
         """Remove up to `MAX_REMOVALS` objects of a backup; True when none is left."""
+        from minio.deleteobjects import DeleteObject
+
         with _answering():
             doomed = list(islice(self._objects(backup), MAX_REMOVALS + 1))
             batch = [DeleteObject(found.object_name or "") for found in doomed[:MAX_REMOVALS]]
@@ -127,6 +131,8 @@ class Store:
 
     @cached_property
     def _client(self) -> Minio:
+        from minio import Minio
+
         address = urlsplit(self._settings.endpoint)
         client = Minio(
             address.netloc,
@@ -164,6 +170,8 @@ class Store:
 
 @contextmanager
 def _answering() -> Iterator[None]:
+    from minio.error import MinioException
+
     try:
         yield
     except (MinioException, HTTPError, OSError, ValueError, KeyError, TypeError) as error:
@@ -171,6 +179,8 @@ def _answering() -> Iterator[None]:
 
 
 def _explain(error: Exception) -> str:
+    from minio.error import S3Error
+
     status = found[1] if (found := STATUS.search(str(error))) else ""
     if status == "404" or (isinstance(error, S3Error) and error.code in NOT_THERE):
         return "The backup store has no such bucket. Check FLOWPLANE_BACKUP_S3_BUCKET, or make the bucket."

@@ -7,7 +7,7 @@ The default backend in development, and good for one machine in production. What
       tls/                    certificate and key
       card.json               who this is, for the day on which its row is lost
       engine.json             what was launched last
-      ports.json, stopping.json
+      ports.json, status.json, stopping.json
     guards/<cluster id>.*     the fence (highest epoch seen) and the engine's lock. Both outlive the cluster, or a
                               worker that overslept its deletion could bring it back.
     keys/                     public token keys that the engines read (docs/adr/0003)
@@ -18,7 +18,7 @@ What is there of a release that Flowplane does not manage is left as it is (`rec
 and disk count all the same.
 
 Reading order: `settings`, `layout`, `backend`; then `starting` with `launch`, `process` and `record` (docs/adr/0004),
-`admission`, `ending`; `watch`; `inventory`.
+`admission`, `ending`; `status`, `observing`, `watch`; `inventory`.
 """
 
 from provisioning.backends.local.backend import LocalBackend

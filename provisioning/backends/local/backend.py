@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, NoReturn
 from uuid import UUID
 
@@ -13,22 +14,14 @@ from provisioning.backends.engine.store import Store
 from provisioning.backends.local import ending, fence
 from provisioning.backends.local.files import on_disk, read_json, write_json, write_whole
 from provisioning.backends.local.inventory import list_belongings, take_inventory
-from provisioning.backends.local.layout import ClusterFolder, RegionFolder
-from provisioning.backends.local.node import SERVING, ask_status
-from provisioning.backends.local.record import EngineRecord, running
+from provisioning.backends.local.layout import RegionFolder
+from provisioning.backends.local.observing import observe_node
+from provisioning.backends.local.record import running
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.starting import Start, write_card
 from provisioning.backends.local.watch import Watch
 from provisioning.errors import RegionUnreachable, ReleaseUnavailable
-from provisioning.spec import (
-    BackupRef,
-    DesiredCluster,
-    DesiredRelease,
-    Endpoint,
-    ObservedBroker,
-    ObservedCluster,
-    ReleaseState,
-)
+from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ReleaseState
 
 
 class LocalBackend:
@@ -40,28 +33,19 @@ class LocalBackend:
 
     @on_disk()
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
-        """See `ClusterBackend`. Reads three small files, and asks the node.
+        """See `ClusterBackend`. Reads three small files, and asks the node only when no watch runs.
 
         Raises:
             RegionUnreachable: the region's folder is missing or cannot be read.
         """
         self._require_region()
         cluster = self._region.cluster(desired.cluster_id)
-        record = EngineRecord.read(cluster)
         missing = self._explain_missing(desired.release)
-        broker = None if record is None else _look_at(record, cluster)
-        is_serving = broker is not None and broker.healthy
-        return ObservedCluster(
+        return replace(
+            observe_node(cluster, self._settings.address),
             exists=cluster.path.exists() or bool(self._region.trash_of(desired.cluster_id)),
-            brokers=() if broker is None else (broker,),
-            available=is_serving,
-            healthy_partitions=1 if is_serving else 0,
-            members=(0,) if is_serving else (),
             release=ReleaseState.FAILED if missing else ReleaseState.READY,
             release_detail=missing,
-            endpoint=Endpoint(f"{self._settings.address}:{record.ports.grpc}") if record else None,
-            restarts=record.starts if record else 0,
-            last_exit=_last_exit(record, cluster) if record else "",
         )
 
     def prepare(self, release: DesiredRelease) -> None:
@@ -84,7 +68,7 @@ class LocalBackend:
         """
         self._require_region()
         self.prepare(desired.release)
-        if desired.size.brokers > 1:
+        if desired.size.brokers > 1 or desired.size.partitions > 1:
             _refuse()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.held(cluster, epoch):
@@ -190,11 +174,12 @@ class LocalBackend:
 
     def _explain_missing(self, release: DesiredRelease) -> str:
         """Return a sentence about a release that is not installed, "" when it is."""
-        if release.version in self._settings.releases:
+        program = self._settings.releases.get(release.version)
+        if program is not None and program.exists():
             return ""
         return (
             f"The engine release {release.version} is not installed on this machine. "
-            "Name its folder in FLOWPLANE_ENGINE_RELEASES."
+            "An operator installs it with `make engine-release`, and names its folder in FLOWPLANE_ENGINE_RELEASES."
         )
 
     def _require_region(self) -> None:
@@ -205,25 +190,5 @@ class LocalBackend:
             )
 
 
-def _look_at(record: EngineRecord, cluster: ClusterFolder) -> ObservedBroker:
-    is_running = record.is_running()
-    status = ask_status(cluster.data) if is_running else None
-    stopping_seconds = record.stopping_seconds(cluster) if is_running else None
-    return ObservedBroker(
-        node=0,
-        running=is_running,
-        stopping=stopping_seconds is not None,
-        stopping_seconds=stopping_seconds or 0.0,
-        digest=record.digest,
-        release=record.release,
-        answers=status is not None,
-        healthy=status is not None and status.get("state") == SERVING,
-    )
-
-
-def _last_exit(record: EngineRecord, cluster: ClusterFolder) -> str:
-    return record.last_exit if record.is_running() else record.explain_end(cluster)
-
-
 def _refuse() -> NoReturn:
-    raise Permanent("Engines on this machine have one node each, and no backups yet.")
+    raise Permanent("Engines on this machine have one node and one partition each, and no backups yet.")

@@ -9,13 +9,13 @@ from pathlib import Path
 
 from provisioning.backends.engine.names import parse_id
 
-# Enough for a node's own ports. Blocks of this size are noted beside clusters of earlier releases, too.
+# A node uses one. Clusters of engine releases 8.x hold blocks of this size in the same range.
 PORTS_PER_ENGINE = 5
 
 
 @dataclass(frozen=True, slots=True)
 class Ports:
-    """One cluster's ports, a block without gaps. Clients use the first; the others listen on loopback only."""
+    """One cluster's ports, a block without gaps. Clients use the first; the others are reserved."""
 
     first: int
 
@@ -39,6 +39,15 @@ class ClusterFolder:
     @property
     def data(self) -> Path:
         return self.path / "data"
+
+    @property
+    def management_socket(self) -> Path:
+        return self.data / "management.sock"
+
+    @property
+    def status(self) -> Path:
+        """What the node last answered to the watch."""
+        return self.path / "status.json"
 
     @property
     def log(self) -> Path:
@@ -105,12 +114,12 @@ class RegionFolder:
 
     @property
     def issuer(self) -> Path:
-        """What engines take for the token issuer's base address."""
+        """What engines of releases 8.x take for the token issuer's base address."""
         return self.path / "keys"
 
     @property
     def keys(self) -> Path:
-        """The path below the issuer is the one that engines ask for."""
+        """Engines of releases 8.x ask for this very path, so one file serves them and ours."""
         return self.issuer / "protocol" / "openid-connect" / "certs"
 
     @property

@@ -13,11 +13,18 @@ from provisioning.backends.local.process import Identity, read_boot_id
 from provisioning.errors import RegionUnreachable
 from provisioning.spec import is_managed
 
-# Fixed words of the system's. Nothing else of a log is ever repeated: it may hold workflow data.
+# The codes that end a node's last line. Nothing else of its output is ever repeated: it may hold workflow data.
+DAMAGED = b"[data_damaged]"
 CAUSES = (
+    (DAMAGED, "its data is damaged"),
+    (b"[newer_format]", "a later release wrote its data"),
+    (b"[disk_full]", "the disk was full"),
+    (b"[address_not_available]", "its port was taken"),
+    (b"[folder_in_use]", "another process uses its data"),
+    (b"[folder_not_writable]", "it cannot write to its folder"),
+    (b"[invalid_setting]", "its certificate or the region's token keys cannot be used"),
+    (b"[log_server_failed]", "its log server could not be started"),
     (b"MemoryError", "it ran out of memory"),
-    (b"No space left on device", "the disk was full"),
-    (b"Address already in use", "one of its ports was taken"),
 )
 
 
@@ -81,6 +88,12 @@ class EngineRecord:
         words = tail(cluster.console)
         cause = next((cause for mark, cause in CAUSES if mark in words), "its process was killed, or gave up")
         return f"The engine ended without being told to: {cause}."
+
+    def explain_damage(self, cluster: ClusterFolder) -> str:
+        """Return a sentence if this process, which runs no more, could not read its data; else ""."""
+        if DAMAGED not in tail(cluster.console):
+            return ""
+        return "The engine cannot read its data: files of it are damaged on the region's disk."
 
 
 def running(cluster: ClusterFolder) -> EngineRecord | None:

@@ -15,7 +15,7 @@ from typing import Any
 
 from common.errors import Permanent
 from provisioning.backends.engine.tls import load_authority
-from provisioning.backends.local import admission, node
+from provisioning.backends.local import admission
 from provisioning.backends.local.files import DISK_ERRORS, exclusive, read_json, write_json
 from provisioning.backends.local.layout import ClusterFolder, Ports, RegionFolder
 from provisioning.backends.local.record import EngineRecord
@@ -112,9 +112,24 @@ class Start:
                 "user": self.settings.engine_user if os.geteuid() == 0 else None,
                 "folder": str(self.cluster.data),
                 "argv": [str(self.settings.releases[self.desired.release.version])],
-                "env": node.environment(self.desired, self.cluster, self.region, ports, self.settings.address),
+                "env": self._environment(ports),
             }
         )
+
+    def _environment(self, ports: Ports) -> dict[str, str]:
+        """Return the node's whole environment: it inherits nothing, and so none of our secrets."""
+        files = KeyPairFiles(self.cluster.tls)
+        settings = {
+            "DATA": self.cluster.data,
+            "LISTEN": f"{admission.LOOPBACK}:{ports.grpc}",
+            "ADVERTISE": f"{self.settings.address}:{ports.grpc}",
+            "MANAGEMENT": f"unix:{self.cluster.management_socket}",
+            "TLS_CERTIFICATE": files.chain,
+            "TLS_KEY": files.key,
+            "TOKEN_KEYS": self.region.keys,
+            "AUDIENCE": self.desired.audience,
+        }
+        return {"LANG": "C.UTF-8", **{f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in settings.items()}}
 
     def _record(self, ports: Ports) -> dict[str, Any]:
         """Return what `EngineRecord` reads back; the launcher adds who the engine is."""

@@ -1,4 +1,4 @@
-"""The region's watch: sees at once that an engine has begun or ended."""
+"""The region's watch: sees an engine's end at once and a change of its health soon, and saves its status."""
 
 from __future__ import annotations
 
@@ -13,64 +13,84 @@ from uuid import UUID
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.process import Identity
 from provisioning.backends.local.record import EngineRecord, is_left_alone
+from provisioning.backends.local.status import NodeStatus, ask_status, save_status
 from provisioning.errors import RegionUnreachable
 
 SCAN_SECONDS = 1.0
+# Two requests fit into `FRESH_SECONDS`, so that observers need none of their own.
+ASK_SECONDS = 2.0
+# A customer waits for a node that has just been launched.
+ASK_NEW_SECONDS = 0.1
+NEW_FOR_SECONDS = 10.0
+
+
+@dataclass(slots=True)
+class _Node:
+    """A running node. Its `descriptor` can be read once it has ended."""
+
+    cluster: ClusterFolder
+    process: Identity
+    descriptor: int
+    found_at: float = field(default_factory=time.monotonic)
+    status: NodeStatus | None = None
+    ask_at: float = 0.0
+
+    def refresh_status(self) -> bool:
+        """Ask the node, and return whether its status has changed."""
+        before, self.status = self.status, ask_status(self.cluster)
+        save_status(self.cluster, self.process, self.status)
+        now = time.monotonic()
+        is_awaited = self.status is not NodeStatus.SERVING and now - self.found_at < NEW_FOR_SECONDS
+        self.ask_at = now + (ASK_NEW_SECONDS if is_awaited else ASK_SECONDS)
+        return self.status is not before
 
 
 @dataclass(slots=True)
 class Watch:
-    """Follows one region; not for several threads. Clusters that are not managed are none of its business."""
+    """Follows the managed clusters of one region; not for several threads."""
 
     region: RegionFolder
     hears: Callable[[float], None]
-    # Cluster -> the process that lives there, and a descriptor that can be read once it has ended.
-    _processes: dict[UUID, tuple[Identity, int]] = field(default_factory=dict)
+    _nodes: dict[UUID, _Node] = field(default_factory=dict)
+    _scan_at: float = 0.0
 
     def run(self) -> Generator[UUID, None, None]:
         """Yield the ids of clusters that changed, for ever.
 
-        Every cluster there is comes first: who knows what happened while nobody watched, such as all engines' end.
+        Every cluster comes first, because any of them may have changed while no watch ran.
         """
         try:
-            for cluster in self._clusters():
-                yield cluster.cluster_id
+            yield from (cluster.cluster_id for cluster in self.region.clusters() if not is_left_alone(cluster))
             while True:
-                self.hears(0.0)
-                for cluster in self._clusters():
-                    yield from self._scan(cluster)
-                yield from self._await_ends(time.monotonic() + SCAN_SECONDS)
+                if time.monotonic() >= self._scan_at:
+                    self.hears(0.0)
+                    self._find_new_nodes()
+                for cluster_id, node in self._nodes.items():
+                    if node.ask_at <= time.monotonic() and node.refresh_status():
+                        yield cluster_id
+                yield from self._await_ends()
         finally:
-            for _, descriptor in self._processes.values():
-                os.close(descriptor)
+            for node in self._nodes.values():
+                os.close(node.descriptor)
 
-    def _clusters(self) -> list[ClusterFolder]:
-        return [cluster for cluster in self.region.clusters() if not is_left_alone(cluster)]
+    def _find_new_nodes(self) -> None:
+        for cluster in self.region.clusters():
+            if cluster.cluster_id in self._nodes or is_left_alone(cluster):
+                continue
+            # One damaged record must not hide the other clusters.
+            with suppress(RegionUnreachable):
+                record = EngineRecord.read(cluster)
+                if record is not None and (descriptor := record.identity.open()) is not None:
+                    self._nodes[cluster.cluster_id] = _Node(cluster, record.identity, descriptor)
+        self._scan_at = time.monotonic() + SCAN_SECONDS
 
-    def _scan(self, cluster: ClusterFolder) -> Iterator[UUID]:
-        """Take in a process that was started since."""
-        with suppress(RegionUnreachable):
-            record, known = EngineRecord.read(cluster), self._processes.get(cluster.cluster_id)
-            if record is None or (known is not None and known[0] == record.identity):
-                return
-            descriptor = record.identity.open()
-            if descriptor is not None:
-                self._forget(cluster.cluster_id)
-                self._processes[cluster.cluster_id] = record.identity, descriptor
-                yield cluster.cluster_id
-
-    def _await_ends(self, until: float) -> Iterator[UUID]:
-        """Sleep until it is time to scan again, and tell of each process that ends meanwhile."""
-        while (left_seconds := until - time.monotonic()) > 0:
-            watched = poll()
-            for _, descriptor in self._processes.values():
-                watched.register(descriptor, POLLIN)
-            ended = {descriptor for descriptor, _ in watched.poll(left_seconds * 1000)}
-            for cluster_id in [key for key, (_, descriptor) in self._processes.items() if descriptor in ended]:
-                self._forget(cluster_id)
-                yield cluster_id
-
-    def _forget(self, cluster_id: UUID) -> None:
-        process = self._processes.pop(cluster_id, None)
-        if process is not None:
-            os.close(process[1])
+    def _await_ends(self) -> Iterator[UUID]:
+        """Sleep until something is due or a node ends, and yield the clusters whose nodes have ended."""
+        watched = poll()
+        for node in self._nodes.values():
+            watched.register(node.descriptor, POLLIN)
+        due_at = min([self._scan_at, *(node.ask_at for node in self._nodes.values())])
+        ended = {descriptor for descriptor, _ in watched.poll(max(0.0, due_at - time.monotonic()) * 1000)}
+        for cluster_id in [key for key, node in self._nodes.items() if node.descriptor in ended]:
+            os.close(self._nodes.pop(cluster_id).descriptor)
+            yield cluster_id

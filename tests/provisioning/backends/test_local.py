@@ -220,20 +220,20 @@ def test_an_older_turn_is_refused_and_cannot_bring_a_deleted_cluster_back(stage,
 
 
 def test_without_a_program_nothing_is_started_and_the_sentence_says_why(stage, cluster):
-    backend = stage.with_settings(program=())
+    backend = stage.with_settings(releases={})
 
     sight = backend.observe(cluster)
-    with pytest.raises(ReleaseUnavailable, match="comes without an engine"):
+    with pytest.raises(ReleaseUnavailable, match="is not installed on this machine"):
         backend.start(cluster, cluster.nodes, epoch=1)
 
     assert sight.release is ReleaseState.FAILED
-    assert sight.release_detail == "This release of Flowplane comes without an engine. Install the next one."
+    assert "FLOWPLANE_ENGINE_RELEASES" in sight.release_detail
     assert not stage.folder(cluster).path.exists()
 
 
 def test_what_this_machine_cannot_do_is_refused_with_a_sentence(stage, cluster):
     three = replace(cluster, size=TRIO)
-    with pytest.raises(Permanent, match="one node each"):
+    with pytest.raises(Permanent, match="one node and one partition each"):
         stage.backend.start(three, three.nodes, epoch=1)
     for ask in (stage.backend.rescale, stage.backend.rebalance, stage.backend.back_up, stage.backend.restore):
         with pytest.raises(Permanent, match="no backups yet"):
@@ -262,8 +262,8 @@ def test_an_engine_that_ignores_the_request_is_ended_by_force_after_the_grace_pe
 @pytest.mark.parametrize(
     ("words", "sentence"),
     [
-        ("OSError: [Errno 28] No space left on device", "the disk was full."),
-        ("OSError: [Errno 98] Address already in use", "one of its ports was taken."),
+        ("flowplane-engine: No room. [disk_full]", "the disk was full."),
+        ("flowplane-engine: In use. [address_not_available]", "its port was taken."),
         ("order 4711 of Alice", "its process was killed, or gave up."),
     ],
 )
@@ -453,9 +453,11 @@ def test_an_engine_gets_nothing_of_our_environment_and_a_folder_that_others_cann
     monkeypatch.setenv("FLOWPLANE_SECRET_KEY", "do-not-leak")
     record, folder = stage.start(cluster), stage.folder(cluster)
     path = Path(f"/proc/{record.identity.pid}/environ")
-    wait_until(lambda: bool(path.read_bytes()))
+    wait_until(lambda: path.with_name("comm").read_text() == "sleep\n" and bool(path.read_bytes()))
+    names = {entry.partition("=")[0] for entry in path.read_text().rstrip("\0").split("\0")}
 
-    assert path.read_bytes() == b"LANG=C.UTF-8\0"
+    # The last three are the shell's.
+    assert {name for name in names if not name.startswith("FLOWPLANE_ENGINE_")} <= {"LANG", "PWD", "SHLVL", "_"}
     assert KeyPairFiles(folder.tls).key.stat().st_mode & 0o777 == 0o400
     assert folder.path.stat().st_mode & 0o007 == 0
 

@@ -1,0 +1,66 @@
+"""Who gets into a running engine: a stock client with its env file, while keys and issuers change."""
+
+import os
+import subprocess
+from uuid import uuid4
+
+import pytest
+
+from embedded.doors import wait_for
+from embedded.processes import run
+from embedded.setup import CHECKOUT, VENV
+from tests.e2e.engine import accepted, refused, until_accepted
+
+pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+
+
+@pytest.fixture(scope="module")
+def variables(stack):
+    customer = stack.customer()
+    made = customer.create_cluster()
+    cluster_id = made["cluster"]["id"]
+    assert customer.finished(made["operation"])["state"] == "succeeded"
+    nodes = stack.engines(cluster_id)
+    yield customer.credential(cluster_id)
+    assert stack.engines(cluster_id) == nodes, "nothing here may restart an engine"
+    customer.finished(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
+
+
+def test_zbctl_needs_nothing_but_the_env_file_either(variables, tmp_path):
+    go = {**os.environ, "GOBIN": str(tmp_path), "GOFLAGS": "-mod=readonly -buildvcs=false"}
+    subprocess.run(["go", "install", "tool"], cwd=CHECKOUT / "engine/tests/clients/zbctl", env=go, check=True)
+
+    def status(**changed):
+        # zbctl keeps its token in the home folder.
+        environment = {**variables, "HOME": str(tmp_path / uuid4().hex), **changed}
+        return subprocess.run([tmp_path / "zbctl", "status"], env=environment, capture_output=True, check=False)
+
+    assert b"Partition 1 : Leader, Healthy" in status().stdout
+    assert status(ZEEBE_TOKEN_AUDIENCE=str(uuid4())).returncode != 0
+
+
+def test_a_rotated_key_keeps_its_tokens_and_a_withdrawn_one_loses_them(stack, variables):
+    old = stack.access_token(variables)
+    (keys,) = stack.home.region.glob("*/keys/**/certs")
+    before = keys.read_bytes()
+
+    stack.manage("system", "rotate_signing_key")
+    wait_for(lambda: keys.read_bytes() != before or None, seconds=120, what="The new key")
+    assert accepted(variables, old)
+
+    stack.manage("system", "rotate_signing_key", "--withdraw")
+    until_accepted(variables, stack.access_token(variables))
+    assert refused(variables, old)
+
+
+def test_tokens_of_a_former_api_address_are_accepted_while_it_is_named(stack, variables):
+    token = stack.access_token(variables)
+    moved = stack.machine.environment("system") | {"FLOWPLANE_API_URL": "https://moved.localhost"}
+    publish = [VENV / "bin/python", "manage.py", "bootstrap"]
+
+    with stack.without("clock"):
+        run(publish, purpose="Publishing the keys", cwd=CHECKOUT, env=moved)
+        assert refused(variables, token)
+        moved["FLOWPLANE_FORMER_API_URLS"] = stack.api_url
+        run(publish, purpose="Publishing the keys", cwd=CHECKOUT, env=moved)
+        assert accepted(variables, token)

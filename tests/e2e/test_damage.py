@@ -1,0 +1,34 @@
+"""A cluster whose files are damaged: its owner is told, and an operator brings it back as the runbook says."""
+
+import json
+import shutil
+
+import pytest
+
+from embedded.processes import run
+
+pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+
+
+def test_an_engine_whose_log_is_lost_says_so_and_is_salvaged(stack):
+    customer = stack.customer()
+    made = customer.create_cluster()
+    cluster_id = made["cluster"]["id"]
+    customer.finished(made["operation"])
+    variables = customer.credential(cluster_id)
+    for command in ("deploy", "leave-waiting"):
+        assert stack.run_example(variables, command).returncode == 0
+    customer.finished(customer.api("POST", f"/clusters/{cluster_id}/suspend"))
+    data = stack.home.region / "local/engines" / cluster_id / "data"
+    shutil.rmtree(data / "log/jetstream")
+
+    failed = customer.finished(customer.api("POST", f"/clusters/{cluster_id}/resume"))
+
+    assert (failed["state"], failed["error"]["code"]) == ("failed", "data_damaged")
+    assert "backup" not in failed["error"]["message"]
+    customer.finished(customer.api("POST", f"/clusters/{cluster_id}/suspend"))
+    salvage = [stack.machine.parts.engine / "flowplane-engine", "--data", data, "--salvage"]
+    assert "0 lost" in run(salvage, purpose="Salvaging", cwd=data, env={}, account=stack.home.account)
+    assert customer.finished(customer.api("POST", f"/clusters/{cluster_id}/resume"))["state"] == "succeeded"
+    assert json.loads(stack.run_example(variables, "ship").stdout.splitlines()[-1])["fulfilled"] == 1
+    customer.finished(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))

@@ -1,0 +1,105 @@
+"""The local backend with real nodes: what it observes of them, and how soon."""
+
+import signal
+from dataclasses import replace
+
+import psutil
+import pytest
+from django.conf import settings
+from joserfc.jwk import ECKey
+
+from provisioning.backends.local import status
+from tests.e2e.stack import is_alive
+from tests.provisioning.backends.conftest import LocalStage
+from tests.provisioning.backends.contract import await_change, await_sight, follow
+
+pytestmark = pytest.mark.engine
+
+
+@pytest.fixture
+def stage(stage):
+    real = LocalStage(replace(stage.settings, releases=settings.ENGINE_RELEASES))
+    real.backend.publish_keys({"keys": [ECKey.generate_key().as_dict(private=False)]})
+    return real
+
+
+@pytest.fixture
+def cluster(stage):
+    return stage.desired()
+
+
+def test_the_watch_tells_when_a_node_serves_hangs_and_serves_again(stage, cluster):
+    def is_available():
+        return stage.backend.observe(cluster).available
+
+    node = stage.start(cluster).identity
+    with follow(stage.backend) as changes:
+        await_change(changes, cluster.cluster_id, lambda: stage.folder(cluster).status.exists() and is_available())
+        node.signal(signal.SIGSTOP)
+        await_change(changes, cluster.cluster_id, lambda: not is_available())
+        assert "does not answer" in stage.backend.observe(cluster).waits_for
+        node.signal(signal.SIGCONT)
+        await_change(changes, cluster.cluster_id, is_available)
+
+
+def test_observing_beside_a_running_watch_asks_the_engine_nothing(stage, cluster, monkeypatch):
+    monkeypatch.setattr(status, "FRESH_SECONDS", 600)
+    stage.start(cluster)
+    folder = stage.folder(cluster)
+    with follow(stage.backend) as changes:
+        await_change(
+            changes, cluster.cluster_id, lambda: folder.status.exists() and stage.backend.observe(cluster).available
+        )
+    folder.management_socket.unlink()
+
+    assert stage.backend.observe(cluster).available
+    monkeypatch.setattr(status, "FRESH_SECONDS", 0)
+    assert not stage.backend.observe(cluster).available
+
+
+def test_a_node_that_is_short_of_disk_is_described_in_our_words(stage, cluster):
+    program = stage.region.path / "with-large-reserve"
+    program.write_text(f'#!/bin/sh\nexec "{settings.ENGINE_RELEASES["1.0.0"]}" --disk-reserve {2**40}\n')
+    program.chmod(0o755)
+    stage.with_settings(releases={"1.0.0": program}).start(cluster, [0], epoch=1)
+
+    observed = await_sight(stage.backend, cluster, lambda observed: observed.broker(0).answers)
+
+    assert not observed.available
+    assert observed.waits_for.startswith("The engine's disk is nearly full.")
+
+
+@pytest.mark.parametrize(
+    ("content", "cause", "is_damaged"),
+    [("2", "a later release wrote its data.", False), ("?", "its data is damaged.", True)],
+)
+def test_a_node_that_refuses_its_data_is_described_in_our_words(stage, cluster, content, cause, is_damaged):
+    data = stage.folder(cluster).data
+    data.mkdir(parents=True)
+    (data / "format").write_text(content)
+    stage.start(cluster)
+
+    observed = await_sight(stage.backend, cluster, lambda observed: not observed.running)
+
+    assert observed.last_exit.endswith(cause)
+    assert bool(observed.damage) is is_damaged
+
+
+def test_deleting_ends_a_running_engine_and_leaves_nothing(stage, cluster):
+    record = stage.start(cluster)
+    await_sight(stage.backend, cluster, lambda observed: observed.available)
+    (log_server,) = psutil.Process(record.identity.pid).children()
+
+    stage.backend.delete(cluster.cluster_id, epoch=stage.next_epoch())
+
+    # It must have ended before the folder was removed, or it may have written there again.
+    assert not is_alive(log_server.pid)
+    assert not stage.backend.observe(cluster).exists
+    assert list(stage.backend.inventory()) == []
+
+
+def test_deleting_or_stopping_what_is_not_there_is_success(stage, cluster):
+    stage.backend.stop(cluster, cluster.nodes, epoch=1)
+
+    assert stage.backend.delete(cluster.cluster_id, epoch=2)
+    assert not stage.backend.observe(cluster).exists
