@@ -8,7 +8,8 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from embedded import backups, demo, parts
+from embedded import parts
+from embedded.engine import provide_engine
 from embedded.environment import (
     ROLES,
     TEST_KUBECONFIG,
@@ -18,10 +19,8 @@ from embedded.environment import (
     refuse_foreign_settings,
 )
 from embedded.errors import SetupError
-from embedded.home import locate
-from embedded.machine import take_down
+from embedded.home import locate, prepare_cache
 from embedded.processes import run_as_command
-from embedded.testbench import run_on_bench
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -36,21 +35,29 @@ def main(argv: Sequence[str] | None = None) -> int:
 def _act(options: argparse.Namespace) -> int:
     if options.action == "detached":
         return _become(options.command, detached_environment())
+    if options.action == "engine-release":
+        return _install_engine()
+    refuse_foreign_settings(also=(TEST_KUBECONFIG,) if options.action == "bench" else ())
+    if options.action == "run":
+        return _run(options.role, options.command)
+    # Every process of the product starts through `run`, and should not wait for these.
+    from embedded import backups, demo, machine, testbench  # noqa: PLC0415
+
     if options.action == "bench":
-        refuse_foreign_settings(also=(TEST_KUBECONFIG,))
-        return run_on_bench(words_of(options.command))
-    refuse_foreign_settings()
+        return testbench.run_on_bench(words_of(options.command))
+    home, ports = locate(), chosen_ports()
     if options.action == "demo":
-        return demo.run(locate(), chosen_ports(), once=options.once)
-    if options.action == "down":
-        return _down(purge=options.purge)
+        return demo.run(home, ports, once=options.once)
     if options.action == "backup":
-        print(backups.back_up(locate(), chosen_ports(), options.to))
-        return 0
-    if options.action == "restore":
-        print(backups.restore(locate(), chosen_ports(), options.source, options.identity))
-        return 0
-    return _run(options.role, options.command)
+        print(backups.back_up(home, ports, options.to))
+    elif options.action == "restore":
+        print(backups.restore(home, ports, options.source, options.identity))
+    elif machine.take_down(home, ports, with_state=options.purge):
+        state = " and its state removed" if options.purge else "; its state is kept"
+        print(f"Everything of {home.root} is stopped{state}.")
+    else:
+        print(f"Nothing to stop: {home.root} is not a Flowplane home.")
+    return 0
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -65,6 +72,7 @@ def _parser() -> argparse.ArgumentParser:
     restore = actions.add_parser("restore", help="bring database and secrets back from such a file")
     restore.add_argument("--from", dest="source", type=Path, required=True, metavar="FILE", help="the backup")
     restore.add_argument("--identity", type=Path, metavar="FILE", help="the key that opens it, if not this home's own")
+    actions.add_parser("engine-release", help="install the engine's release in the cache, and print its folder")
     run = actions.add_parser("run", help="run a command in the demo's environment")
     run.add_argument("--role", choices=sorted(ROLES), default="app", help="whose rights it has in the database")
     run.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")
@@ -75,13 +83,10 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _down(*, purge: bool) -> int:
+def _install_engine() -> int:
     home = locate()
-    was_there = take_down(home, chosen_ports(), with_state=purge)
-    if not was_there:
-        print(f"Nothing to stop: {home.root} is not a Flowplane home.")
-    else:
-        print(f"Everything of {home.root} is stopped{' and its state removed' if purge else '; its state is kept'}.")
+    prepare_cache(home)
+    print(provide_engine(home.cache))
     return 0
 
 

@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 _Seen = TypeVar("_Seen")
 
 TIMEOUT_SECONDS = 30.0
-POLL_SECONDS = 0.5
+SHORTEST_PAUSE_SECONDS = 0.05
+LONGEST_PAUSE_SECONDS = 0.5
 CONNECT_SECONDS = 2.0
 CONFIRMATION_LINK = re.compile(r"/accounts/confirm-email/[^/\s\"'<>]+/")
 
@@ -114,12 +115,17 @@ def wait_for(look: Callable[[], _Seen | None], *, seconds: float, what: str) -> 
     Raises:
         SetupError: nothing came in time.
     """
-    deadline = time.monotonic() + seconds
+    begun = time.monotonic()
     while (seen := look()) is None:
-        if time.monotonic() > deadline:
+        if time.monotonic() - begun > seconds:
             raise SetupError(f"{what} did not come within {seconds:.0f} s.")
-        time.sleep(POLL_SECONDS)
+        pause(begun)
     return seen
+
+
+def pause(waiting_since: float) -> None:
+    """Sleep before the next request, for a tenth of the wait so far: quick things are seen soon, slow ones cheaply."""
+    time.sleep(min(max((time.monotonic() - waiting_since) / 10, SHORTEST_PAUSE_SECONDS), LONGEST_PAUSE_SECONDS))
 
 
 def _require(answer: requests.Response, holds: bool) -> None:

@@ -1,33 +1,37 @@
-"""Releases of the engine: each in a folder of its own in the cache, with the Python and the packages that it runs on.
+"""Releases of the engine: each in a folder of its own in the cache, with the packages that it runs on.
 
-A release is a wheel built from `engine/`. Its folder is named after the wheel's content, is never changed once it is
+A release is a wheel built from `engine/`. Its folder is named after the wheel's digest, is never changed once it is
 whole, and needs neither this checkout nor its virtual environment: a node that runs from it goes on when those change.
 """
 
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
+import stat
 import sys
+import sysconfig
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from embedded.files import alone, digest, write_whole
+from embedded.files import UNFINISHED, alone, digest, drop_unfinished, make_open_folder, open_to_all, write_whole
 from embedded.processes import run
+from embedded.setup import CHECKOUT
 
-CHECKOUT = Path(__file__).resolve().parent.parent
 SOURCE = CHECKOUT / "engine"
 LOCK = CHECKOUT / "requirements" / "engine.txt"
-VERSION = f"python{sys.version_info.major}.{sys.version_info.minor}"
+PYTHON = Path(sys.executable).resolve()
 # Half of an installed Python; a node needs none of it.
 LEFT_OUT = (
-    *("site-packages", "dist-packages", "test", "tests", "idlelib", "tkinter", "turtledemo", "lib2to3", "ensurepip"),
+    *("site-packages", "test", "tests", "idlelib", "tkinter", "turtledemo", "lib2to3", "ensurepip"),
     *("__pycache__", "*.a", "config-*"),
 )
-# The folder may have to be found by a user who may not enter the one that Python was installed in.
+# -S and -P: neither the machine's own packages nor the working directory can stand in for the release's.
 PROGRAM = """#!/bin/sh
 here=$(dirname "$(readlink -f "$0")")
-LD_LIBRARY_PATH="$here/python/lib" exec "$here/python/bin/{python}" -I -m flowplane_engine "$@"
+export PYTHONPATH="$here/engine:$here/packages" PATH="$here/packages/bin" LD_LIBRARY_PATH="$here/python/lib"
+exec {python} -B -S -P -m flowplane_engine "$@"
 """
 
 
@@ -39,86 +43,76 @@ def provide_engine(cache: Path, *, version: str | None = None) -> Path:
     Raises:
         SetupError: it cannot be built or installed.
     """
-    shelf = cache / "engine"
-    shelf.mkdir(exist_ok=True)
-    shelf.chmod(0o755)
-    built = shelf / f".built-{_digest_of_source(version)}"
-    with alone(shelf):
-        if built.exists() and (release := shelf / built.read_text(encoding="utf-8")).is_dir():
+    releases = cache / "engine"
+    make_open_folder(releases)
+    runtime = digest(LOCK.read_bytes(), sys.version.encode(), bytes(PYTHON), PROGRAM.encode())
+    # Remembers which wheel these sources make: every process of a laptop asks, and a build takes a second.
+    built = releases / f".built-{digest(runtime.encode(), (version or '').encode(), *_read_sources())}"
+    with alone(releases):
+        if built.exists() and (release := releases / built.read_text(encoding="utf-8")).is_dir():
             return release
-        with TemporaryDirectory(dir=shelf, prefix=".unfinished-") as folder:
+        drop_unfinished(releases)
+        with TemporaryDirectory(dir=releases, prefix=UNFINISHED) as folder:
             wheel = _build_wheel(Path(folder), version)
-            number = wheel.name.split("-")[1]
-            release = shelf / f"{number}-{digest(wheel.read_bytes(), LOCK.read_bytes(), sys.version.encode())}"
+            release = releases / f"{wheel.name.split('-')[1]}-{digest(wheel.read_bytes())}-{runtime[:8]}"
             if not release.exists():
-                # Files that releases have in common are on the disk once.
-                shutil.copytree(
-                    _provide_packages(shelf), Path(folder) / "release", symlinks=True, copy_function=os.link
-                )
-                _install(Path(folder) / "release", wheel)
-                (Path(folder) / "release").rename(release)
+                _install_release(wheel, releases / f".runtime-{runtime}", Path(folder) / "release").rename(release)
         write_whole(built, release.name)
     return release
 
 
-def _digest_of_source(version: str | None) -> str:
-    code = (path for path in (SOURCE / "flowplane_engine").rglob("*") if path.is_file() and path.suffix != ".pyc")
-    files = (SOURCE / "pyproject.toml", LOCK, *sorted(code))
-    contents = [part for path in files for part in (str(path.relative_to(CHECKOUT)).encode(), path.read_bytes())]
-    return digest((version or "").encode(), sys.version.encode(), *contents)
+def _read_sources() -> list[bytes]:
+    files = (SOURCE / "pyproject.toml", *sorted((SOURCE / "flowplane_engine").rglob("*.py")))
+    return [part for path in files for part in (bytes(path.relative_to(SOURCE)), path.read_bytes())]
 
 
 def _build_wheel(folder: Path, version: str | None) -> Path:
     source = folder / "source"
     shutil.copytree(SOURCE / "flowplane_engine", source / "flowplane_engine", ignore=shutil.ignore_patterns("*.pyc"))
-    shutil.copy(SOURCE / "pyproject.toml", source)
+    for file in (SOURCE / "pyproject.toml", CHECKOUT / "LICENSE", CHECKOUT / "NOTICE"):
+        shutil.copy(file, source)
+    hatchling = [sys.executable, "-m", "hatchling"]
     if version:
-        text = f'"""The engine under another number."""\n\n__version__ = "{version}"\n'
-        (source / "flowplane_engine" / "__init__.py").write_text(text)
-    argv: list[str | Path] = [sys.executable, "-m", "hatchling", "build", "--target", "wheel", "--directory", folder]
-    run(argv, purpose="Building the engine", cwd=source)
+        run([*hatchling, "version", version], purpose="Numbering the engine", cwd=source)
+    run([*hatchling, "build", "--target", "wheel", "--directory", folder], purpose="Building the engine", cwd=source)
     return next(folder.glob("*.whl"))
 
 
-def _provide_packages(shelf: Path) -> Path:
-    """Return a folder with a copy of this Python and the locked packages, made the first time."""
-    packages = shelf / f"packages-{digest(LOCK.read_bytes(), sys.version.encode())}"
-    if packages.exists():
-        return packages
-    print("Installing what the engine needs (half a minute the first time)", flush=True)
-    with TemporaryDirectory(dir=shelf, prefix=".unfinished-") as folder:
-        unfinished = Path(folder) / "packages"
-        _copy_python(unfinished / "python")
-        (unfinished / "flowplane-engine").write_text(PROGRAM.format(python=VERSION))
-        _install(unfinished, "--require-hashes", "--requirement", LOCK)
-        for path in (unfinished, *unfinished.rglob("*")):
-            if not path.is_symlink():
-                is_program = path.parent.name == "bin" or path.name == "flowplane-engine"
-                path.chmod(0o755 if path.is_dir() or is_program else 0o644)
-        unfinished.rename(packages)
-    return packages
+def _install_release(wheel: Path, runtime: Path, unfinished: Path) -> Path:
+    if not runtime.exists():
+        _install_runtime(unfinished)
+        unfinished.rename(runtime)
+    # Files that releases have in common are on the disk once.
+    shutil.copytree(runtime, unfinished, symlinks=True, copy_function=os.link)
+    _install(unfinished / "engine", wheel)
+    open_to_all(unfinished)
+    return unfinished
+
+
+def _install_runtime(folder: Path) -> None:
+    """Fill a folder with the locked packages, and the program that runs the engine on them."""
+    print("Installing what the engine needs (half a minute the first time)", file=sys.stderr, flush=True)
+    _install(folder / "packages", "--require-hashes", "--requirement", LOCK)
+    python = shlex.quote(str(PYTHON))
+    # Root runs nodes as another user, who cannot reach a Python below root's home.
+    if os.geteuid() == 0 and not all(parent.stat().st_mode & stat.S_IXOTH for parent in PYTHON.parents):
+        _copy_python(folder / "python")
+        python = f'"$here/python/bin/{PYTHON.name}"'
+    write_whole(folder / "flowplane-engine", PROGRAM.format(python=python), mode=0o755)
 
 
 def _copy_python(target: Path) -> None:
-    base = Path(sys.base_prefix)
+    base, standard = Path(sys.base_prefix), Path(sysconfig.get_path("stdlib"))
     (target / "bin").mkdir(parents=True)
-    shutil.copy(Path(sys.executable).resolve(), target / "bin" / VERSION)
-    shutil.copytree(base / "lib" / VERSION, target / "lib" / VERSION, ignore=shutil.ignore_patterns(*LEFT_OUT))
-    for library in (base / "lib").glob("libpython*.so*"):
+    shutil.copy(PYTHON, target / "bin")
+    shutil.copytree(standard, target / standard.relative_to(base), ignore=shutil.ignore_patterns(*LEFT_OUT))
+    for library in (base / "lib").glob("*.so*"):
         shutil.copy(library, target / "lib", follow_symlinks=False)
+    # A node cannot write here, so it would compile these at each start.
+    run([sys.executable, "-m", "compileall", "-q", target], purpose="Compiling Python's library")
 
 
-def _install(release: Path, *what: str | Path) -> None:
-    """Install into the release's own Python. Its users cannot write there, so everything is compiled now."""
-    python = release / "python"
-    environment = {**os.environ, "LD_LIBRARY_PATH": str(python / "lib"), "PIP_USER": "0"}
-    pip: list[str | Path] = [sys.executable, "-m", "pip", "--python", python / "bin" / VERSION, "install", "--quiet"]
-    options = ["--no-deps", "--no-warn-script-location", "--disable-pip-version-check"]
+def _install(target: Path, *what: str | Path) -> None:
+    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--disable-pip-version-check"]
     purpose = "Installing the engine with its locked packages"
-    # A mode that is too narrow for the engine's user comes from the invoking user's mask.
-    before = os.umask(0o022)
-    try:
-        run([*pip, *options, *what], purpose=purpose, cwd=release, env=environment)
-        run([python / "bin" / VERSION, "-m", "compileall", "-q", python / "lib"], purpose=purpose, env=environment)
-    finally:
-        os.umask(before)
+    run([*pip, "--target", target, *what], purpose=purpose, cwd=CHECKOUT, env={**os.environ, "PIP_USER": "0"})

@@ -6,6 +6,7 @@ import contextlib
 import fcntl
 import hashlib
 import os
+import shutil
 import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -14,6 +15,9 @@ from embedded.errors import SetupError
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+# Begins the name of a folder that is still being filled.
+UNFINISHED = ".unfinished-"
 
 
 def write_whole(path: Path, text: str, *, mode: int = 0o644) -> None:
@@ -54,3 +58,25 @@ def alone(path: Path, refusal: str | None = None) -> Iterator[None]:
         raise SetupError(refusal or "") from None
     finally:
         os.close(handle)
+
+
+def drop_unfinished(folder: Path) -> None:
+    """Remove what killed runs have left in a folder of the cache. The caller holds its lock."""
+    for leftover in folder.glob(f"{UNFINISHED}*"):
+        shutil.rmtree(leftover)
+
+
+def make_open_folder(folder: Path) -> None:
+    """Make a folder that every user may read, whatever the mask of this one."""
+    folder.mkdir(exist_ok=True)
+    folder.chmod(0o755)
+
+
+def open_to_all(folder: Path) -> None:
+    """Let everybody read, and run what lies in a bin folder (some installers drop that bit); only the owner writes."""
+    folder.chmod(0o755)
+    for path in folder.rglob("*"):
+        if path.is_symlink():
+            continue
+        runnable = path.is_dir() or path.parent.name == "bin" or path.stat().st_mode & 0o100
+        path.chmod(0o755 if runnable else 0o644)

@@ -129,10 +129,8 @@ def prepare(home: Home) -> None:
     """
     _require_short_names(home)
     _require_ours_or_empty(home)
-    for folder, variable in ((home.root, "FLOWPLANE_HOME"), (home.cache, "FLOWPLANE_CACHE")):
-        _make_with_parents(folder, variable)
-        require_passage(folder.parent, home.account, variable=variable)
-        folder.chmod(0o755)
+    _make_reachable(home.root, home.account, "FLOWPLANE_HOME")
+    prepare_cache(home)
     write_whole(home.root / MARKER, MARKER_TEXT)
     for folder in (home.authority, home.region):
         _make(folder, 0o755)
@@ -140,6 +138,11 @@ def prepare(home: Home) -> None:
         _make(folder, 0o700)
     for folder in (home.postgres, home.redis, home.store):
         _make(folder, 0o700, home.account)
+
+
+def prepare_cache(home: Home) -> None:
+    """Make the cache alone. Raises as `prepare`."""
+    _make_reachable(home.cache, home.account, "FLOWPLANE_CACHE")
 
 
 def purge(home: Home) -> None:
@@ -177,6 +180,12 @@ def _require_ours_or_empty(home: Home) -> None:
         raise SetupError(
             f"FLOWPLANE_HOME is {home.root}, which holds files that are not Flowplane's. Choose a folder of its own."
         )
+
+
+def _make_reachable(folder: Path, account: Account | None, variable: str) -> None:
+    _make_with_parents(folder, variable)
+    require_passage(folder.parent, account, variable=variable)
+    folder.chmod(0o755)
 
 
 def _make_with_parents(folder: Path, variable: str) -> None:

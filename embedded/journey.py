@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
 from embedded import keyring
-from embedded.doors import POLL_SECONDS, Visitor, confirmation_path, is_served, wait_for
+from embedded.doors import Visitor, confirmation_path, is_served, pause, wait_for
 from embedded.errors import SetupError
 from embedded.files import write_whole
 from embedded.processes import end_session
@@ -31,7 +31,6 @@ SECOND_CLUSTER = "orders 2"
 CHANNEL = "stable"
 CREDENTIAL = "order-fulfilment"
 MAIL_SECONDS = 60.0
-# The first time the engine is installed, which may download packages.
 CLUSTER_SECONDS = 600.0
 ORDERS_SECONDS = 180.0
 
@@ -152,7 +151,7 @@ class Journey:
 
     def _follow(self, operation_path: str, step: Step) -> None:
         """Show an operation's progress until it has ended."""
-        deadline = time.monotonic() + CLUSTER_SECONDS
+        begun = time.monotonic()
         while True:
             operation = self.visitor.api("GET", operation_path)
             if operation["state"] == "succeeded":
@@ -162,10 +161,10 @@ class Journey:
                 raise SetupError(
                     f"The cluster's creation {operation['state']}: {error.get('message', 'no reason given')}"
                 )
-            if time.monotonic() > deadline:
+            if time.monotonic() - begun > CLUSTER_SECONDS:
                 raise SetupError(f"The cluster was not ready within {CLUSTER_SECONDS:.0f} s: {_progress_of(operation)}")
             step.note(_progress_of(operation))
-            time.sleep(POLL_SECONDS)
+            pause(begun)
 
     def _wait_until_healthy(self, step: Step) -> None:
         def look() -> bool | None:

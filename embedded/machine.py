@@ -16,7 +16,7 @@ from embedded.files import alone
 from embedded.home import Home, prepare, purge
 from embedded.processes import Process, processes_inside, run, runs_inside, stop, uninterrupted
 from embedded.setup import CHECKOUT, VENV
-from embedded.supervision import PRODUCT, STORES, Supervisor, programs, require_free_ports, stop_orphans
+from embedded.supervision import PRODUCT, SKIP_CHECKS, STORES, Supervisor, programs, require_free_ports, stop_orphans
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -94,8 +94,8 @@ def running(
             start_stores(machine, supervisor, programs(machine.home, machine.parts, machine.ports))
         with announce("Bring the database up to date"):
             database.provide_roles(machine.home, machine.parts)
-            machine.manage("owner", "migrate", "--no-input", "--verbosity", "0")
-            machine.manage("system", "bootstrap")
+            machine.manage("owner", "migrate", "--no-input", "--verbosity", "0", SKIP_CHECKS)
+            machine.manage("system", "bootstrap", SKIP_CHECKS)
         with announce("Start web, worker, clock and watch"):
             supervisor.start(PRODUCT)
             wait_for_web(machine.ports)
@@ -171,7 +171,7 @@ def wait_for_web(ports: Ports) -> None:
             raise SetupError(
                 f"{ports.public_url}/healthz did not answer 200 within {WEB_SECONDS:.0f} s; see logs/web.log."
             )
-        time.sleep(0.2)
+        time.sleep(0.05)
 
 
 def _is_serving(ports: Ports) -> bool:
@@ -187,7 +187,7 @@ def _is_serving(ports: Ports) -> bool:
 def halt(machine: Machine, supervisor: Supervisor) -> None:
     """Stop our processes first, then the engines, so that nobody starts an engine again; the stores go last."""
     if supervisor.answers():
-        supervisor.stop(tuple(reversed(PRODUCT)))
+        supervisor.stop_together(PRODUCT)
     else:
         stop_orphans(machine.home)
     try:
@@ -203,8 +203,9 @@ def stop_engines(machine: Machine) -> None:
     """
     region = machine.home.region
     try:
-        if any(region.iterdir()):
-            machine.manage("system", "stop_engines")
+        for folder in sorted(region.iterdir()):
+            argv = [str(VENV / "bin" / "python"), "-m", "provisioning.backends.local.stop_all", str(folder)]
+            run(argv, purpose="Stopping the engines", cwd=CHECKOUT)
     finally:
         stop(processes_inside(region), lambda process: runs_inside(process, region))
 

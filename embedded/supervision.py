@@ -37,6 +37,8 @@ STOP_SECONDS = 90.0
 SHOWN_LOG_BYTES = 3000
 STORES = ("postgres", "redis", "store")
 PRODUCT = ("web", "worker", "clock", "watch")
+# Django's system checks load every page's code. The worker makes them, and once is enough.
+SKIP_CHECKS = "--skip-checks"
 
 
 @dataclass(frozen=True)
@@ -84,8 +86,8 @@ def product(home: Home, ports: Ports, *, checkout: Path = CHECKOUT) -> tuple[Pro
     return (
         Program("web", _as("app", web), 30, folder=checkout),
         Program("worker", _as("system", worker), 40, stop_seconds=20, folder=checkout),
-        Program("clock", _as("system", [*manage, "clock"]), 50, folder=checkout),
-        Program("watch", _as("system", [*manage, "watch"]), 60, folder=checkout),
+        Program("clock", _as("system", [*manage, "clock", SKIP_CHECKS]), 50, folder=checkout),
+        Program("watch", _as("system", [*manage, "watch", SKIP_CHECKS]), 60, folder=checkout),
     )
 
 
@@ -222,12 +224,20 @@ class Supervisor:
         """Stop programs, in this order; one that does not run is fine, one that has just died does not come back."""
         for name in names:
             while not self._is_stopped(name):
-                time.sleep(0.1)
+                time.sleep(0.05)
+
+    def stop_together(self, names: Sequence[str]) -> None:
+        """Stop programs that do not need each other, all at the same time."""
+        for name in names:
+            with contextlib.suppress(Fault):
+                self._call("stopProcess", name, False)
+        self.stop(names)
 
     def _is_stopped(self, name: str) -> bool:
         """Ask a program to stop; False when supervisor may start it once more."""
         with contextlib.suppress(Fault):
-            self._call("stopProcess", name, True)
+            # Supervisor's own waiting looks once a second.
+            self._call("stopProcess", name, False)
         # Between a program's end and its next start supervisor knows of nothing to stop, and starts it all the same.
         with contextlib.suppress(Fault):
             return self.states().get(name) in ("STOPPED", "FATAL", None)

@@ -121,8 +121,8 @@ def test_from_sign_up_to_fulfilled_orders_and_again_on_the_same_engine(laptop: L
 
 def test_an_interrupted_demo_leaves_no_process_and_the_next_one_goes_on(laptop: Laptop) -> None:
     with laptop.command("demo", "--once") as demo:
-        read_until(demo, "Sign in for the first time")
-        time.sleep(3)  # in the middle of making the engine
+        read_until(demo, "Found an organization")
+        time.sleep(0.3)  # in the middle of making the engine
         demo.send_signal(signal.SIGTERM)
         demo.communicate()
     assert demo.returncode == 130
@@ -133,7 +133,7 @@ def test_an_interrupted_demo_leaves_no_process_and_the_next_one_goes_on(laptop: 
 
 
 def test_a_second_demo_is_refused_and_a_killed_one_is_taken_down(laptop: Laptop) -> None:
-    with laptop.command("demo", "--once") as demo:
+    with laptop.command("demo") as demo:
         read_until(demo, "Start web, worker, clock and watch")
         status, said = laptop.finish("demo", "--once")
         assert status == 1
@@ -152,12 +152,12 @@ def test_a_second_demo_is_refused_and_a_killed_one_is_taken_down(laptop: Laptop)
 
 def test_taking_down_ends_a_demo_that_runs_elsewhere(laptop: Laptop) -> None:
     with laptop.command("demo") as demo:
-        read_until(demo, "Start web, worker, clock and watch")
+        read_until(demo, "Serving until")
         status, said = laptop.finish("down")
         demo.communicate()
     assert status == 0, said
     assert "is stopped; its state is kept" in said
-    assert demo.returncode == 130
+    assert demo.returncode == 0
     assert laptop.leftovers() == []
 
 

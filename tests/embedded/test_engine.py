@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 
 from embedded.engine import provide_engine
@@ -30,7 +29,7 @@ def test_the_release_does_not_change_and_is_made_once():
 
     assert provide() == release
     assert release.stat().st_mtime_ns == made
-    assert not os.access(release, os.W_OK) or os.geteuid() == 0
+    assert [path for path in release.rglob("*") if not path.is_symlink() and path.stat().st_mode & 0o022] == []
 
 
 def test_the_same_code_can_be_built_as_a_later_release():
