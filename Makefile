@@ -12,7 +12,7 @@ UV_COMPILE := $(BIN)/uv pip compile --quiet --universal --generate-hashes --pyth
 
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup setup-development setup-bench check test screenshots bench
-.PHONY: engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
+.PHONY: engine engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: bench-product bench-queue bench-engine bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines static-stability format lock
 
@@ -32,8 +32,11 @@ restore: setup ## Restore them (FROM=FILE; IDENTITY=FILE: the key, when the home
 	@$(if $(FROM),,$(error Say what from: make restore FROM=FILE))exec $(EMBEDDED) restore --from "$(FROM)" \
 		$(if $(IDENTITY),--identity "$(IDENTITY)")
 
-engine: setup-development ## A workflow engine by itself, until Ctrl-C (DATA=FOLDER: where it keeps its data)
-	@cd engine && exec ../$(BIN)/python -m flowplane_engine --data "$(abspath $(or $(DATA),build/engine))"
+engine: setup ## A workflow engine by itself, until Ctrl-C (DATA=FOLDER: where it keeps its data; ARGS=--help)
+	@release=$$($(EMBEDDED) engine-release) && exec "$$release/flowplane-engine" --data "$(or $(DATA),build/engine)" $(ARGS)
+
+engine-release: setup ## Install the engine's release below FLOWPLANE_CACHE, and print its folder
+	@exec $(EMBEDDED) engine-release
 
 shell: setup ## A Django shell in the demo's environment
 	@exec $(EMBEDDED) run --role owner -- $(BIN)/python manage.py shell
@@ -100,8 +103,10 @@ testbed-down: setup-development ## End it and remove its state
 testbed-status: setup-development ## Say what of it runs, where, and in how much memory
 	@exec $(TESTBED) status
 
-chaos: setup-development ## What is left out there for time: every kill, long lives, 1,000 random kills (SEED=1; hours)
-	cd engine && ../$(BIN)/python -m pytest -m chaos $(ARGS)
+chaos-engine: setup-development ## 100 random kills of node and log server under load, and the long random tests (SEED=1)
+	cd engine && ../$(BIN)/python -m pytest -m chaos -rP
+
+chaos: chaos-engine ## What is left out there for time: every kill, long lives, 1,000 random kills (SEED=1; hours)
 	$(EMBEDDED) bench -- $(BIN)/python -m pytest -m "chaos and not kubernetes" $(ARGS)
 	$(EMBEDDED) bench -- $(BIN)/python -m pytest --every-kill --timeout 7200 tests/provisioning/test_kills.py
 	$(BIN)/python -m bench.chaos $(if $(SEED),--seed $(SEED))
@@ -120,8 +125,8 @@ bench-product: setup-development ## From accepted to healthy, an idle turn, memo
 bench-queue: setup-development ## The queue beside bare Celery and procrastinate (about 10 minutes)
 	$(BIN)/python -m bench.queue
 
-bench-engine: setup-development ## The engine's figures and their goals
-	cd engine && ../$(BIN)/python -m benchmark $(ARGS)
+bench-engine: setup-development ## The engine's figures and their goals (Java and Maven for Operaton; about 8 minutes)
+	@$(BIN)/python -m bench.engine $(ARGS)
 
 bench-doors: setup-development ## The REST door beside a bare one, at a million clusters (ROWS=1000000; half an hour)
 	$(BIN)/python -m bench.api $(if $(ROWS),--rows $(ROWS))

@@ -15,6 +15,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
+from typing import Any
 from uuid import uuid4
 
 import psutil
@@ -36,11 +37,8 @@ WAKES = 200
 
 def main() -> int:
     """Bring a product up in a folder of its own, measure, print, and remove it."""
-    folder = Path(tempfile.mkdtemp(prefix="flowplane-figures-", dir="/tmp"))
-    folder.chmod(0o755)
-    home = Home(folder / "home", locate().cache, service_account())
-    machine = furnish(home, chosen_ports())
-    try:
+    with temporary_home() as home:
+        machine = furnish(home, chosen_ports())
         with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
             visitor = newcomer(machine)
             _show("accepted -> healthy", _accepted_to_healthy(visitor))
@@ -49,10 +47,20 @@ def main() -> int:
             _show_inside("wake -> turn recorded", machine, "wakes", cluster_id)
             time.sleep(20)
             _show("memory at rest (PSS)", _memory(machine, supervisor))
+    return 0
+
+
+@contextlib.contextmanager
+def temporary_home() -> Iterator[Home]:
+    """Yield a home that is removed afterwards."""
+    folder = Path(tempfile.mkdtemp(prefix="flowplane-figures-", dir="/tmp"))
+    folder.chmod(0o755)
+    home = Home(folder / "home", locate().cache, service_account())
+    try:
+        yield home
     finally:
         purge(home)
         folder.rmdir()
-    return 0
 
 
 def _show(title: str, *lines: str) -> None:
@@ -78,12 +86,11 @@ def newcomer(machine: Machine, name: str = "ada") -> Visitor:
 
 def _accepted_to_healthy(visitor: Visitor) -> str:
     """One cluster after the other, each removed before the next."""
-    _remove(visitor, _healthy_cluster(visitor)[0])  # the release is in place from here on
     took = []
     for _ in range(CLUSTERS):
         cluster_id, seconds = _healthy_cluster(visitor)
         took.append(seconds)
-        _remove(visitor, cluster_id)
+        remove_cluster(visitor, cluster_id)
     return _spread(took)
 
 
@@ -92,8 +99,7 @@ def _healthy_cluster(visitor: Visitor) -> tuple[str, float]:
 
     Asked for rarely: on two cores the asking itself would take the engine's start its time.
     """
-    wish = {"name": f"bench-{uuid4().hex[:6]}", "stage": "dev", "region": "local", "plan_type": "small"}
-    made = visitor.api("POST", "/clusters", {**wish, "channel": "stable"})
+    made = create_cluster(visitor)
     cluster_id: str = made["cluster"]["id"]
     operation = made["operation"]
     while operation["state"] != "succeeded":
@@ -103,7 +109,14 @@ def _healthy_cluster(visitor: Visitor) -> tuple[str, float]:
     return cluster_id, (healthy - accepted).total_seconds()
 
 
-def _remove(visitor: Visitor, cluster_id: str) -> None:
+def create_cluster(visitor: Visitor) -> Any:
+    """Ask for a small cluster, and return the answer."""
+    wish = {"name": f"bench-{uuid4().hex[:6]}", "stage": "dev", "region": "local", "plan_type": "small"}
+    return visitor.api("POST", "/clusters", {**wish, "channel": "stable"})
+
+
+def remove_cluster(visitor: Visitor, cluster_id: str) -> None:
+    """Delete a cluster, and wait until it is gone."""
     visitor.api("DELETE", f"/clusters/{cluster_id}?purge=true")
 
     def gone() -> bool | None:

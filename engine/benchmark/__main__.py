@@ -1,6 +1,6 @@
 """Measure a node, and print each figure beside its goal.
 
-    python -m benchmark [--seconds 10] [--only rates,memory,waiting,operaton]
+    python -m benchmark [--seconds 5] [--only rates,memory,waiting,operaton]
 
 The load comes from programs of their own on the same machine, so a rate is what is left of its cores. Nothing else
 should run beside it.
@@ -10,6 +10,8 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import json
+import os
 import sys
 import time
 from collections.abc import Callable
@@ -17,7 +19,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from benchmark.figures import Figure, table
-from benchmark.measuring import run_callers, start_instances, workers
+from benchmark.measuring import ROUNDS, run_callers, start_instances, workers
 from benchmark.models import ONE_TASK, ORDER, model
 from benchmark.operaton import RunningOperaton, run_orders
 from benchmark.running_node import RunningNode
@@ -29,9 +31,9 @@ OPERATON_WARM_UP = 500
 OPERATON_ORDERS = 2_000
 
 
-def measure_rates(folder: Path, seconds: float) -> list[Figure]:
+def measure_rates(node: RunningNode, seconds: float) -> list[Figure]:
     """Start instances and wait for their results."""
-    with RunningNode(folder) as node:
+    with node:
         node.deploy(model("one", ONE_TASK), model("order", ORDER))
         with workers(node, ONE_TASK, streams=True):
             few = run_callers(node, "one", 4, seconds)
@@ -40,23 +42,30 @@ def measure_rates(folder: Path, seconds: float) -> list[Figure]:
         with workers(node, ORDER, streams=False):
             order = run_callers(node, "order", 64, seconds)
     return [
-        Figure("one task, 4 callers", few.rate, 700, "instances/s", "workers with job streams", is_at_most=False),
+        Figure("one task, 4 callers", few.rate, 700, "instances/s", few.describe("job stream"), is_at_most=False),
         Figure("CPU for each of them", few.cpu_ms, 1.1, "ms", "node and log server"),
-        Figure("one task, 64 callers", many.rate, 1600, "instances/s", "workers that poll", is_at_most=False),
-        Figure("order with three tasks, 64 callers", order.rate, 1000, "instances/s", "the same", is_at_most=False),
+        Figure("one task, 64 callers", many.rate, 1600, "instances/s", many.describe("polling"), is_at_most=False),
+        Figure(
+            "order with three tasks, 64 callers",
+            order.rate,
+            1000,
+            "instances/s",
+            order.describe("polling"),
+            is_at_most=False,
+        ),
     ]
 
 
-def measure_memory(folder: Path, _: float) -> list[Figure]:
+def measure_memory(node: RunningNode, _: float) -> list[Figure]:
     """Look at a node that has nothing to do."""
-    with RunningNode(folder) as node:
+    with node:
         time.sleep(REST_SECONDS)
-        return [Figure("memory at rest", node.memory_mb(with_log_server=True), 80, "MB", "node and log server")]
+        return [Figure("memory at rest", node.memory_mb(with_log_server=True), 80, "MB", "RSS of node and log server")]
 
 
-def measure_waiting(folder: Path, seconds: float) -> list[Figure]:
+def measure_waiting(node: RunningNode, seconds: float) -> list[Figure]:
     """Compare the work beside few and many waiting instances, then kill the node."""
-    with RunningNode(folder) as node:
+    with node:
         node.deploy(model("one", ONE_TASK), model("waiting", ("never",)))
         with workers(node, ONE_TASK, streams=True):
             start_instances(node, "waiting", FEW_WAITING)
@@ -68,30 +77,44 @@ def measure_waiting(folder: Path, seconds: float) -> list[Figure]:
         seconds_until_serving = node.start()
     waiting = f"{MANY_WAITING:,} waiting instances"
     return [
-        Figure(f"CPU beside {waiting}", beside_many.cpu_ms / beside_few.cpu_ms, 1.2, "x", f"x: {FEW_WAITING:,} wait"),
-        Figure(f"memory with {waiting}", memory, 160, "MB", "the node alone"),
+        Figure(f"CPU beside {waiting}", beside_many.cpu_ms / beside_few.cpu_ms, 1.2, "x", f"against {FEW_WAITING:,}"),
+        Figure(f"memory with {waiting}", memory, 160, "MB", "RSS of the node alone"),
         Figure("serving again after a kill", seconds_until_serving, 3, "s", "the same instances"),
     ]
 
 
-def measure_operaton(folder: Path, seconds: float) -> list[Figure]:
+def measure_operaton(node: RunningNode, seconds: float) -> list[Figure]:
     """Run the order with three tasks here and on Operaton."""
-    with RunningNode(folder / "node") as node:
+    with node:
         node.deploy(model("order", ORDER))
         with workers(node, ORDER, streams=False):
             ours = run_callers(node, "order", 64, seconds)
-    with RunningOperaton(folder / "operaton") as operaton:
+    with RunningOperaton(node.folder / "operaton") as operaton:
         asyncio.run(run_orders(operaton.address, OPERATON_WARM_UP))
         before = operaton.cpu_seconds()
         rate = OPERATON_ORDERS / asyncio.run(run_orders(operaton.address, OPERATON_ORDERS))
         cpu_ms = (operaton.cpu_seconds() - before) * 1000 / OPERATON_ORDERS
     return [
-        Figure("orders beside Operaton 1.0.3", ours.rate / rate, 30, "x", f"x = {rate:.0f}/s", is_at_most=False),
-        Figure("its CPU for each beside ours", cpu_ms / ours.cpu_ms, 30, "x", f"{cpu_ms:.0f} ms", is_at_most=False),
+        Figure(
+            "orders beside Operaton 1.0.3",
+            ours.rate / rate,
+            30,
+            "x",
+            f"{ours.rate:,.0f}/s against {rate:.0f}/s",
+            is_at_most=False,
+        ),
+        Figure(
+            "its CPU for each beside ours",
+            cpu_ms / ours.cpu_ms,
+            30,
+            "x",
+            f"{cpu_ms:.1f} ms against {ours.cpu_ms:.2f} ms",
+            is_at_most=False,
+        ),
     ]
 
 
-PARTS: dict[str, Callable[[Path, float], list[Figure]]] = {
+PARTS: dict[str, Callable[[RunningNode, float], list[Figure]]] = {
     "rates": measure_rates,
     "memory": measure_memory,
     "waiting": measure_waiting,
@@ -104,18 +127,24 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         prog="python -m benchmark", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--seconds", type=float, default=10, help="how long each load lasts")
+    parser.add_argument("--seconds", type=float, default=5, help="how long each round of a load lasts")
+    parser.add_argument("--program", help="the flowplane-engine of a release; without it, this source is measured")
+    parser.add_argument("--more-figures", type=json.loads, default=[], help="JSON: rows that were measured elsewhere")
     parser.add_argument("--only", default=",".join(PARTS), help=f"some of {', '.join(PARTS)}")
     options = parser.parse_args()
     parts = options.only.split(",")
     if unknown := set(parts) - set(PARTS):
         parser.error(f"There is no part {', '.join(sorted(unknown))}. There are {', '.join(PARTS)}.")
+    program = [options.program] if options.program else [sys.executable, "-m", "flowplane_engine"]
+    load = os.getloadavg()[0]
     figures: list[Figure] = []
     for part in parts:
         sys.stderr.write(f"measuring {part}\n")
         with TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
-            figures += PARTS[part](Path(folder), options.seconds)
-    sys.stdout.write(table(figures) + "\n")
+            figures += PARTS[part](RunningNode(program, Path(folder)), options.seconds)
+    print(f"{os.cpu_count()} cores for node, log server, callers and workers; load average {load:.1f} at the start.")
+    print(f"TLS, RS256 tokens and fsync are on. A rate is the median of {ROUNDS} rounds of {options.seconds:g} s.\n")
+    print(table([*figures, *(Figure(**fields) for fields in options.more_figures)]))
 
 
 if __name__ == "__main__":

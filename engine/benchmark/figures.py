@@ -17,7 +17,7 @@ class Figure:
     value: float
     goal: float
     unit: str
-    load: str
+    method: str
     is_at_most: bool = True
 
     @property
@@ -32,13 +32,13 @@ class Figure:
         result = "met" if self.is_met else f"missed by {share:.0%}"
         return (
             f"| {self.what} | {_show(self.value)} {self.unit} | {bound} {_show(self.goal)} {self.unit} | {result} "
-            f"| {self.load} |"
+            f"| {self.method} |"
         )
 
 
 def table(figures: Sequence[Figure]) -> str:
     """Return all figures as Markdown; the last line counts the goals that are met."""
-    lines = ["| what | measured | goal | | load |", "|---|---|---|---|---|", *(figure.row() for figure in figures)]
+    lines = ["| what | measured | goal | | method |", "|---|---|---|---|---|", *(figure.row() for figure in figures)]
     met = sum(figure.is_met for figure in figures)
     return "\n".join([*lines, "", f"goals met: {met} of {len(figures)}"])
 

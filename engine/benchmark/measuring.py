@@ -14,6 +14,9 @@ if TYPE_CHECKING:
 
     from benchmark.running_node import RunningNode
 
+ROUNDS = 3
+WARM_UP_SECONDS = 1
+
 
 @dataclass(frozen=True, slots=True)
 class Run:
@@ -23,6 +26,10 @@ class Run:
     cpu_ms: float
     p50_ms: float
     p99_ms: float
+
+    def describe(self, workers: str) -> str:
+        """Say how the jobs were taken, and how long callers waited."""
+        return f"{workers}; p50 {self.p50_ms:.0f} ms, p99 {self.p99_ms:.0f} ms"
 
 
 @contextmanager
@@ -38,11 +45,16 @@ def workers(node: RunningNode, job_types: tuple[str, ...], *, streams: bool) -> 
 
 
 def run_callers(node: RunningNode, process_id: str, callers: int, seconds: float) -> Run:
-    """Let callers start instances and wait for their results, after a tenth of the time to warm up."""
+    """Let callers start instances and wait for their results; return the round with the median rate."""
     options = ["--process", process_id, "--callers", str(callers), "--seconds"]
-    _read(node, "callers", *options, str(seconds / 10))
+    _read(node, "callers", *options, str(WARM_UP_SECONDS))
+    rounds = [_run_round(node, *options, str(seconds)) for _ in range(ROUNDS)]
+    return sorted(rounds, key=lambda run: run.rate)[ROUNDS // 2]
+
+
+def _run_round(node: RunningNode, *options: str) -> Run:
     before = node.cpu_seconds()
-    answer = _read(node, "callers", *options, str(seconds))
+    answer = _read(node, "callers", *options)
     cpu_seconds = node.cpu_seconds() - before
     return Run(
         rate=answer["instances"] / answer["seconds"],

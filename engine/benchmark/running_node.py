@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import subprocess
-import sys
 import time
 from typing import TYPE_CHECKING, Any
 
@@ -24,8 +23,9 @@ STOP_SECONDS = 60
 class RunningNode:
     """Runs until the block ends; then `folder` still holds its data."""
 
-    def __init__(self, folder: Path) -> None:
-        """Keep data and credentials in this folder."""
+    def __init__(self, program: list[str], folder: Path) -> None:
+        """Run this program, and keep data and credentials in this folder."""
+        self._program = program
         self.folder = folder
         self.address = f"localhost:{free_port()}"
         folder.mkdir(parents=True, exist_ok=True)
@@ -43,22 +43,15 @@ class RunningNode:
     def start(self) -> float:
         """Start the node, and return after how many seconds it has answered a client."""
         begun = time.perf_counter()
-        command: list[str | Path] = [
-            sys.executable,
-            "-m",
-            "flowplane_engine",
-            "--data",
-            self.folder / "data",
-            "--listen",
-            self.address,
-        ]
+        command: list[str | Path] = [*self._program, "--data", self.folder / "data", "--listen", self.address]
         command += ["--tls-certificate", self.folder / "tls.crt", "--tls-key", self.folder / "tls.key"]
         command += ["--token-keys", self.folder / "keys.json", "--audience", AUDIENCE]
         with (self.folder / "node.log").open("ab") as log:
             self._process = subprocess.Popen(command, stdout=log, stderr=log)
         while not self._answers():
             if self._process.poll() is not None or time.perf_counter() > begun + START_SECONDS:
-                raise RuntimeError(f"The node did not start. {self.folder / 'node.log'} says why.")
+                self._process.kill()
+                raise RuntimeError(f"The node did not start:\n{(self.folder / 'node.log').read_text()}")
             time.sleep(0.01)
         return time.perf_counter() - begun
 

@@ -56,7 +56,8 @@ class RunningOperaton:
         end = time.monotonic() + START_SECONDS
         while not self._answers():
             if self._process.poll() is not None or time.monotonic() > end:
-                raise RuntimeError(f"Operaton did not start. {log} says why.")
+                self._process.kill()
+                raise RuntimeError(f"Operaton did not start:\n{log.read_text()[-2000:]}")
             time.sleep(0.5)
         return self
 
