@@ -5,11 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 import msgspec
+from google.protobuf.unknown_fields import UnknownFieldSet
 
 from flowplane_engine.rpc import RpcError, RpcStatus
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
+
+    from google.protobuf.message import Message
 
 # The protocol has tenants, an engine belongs to one organization. This is the id that clients know for "no tenants".
 DEFAULT_TENANT = "<default>"
@@ -85,6 +88,13 @@ def check_tenants(tenant_ids: Iterable[str]) -> None:
     """Refuse a list that names a tenant."""
     for tenant_id in tenant_ids:
         check_tenant(tenant_id)
+
+
+def refuse_later_field(message: Message, number: int, reason: str) -> None:
+    """Refuse a field of a later version of the protocol, which would else be passed over without a word."""
+    fields = UnknownFieldSet(message)
+    if fields and any(fields[index].field_number == number for index in range(len(fields))):
+        raise RpcError(RpcStatus.UNIMPLEMENTED, reason)
 
 
 def limit_duration(milliseconds: int) -> int:

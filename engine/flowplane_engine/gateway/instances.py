@@ -13,6 +13,7 @@ from flowplane_engine.gateway.arguments import (
     invalid_argument,
     limit_duration,
     read_variables,
+    refuse_later_field,
 )
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.jobs import LARGEST_ANSWER_BYTES
@@ -22,6 +23,10 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partition import Partition
 
 DEFAULT_RESULT_TIMEOUT_MS = 15_000
+# Fields that change what runs, and are newer than our classes of the protocol.
+RUNTIME_INSTRUCTIONS_FIELD = 8
+MOVE_INSTRUCTIONS_FIELD = 5
+TERMINATED_ELEMENT_ID_FIELD = 2
 
 
 class InstanceCalls:
@@ -87,6 +92,17 @@ class InstanceCalls:
 
     async def modify(self, request: gateway.ModifyProcessInstanceRequest) -> gateway.ModifyProcessInstanceResponse:
         """Move an instance on by hand."""
+        refuse_later_field(
+            request,
+            MOVE_INSTRUCTIONS_FIELD,
+            "This engine takes no moveInstructions. Activate the target and terminate the source in one call.",
+        )
+        for termination in request.terminateInstructions:
+            refuse_later_field(
+                termination,
+                TERMINATED_ELEMENT_ID_FIELD,
+                "This engine cannot terminate an element by its id. Give its elementInstanceKey.",
+            )
         activations = []
         for instruction in request.activateInstructions:
             if instruction.ancestorElementInstanceKey > 0:
@@ -139,6 +155,11 @@ class InstanceCalls:
 def _read_creation(request: gateway.CreateProcessInstanceRequest) -> dict[str, Any]:
     """Return the arguments for `Engine.create_instance`."""
     check_tenant(request.tenantId)
+    refuse_later_field(
+        request,
+        RUNTIME_INSTRUCTIONS_FIELD,
+        "This engine cannot end an instance after a chosen element. Leave runtimeInstructions out.",
+    )
     if not request.bpmnProcessId and not request.processDefinitionKey:
         raise invalid_argument("Name the process, by bpmnProcessId or processDefinitionKey.")
     return {
