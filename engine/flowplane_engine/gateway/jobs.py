@@ -6,6 +6,7 @@ import asyncio
 from contextlib import aclosing, contextmanager, suppress
 from typing import TYPE_CHECKING, cast
 
+from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.gateway.arguments import (
     DEFAULT_TENANT,
     check_tenants,
@@ -81,19 +82,25 @@ class JobCalls:
     async def complete(self, request: gateway.CompleteJobRequest) -> gateway.CompleteJobResponse:
         """Take a worker's result."""
         variables = read_variables(request.variables)
-        await self._partition.submit(self._partition.engine.complete_job, request.jobKey, variables)
+        try:
+            await self._partition.submit(self._partition.engine.complete_job, request.jobKey, variables)
+        except CommandRejected as rejection:
+            raise _name_command("COMPLETE", rejection) from None
         return gateway.CompleteJobResponse()
 
     async def fail(self, request: gateway.FailJobRequest) -> gateway.FailJobResponse:
         """Offer a job again, or raise an incident."""
-        await self._partition.submit(
-            self._partition.engine.fail_job,
-            request.jobKey,
-            request.retries,
-            limit_duration(request.retryBackOff),
-            request.errorMessage,
-            read_variables(request.variables),
-        )
+        try:
+            await self._partition.submit(
+                self._partition.engine.fail_job,
+                request.jobKey,
+                request.retries,
+                limit_duration(request.retryBackOff),
+                request.errorMessage,
+                read_variables(request.variables),
+            )
+        except CommandRejected as rejection:
+            raise _name_command("FAIL", rejection) from None
         return gateway.FailJobResponse()
 
     async def throw_error(self, request: gateway.ThrowErrorRequest) -> gateway.ThrowErrorResponse:
@@ -156,6 +163,11 @@ class JobCalls:
             )
 
         return describe
+
+
+def _name_command(command: str, rejection: CommandRejected) -> CommandRejected:
+    """Add the word by which, beside NOT_FOUND and the key, the JavaScript SDK knows that a job is merely over."""
+    return CommandRejected(rejection.code, f"{command} is refused. {rejection.message}")
 
 
 def _check_worker(job_type: str, worker: str, timeout_ms: int, tenant_ids: Iterable[str]) -> None:

@@ -154,6 +154,17 @@ def test_an_error_that_nothing_catches_is_an_incident(stand):
     assert "The shop burns." in incident.message
 
 
+def test_a_late_answer_is_refused_in_words_that_workers_recognize(stand):
+    stand.start()
+    (job,) = stand.activate("pay")
+    complete(stand, job)
+
+    with refused(StatusCode.NOT_FOUND, f"COMPLETE is refused. No job has the key {job.key}"):
+        complete(stand, job)
+    with refused(StatusCode.NOT_FOUND, f"FAIL is refused. No job has the key {job.key}"):
+        stand.gateway.FailJob(pb.FailJobRequest(jobKey=job.key, retries=1))
+
+
 def test_answers_about_an_unknown_job_are_refused(stand):
     calls = [
         (stand.gateway.CompleteJob, pb.CompleteJobRequest(jobKey=UNKNOWN)),
