@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from itertools import chain
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
     from flowplane_engine.bpmn.source import Source
 
 DEFAULT_RETRIES = "3"
+MOST_PARTS_OF_A_TARGET = 100
 USER_TASK_TYPE = "io.camunda.zeebe:userTask"
 # These are completed through an interface for people, not by workers.
 NATIVE_USER_TASK_TYPE = "io.camunda.zeebe:nativeUserTask"
@@ -38,6 +40,8 @@ def read_mappings(source: Source, xml: XmlElement, direction: str) -> list[Mappi
         path = tuple(target.split("."))
         if "" in path:
             source.problems.add(xml, f"has an {direction} mapping to {target!r}, which names no variable")
+        elif len(path) > MOST_PARTS_OF_A_TARGET:
+            source.problems.add(xml, f"has an {direction} mapping to a path of over {MOST_PARTS_OF_A_TARGET} names")
         text = mapping.get("source")
         value = source.read_value(xml, f"an {direction} mapping to {target!r}", text) if text else NULL
         mappings.append(Mapping(path, value))
@@ -133,4 +137,14 @@ def read_loop(source: Source, xml: XmlElement, characteristics: XmlElement) -> L
         completion_condition=None
         if condition is None or not document.text(condition)
         else source.read_expression(xml, "a completion condition", document.text(condition)),
+        shows_results=bool(texts["outputCollection"]) and _may_read(xml, texts["outputCollection"]),
     )
+
+
+def _may_read(xml: XmlElement, name: str) -> bool:
+    """Tell whether a name stands in one of the expressions within an element."""
+    attributes = (text for each in xml.iter() for text in each.values() if text.lstrip().startswith("="))
+    kinds = "conditionExpression", "completionCondition", "timeDate", "timeDuration", "timeCycle"
+    contents = map(document.text, document.descendants(xml, *kinds))
+    word = re.compile(rf"(?<!\w)(?<![^.]\.){re.escape(name)}(?!\w)")
+    return any(word.search(text) for text in chain(attributes, contents))

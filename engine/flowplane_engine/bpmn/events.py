@@ -10,7 +10,7 @@ from flowplane_engine.bpmn.activities import read_job_task
 from flowplane_engine.bpmn.graph import Behavior, EventDefinition, EventType, TimerKind
 from flowplane_engine.bpmn.problems import name_kind, shorten, with_article
 from flowplane_engine.bpmn.source import NOTHING
-from flowplane_engine.feel import Expression, due_time, parse_temporal
+from flowplane_engine.feel import Expression, due_time
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -39,7 +39,7 @@ _NOT_YET_SUPPORTED = {
 }
 _TIMER_KINDS = {"timeDate": TimerKind.DATE, "timeDuration": TimerKind.DURATION, "timeCycle": TimerKind.CYCLE}
 # R3/PT10S: three times; R/PT10S: for ever; R3/2030-01-01T00:00:00Z/PT10S: from then on.
-_CYCLE = re.compile(r"R(?!0+/)\d*/(?:(?P<start>[^/]+)/)?(?P<interval>P[^/]+)")
+_CYCLE = re.compile(r"R(?!0+/)\d{0,18}/(?:(?P<start>[^/]+)/)?(?P<interval>P[^/]+)")
 
 
 def event_kind(xml: XmlElement) -> str:
@@ -199,7 +199,7 @@ def _check_timer(kind: TimerKind, text: str) -> str:
         found = _CYCLE.fullmatch(text)
         times = [time for time in found.groups() if time] if found else []
     try:
-        moments = [due_time(parse_temporal(time), 0) for time in times]
+        moments = [due_time(time, 0) for time in times]
     except (ValueError, OverflowError):
         moments = []
     # The interval comes last, and one of no length would repeat without end.

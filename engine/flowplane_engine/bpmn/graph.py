@@ -125,6 +125,7 @@ class Loop:
         result: what an instance adds to this list.
         own_result_name: the variable that `result` reads, or ""; it belongs to each instance, so that instances which
             run side by side do not overwrite each other's.
+        shows_results: an expression within the activity may read the list of results while it is being filled.
     """
 
     items: Expression
@@ -134,6 +135,7 @@ class Loop:
     result: Expression
     own_result_name: str
     completion_condition: Expression | None
+    shows_results: bool = False
 
 
 @dataclass(slots=True, eq=False, repr=False)
@@ -197,6 +199,8 @@ class Process:
         by_id: elements as people name them; a LOOP, not the activity in it.
         root: the process as an element, which holds all others.
         start_events: those that a message, timer or signal triggers.
+        resource_name: what its file was called; given at deployment.
+        start_messages: the names of the messages that start it, with their start events' indexes; given at deployment.
     """
 
     id: str
@@ -208,6 +212,8 @@ class Process:
     by_id: dict[str, Element] = field(default_factory=dict)
     root: Element = field(init=False)
     start_events: list[Element] = field(default_factory=list)
+    resource_name: str = ""
+    start_messages: dict[str, int] = field(default_factory=dict)
 
     def __repr__(self) -> str:
         return f"<Process {self.id} version {self.version}>"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn import document
@@ -17,7 +18,12 @@ def complete_graph(draft: Draft) -> None:
     for element, xml in draft.origins.items():
         kind = document.kind(xml)
         element.is_exclusive = kind == "exclusiveGateway"
-        if kind == "eventBasedGateway":
+        if element.is_exclusive and not document.reference(xml, "default"):
+            # The only flow without a condition can mean nothing but "otherwise".
+            plain = [flow for flow in element.outgoing if flow.condition is None]
+            if len(plain) == 1 and len(element.outgoing) > 1:
+                element.default_flow = plain[0]
+        elif kind == "eventBasedGateway":
             element.catches = [flow.target for flow in element.outgoing]
             element.outgoing = []
         elif kind in ("parallelGateway", "inclusiveGateway") and element.incoming > 1:
@@ -41,6 +47,21 @@ def _find_upstream(draft: Draft, gateway: Element) -> frozenset[Element]:
                 found.add(source)
                 waiting.append(source)
     return frozenset(found - {gateway})
+
+
+@lru_cache(maxsize=10_000)
+def find_flows_into(gateway: Element, source: Element) -> frozenset[int]:
+    """Return the incoming flows of a gateway on which a token from `source` can come."""
+    indexes: set[int] = set()
+    found = {gateway, source}
+    waiting = [source]
+    while waiting:
+        element = waiting.pop()
+        indexes.update(flow.index for flow in element.outgoing if flow.target is gateway)
+        following = {*element.catches, *(flow.target for flow in element.outgoing)} - found
+        found |= following
+        waiting += following
+    return frozenset(indexes)
 
 
 def _is_unconditional(element: Element) -> bool:

@@ -79,31 +79,37 @@ class EventCatcher:
             opened = self._state.waits[key]
             if isinstance(opened, MessageSubscription):
                 self._tokens.new_subscriptions.append(opened)
+                self._tokens.written_bytes += len(opened.name) + len(opened.correlation_key)
+            elif isinstance(opened, SignalSubscription):
+                self._tokens.written_bytes += len(opened.name)
 
     # An event has come ----------------------------------------------------------------------------------------------
 
-    def trigger(
-        self, owner: ElementInstance, element: Element, variables: bytes, *, correlation_key: str = ""
-    ) -> ElementInstance:
-        """Do what follows when the event of `element` happens while `owner` is active; return the event's instance."""
+    def trigger(self, owner: ElementInstance, element: Element, variables: bytes, *, correlation_key: str = "") -> None:
+        """Do what follows when the event of `element` happens while `owner` is active.
+
+        A start event is finished by its scope, once that has begun without an incident.
+        """
         tokens = self._tokens
         if element is owner.element:
-            caught = owner
+            tokens.complete(owner, variables)
         elif owner.key == element.process.key:
             # The owner stands for the definition: this is a start event.
             started = tokens.start(element.process, correlation_key=correlation_key)
+            start = tokens.place(started, element)
+            tokens.take_results(start, variables)
+            if element.outputs:
+                # First, since event subprocesses may wait for something that these mappings make.
+                tokens.steps.append((start, Step.FINISH))
             tokens.steps.append((started, Step.BEGIN))
-            caught = tokens.place(started, element)
         elif element.behavior is Behavior.SCOPE:
-            caught = self._enter_event_subprocess(owner, element)
+            tokens.take_results(self._enter_event_subprocess(owner, element), variables)
         else:
             parent = owner.parent
             assert parent is not None
             if element.is_interrupting:
                 self._interrupt(owner)
-            caught = tokens.place(parent, element)
-        tokens.complete(caught, variables)
-        return caught
+            tokens.complete(tokens.place(parent, element), variables)
 
     def _interrupt(self, owner: ElementInstance) -> None:
         is_event_based_gateway = owner.element.behavior is Behavior.CATCH and owner.element.event is None
@@ -116,7 +122,7 @@ class EventCatcher:
         tokens = self._tokens
         if element.is_interrupting:
             for child in owner.children:
-                tokens.terminate(child)
+                tokens.terminate(child, ends_scope=True)
             for wait in owner.waits:
                 if isinstance(wait, (Timer, MessageSubscription, SignalSubscription)) and is_event_subprocess(
                     wait.element
@@ -143,7 +149,7 @@ class EventCatcher:
         """
         subscriptions = list(self._state.signal_subscriptions.get(name, {}).values())
         if excess := find_excess(variables, len(subscriptions)):
-            raise CannotContinue(IncidentReason.EVALUATION, f"The signal {name!r} {excess}")
+            raise CannotContinue(IncidentReason.LIMIT, f"The signal {name!r} {excess}")
         for subscription in subscriptions:
             if subscription.key in self._state.waits and self.check_room(subscription, variables):
                 self.receive(subscription, variables)
@@ -157,7 +163,7 @@ class EventCatcher:
             f"{subscription.name!r} came with {len(variables):,} bytes of variables, for which there is no room: "
             f"{owner.element.id!r} can see {MAX_VISIBLE_BYTES // MEGABYTE} MB. Make some variables smaller."
         )
-        self._tokens.raise_incident(owner, IncidentReason.EVALUATION, reason, Step.CONTINUE, subscription.key)
+        self._tokens.raise_incident(owner, IncidentReason.LIMIT, reason, Step.CONTINUE, subscription.key)
         return False
 
     def receive(self, subscription: MessageSubscription | SignalSubscription, variables: bytes) -> None:
@@ -193,6 +199,8 @@ class EventCatcher:
         while scope is not None:
             catching = [] if scope.is_compensating else self._catching(scope, inner, type, code)
             if catching:
+                # Event subprocesses lie within the scope, so they are nearer than the events on its boundary.
+                catching = [element for element in catching if is_event_subprocess(element)] or catching
                 # One that names the code goes before one that catches all.
                 named = [element for element in catching if element.event is not None and element.event.name.text]
                 return scope, (named or catching)[0]

@@ -6,11 +6,11 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from flowplane_engine.bpmn.graph import EventType
 from flowplane_engine.bpmn.reader import ModelError, read_resource
 from flowplane_engine.core.events import ProcessDeployed, WaitEnded
 from flowplane_engine.core.limits import MAX_DEPLOYED_BYTES, MEGABYTE
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.state import read_message_name
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import Context, EvaluationError
 
@@ -63,16 +63,26 @@ class Deployments:
         return latest is not None and latest.xml == process.xml
 
     def _plan_start_events(self, resource_name: str, process: Process) -> list[PlannedWait]:
-        try:
-            return self._catcher.plan_waits(
-                # A message start event needs no subscription: it is found by the message's name.
-                [element for element in process.start_events if read_message_name(element) is None],
-                Context({}, self._state.now),
-            )
-        except (EvaluationError, CannotContinue) as error:
-            raise CommandRejected(
-                RejectionCode.INVALID_ARGUMENT, f"{resource_name} cannot be deployed:\n{error}"
-            ) from None
+        """Evaluate what starts a process. Messages need no subscription: the process gets their names."""
+        context = Context({}, self._state.now)
+        waits: list[PlannedWait] = []
+        for start in process.start_events:
+            assert start.event is not None
+            refusal = f"{resource_name} cannot be deployed:\nThe start event {start.id!r}"
+            try:
+                if start.event.type is not EventType.MESSAGE:
+                    waits += self._catcher.plan_waits([start], context)
+                    continue
+                name: str = start.event.name.evaluate(context, "string")
+            except (EvaluationError, CannotContinue) as error:
+                raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{refusal} cannot wait: {error}.") from None
+            if name in process.start_messages:
+                other = process.element_ids[process.start_messages[name]]
+                raise CommandRejected(
+                    RejectionCode.INVALID_ARGUMENT, f"{refusal} waits for the same message as {other!r}."
+                )
+            process.start_messages[name] = start.index
+        return waits
 
     def _install(self, resource_name: str, process: Process, waits: list[PlannedWait]) -> None:
         state = self._state
@@ -82,7 +92,9 @@ class Deployments:
                 self._tokens.emit(WaitEnded(wait.key))
         key, version = state.next_key(), previous.version + 1 if previous is not None else 1
         self._tokens.emit(
-            ProcessDeployed(key, version, process.id, resource_name, process.xml, list(process.element_ids))
+            ProcessDeployed(
+                key, version, process.id, resource_name, process.xml, process.element_ids, process.start_messages
+            )
         )
         self._catcher.open_waits(state.instances[key], waits)
 

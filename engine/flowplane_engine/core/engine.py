@@ -18,6 +18,7 @@ from flowplane_engine.core.events import (
     JobReleased,
     JobRetriesUpdated,
     MessageExpired,
+    SignalBroadcast,
     Step,
     TimerRepeated,
     WaitEnded,
@@ -25,7 +26,7 @@ from flowplane_engine.core.events import (
 from flowplane_engine.core.execution import Execution
 from flowplane_engine.core.instances import NO_VARIABLES, Incident, Job, MessageSubscription, PostponedStep, Timer
 from flowplane_engine.core.jobs import Jobs
-from flowplane_engine.core.limits import MAX_DUE_EVENTS, MAX_WRITTEN_BYTES, check_room
+from flowplane_engine.core.limits import MAX_DUE_EVENTS, MAX_EFFORT, MAX_WRITTEN_BYTES, InstanceSizes, check_room
 from flowplane_engine.core.messages import MessageBroker
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.repair import Activation, Repair
@@ -72,6 +73,7 @@ class Engine:
         self._deployments = Deployments(self._tokens, self._catcher)
         self._jobs = Jobs(self._tokens, self._catcher)
         self._repair = Repair(self._tokens, self._catcher)
+        self._sizes = InstanceSizes(self.state.instances)
 
     # The node's side ------------------------------------------------------------------------------------------------
 
@@ -120,8 +122,13 @@ class Engine:
         """
         state, tokens = self.state, self._tokens
         last_event, last_byte = len(tokens.events) + MAX_DUE_EVENTS, tokens.written_bytes + MAX_WRITTEN_BYTES
+        last_effort = tokens.count_effort() + MAX_EFFORT
         while state.due and state.due[0][0] <= state.now:
-            if len(tokens.events) > last_event or tokens.written_bytes > last_byte:
+            if (
+                len(tokens.events) > last_event
+                or tokens.written_bytes > last_byte
+                or tokens.count_effort() > last_effort
+            ):
                 return
             due, key = heapq.heappop(state.due)
             try:
@@ -144,7 +151,10 @@ class Engine:
                 self._catcher.fire_timer(wait)
             case PostponedStep():
                 self._tokens.emit(WaitEnded(key))
-                self._tokens.steps.append((wait.owner, wait.step))
+                if excess := self._sizes.find_excess(wait.owner):
+                    self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, excess, wait.step)
+                else:
+                    self._tokens.steps.append((wait.owner, wait.step))
 
     def set_aside(self, key: int) -> None:
         """Turn something due that always fails into an incident, so that the others go on."""
@@ -187,7 +197,10 @@ class Engine:
             )
         paths = [self._repair.find_path(process.root, element_id) for element_id in start_at]
         instance = self._tokens.start(process, variables)
-        self._tokens.steps.append((instance, Step.BEGIN))
+        if paths:
+            self._tokens.steps.append((instance, Step.BEGIN))
+        else:
+            self._tokens.begin(instance)
         for path in paths:
             self._repair.enter_path(instance, path)
         self._execution.run()
@@ -195,7 +208,9 @@ class Engine:
 
     def cancel_instance(self, key: int) -> None:
         """End a process instance and everything in it."""
-        self._tokens.terminate(self._find_process_instance(key))
+        instance = self._find_process_instance(key)
+        self._check_can_end(instance)
+        self._tokens.terminate(instance)
         self._execution.run()
 
     def modify_instance(self, key: int, activations: Sequence[Activation], terminations: Sequence[int]) -> None:
@@ -207,6 +222,8 @@ class Engine:
                 raise CommandRejected(
                     RejectionCode.INVALID_ARGUMENT, f"{end.key} is no element instance of the process instance {key}."
                 )
+        if self._repair.would_end(instance, activations, ends):
+            self._check_can_end(instance)
         self._repair.modify(instance, activations, ends)
         self._execution.run()
 
@@ -240,13 +257,16 @@ class Engine:
             raise CommandRejected(
                 RejectionCode.NOT_FOUND, f"No running process instance has the key {key}: it may have ended."
             )
+        return instance
+
+    @staticmethod
+    def _check_can_end(instance: ElementInstance) -> None:
         if instance.parent is not None:
             raise CommandRejected(
                 RejectionCode.INVALID_STATE,
-                f"The process instance {key} was started by a call activity: "
-                f"address {instance.parent.process_instance.key}.",
+                f"The process instance {instance.key} was started by a call activity: "
+                f"to end it, address {instance.parent.process_instance.key}.",
             )
-        return instance
 
     # Jobs and incidents ---------------------------------------------------------------------------------------------
 
@@ -328,10 +348,11 @@ class Engine:
 
     def broadcast_signal(self, name: str, variables: bytes = NO_VARIABLES) -> int:
         """Tell everybody who waits for a signal; return a key for the client."""
-        key = self.state.next_key()
         try:
             self._catcher.broadcast(name, variables)
         except CannotContinue as error:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, str(error)) from None
+        key = self.state.next_key()
+        self._tokens.emit(SignalBroadcast(key, name))
         self._execution.run()
         return key

@@ -40,6 +40,7 @@ class IncidentReason(IntEnum):
     NO_MATCHING_FLOW = 3
     PROCESS_NOT_FOUND = 4
     INTERNAL = 5
+    LIMIT = 6
 
 
 class Event(msgspec.Struct, array_like=True, gc=False, tag_field="event"):
@@ -47,7 +48,11 @@ class Event(msgspec.Struct, array_like=True, gc=False, tag_field="event"):
 
 
 class ProcessDeployed(Event, tag=1):
-    """A version of a process. `element_ids` names its elements in the order of their indexes."""
+    """A version of a process. `element_ids` names its elements in the order of their indexes.
+
+    `start_messages` has the names of the messages that start it, each with its start event. A name may come from an
+    expression, which must not be evaluated again when the log is read.
+    """
 
     key: int
     version: int
@@ -55,6 +60,7 @@ class ProcessDeployed(Event, tag=1):
     resource_name: str
     xml: bytes
     element_ids: list[str]
+    start_messages: dict[str, int] = {}
 
 
 class InstanceStarted(Event, tag=2):
@@ -277,6 +283,13 @@ class LoopEnded(Event, tag=27):
     """The completion condition of a multi-instance activity holds: no further item begins."""
 
     key: int
+
+
+class SignalBroadcast(Event, tag=28):
+    """A client has sent a signal, and got this key for it."""
+
+    key: int
+    name: str
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

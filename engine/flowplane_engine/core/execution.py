@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, TypeAlias
 import msgspec
 
 from flowplane_engine.bpmn.graph import Behavior, EventType
+from flowplane_engine.bpmn.routes import find_flows_into
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.events import (
     CompensationStarted,
@@ -22,12 +23,20 @@ from flowplane_engine.core.events import (
     StepPostponed,
     TokenArrived,
 )
-from flowplane_engine.core.instances import NO_VARIABLES
-from flowplane_engine.core.limits import MAX_CALL_DEPTH, MAX_STEPS, MAX_WRITTEN_BYTES, PAUSE_MS, require_room
+from flowplane_engine.core.instances import NO_VARIABLES, PostponedStep
+from flowplane_engine.core.limits import (
+    MAX_CALL_DEPTH,
+    MAX_EFFORT,
+    MAX_STEPS,
+    MAX_TOKENS_IN_A_SCOPE,
+    MAX_WRITTEN_BYTES,
+    PAUSE_MS,
+    require_room,
+)
 from flowplane_engine.core.loops import Loops
 from flowplane_engine.core.mappings import apply_mappings, read_retries
 from flowplane_engine.core.tokens import CannotContinue
-from flowplane_engine.feel import Context, EvaluationError, as_text, encode_json
+from flowplane_engine.feel import Context, EvaluationError, as_text, decode_json, encode_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -55,6 +64,7 @@ class Execution:
         self._loops = Loops(tokens)
         self._constants = Context({}, 0)
         self._bytes_of_earlier_commands = 0
+        self._effort = 0.0
         self._planners: dict[Behavior, Callable[[ElementInstance, Element, Context], Action | None]] = {
             Behavior.PASS: self._plan_pass,
             Behavior.CATCH: lambda *_: None,
@@ -72,20 +82,27 @@ class Execution:
         tokens = self._tokens
         steps, instances = tokens.steps, self._state.instances
         done, last_byte = 0, self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
+        last_effort = self._effort + MAX_EFFORT
         while True:
             while steps:
                 instance, step = steps.popleft()
                 if instances.get(instance.key) is not instance:
                     continue
                 done += 1
-                if done > MAX_STEPS or tokens.written_bytes > last_byte:
-                    tokens.emit(StepPostponed(self._state.next_key(), instance.key, step, self._state.now + PAUSE_MS))
-                else:
-                    self._do(instance, step)
+                if done > MAX_STEPS or tokens.written_bytes > last_byte or self._effort > last_effort:
+                    self._postpone(instance, step)
+                    continue
+                self._do(instance, step)
+                if tokens.contexts:
+                    self._effort = tokens.count_effort()
             if not tokens.new_subscriptions and not tokens.released_keys:
                 self._bytes_of_earlier_commands = tokens.written_bytes
                 return
             self._messages.offer_kept_messages()
+
+    def _postpone(self, instance: ElementInstance, step: Step) -> None:
+        if not any(isinstance(wait, PostponedStep) and wait.step is step for wait in instance.waits):
+            self._tokens.emit(StepPostponed(self._state.next_key(), instance.key, step, self._state.now + PAUSE_MS))
 
     def _do(self, instance: ElementInstance, step: Step) -> None:
         try:
@@ -146,14 +163,17 @@ class Execution:
             headers = documents.merge(job.headers, encode_json(computed))
 
         def create() -> None:
+            self._tokens.written_bytes += len(type_) + len(headers)
             self._tokens.emit(JobCreated(self._state.next_key(), instance.key, type_, retries, headers))
 
         return create
 
     def _plan_scope(self, instance: ElementInstance, element: Element, context: Context) -> Action | None:
-        start = element.start
-        if instance.child_count or start is None:
-            # An event or an operator has entered it from within.
+        start, first = element.start, instance.first_child
+        if first is not None and (first.element is start or first.element in element.process.start_events):
+            return lambda: self._finish_next(first)
+        if instance.entered_children or start is None:
+            # Its start event is over, or an operator has entered it from within.
             return None
         return lambda: self._enter_quietly(instance, start)
 
@@ -176,14 +196,13 @@ class Execution:
             )
         if _call_depth(instance) >= MAX_CALL_DEPTH:
             raise CannotContinue(
-                IncidentReason.EVALUATION,
+                IncidentReason.LIMIT,
                 f"{element.id!r} is the {MAX_CALL_DEPTH:,}th call within another. Does a process call itself for ever?",
             )
 
         def start() -> None:
             variables = documents.visible_document(instance) if call.passes_all_variables else instance.variables
-            called = self._tokens.start(process, variables, parent_key=instance.key)
-            self._tokens.steps.append((called, Step.BEGIN))
+            self._tokens.begin(self._tokens.start(process, variables, parent_key=instance.key))
 
         return start
 
@@ -192,7 +211,7 @@ class Execution:
         assert event is not None
         name: str = event.name.evaluate(context, "string") if event.name.text else ""
         if event.type is EventType.COMPENSATION:
-            return lambda: self._revive(instance, _compensated_scope(instance), name)
+            return lambda: self._revive(instance, _compensated_scopes(instance), name)
         if event.type is EventType.ERROR and self._catcher.find_catcher(instance, event.type, name) is None:
             raise CannotContinue(IncidentReason.UNCAUGHT_ERROR, f"Nothing catches the error {name!r}.")
         return lambda: self._throw(instance, event.type, name)
@@ -202,7 +221,7 @@ class Execution:
             assert instance.parent is not None
             for sibling in instance.parent.children:
                 if sibling is not instance:
-                    self._tokens.terminate(sibling)
+                    self._tokens.terminate(sibling, ends_scope=True)
         elif type_ is EventType.SIGNAL:
             self._catcher.broadcast(name, instance.variables)
         else:
@@ -228,35 +247,38 @@ class Execution:
             self._loops.go_on(instance)
 
     def _finish_complete_join(self, instance: ElementInstance) -> None:
-        """Finish an inclusive join once no token can reach it any more.
-
-        Two of them that wait for each other would do so for ever: then the first one goes on.
-        """
-        join, parent = instance.element, instance.parent
-        assert parent is not None
-        others = (child.element for child in parent.children if child.element is not join)
-        if all(join in element.upstream for element in others if element in join.upstream):
+        """Finish an inclusive join once no token can reach it any more."""
+        assert instance.parent is not None
+        upstream = instance.element.upstream
+        if not any(_waits_for(instance, other) for other in instance.parent.children if other.element in upstream):
             self._finish_next(instance)
 
     # Compensation ---------------------------------------------------------------------------------------------------
 
-    def _revive(self, instance: ElementInstance, scope: ElementInstance, activity_id: str) -> None:
-        """Make what completed in `scope` active again within `instance`, with its variables, to be undone."""
-        for kept in list(scope.kept.values()):
-            if activity_id in ("", kept.element.id):
-                self._tokens.emit(CompensationStarted(kept.key, scope.key, instance.key))
+    def _revive(self, instance: ElementInstance, scopes: Sequence[ElementInstance], activity_id: str) -> None:
+        """Make what completed in `scopes` active again within `instance`, with its variables, to be undone."""
+        for scope in scopes:
+            for kept in list(scope.kept.values()):
+                if activity_id in ("", kept.element.id):
+                    self._tokens.emit(CompensationStarted(kept.key, scope.key, instance.key))
         self._tokens.steps.append((instance, Step.CONTINUE))
 
     def _compensate(self, instance: ElementInstance) -> None:
+        if instance.child_count or instance.entered_children:
+            # It is being undone already, and an operator has ended one that waited for its turn.
+            return
         handler = instance.element.compensation_handler
         if handler is not None:
             self._tokens.enter(instance, handler)
         else:
-            self._revive(instance, instance, "")
+            self._revive(instance, [instance], "")
 
     # Finish ---------------------------------------------------------------------------------------------------------
 
     def _finish(self, instance: ElementInstance) -> None:
+        if instance.child_count:
+            # An event subprocess has begun since this step was queued. The step comes again when that ends.
+            return
         tokens, element, parent = self._tokens, instance.element, instance.parent
         flows: Sequence[SequenceFlow] = ()
         ends_loop = False
@@ -265,6 +287,9 @@ class Execution:
             if parent.element.behavior is Behavior.LOOP and not parent.is_compensating:
                 ends_loop = self._loops.collect(parent, instance, results)
             flows = element.outgoing if element.is_unconditional else self._choose_flows(instance, results)
+            if len(flows) > 1 and parent.child_count - 1 + len(flows) > MAX_TOKENS_IN_A_SCOPE:
+                reason = f"{element.id!r} would make more than {MAX_TOKENS_IN_A_SCOPE:,} tokens side by side."
+                raise CannotContinue(IncidentReason.LIMIT, f"{reason} Does a path split for ever?")
             if results:
                 document = encode_json(results)
                 require_room(parent, document)
@@ -307,7 +332,7 @@ class Execution:
         element = instance.element
         context = self._tokens.context_of(instance)
         if results:
-            context = Context({**context.variables, **results}, self._state.now)
+            context.variables = {**context.variables, **decode_json(encode_json(results))}
         chosen = []
         for flow in element.outgoing:
             if flow is element.default_flow:
@@ -347,9 +372,23 @@ def _call_depth(instance: ElementInstance) -> int:
     return depth
 
 
-def _compensated_scope(instance: ElementInstance) -> ElementInstance:
-    """Return where a compensation event looks for what to undo: its scope, or that around an event subprocess."""
-    while instance.parent is not None and instance.parent.element.event is not None:
-        instance = instance.parent
-    assert instance.parent is not None
-    return instance.parent
+def _waits_for(join: ElementInstance, other: ElementInstance) -> bool:
+    """Tell whether an inclusive join waits for a token that can still reach it.
+
+    On a path that leads back, two joins can reach each other, and must not both wait. The one waits that the other
+    reaches only by flows that have no token yet; where this does not decide it, neither does.
+    """
+    if join.element not in other.element.upstream:
+        return True
+    return _lacks_token_of(join, other) and not _lacks_token_of(other, join)
+
+
+def _lacks_token_of(join: ElementInstance, other: ElementInstance) -> bool:
+    return find_flows_into(join.element, other.element).isdisjoint(join.arrived_flows)
+
+
+def _compensated_scopes(instance: ElementInstance) -> list[ElementInstance]:
+    """Return where a compensation event looks for what to undo: around its event subprocess, and in its own scope."""
+    scope = instance.parent
+    assert scope is not None
+    return [scope] if scope.element.event is None else [*_compensated_scopes(scope), scope]

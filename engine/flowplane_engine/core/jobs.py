@@ -24,6 +24,9 @@ if TYPE_CHECKING:
     from flowplane_engine.core.catching import EventCatcher
     from flowplane_engine.core.tokens import Tokens
 
+# Characters of a worker's name that the log keeps, with each of its jobs.
+LONGEST_WORKER_NAME = 256
+
 
 class Jobs:
     """The life of a job, from the first worker that takes it to its end."""
@@ -38,7 +41,7 @@ class Jobs:
         """Give a worker up to `limit` jobs, the oldest first."""
         jobs = list(islice(self._state.ready_jobs.get(type_, {}).values(), limit))
         for job in jobs:
-            self._tokens.emit(JobActivated(job.key, self._state.now + timeout_ms, worker))
+            self._tokens.emit(JobActivated(job.key, self._state.now + timeout_ms, worker[:LONGEST_WORKER_NAME]))
         return jobs
 
     def complete(self, key: int, variables: bytes) -> None:

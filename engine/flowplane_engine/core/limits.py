@@ -13,12 +13,16 @@ from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.core.variables import merge, visible_document, visible_size
 
 if TYPE_CHECKING:
+    from collections.abc import Sized
+
     from flowplane_engine.core.instances import ElementInstance
 
 MEGABYTE = 1024 * 1024
 # After so many steps, or bytes of variables, the rest of a command goes on by itself once others had their turn.
 MAX_STEPS = 2_000
 MAX_WRITTEN_BYTES = 8 * MEGABYTE
+# The same for the work of expressions, as a share of what those of one step may do.
+MAX_EFFORT = 0.5
 # How long that rest waits. An endless loop in a model must leave some time for others.
 PAUSE_MS = 10
 # After so many events, what else is due waits for its turn.
@@ -32,6 +36,35 @@ BYTES_FOR_EACH_RECEIVER = 100
 MAX_DEPLOYED_BYTES = 24 * MEGABYTE
 # A process that calls itself without an end is stopped here.
 MAX_CALL_DEPTH = 1_000
+# Tokens that multiply without an end are stopped here: those side by side in one scope, and all active elements of a
+# process instance with the processes that it has called. The latter are counted only now and then.
+MAX_TOKENS_IN_A_SCOPE = 10_000
+MAX_ACTIVE_ELEMENTS = 100_000
+
+
+class InstanceSizes:
+    """Finds process instances with too many active elements, at no cost for those whose steps are never postponed."""
+
+    def __init__(self, instances: Sized) -> None:
+        """Watch the table of all element instances."""
+        self._instances = instances
+        self._total = 0
+        self._sizes: dict[int, int] = {}
+
+    def find_excess(self, instance: ElementInstance) -> str:
+        """Return why the process instance around this one must not grow, or ""."""
+        total = len(self._instances)
+        if total <= MAX_ACTIVE_ELEMENTS:
+            return ""
+        if abs(total - self._total) + len(self._sizes) > MAX_ACTIVE_ELEMENTS // 10:
+            self._total, self._sizes = total, {}
+        while instance.parent is not None:
+            instance = instance.parent
+        if instance.key not in self._sizes:
+            self._sizes[instance.key] = sum(1 for _ in instance.walk())
+        if self._sizes[instance.key] <= MAX_ACTIVE_ELEMENTS:
+            return ""
+        return f"More than {MAX_ACTIVE_ELEMENTS:,} elements are active in this instance of {instance.element.id!r}."
 
 
 def has_room(instance: ElementInstance, variables: bytes) -> bool:
@@ -49,7 +82,7 @@ def require_room(instance: ElementInstance, variables: bytes) -> None:
         CannotContinue: it cannot.
     """
     if not has_room(instance, variables):
-        raise CannotContinue(IncidentReason.EVALUATION, _describe_lack_of_room(instance))
+        raise CannotContinue(IncidentReason.LIMIT, _describe_lack_of_room(instance))
 
 
 def check_room(instance: ElementInstance, variables: bytes) -> None:

@@ -9,7 +9,7 @@ import msgspec
 from flowplane_engine.core.events import IncidentReason, LoopItemCompleted, LoopStarted, Step
 from flowplane_engine.core.limits import MAX_VISIBLE_BYTES, MEGABYTE
 from flowplane_engine.core.tokens import CannotContinue
-from flowplane_engine.feel import Context, encode_json
+from flowplane_engine.feel import Context, decode_json, encode_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -56,7 +56,7 @@ class Loops:
             child = self._tokens.enter(instance, body, index)
             local: dict[str, Any] = {"loopCounter": index + 1}
             if loop.own_result_name:
-                local[loop.own_result_name] = None
+                local.setdefault(loop.own_result_name, None)
             if loop.item_name:
                 local[loop.item_name] = msgspec.Raw(progress.items[index])
             self._tokens.write(child.key, encode_json(local))
@@ -70,29 +70,35 @@ class Loops:
         loop, progress = loop_instance.element.loop, loop_instance.loop
         assert loop is not None
         assert progress is not None
+        mapped = dict(results)
+        # What output mappings write to the item's own variables stays with it.
+        for name in (loop.own_result_name, loop.item_name):
+            results.pop(name, None)
         if not loop.results_name and loop.completion_condition is None:
             return False
         context = self._tokens.context_of(instance)
-        variables = dict(context.variables)
-        if loop.own_result_name in results:
-            # An output mapping has made it. It stays with this item.
-            variables[loop.own_result_name] = results.pop(loop.own_result_name)
-        if loop.results_name:
-            result = encode_json(loop.result.evaluate(Context(variables, context.now_ms)))
-            if progress.size_of_results + len(result) > MAX_VISIBLE_BYTES:
-                raise CannotContinue(
-                    IncidentReason.EVALUATION,
-                    f"The results of {loop_instance.element.id!r} take more than {MAX_VISIBLE_BYTES // MEGABYTE} MB.",
-                )
+        variables = context.variables = {**context.variables, **mapped}
+        result = encode_json(loop.result.evaluate(context)) if loop.results_name else b""
+        if result and progress.size_of_results + len(result) > MAX_VISIBLE_BYTES:
+            raise CannotContinue(
+                IncidentReason.LIMIT,
+                f"The results of {loop_instance.element.id!r} take more than {MAX_VISIBLE_BYTES // MEGABYTE} MB.",
+            )
+        is_last = False
+        if loop.completion_condition is not None:
+            if loop.shows_results and loop.results_name != loop.own_result_name:
+                so_far = list(progress.results)
+                so_far[instance.position] = result
+                variables[loop.results_name] = decode_json(b"[%b]" % b",".join(so_far))
+            active = loop_instance.child_count - 1
+            variables |= {
+                "numberOfInstances": len(progress.items),
+                "numberOfActiveInstances": active,
+                "numberOfCompletedInstances": loop_instance.entered_children - active,
+                "numberOfTerminatedInstances": 0,
+            }
+            is_last = loop.completion_condition.evaluate(context, "boolean")
+        if result:
             self._tokens.written_bytes += len(result)
             self._tokens.emit(LoopItemCompleted(loop_instance.key, instance.position, result))
-        if loop.completion_condition is None:
-            return False
-        active = loop_instance.child_count - 1
-        variables |= {
-            "numberOfInstances": len(progress.items),
-            "numberOfActiveInstances": active,
-            "numberOfCompletedInstances": loop_instance.entered_children - active,
-            "numberOfTerminatedInstances": 0,
-        }
-        return bool(loop.completion_condition.evaluate(Context(variables, context.now_ms), "boolean"))
+        return is_last

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.core.events import IncidentReason
 from flowplane_engine.core.tokens import CannotContinue
-from flowplane_engine.feel import Context, as_text, type_name
+from flowplane_engine.feel import Context, EvaluationError, as_text, check_size, type_name
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -17,6 +17,10 @@ if TYPE_CHECKING:
 
 # Characters of a value that an incident's message shows.
 LONGEST_EXAMPLE = 100
+# The values of more mappings are measured before they become JSON: each may be a copy of the same large variable.
+FEW_MAPPINGS = 20
+# What the protocol can tell a worker.
+MOST_RETRIES = 2**31 - 1
 
 
 def apply_mappings(
@@ -24,21 +28,31 @@ def apply_mappings(
 ) -> dict[str, Any]:
     """Evaluate mappings in their order, each seeing the ones before; return the variables to write.
 
+    Whatever is evaluated in the context afterwards sees them too.
     A target `a.b` makes a new `a`, or, with `changes_properties`, changes one property of the `a` that is there.
     """
     results: dict[str, Any] = {}
     if not mappings:
         return results
-    visible = dict(context.variables)
-    context = Context(visible, context.now_ms)
+    visible = context.variables = dict(context.variables)
     for mapping in mappings:
         name, *path = mapping.target
         value = mapping.source.evaluate(context)
+        if len(mappings) > FEW_MAPPINGS:
+            _count_size(mapping, value, context)
         if path:
             before = results.get(name) or (visible.get(name) if changes_properties else None)
             value = _with_property(before, path, value)
         results[name] = visible[name] = value
     return results
+
+
+def _count_size(mapping: Mapping, value: Any, context: Context) -> None:
+    try:
+        check_size([value], context)
+    except EvaluationError:
+        reason = f"The mappings up to that to {'.'.join(mapping.target)!r} make too much data."
+        raise CannotContinue(IncidentReason.LIMIT, reason) from None
 
 
 def _with_property(document: Any, path: Sequence[str], value: Any) -> dict[str, Any]:
@@ -59,14 +73,14 @@ def read_retries(expression: Expression, context: Context) -> int:
     """Evaluate how often a job is tried.
 
     Raises:
-        CannotContinue: it is no whole number above 0.
+        CannotContinue: it is no whole number, or out of range.
     """
     value = expression.evaluate(context)
     try:
-        retries = int(value)
-    except (TypeError, ValueError):
-        retries = 0
-    if retries < 1:
-        reason = f"{expression.text!r} gave {describe(value)}, but retries are a whole number above 0"
+        retries = int(value) if type(value) in (str, int) else -1
+    except ValueError:
+        retries = -1
+    if not 0 <= retries <= MOST_RETRIES:
+        reason = f"{expression.text!r} gave {describe(value)}, but retries are a whole number, 0 to {MOST_RETRIES:,}"
         raise CannotContinue(IncidentReason.EVALUATION, reason)
     return retries

@@ -84,11 +84,15 @@ class MessageBroker:
                 if subscription.key not in self._state.waits:
                     break
                 self._correlate(message, subscription)
+            if tokens.steps:
+                # These may end other subscriptions, which must not use up a message then.
+                return
         while tokens.released_keys:
             process_id, correlation_key = tokens.released_keys.popleft()
-            for name in self._state.start_messages.get(process_id, ()):
-                for message in self._kept(name, correlation_key):
-                    self._start_instance(message, self._state.message_starts[name][process_id])
+            names = self._state.latest[process_id].start_messages
+            messages = [message for name in names for message in self._kept(name, correlation_key)]
+            for message in sorted(messages, key=lambda each: each.key):
+                self._start_instance(message, self._state.message_starts[message.name][process_id])
 
     def _kept(self, name: str, correlation_key: str) -> list[Message]:
         kept = self._state.kept_messages.get((name, correlation_key))

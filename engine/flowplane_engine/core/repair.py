@@ -79,6 +79,19 @@ class Repair:
             scope = active or self._tokens.enter(scope, element)
         return self._tokens.enter(scope, path[-1])
 
+    def would_end(
+        self, process_instance: ElementInstance, activations: Sequence[Activation], ends: Sequence[ElementInstance]
+    ) -> bool:
+        """Tell whether a modification leaves no token in a process instance."""
+        ending = {each for end in set(ends) for each in end.walk()}
+        for activation in activations:
+            scope = process_instance
+            for element in self.find_path(process_instance.element, activation.element_id)[:-1]:
+                scope = next((child for child in scope.children if child.element is element), scope)
+            if scope not in ending:
+                return False
+        return all(each.child_count or each in ending for each in process_instance.walk())
+
     def modify(
         self, process_instance: ElementInstance, activations: Sequence[Activation], ends: Sequence[ElementInstance]
     ) -> None:
@@ -116,9 +129,18 @@ class Repair:
 
     def migrate(self, process_instance: ElementInstance, process: Process, element_ids: Mapping[str, str]) -> None:
         """Go on with another version. Jobs and incidents stay, and what was waited for is waited for as before."""
+        holder = self._state.locked_keys.get((process.id, process_instance.correlation_key))
+        if holder not in (None, process_instance.key):
+            raise CommandRejected(
+                RejectionCode.INVALID_STATE,
+                f"A message with the same correlation key has started the instance {holder} of {process.id!r}, "
+                "and only one such instance can run at a time.",
+            )
         # A called process keeps its own version.
         moving = [each for each in process_instance.walk() if each.process_instance is process_instance]
         plans = [self._plan_move(instance, process, element_ids) for instance in moving]
+        if process_instance.correlation_key:
+            self._tokens.released_keys.append((process_instance.element.process.id, process_instance.correlation_key))
         for instance, target, waits in plans:
             subscriptions = _subscriptions(instance)
             self._tokens.emit(ElementMigrated(instance.key, process.key, target.index))
@@ -136,6 +158,8 @@ class Repair:
                 f"The active element {instance.element.id!r} has no counterpart of its kind in the same scope of "
                 f"version {process.version} of {process.id!r}.",
             )
+        if instance.arrived_flows:
+            _check_arrived_flows(instance, target, element_ids)
         counterparts = {_identity(each, element_ids): each for each in instance.element.catches}
         open_waits = {wait.element: wait for wait in _subscriptions(instance)}
         waits: list[PlannedWait] = []
@@ -169,6 +193,24 @@ class Repair:
             case SignalSubscription():
                 name = wait.name
                 return lambda key, owner_key: SignalSubscribed(key, owner_key, index, name)
+
+
+def _check_arrived_flows(join: ElementInstance, target: Element, element_ids: Mapping[str, str]) -> None:
+    """Check that the tokens at a join, which are known by the number of their flow, stay on their branches."""
+    before = {index: element_ids.get(source, source) for index, source in _find_sources(join.element).items()}
+    after = _find_sources(target)
+    for index in join.arrived_flows:
+        if before[index] != after[index] and (before[index] in after.values() or after[index] in before.values()):
+            raise CommandRejected(
+                RejectionCode.INVALID_STATE,
+                f"Tokens wait at {join.element.id!r}, whose incoming flows stand in another order in the new file. "
+                "Migrate the instance once it has passed this gateway.",
+            )
+
+
+def _find_sources(join: Element) -> dict[int, str]:
+    elements = join.process.by_id.values()
+    return {flow.index: element.id for element in elements for flow in element.outgoing if flow.target is join}
 
 
 def _subscriptions(instance: ElementInstance) -> list[Subscription]:

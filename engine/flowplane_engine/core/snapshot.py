@@ -48,6 +48,8 @@ class _ProcessRow(_Row):
     process_id: str
     xml: bytes
     element_ids: list[str]
+    resource_name: str = ""
+    start_messages: dict[str, int] = {}
 
 
 class _InstanceRow(_Row):
@@ -184,8 +186,8 @@ def save_state(state: State) -> bytes:
             state.started_by_hour,
             # Their files are large.
             [
-                _encode([_ProcessRow(each.key, each.version, each.id, each.xml, list(each.element_ids))])
-                for each in state.processes.values()
+                _encode([_ProcessRow(p.key, p.version, p.id, p.xml, p.element_ids, p.resource_name, p.start_messages)])
+                for p in state.processes.values()
             ],
             _pack(chain.from_iterable(_instance_rows(state, each) for each in state.instances.values())),
             _pack(map(_wait_row, state.waits.values())),
@@ -259,7 +261,9 @@ def load_state(data: bytes) -> State:
     state = State(tables.partition)
     for process in _unpack(tables.processes, _processes):
         state.add_process(
-            restore_process(process.xml, process.process_id, process.element_ids, process.key, process.version)
+            restore_process(process.xml, process.process_id, process.element_ids, process.key, process.version),
+            process.resource_name,
+            process.start_messages,
         )
     _load_instances(state, _unpack(tables.instances, _instances))
     for row in _unpack(tables.waits, _waits):
@@ -281,7 +285,10 @@ def _load_instances(state: State, rows: Iterable[_InstanceRow]) -> None:
     for row in rows:
         parent = state.instances[row.parent_key] if row.parent_key and not row.kept_in else None
         instance = ElementInstance(row.key, _element(state, row.process_key, row.element), parent)
-        instance.variables, instance.position = row.variables, row.position
+        if row.variables != NO_VARIABLES:
+            # All that have none share one empty document.
+            instance.variables = row.variables
+        instance.position = row.position
         instance.entered_children, instance.arrived_flows = row.entered_children, row.arrived_flows
         instance.is_compensating, instance.correlation_key = row.is_compensating, row.correlation_key
         if row.items is not None:

@@ -8,10 +8,8 @@ from __future__ import annotations
 
 import heapq
 from collections import OrderedDict
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from flowplane_engine.bpmn.graph import EventType
 from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
@@ -27,7 +25,6 @@ from flowplane_engine.core.instances import (
     Timer,
     Wait,
 )
-from flowplane_engine.feel import Context, EvaluationError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -74,17 +71,15 @@ class State:
         self.message_ids: dict[tuple[str, str, str], Message] = {}
         # Message name -> process id -> the start event that it triggers, of the latest version.
         self.message_starts: dict[str, dict[str, Element]] = {}
-        # The same by process id: the names of the messages that start its latest version.
-        self.start_messages: dict[str, list[str]] = {}
         # (process id, correlation key) -> the instance that a message has started with it.
         self.locked_keys: dict[tuple[str, str], int] = {}
         self.due: list[tuple[int, int]] = []
         self._due_after_rebuild = 0
-        self._appliers = self._find_appliers()
+        self.appliers = self._find_appliers()
 
     def apply(self, event: e.Event) -> None:
         """Store what an event says."""
-        self._appliers[type(event)](event)
+        self.appliers[type(event)](event)
 
     def next_key(self) -> int:
         """Return the key for the next event that brings one."""
@@ -119,26 +114,27 @@ class State:
             e.MessageCorrelated: self._correlate_message,
             e.MessageExpired: self._expire_message,
             e.ElementMigrated: self._migrate_element,
+            e.SignalBroadcast: self._broadcast_signal,
         }
 
     # Processes and element instances --------------------------------------------------------------------------------
 
     def _deploy_process(self, event: e.ProcessDeployed) -> None:
         self.last_key = event.key
-        self.add_process(restore_process(event.xml, event.process_id, event.element_ids, event.key, event.version))
+        process = restore_process(event.xml, event.process_id, event.element_ids, event.key, event.version)
+        self.add_process(process, event.resource_name, event.start_messages)
 
-    def add_process(self, process: Process) -> None:
+    def add_process(self, process: Process, resource_name: str, start_messages: dict[str, int]) -> None:
         """Add a process version, which is the latest one."""
+        process.resource_name, process.start_messages = resource_name, start_messages
+        if (previous := self.latest.get(process.id)) is not None:
+            for name in previous.start_messages:
+                del self.message_starts[name][process.id]
         self.processes[process.key] = self.latest[process.id] = process
         # Stands for the definition: timers and signals that start instances hang on it.
-        self.instances[process.key] = ElementInstance(process.key, process.root, None)
-        for former_name in self.start_messages.pop(process.id, ()):
-            self.message_starts[former_name].pop(process.id, None)
-        for start in process.start_events:
-            with suppress(EvaluationError):
-                if (name := read_message_name(start)) is not None:
-                    self.message_starts.setdefault(name, {})[process.id] = start
-                    self.start_messages.setdefault(process.id, []).append(name)
+        definition = self.instances[process.key] = ElementInstance(process.key, process.root, None)
+        for name, index in start_messages.items():
+            self.message_starts.setdefault(name, {})[process.id] = _element_of(definition, index)
 
     def _start_instance(self, event: e.InstanceStarted) -> None:
         process = self.processes[event.process_key]
@@ -215,7 +211,11 @@ class State:
     def _migrate_element(self, event: e.ElementMigrated) -> None:
         element = self.processes[event.process_key].elements[event.element]
         assert element is not None
-        self.instances[event.key].element = element
+        instance = self.instances[event.key]
+        if instance.correlation_key:
+            del self.locked_keys[instance.element.process.id, instance.correlation_key]
+            self.locked_keys[element.process.id, instance.correlation_key] = instance.key
+        instance.element = element
 
     # What instances wait for ----------------------------------------------------------------------------------------
 
@@ -305,6 +305,9 @@ class State:
         self._add_wait(subscription)
         self.signal_subscriptions.setdefault(event.name, {})[event.key] = subscription
 
+    def _broadcast_signal(self, event: e.SignalBroadcast) -> None:
+        self.last_key = event.key
+
     def _raise_incident(self, event: e.IncidentRaised) -> None:
         owner = self.instances[event.owner_key]
         self._add_wait(Incident(event.key, owner, event.reason, event.message, event.step, event.wait_key))
@@ -377,18 +380,6 @@ class State:
         for message in self.messages.values():
             self._index_message(message)
         self.rebuild_due()
-
-
-def read_message_name(start: Element) -> str | None:
-    """Return the name of the message that a start event waits for, or None when it waits for something else.
-
-    Raises:
-        EvaluationError: the name is an expression that needs variables, which nobody has given yet.
-    """
-    if start.event is None or start.event.type is not EventType.MESSAGE:
-        return None
-    name: str = start.event.name.evaluate(Context({}, 0), "string")
-    return name
 
 
 def _element_of(owner: ElementInstance, index: int) -> Element:

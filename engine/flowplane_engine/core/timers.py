@@ -9,14 +9,14 @@ from flowplane_engine.bpmn.graph import TimerKind
 from flowplane_engine.core.events import IncidentReason
 from flowplane_engine.core.mappings import describe
 from flowplane_engine.core.tokens import CannotContinue
-from flowplane_engine.feel import due_time, parse_temporal
+from flowplane_engine.feel import due_time
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element
     from flowplane_engine.feel import Context
 
 # R3/PT10S: three times, every ten seconds; R/PT10S: for ever; R3/2030-01-01T00:00:00Z/PT10S: from then on.
-_CYCLE = re.compile(r"R(?P<times>\d*)/(?:(?P<start>[^/]+)/)?(?P<interval>P[^/]+)")
+_CYCLE = re.compile(r"R(?P<times>\d{0,18})/(?:(?P<start>[^/]+)/)?(?P<interval>P[^/]+)")
 
 FOR_EVER = -1
 
@@ -40,10 +40,12 @@ def first_schedule(element: Element, context: Context, now: int) -> Schedule:
     try:
         if element.event.timer_kind is TimerKind.CYCLE:
             return _read_cycle(str(value).strip(), now)
-        return Schedule(due_time(parse_temporal(value.strip()) if isinstance(value, str) else value, now), "", 0)
+        return Schedule(max(due_time(value.strip() if isinstance(value, str) else value, now), now), "", 0)
     except (ValueError, TypeError, OverflowError):
         timer, kind = element.event.timer, element.event.timer_kind.value
         reason = f"{timer.text!r} gave {describe(value)}, but the timer of {element.id!r} needs a {kind}"
+        if context.notes:
+            reason += f": {'; '.join(context.notes)}"
         raise CannotContinue(IncidentReason.EVALUATION, reason) from None
 
 
@@ -54,7 +56,7 @@ def _read_cycle(text: str, now: int) -> Schedule:
     interval = found["interval"]
     first = next_due(interval, now, now)
     if found["start"]:
-        first = due_time(parse_temporal(found["start"]), now)
+        first = max(due_time(found["start"], now), now)
     if not found["times"]:
         return Schedule(first, interval, FOR_EVER)
     times = int(found["times"])
@@ -65,8 +67,7 @@ def _read_cycle(text: str, now: int) -> Schedule:
 
 def next_due(interval: str, previous: int, now: int) -> int:
     """Return the next time of a repeated timer. Times that were missed while nothing ran are not made up for."""
-    duration = parse_temporal(interval)
-    due = due_time(duration, previous)
+    due = due_time(interval, previous)
     if due <= previous:
         raise ValueError(f"an interval must be longer than nothing: {interval}")
-    return due if due > now else due_time(duration, now)
+    return due if due > now else due_time(interval, now)

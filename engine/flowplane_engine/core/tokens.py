@@ -30,6 +30,11 @@ if TYPE_CHECKING:
     from flowplane_engine.core.instances import ElementInstance, MessageSubscription
     from flowplane_engine.core.state import State
 
+# To read so many bytes of variables is about as much work as expressions may do in one step.
+BYTES_OF_FULL_EFFORT = 20_000_000
+# Characters of an incident's message, which may quote what a client has sent.
+LONGEST_MESSAGE = 10_000
+
 
 class CannotContinue(Exception):
     """An element instance needs somebody's help: it becomes an incident."""
@@ -64,10 +69,13 @@ class Tokens:
         # The variables in all events so far: what a command writes is limited.
         self.written_bytes = 0
         self._reader = documents.VariableReader()
+        # Those that were made since the effort was last counted.
+        self.contexts: list[Context] = []
+        self._effort = 0.0
 
     def emit(self, event: Event) -> None:
         """Make an event happen."""
-        self.state.apply(event)
+        self.state.appliers[type(event)](event)
         self.events.append(event)
 
     def write(self, scope_key: int, variables: bytes) -> None:
@@ -77,7 +85,16 @@ class Tokens:
 
     def context_of(self, instance: ElementInstance) -> Context:
         """Return what an instance's expressions see."""
-        return Context(self._reader.read(instance), self.state.now)
+        context = Context({}, self.state.now)
+        self.contexts.append(context)
+        context.variables = self._reader.read(instance)
+        return context
+
+    def count_effort(self) -> float:
+        """Return how much work all expressions have been so far, where 1 is what those of one step may do."""
+        while self.contexts:
+            self._effort += self.contexts.pop().used_share
+        return self._effort + self._reader.read_bytes / BYTES_OF_FULL_EFFORT
 
     # Instances ------------------------------------------------------------------------------------------------------
 
@@ -92,6 +109,14 @@ class Tokens:
             self.write(key, variables)
         return state.instances[key]
 
+    def begin(self, process_instance: ElementInstance) -> None:
+        """Set a new process instance going, at its start event without a trigger."""
+        start = process_instance.element.start
+        if start is not None and start.outputs:
+            # First, since its event subprocesses may wait for something that these mappings make.
+            self.enter(process_instance, start)
+        self.steps.append((process_instance, Step.BEGIN))
+
     def enter(self, parent: ElementInstance, element: Element, position: int = -1) -> ElementInstance:
         """Put a token at an element, which then begins."""
         instance = self.place(parent, element, position)
@@ -105,38 +130,43 @@ class Tokens:
         self.emit(ElementEntered(key, parent.key, element.index, position))
         return self.state.instances[key]
 
-    def leave(self, instance: ElementInstance, how: Exit) -> None:
-        """End an instance that has no children."""
+    def leave(self, instance: ElementInstance, how: Exit, *, ends_scope: bool = False) -> None:
+        """End an instance that has no children; with `ends_scope`, all beside it end too."""
         parent = instance.parent
         self.emit(ElementLeft(instance.key, how))
-        if instance.is_process_instance:
+        if instance.element.scope is None:
             if parent is None:
                 is_completed = how is not Exit.TERMINATED
                 self.finished.append(FinishedInstance(instance.key, instance.variables, is_completed))
             if instance.correlation_key:
                 self.released_keys.append((instance.element.process.id, instance.correlation_key))
-        elif parent is not None and parent.element.has_inclusive_join:
-            # Its token may have been the last that such a gateway waited for.
-            self.steps.extend((child, Step.CONTINUE) for child in parent.children if child.element.upstream)
+        elif parent is not None and parent.element.has_inclusive_join and not ends_scope:
+            # Its token may have been the last that such a gateway waited for. Of each, the oldest instance is next.
+            oldest: dict[Element, ElementInstance] = {}
+            for child in parent.children:
+                if child.element.upstream:
+                    oldest.setdefault(child.element, child)
+            self.steps.extend((join, Step.CONTINUE) for join in oldest.values())
 
-    def terminate(self, instance: ElementInstance) -> None:
-        """End an instance and all that is active in it, the innermost first."""
+    def terminate(self, instance: ElementInstance, *, ends_scope: bool = False) -> None:
+        """End an instance and all that is active in it, the innermost first; `ends_scope` as for `leave`."""
         for each in reversed(list(instance.walk())):
-            self.leave(each, Exit.TERMINATED)
+            self.leave(each, Exit.TERMINATED, ends_scope=ends_scope or each is not instance)
 
     # Results --------------------------------------------------------------------------------------------------------
 
     def complete(self, instance: ElementInstance, results: bytes) -> None:
-        """Finish an instance with variables from outside.
-
-        With output mappings the results stay in the instance, and only what is mapped leaves it.
-        """
+        """Finish an instance with variables from outside."""
         if results != NO_VARIABLES:
-            if instance.element.outputs:
-                self.write(instance.key, results)
-            else:
-                self.distribute(instance, results)
+            self.take_results(instance, results)
         self.steps.append((instance, Step.FINISH))
+
+    def take_results(self, instance: ElementInstance, results: bytes) -> None:
+        """Write variables from outside. With output mappings they stay here, and only what is mapped leaves."""
+        if not instance.element.outputs:
+            self.distribute(instance, results)
+        elif results != NO_VARIABLES:
+            self.write(instance.key, results)
 
     def distribute(self, instance: ElementInstance, variables: bytes) -> None:
         """Write each variable to the nearest scope that has one of its name, else to the process instance."""
@@ -150,4 +180,4 @@ class Tokens:
         for wait in owner.waits:
             if isinstance(wait, Incident) and (wait.step, wait.wait_key) == (step, wait_key):
                 return
-        self.emit(IncidentRaised(self.state.next_key(), owner.key, reason, message, step, wait_key))
+        self.emit(IncidentRaised(self.state.next_key(), owner.key, reason, message[:LONGEST_MESSAGE], step, wait_key))

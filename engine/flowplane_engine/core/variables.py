@@ -64,7 +64,12 @@ def visible_document(instance: ElementInstance) -> bytes:
 
 def visible_size(instance: ElementInstance) -> int:
     """Return how many bytes the variables have that an instance sees, with those that others hide."""
-    return sum([len(scope.variables) for scope in _scopes(instance)])
+    size = len(instance.variables)
+    while instance.element.scope is not None:
+        assert instance.parent is not None
+        instance = instance.parent
+        size += len(instance.variables)
+    return size
 
 
 def distribute(instance: ElementInstance, patch: bytes) -> Iterator[tuple[ElementInstance, bytes]]:
@@ -85,24 +90,37 @@ class VariableReader:
     """Reads what an instance sees for expressions."""
 
     def __init__(self) -> None:
-        """Begin without a remembered document."""
-        self._remembered: tuple[bytes, dict[str, Any]] = b"", {}
+        """Begin without remembered documents."""
+        # The bytes of all large documents that were read so far.
+        self.read_bytes = 0
+        self._remembered: list[tuple[bytes, dict[str, Any]]] = []
 
     def read(self, instance: ElementInstance) -> dict[str, Any]:
         """Return the values that an instance sees, by name, in a new dictionary."""
         values: dict[str, Any] = {}
+        large = []
         for scope in reversed(list(_scopes(instance))):
-            if scope.variables != NO_VARIABLES:
-                values.update(self._decode(scope.variables))
+            document = scope.variables
+            if len(document) > LARGE_DOCUMENT:
+                decoded = self._recall(document)
+                large.append((document, decoded))
+                values.update(decoded)
+            elif document != NO_VARIABLES:
+                values.update(decode_json(document))
+            if scope.loop is not None and (loop := scope.element.loop) is not None and loop.shows_results:
+                self.read_bytes += scope.loop.size_of_results
+                values[loop.results_name] = decode_json(b"[%b]" % b",".join(scope.loop.results))
+        if large:
+            self._remembered = large
         return values
 
-    def _decode(self, document: bytes) -> dict[str, Any]:
-        if len(document) <= LARGE_DOCUMENT:
-            values: dict[str, Any] = decode_json(document)
-            return values
-        if document is not self._remembered[0]:
-            self._remembered = document, decode_json(document)
-        return self._remembered[1]
+    def _recall(self, document: bytes) -> dict[str, Any]:
+        for known, values in self._remembered:
+            if known is document:
+                return values
+        self.read_bytes += len(document)
+        decoded: dict[str, Any] = decode_json(document)
+        return decoded
 
 
 def encode(values: dict[str, Any]) -> bytes:

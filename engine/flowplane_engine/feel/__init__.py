@@ -5,7 +5,7 @@ from flowplane_engine.feel.errors import EvaluationError, FeelSyntaxError
 from flowplane_engine.feel.expression import Expression
 from flowplane_engine.feel.temporal_arithmetic import due_time
 from flowplane_engine.feel.temporal_text import parse_temporal
-from flowplane_engine.feel.text import as_text, decode_json, encode_json
+from flowplane_engine.feel.text import as_text, check_size, decode_json, encode_json
 from flowplane_engine.feel.values import type_name
 
 __all__ = [
@@ -14,6 +14,7 @@ __all__ = [
     "Expression",
     "FeelSyntaxError",
     "as_text",
+    "check_size",
     "decode_json",
     "due_time",
     "encode_json",

@@ -8,6 +8,9 @@ from typing import Any
 from flowplane_engine.feel.errors import EvaluationError
 
 _MOST_NOTES = 10
+_STEPS = 1_000_000
+_SIZE = 10_000_000
+_PATTERN_SECONDS = 0.5
 
 
 class Context:
@@ -31,10 +34,10 @@ class Context:
         variables: Mapping[str, Any],
         now_ms: int,
         *,
-        steps: int = 1_000_000,
-        size: int = 10_000_000,
+        steps: int = _STEPS,
+        size: int = _SIZE,
         depth: int = 50,
-        pattern_seconds: float = 0.5,
+        pattern_seconds: float = _PATTERN_SECONDS,
     ) -> None:
         self.variables = variables
         self.now_ms = now_ms
@@ -48,6 +51,11 @@ class Context:
     def context(self) -> Context:
         """Give itself, as each scope within gives it."""
         return self
+
+    @property
+    def used_share(self) -> float:
+        """Tell how much of the usual limits is used up, where 1 is the whole of one of them."""
+        return 3 - self.steps / _STEPS - self.size / _SIZE - self.pattern_seconds / _PATTERN_SECONDS
 
     def spend(self, steps: int, size: int = 0) -> None:
         """Count work before it is done.

@@ -159,7 +159,7 @@ class Parser:
     def _parse_operand(self) -> syntax.Node:
         """Read a value with what follows it closely: properties, filters and arguments."""
         start = self.token.start
-        if self.token.kind == tokens.NAME:
+        if self.token.kind == tokens.NAME or (self.token.text in ("and", "or") and self.peek() == "("):
             name = self.advance().text
             return self._parse_followers(syntax.Name(name, name), start)
         if self.token.kind == tokens.NUMBER:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
@@ -13,6 +14,8 @@ from flowplane_engine.feel.temporal_text import parse_temporal
 _DURATIONS = (MonthsDuration, TimeDuration)
 _DAY_MS = DAY // MILLISECOND
 _LATEST_MS = 253_402_300_799_999
+# Months together with days or hours, as in P1M15D: a timer can have both, a duration of FEEL cannot.
+_MIXED_DURATION = re.compile(r"(?P<prefix>-?P)(?P<months>\d+Y(?:\d+M)?|\d+M)(?P<rest>(?:\d+[WD]|T).*)")
 
 
 def add(left: Any, right: Any) -> Temporal:
@@ -58,6 +61,9 @@ def due_time(value: Any, now_ms: int) -> int:
         ValueError: The value names no point in time, or one beyond the year 9999.
     """
     if isinstance(value, str):
+        if mixed := _MIXED_DURATION.fullmatch(value):
+            now_ms = due_time(mixed["prefix"] + mixed["months"], now_ms)
+            value = mixed["prefix"] + mixed["rest"]
         value = parse_temporal(value)
     if not isinstance(value, Date | DateTime | MonthsDuration | TimeDuration):
         raise ValueError(f"{value!r} is neither a date and time nor a duration")

@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 
+from flowplane_engine.feel.arithmetic import Number, simplify
 from flowplane_engine.feel.context import Context
 from flowplane_engine.feel.errors import EvaluationError
 from flowplane_engine.feel.temporal import Temporal
@@ -75,14 +76,17 @@ def check_size(value: list[Any] | dict[str, Any], context: Context) -> None:
         context.spend(0, size)
 
 
-def _read_decimal(text: str) -> Decimal:
+def _read_decimal(text: str) -> Number:
     number = Decimal(text)
     if number.adjusted() > _GREATEST_EXPONENT:
         raise ValueError(f"{text} is too large")
-    return number
+    # 2.0 counts and correlates as 2 does. Written out, a number that is too small would have zeros without end.
+    return simplify(number) if number.adjusted() >= -_GREATEST_EXPONENT else 0
 
 
 _GREATEST_EXPONENT = 6144
+# Far below Python's own limit, so that what was written once can be read from anywhere in the program.
+MOST_LEVELS = 300
 _decode = msgspec.json.Decoder(float_hook=_read_decimal).decode
 _encode = msgspec.json.Encoder(decimal_format="number", enc_hook=as_text).encode
 
@@ -95,6 +99,8 @@ def decode_json(data: bytes) -> Any:
     """
     try:
         return _decode(data)
+    except ArithmeticError:
+        raise EvaluationError("this JSON cannot be read: the exponent of a number is out of range") from None
     except (ValueError, RecursionError) as error:
         raise EvaluationError(f"this JSON cannot be read: {error}") from None
 
@@ -106,6 +112,21 @@ def encode_json(value: Any) -> bytes:
         EvaluationError: It holds lists in lists without end.
     """
     try:
-        return _encode(value)
+        data = _encode(value)
     except RecursionError:
-        raise EvaluationError("this value is nested too deeply for JSON") from None
+        data = None
+    if data is None or (len(data) > MOST_LEVELS and _is_too_deep(value, data)):
+        raise EvaluationError("this value is nested too deeply for JSON")
+    return data
+
+
+def _is_too_deep(value: Any, data: bytes) -> bool:
+    if data.count(b"[") + data.count(b"{") <= MOST_LEVELS:
+        return False
+    level = [[value]]
+    for _ in range(MOST_LEVELS + 1):
+        items = (item for container in level for item in container)
+        level = [item if type(item) is list else list(item.values()) for item in items if type(item) in (list, dict)]
+        if not level:
+            return False
+    return True

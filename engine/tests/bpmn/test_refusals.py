@@ -34,7 +34,6 @@ from tests.bpmn.build import (
     throw,
     timer,
     user_task,
-    when,
 )
 
 
@@ -225,7 +224,7 @@ def test_what_cannot_work_is_refused(part, problem):
             "The subprocess 'x' cannot repeat, since an event starts it.",
         ),
         (
-            [exclusive("x"), when("=a"), "pay", ["x", "end"]],
+            [exclusive("x", default="x-to-pay"), "pay", ["x", "end"]],
             "The exclusive gateway 'x' has a flow to 'end' that has no condition and is not the default flow.",
         ),
     ],

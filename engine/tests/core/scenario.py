@@ -4,6 +4,7 @@ import json
 from math import inf
 
 from flowplane_engine.core.engine import Engine
+from flowplane_engine.core.events import Step
 from flowplane_engine.core.instances import Incident, Job
 
 NOON = 1_800_000_000_000
@@ -129,6 +130,10 @@ class Scenario:
         is_definition = instance.key in self.engine.state.processes
         # What is undone has its turn after its younger siblings.
         has_turn = not instance.is_compensating or instance.next_sibling is None
+        # It is set going by a step of its parent, as a start event is, and that step may be held up.
+        step = Step.CONTINUE if instance.is_compensating else Step.BEGIN
+        if instance.parent and any(getattr(wait, "step", None) is step for wait in instance.parent.waits):
+            has_turn = False
         return is_definition or instance.children or instance.waits or instance.arrived_flows or not has_turn
 
 

@@ -109,3 +109,23 @@ def test_an_instance_can_be_cancelled_while_it_undoes():
     scenario.do(scenario.engine.cancel_instance, key)
     assert not scenario.active()
     assert not scenario.all_jobs()
+
+
+def test_an_event_subprocess_undoes_its_own_activities_too():
+    path = [start("s2", error()), service_task("taxi"), end("regret", compensation())]
+    repair = event_subprocess("repair", *path, *undo("taxi"))
+    scenario = Scenario(process(start(), service_task("hotel"), end("end", error("BAD")), [repair], *undo("hotel")))
+    scenario.start()
+    for job in ("hotel", "taxi", "undo-taxi", "undo-hotel"):
+        scenario.complete(job)
+    assert not scenario.active()
+
+
+def test_to_skip_one_handler_does_not_run_another_twice():
+    scenario = Scenario(booking(compensation()))
+    key = scenario.start()
+    hotel = scenario.all_jobs()[0].owner.key
+    scenario.complete("hotel")
+    scenario.complete("flight")
+    scenario.do(scenario.engine.modify_instance, key, [], [hotel])
+    assert scenario.jobs() == ["undo-flight"]

@@ -2,7 +2,16 @@
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected, Engine, RejectionCode
-from tests.bpmn.build import definition, end, process, resource, service_task, start
+from tests.bpmn.build import (
+    definition,
+    end,
+    message,
+    process,
+    resource,
+    service_task,
+    signal,
+    start,
+)
 from tests.core.scenario import NOON, Scenario
 
 HOUR = 3600
@@ -68,3 +77,18 @@ def test_started_instances_are_counted_by_the_hour_once():
     scenario.start()
     restored.apply_all(scenario.log)
     assert restored.state.started_by_hour == scenario.engine.state.started_by_hour == {hour: 2, hour + 1: 2}
+
+
+def test_the_names_of_file_and_start_message_stay_as_they_were_at_deployment():
+    scenario = Scenario(process(start("start", message("=uuid()")), service_task("pay")))
+    (name,) = scenario.engine.state.message_starts
+    scenario.change_node()
+    scenario.publish(name)
+    assert scenario.jobs() == ["pay"]
+    assert scenario.engine.state.latest["process"].resource_name == "model.bpmn"
+
+
+@pytest.mark.parametrize("event", [message("go"), message("=name"), signal("=name")])
+def test_a_start_event_that_can_never_happen_is_refused_by_its_id(event):
+    with pytest.raises(CommandRejected, match="The start event 'second'"):
+        Scenario(process(start("first", message("go")), [start("second", event)]))

@@ -79,3 +79,11 @@ def test_an_escalation_that_nothing_catches_is_no_problem():
     scenario.start()
     assert scenario.jobs() == ["go-on"]
     assert not scenario.incidents()
+
+
+def test_an_event_subprocess_is_nearer_than_the_boundary_of_its_scope():
+    inner = event_subprocess("handle", start("s2", error()), service_task("inside"))
+    scope = subprocess("scope", start("s1"), end("e1", error("BAD")), [inner])
+    scenario = Scenario(process(start(), scope, [boundary("bad", "scope", error("BAD")), service_task("outside")]))
+    scenario.start()
+    assert scenario.jobs() == ["inside"]

@@ -1,5 +1,6 @@
 """Gateways: which ways tokens take, and where they wait for each other."""
 
+import pytest
 from tests.bpmn.build import (
     boundary,
     catch,
@@ -220,3 +221,23 @@ def test_a_terminating_end_event_ends_everything_in_its_scope():
     assert scenario.results == {key: {"x": 1}}
     assert not scenario.all_jobs()
     assert job.key not in scenario.engine.state.waits
+
+
+def test_the_only_flow_without_a_condition_is_the_default():
+    scenario = Scenario(process(start(), exclusive("x"), service_task("else"), ["x", when("=a"), service_task("then")]))
+    scenario.start({"a": True})
+    assert scenario.jobs() == ["then"]
+    scenario.start({"a": False})
+    assert scenario.jobs() == ["else", "then"]
+
+
+@pytest.mark.parametrize("order", ["ac", "ca"])
+def test_nested_inclusive_joins_on_a_path_that_leads_back_make_one_token(order):
+    splits = [start(), exclusive("again"), inclusive("outer"), inclusive("inner")]
+    joins = [inclusive("inner-join"), inclusive("outer-join"), service_task("review"), "again"]
+    branches = ["inner", when("=false"), service_task("b"), "inner-join"], ["outer", service_task("c"), "outer-join"]
+    scenario = Scenario(process(*splits, service_task("a"), *joins, *branches))
+    scenario.start()
+    for job in order:
+        scenario.complete(job)
+    assert scenario.active() == ["review"]

@@ -4,6 +4,7 @@ import json
 
 import msgspec
 import pytest
+from flowplane_engine.core import limits
 from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.limits import MAX_CALL_DEPTH, MAX_STEPS, MEGABYTE
 from tests.bpmn.build import (
@@ -199,3 +200,78 @@ def test_a_condition_that_never_comes_true_does_not_stop_the_engine():
     scenario.do(scenario.engine.set_variables, key, b'{"n":1}')
     scenario.wait(0.01)
     assert key not in scenario.engine.state.instances
+
+
+def come_to_rest(scenario):
+    for _ in range(100):
+        if scenario.engine.next_due() is None:
+            return
+        scenario.engine.state.now += 10
+        scenario.do(scenario.engine.process_due)
+    pytest.fail("it still goes on")
+
+
+def test_tokens_that_double_for_ever_come_to_rest():
+    scenario = Recorder(process(start(), exclusive("again"), parallel("fork"), "again", ["fork", task("a"), "again"]))
+    scenario.start()
+    come_to_rest(scenario)
+    assert len(scenario.active()) == limits.MAX_TOKENS_IN_A_SCOPE
+    assert "'fork' would make more than" in scenario.problems()[0]
+
+
+def test_calls_that_double_for_ever_come_to_rest(monkeypatch):
+    monkeypatch.setattr(limits, "MAX_ACTIVE_ELEMENTS", 5000)
+    scenario = Recorder(process(start(), call("call", "process", loop=loop("=[1,2]"))))
+    scenario.start()
+    come_to_rest(scenario)
+    assert "More than 5,000 elements are active" in scenario.problems()[0]
+
+
+@pytest.mark.parametrize(("script", "megabytes"), [("=count(for i in 1..100000 return i)", 0), ("=1", 3)])
+def test_costly_steps_have_shorter_turns(script, megabytes):
+    scenario = Recorder(process(start(), *(script_task(f"step-{number}", script, "n") for number in range(20))))
+    for _ in range(3):
+        scenario.start({"a": text(megabytes)})
+    scenario.engine.state.now += 10
+    scenario.do(scenario.engine.process_due)
+    assert scenario.largest < 30
+    assert scenario.engine.next_due() == scenario.engine.state.now
+    come_to_rest(scenario)
+    assert not scenario.active()
+
+
+@pytest.mark.parametrize(
+    "part",
+    [
+        service_task("x", "=a", loop=loop("=items")),
+        receive_task("x", message("paid", "=a"), loop=loop("=items")),
+        call("x", "=a", loop=loop("=items")),
+    ],
+)
+def test_long_names_do_not_make_a_command_too_large(part):
+    Recorder(process(start(), part)).start({"a": text(1), "items": list(range(40))})
+
+
+def test_a_long_name_of_a_worker_does_not_make_a_command_too_large():
+    scenario = Recorder(process(start(), service_task("pay", loop=loop("=items"))))
+    scenario.start({"items": list(range(40))})
+    assert len(scenario.do(scenario.engine.activate_jobs, "pay", 40, 1000, text(1))) == 40
+
+
+def test_many_copies_of_a_variable_are_stopped_before_they_are_made():
+    scenario = Recorder(process(start(), task("copy", inputs={f"copy{number}": "=a" for number in range(50)})))
+    scenario.start({"a": text(1)})
+    assert scenario.problems() == ["The mappings up to that to 'copy9' make too much data."]
+
+
+def test_a_value_that_is_nested_for_ever_stays_readable():
+    scenario = Scenario(process(start(), exclusive("again"), script_task("wrap", "=[a]", "a"), "again"))
+    key = scenario.start()
+    come_to_rest(scenario)
+    assert "nested too deeply" in scenario.problems()[0]
+    assert scenario.engine.state.instances[key].variables.count(b"[") < 300
+
+
+def test_a_mapping_to_an_endless_path_is_refused():
+    with pytest.raises(CommandRejected, match="The task 'deep' has an input mapping to a path"):
+        Recorder(process(start(), task("deep", inputs={".".join("a" * 2000): "=1"})))

@@ -1,7 +1,18 @@
 """Multi-instance activities."""
 
 import pytest
-from tests.bpmn.build import boundary, end, loop, process, service_task, signal, start, subprocess
+from tests.bpmn.build import (
+    boundary,
+    end,
+    loop,
+    process,
+    service_task,
+    signal,
+    start,
+    subprocess,
+    task,
+    when,
+)
 from tests.core.scenario import Scenario
 
 
@@ -94,3 +105,38 @@ def test_many_items_are_done_in_turns_with_others():
         scenario.do(scenario.engine.complete_job, job.key)
     assert scenario.results[key]["paid"] == list(range(5000))
     scenario.check()
+
+
+def test_the_counter_can_be_the_result():
+    scenario = Scenario(process(start(), task("count", loop=loop("=[7,8]", results="all", result="=loopCounter"))))
+    key = scenario.start()
+    assert scenario.results[key] == {"all": [1, 2]}
+
+
+def test_result_and_completion_condition_see_output_mappings():
+    scenario = Scenario(repeated(results="paid", result="=sum + 1", until="=sum > 5", outputs={"sum": "=amount"}))
+    key = scenario.start({"bills": [1, 2], "sum": 0})
+    scenario.complete("pay", {"amount": 9})
+    assert scenario.results[key]["paid"] == [10, None]
+
+
+def test_a_mapping_to_the_item_stays_with_it():
+    scenario = Scenario(repeated(outputs={"bill.paid": "=true"}))
+    key = scenario.start({"bills": [{}]})
+    scenario.complete("pay")
+    assert scenario.results[key] == {"bills": [{}]}
+
+
+def test_a_completion_condition_sees_the_results_so_far():
+    scenario = Scenario(repeated(results="votes", result="=vote", until="=count(votes[item = true]) = 2"))
+    key = scenario.start({"bills": [1, 2, 3]})
+    for _ in range(2):
+        scenario.complete("pay", {"vote": True})
+    assert scenario.results[key]["votes"] == [True, True, None]
+
+
+def test_an_item_sees_earlier_results_and_a_flow_all_of_them():
+    each = loop("=[5,6]", item="n", results="sums", result="=n + get or else(sums[1], 0)", sequential=True)
+    scenario = Scenario(process(start(), task("add", loop=each), when("=sums = [5,11]"), service_task("right")))
+    scenario.start()
+    assert scenario.jobs() == ["right"]

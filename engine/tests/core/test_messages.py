@@ -2,7 +2,16 @@
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected, RejectionCode
-from tests.bpmn.build import boundary, catch, end, message, process, receive_task, service_task, start
+from tests.bpmn.build import (
+    boundary,
+    catch,
+    end,
+    message,
+    process,
+    receive_task,
+    service_task,
+    start,
+)
 from tests.core.scenario import Scenario
 
 RECEIVE = process(start(), receive_task("pay", message("paid", "=order")), service_task("send"), end())
@@ -150,3 +159,26 @@ def test_the_name_of_a_starting_message_can_be_an_expression_without_variables()
     assert scenario.jobs() == ["send"]
     with pytest.raises(CommandRejected, match="'=name'"):
         Scenario(process(start("start", message("=name")), end()))
+
+
+def test_each_signal_has_a_key_of_its_own():
+    scenario = Scenario(process(start(), end()))
+    assert len({scenario.signal("go"), scenario.signal("go"), scenario.start()}) == 3
+
+
+def test_of_two_kept_messages_the_one_that_comes_too_late_is_not_used_up():
+    stop = message("stop", "=order")
+    path = [start(), receive_task("wait", message("paid", "=order")), catch("later", stop), service_task("refund")]
+    scenario = Scenario(process(*path, [boundary("stopped", "wait", stop), end()]))
+    for name in ("paid", "stop"):
+        scenario.publish(name, "o-1", ttl=60)
+    scenario.start({"order": "o-1"})
+    assert scenario.jobs() == ["refund"]
+
+
+def test_the_oldest_kept_message_starts_the_next_instance():
+    scenario = Scenario(process(*([start(f"on-{name}", message(name)), service_task(name)] for name in "ab")))
+    for name in "aba":
+        scenario.publish(name, "o-1", ttl=60)
+    scenario.complete("a")
+    assert scenario.jobs() == ["b"]

@@ -74,6 +74,19 @@ def test_a_disturbed_instance_still_ends(seed):
     scenario.check()
 
 
+@pytest.mark.parametrize("seed", SEEDS)
+def test_an_instance_can_be_disturbed_between_any_two_steps(seed, monkeypatch):
+    monkeypatch.setattr("flowplane_engine.core.execution.MAX_STEPS", 1 + seed % 3)
+    random = Random(seed)
+    scenario = begin(RandomModel(random, STORMY).draw(random.randint(1, 2)))
+    for _ in range(40):
+        if waits := list(scenario.engine.state.waits.values()):
+            disturb(scenario, random, random.choice(waits))
+            scenario.wait(0.01)
+            scenario.check_reasons()
+    scenario.check()
+
+
 def disturb(scenario, random, wait):
     """Do something to what waits. Return whether a join may now wait for a token that somebody has taken away."""
     engine = scenario.engine

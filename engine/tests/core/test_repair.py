@@ -192,3 +192,47 @@ def test_tokens_at_a_joining_gateway_are_migrated_if_it_has_as_many_flows():
     scenario.do(scenario.engine.migrate_instance, key, same, {})
     scenario.complete("a")
     assert key in scenario.results
+
+
+def test_the_lock_of_a_correlation_key_moves_with_its_instance():
+    scenario = Scenario(
+        *(process(start("start", message(name)), service_task("pay"), process_id=name) for name in "ab")
+    )
+    target = scenario.engine.state.latest["b"].key
+    for _ in range(2):
+        scenario.publish("a", "o-1", ttl=60)
+    scenario.do(scenario.engine.migrate_instance, scenario.all_jobs()[0].process_instance.key, target, {})
+    assert [job.process.id for job in scenario.all_jobs()] == ["b", "a"]
+    with pytest.raises(CommandRejected, match="same correlation key"):
+        scenario.do(scenario.engine.migrate_instance, scenario.all_jobs()[1].process_instance.key, target, {})
+
+
+def test_a_migration_puts_no_waiting_token_on_another_branch():
+    def model(order):
+        branches = (["fork", service_task(name), "join"] for name in order)
+        return process(start(), parallel("fork"), [parallel("join"), end()], *branches)
+
+    scenario = Scenario(model("ab"))
+    key = scenario.start()
+    scenario.complete("a")
+    (deployed,) = scenario.do(scenario.engine.deploy, [("new.bpmn", model("ba"))])
+    with pytest.raises(CommandRejected, match="Tokens wait at 'join'"):
+        scenario.do(scenario.engine.migrate_instance, key, deployed.process.key, {})
+
+
+def test_a_called_instance_can_be_repaired_but_not_ended():
+    scenario = Scenario(
+        process(start(), service_task("pay"), process_id="called"), process(start(), call("call", "called"))
+    )
+    key = scenario.start()
+    (job,) = scenario.all_jobs()
+    called = job.process_instance.key
+    longer = process(start(), service_task("pay"), service_task("ship"), process_id="called")
+    (deployed,) = scenario.do(scenario.engine.deploy, [("new.bpmn", longer)])
+    scenario.do(scenario.engine.migrate_instance, called, deployed.process.key, {})
+    for change in (([], [job.owner.key]), ([Activation("ship")], [called])):
+        with pytest.raises(CommandRejected, match=f"address {key}"):
+            scenario.do(scenario.engine.modify_instance, called, *change)
+    scenario.do(scenario.engine.modify_instance, called, [Activation("ship")], [job.owner.key])
+    scenario.complete("ship")
+    assert scenario.results == {key: {}}

@@ -103,3 +103,40 @@ def test_a_process_throws_a_signal_to_others_and_goes_on():
     scenario.start({"fast": 9})
     assert scenario.jobs() == ["a", "b"]
     assert scenario.complete("a") == {"speed": 9}
+
+
+def test_a_scope_that_was_about_to_finish_waits_for_a_late_event_subprocess():
+    late = event_subprocess("late", start("s2", signal("news"), interrupting=False), service_task("read"))
+    scope = subprocess("scope", start("s1"), end("e1"), [late], outputs={"half": "=n / 2"})
+    scenario = Scenario(process(start(), scope, service_task("after")))
+    key = scenario.start({"n": "two"})
+    scenario.signal("news")
+    scenario.do(scenario.engine.set_variables, key, b'{"n":2}')
+    scenario.resolve()
+    assert scenario.jobs() == ["read"]
+    scenario.complete("read")
+    assert scenario.jobs() == ["after"]
+
+
+def test_an_event_subprocess_does_not_run_without_its_inputs():
+    handler = event_subprocess("handle", start("s2", signal("news")), service_task("read"), inputs={"half": "=n / 2"})
+    scenario = Scenario(process(start(), service_task("pay"), [handler]))
+    key = scenario.start({"n": "two"})
+    scenario.signal("news")
+    assert not scenario.jobs()
+    scenario.do(scenario.engine.set_variables, key, b'{"n":2}')
+    scenario.resolve()
+    assert scenario.complete("read")["half"] == 1
+
+
+@pytest.mark.parametrize("event", [None, message("ordered")])
+def test_an_event_subprocess_can_wait_for_a_key_that_the_start_event_maps(event):
+    handler = event_subprocess("handle", start("s2", message("stop", "=order")), service_task("refund"))
+    scenario = Scenario(process(start("start", event, outputs={"order": "o-1"}), service_task("pay"), [handler]))
+    if event:
+        scenario.publish("ordered")
+    else:
+        scenario.start()
+    assert scenario.jobs() == ["pay"]
+    scenario.publish("stop", "o-1")
+    assert scenario.jobs() == ["refund"]

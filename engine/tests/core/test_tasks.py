@@ -4,7 +4,15 @@ import json
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected, RejectionCode
-from tests.bpmn.build import boundary, end, error, process, service_task, start, user_task
+from tests.bpmn.build import (
+    boundary,
+    end,
+    error,
+    process,
+    service_task,
+    start,
+    user_task,
+)
 from tests.core.scenario import Scenario
 
 ONE_TASK = process(start(), service_task("pay", retries="2", headers={"currency": "EUR"}), end())
@@ -139,3 +147,16 @@ def test_a_person_sees_an_assignment_only_if_there_is_one():
     headers = [json.loads(job.headers) for job in scenario.take("io.camunda.zeebe:userTask", 2)]
     groups = {"io.camunda.zeebe:candidateGroups": '["a", "b"]'}
     assert headers == [groups, groups | {"io.camunda.zeebe:assignee": "Ada"}]
+
+
+@pytest.mark.parametrize("retries", [2**31, 10**30, -1, 2.5, True])
+def test_retries_that_no_worker_can_be_told_are_an_incident(retries):
+    scenario = Scenario(process(start(), service_task("pay", retries="=times")))
+    scenario.start({"times": retries})
+    assert "'=times'" in scenario.problems()[0]
+
+
+def test_a_job_without_retries_is_tried_once():
+    scenario = Scenario(process(start(), service_task("pay", retries="0")))
+    scenario.start()
+    assert [job.retries for job in scenario.take("pay")] == [0]

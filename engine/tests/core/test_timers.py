@@ -4,7 +4,15 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
-from tests.bpmn.build import boundary, catch, end, process, service_task, start, timer
+from tests.bpmn.build import (
+    boundary,
+    catch,
+    end,
+    process,
+    service_task,
+    start,
+    timer,
+)
 from tests.core.scenario import NOON, Scenario
 
 
@@ -109,3 +117,38 @@ def test_a_timer_that_interrupts_ends_its_activity():
     scenario.wait(60)
     assert scenario.results == {key: {"x": 1}}
     assert not scenario.all_jobs()
+
+
+def test_the_first_moment_of_1970_is_in_the_past_too():
+    scenario = Scenario(pause(date="1970-01-01T00:00:00Z"))
+    scenario.start()
+    scenario.wait(0)
+    assert scenario.jobs() == ["after"]
+
+
+@pytest.mark.parametrize("model", [pause(duration="P1M2DT3H"), reminder("R/P1M2DT3H")], ids=["duration", "cycle"])
+def test_a_timer_can_have_months_together_with_days(model):
+    scenario = Scenario(model)
+    scenario.start()
+    assert scenario.engine.next_due() == NOON + ((31 + 2) * 24 + 3) * 3_600_000
+
+
+@pytest.mark.parametrize(("cycle", "count"), [('=cycle(2, duration("PT5S"))', 2), ('=cycle(@"PT5S")', 3)])
+def test_a_function_makes_a_cycle(cycle, count):
+    scenario = Scenario(reminder(cycle))
+    scenario.start()
+    for _ in range(3):
+        scenario.wait(5)
+    assert scenario.jobs().count("remind") == count
+
+
+def test_more_repetitions_than_the_log_can_count_are_an_incident():
+    scenario = Scenario(reminder("=cycle"))
+    scenario.start({"cycle": f"R{10**30}/PT1S"})
+    assert "needs a cycle" in scenario.problems()[0]
+
+
+def test_an_incident_names_the_variable_that_a_timer_lacks():
+    scenario = Scenario(pause(date="=now() + delay"))
+    scenario.start()
+    assert "there is no variable 'delay'" in scenario.problems()[0]

@@ -1,6 +1,17 @@
 """Variables: who sees them, and where results go."""
 
-from tests.bpmn.build import end, process, script_task, service_task, start, subprocess
+from flowplane_engine.core.instances import NO_VARIABLES
+from tests.bpmn.build import (
+    call,
+    end,
+    message,
+    process,
+    receive_task,
+    script_task,
+    service_task,
+    start,
+    subprocess,
+)
 from tests.core.scenario import Scenario
 
 
@@ -78,3 +89,23 @@ def test_a_mapping_that_is_tried_again_reads_the_variables_from_before():
     scenario.do(scenario.engine.set_variables, key, b'{"kind":"card"}')
     scenario.resolve()
     assert scenario.complete("card")["n"] == 2
+
+
+def test_what_an_element_evaluates_sees_its_input_mappings():
+    path = [
+        service_task("pay", "=kind", inputs={"kind": "card"}),
+        receive_task("wait", message("paid", "=order"), inputs={"order": "o-1"}),
+        call("call", "=name", inputs={"name": "called"}),
+    ]
+    scenario = Scenario(process(start(), service_task("ship"), process_id="called"), process(start(), *path))
+    scenario.start({"kind": "cash"})
+    scenario.complete("card")
+    scenario.publish("paid", "o-1")
+    assert scenario.jobs() == ["ship"]
+
+
+def test_restored_scopes_without_variables_share_one_document():
+    scenario = Scenario(process(start(), service_task("pay")))
+    scenario.start()
+    scenario.change_node()
+    assert scenario.all_jobs()[0].owner.variables is NO_VARIABLES

@@ -122,3 +122,27 @@ def test_json_that_cannot_be_read_is_an_error_of_the_evaluation(data):
 def test_ranges_tests_and_functions_have_a_text():
     assert written("[1..5)") == "[1..5)"
     assert as_text(evaluate("[< 5, function(a, b) a]")) == "[< 5, function(a, b)]"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "and([true, paid]) and or([false, paid])",
+        'from base64(to base64("Zoë")) = "Zoë"',
+        'get value(context: order, key: "total") = 50',
+        "count(get entries(context: order)) = 2",
+    ],
+)
+def test_functions_go_by_the_names_that_models_use(text):
+    assert evaluate(text) is True
+
+
+def test_a_whole_number_with_a_point_is_a_whole_number():
+    assert evaluate('for i in 1..from json("2.0") return i') == [1, 2]
+    assert as_text(decode_json(b"7.0")) == "7"
+
+
+def test_a_tiny_number_does_not_become_a_huge_text():
+    assert len(as_text(decode_json(b"1e-9999999"))) == 1
+    with pytest.raises(EvaluationError, match="out of range"):
+        decode_json(b"1e-99999999999999999999999")

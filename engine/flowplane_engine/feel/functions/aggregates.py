@@ -87,6 +87,7 @@ def _check_booleans(items: list[Any]) -> None:
         raise TypeError("not every item is a boolean")
 
 
+@builtin("and(list: list)", takes_items=True)  # the name in older models
 @builtin("all(list: list)", takes_items=True)
 def all_true(items: list[Any]) -> bool:
     """Tell whether no item is false."""
@@ -94,6 +95,7 @@ def all_true(items: list[Any]) -> bool:
     return all(items)
 
 
+@builtin("or(list: list)", takes_items=True)  # the name in older models
 @builtin("any(list: list)", takes_items=True)
 def any_true(items: list[Any]) -> bool:
     """Tell whether an item is true."""

@@ -7,6 +7,7 @@ from typing import Any
 from flowplane_engine.feel.functions.registry import builtin
 
 
+@builtin("get value(context: context, key: string)")
 @builtin("get value(m: context, key: string)")
 def get_value(context: dict[str, Any], key: str) -> Any:
     """Give the value of a key, or null without it."""
@@ -23,6 +24,7 @@ def get_value_by_path(context: Any, keys: list[str]) -> Any:
     return context if keys else None
 
 
+@builtin("get entries(context: context)")
 @builtin("get entries(m: context)")
 def get_entries(context: dict[str, Any]) -> list[dict[str, Any]]:
     """List the keys with their values."""

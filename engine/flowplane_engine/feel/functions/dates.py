@@ -109,6 +109,18 @@ def to_duration(value: Any) -> Temporal:
     return value
 
 
+@builtin("cycle(interval: duration)")
+def make_endless_cycle(interval: Temporal) -> str:
+    """Write the cycle of a timer that repeats for ever."""
+    return f"R/{interval}"
+
+
+@builtin("cycle(repetitions: number, interval: duration)")
+def make_cycle(repetitions: Number, interval: Temporal) -> str:
+    """Write the cycle of a timer that happens so many times."""
+    return f"R{repetitions}/{interval}"
+
+
 @builtin("years and months duration(from: date|date and time, to: date|date and time)")
 def months_between(start: Date | DateTime, end: Date | DateTime) -> MonthsDuration:
     """Give the whole months from one date to another."""

@@ -101,6 +101,15 @@ def encode_base64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
+@builtin("from base64(value: string)")
+def decode_base64(text: str) -> str:
+    """Read text whose UTF-8 bytes are written in Base64."""
+    try:
+        return base64.b64decode(text, validate=True).decode()
+    except ValueError:
+        raise ValueError("this is no text in Base64") from None
+
+
 builtin("string length(string: string)")(len)
 builtin("upper case(string: string)")(str.upper)
 builtin("lower case(string: string)")(str.lower)
