@@ -1,6 +1,6 @@
 """The engine: commands read the state and emit events. No I/O, no clock, no randomness.
 
-The node sets `state.now` before a command, writes the events that it took to the log, and only then tells the caller.
+The node calls `set_time` before a command, writes the events that it took to the log, and only then tells the caller.
 A command that is rejected has changed nothing. Any other exception may have left half of a command's events: then the
 node drops the engine and reads the log again.
 """
@@ -14,6 +14,7 @@ from flowplane_engine.core import variables as documents
 from flowplane_engine.core.catching import EventCatcher
 from flowplane_engine.core.deployments import DeployedProcess, Deployments
 from flowplane_engine.core.events import (
+    ClockSetBack,
     IncidentReason,
     JobReleased,
     JobRetriesUpdated,
@@ -107,6 +108,12 @@ class Engine:
         return cls(load_state(data))
 
     # What is due ----------------------------------------------------------------------------------------------------
+
+    def set_time(self, now: int) -> None:
+        """Go by this time from now on, in ms since 1970."""
+        if now < self.state.now:
+            self._tokens.emit(ClockSetBack(self.state.now - now))
+        self.state.now = now
 
     def next_due(self) -> int | None:
         """Return when something is to be done that no client asks for, in ms since 1970; or earlier than that."""

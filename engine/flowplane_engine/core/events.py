@@ -292,4 +292,10 @@ class SignalBroadcast(Event, tag=28):
     name: str
 
 
+class ClockSetBack(Event, tag=29):
+    """The engine's time has gone back. All that waits keeps the time that it had left."""
+
+    milliseconds: int
+
+
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

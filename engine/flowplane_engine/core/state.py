@@ -113,6 +113,7 @@ class State:
             e.MessagePublished: self._publish_message,
             e.MessageCorrelated: self._correlate_message,
             e.MessageExpired: self._expire_message,
+            e.ClockSetBack: self._set_clock_back,
             e.ElementMigrated: self._migrate_element,
             e.SignalBroadcast: self._broadcast_signal,
         }
@@ -350,6 +351,15 @@ class State:
         wait.due = due
         if due:
             self._add_due(due, wait.key)
+
+    def _set_clock_back(self, event: e.ClockSetBack) -> None:
+        for wait in self.waits.values():
+            if isinstance(wait, Job | Timer | PostponedStep) and wait.due:
+                # 0 would mean never.
+                wait.due = max(wait.due - event.milliseconds, 1)
+        for message in self.messages.values():
+            message.expires_at -= event.milliseconds
+        self.rebuild_due()
 
     def _add_due(self, due: int, key: int) -> None:
         heapq.heappush(self.due, (due, key))

@@ -6,6 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.core.engine import Activation
+from flowplane_engine.core.instances import ElementInstance, Incident
 from flowplane_engine.core.variables import select
 from flowplane_engine.gateway.arguments import (
     DEFAULT_TENANT,
@@ -55,16 +56,16 @@ class InstanceCalls:
         """Start an instance, and answer with its variables once it has completed."""
         arguments = _read_creation(request.request)
         timeout_ms = limit_duration(request.requestTimeout) if request.requestTimeout > 0 else DEFAULT_RESULT_TIMEOUT_MS
+        instance = self._partition.begin(self._partition.engine.create_instance, **arguments)
         try:
             async with asyncio.timeout(timeout_ms / 1000):
-                instance, end = await self._partition.create_and_wait(
-                    self._partition.engine.create_instance, **arguments
-                )
+                end = await self._partition.wait_for_end(instance.key)
         except TimeoutError:
-            raise RpcError(
-                RpcStatus.DEADLINE_EXCEEDED,
-                f"The process instance has not completed within {timeout_ms} ms. It goes on.",
-            ) from None
+            message = f"The process instance {instance.key} has not completed within {timeout_ms} ms."
+            message += f" {_describe_progress(instance)}"
+            # The caller may act on these keys.
+            await self._partition.wait_for_disk()
+            raise RpcError(RpcStatus.DEADLINE_EXCEEDED, message) from None
         # No code upon which clients try again: that would start another instance.
         if not end.is_completed:
             raise RpcError(RpcStatus.ABORTED, f"The process instance {end.key} was cancelled, so it has no result.")
@@ -150,6 +151,18 @@ class InstanceCalls:
         """Try again what has failed."""
         await self._partition.submit(self._partition.engine.resolve_incident, request.incidentKey)
         return gateway.ResolveIncidentResponse()
+
+
+def _describe_progress(instance: ElementInstance) -> str:
+    """Name an incident that holds a process instance up, if there is one."""
+    left = [instance]
+    while left:
+        each = left.pop()
+        for wait in each.waits:
+            if isinstance(wait, Incident):
+                return f"It has the incident {wait.key} at {each.element.id!r}: {wait.message}"
+        left += each.children
+    return "It goes on."
 
 
 def _read_creation(request: gateway.CreateProcessInstanceRequest) -> dict[str, Any]:

@@ -1,8 +1,16 @@
-"""The engine's time: the machine's clock, but never backwards."""
+"""The engine's time: the machine's clock, which it follows back only when that has lasted."""
 
 from __future__ import annotations
 
+import logging
 import time
+
+logger = logging.getLogger(__name__)
+
+# A machine that boots with a wrong date gets the right one soon. To follow both leaps would fire every timer.
+SET_BACK_PATIENCE_MS = 15 * 60 * 1000
+# Two clocks that are read one after the other never agree exactly.
+TOLERANCE_MS = 1000
 
 # Goes on while the machine sleeps, and nobody can set it. Other systems than Linux have only the second of the two.
 _STEADY_CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
@@ -19,23 +27,32 @@ def _read_steady_ms() -> int:
 class EngineClock:
     """Follows the machine's clock forwards. When that is set back, time goes on from where it was, at the same speed.
 
-    So a timer of five minutes takes five minutes, whatever happens to the clock meanwhile, and nothing is due twice.
+    If it stays back, the time before was the wrong one, and this clock goes back as well.
     """
 
     def __init__(self) -> None:
         self._last = 0
         self._read_at = _read_steady_ms()
+        self._ahead_since: int | None = None
 
     def read_ms(self) -> int:
-        """Return the milliseconds since 1970; never less than before."""
-        steady = _read_steady_ms()
-        self._last = max(_read_wall_ms(), self._last + steady - self._read_at)
+        """Return the milliseconds since 1970."""
+        # In this order: a pause between the two must not count twice.
+        wall, steady = _read_wall_ms(), _read_steady_ms()
+        self._last = max(wall, self._last + steady - self._read_at)
         self._read_at = steady
+        if self._last - wall <= TOLERANCE_MS:
+            self._ahead_since = None
+        elif self._ahead_since is None:
+            self._ahead_since = steady
+        elif steady - self._ahead_since >= SET_BACK_PATIENCE_MS:
+            logger.warning("clock_set_back milliseconds=%d", self._last - wall)
+            self._last, self._ahead_since = wall, None
         return self._last
 
     def continue_from(self, time_ms: int) -> None:
         """Take a time that the log has seen for the past."""
-        self._last = max(self._last, time_ms)
+        self._last = max(self.read_ms(), time_ms)
 
     @property
     def ahead_ms(self) -> int:

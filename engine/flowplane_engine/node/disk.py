@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import time
 from pathlib import Path
 from typing import Final
 
@@ -11,11 +10,10 @@ from typing import Final
 DEFAULT_RESERVE_BYTES: Final = 128 * 1024 * 1024
 # The log server fails when it meets the end of the disk, so nothing is written to the very last byte.
 FULL_BYTES: Final = 8 * 1024 * 1024
-_LOOK_SECONDS: Final = 0.5
 
 
 class DataDisk:
-    """Looks twice a second at most, when somebody asks.
+    """The disk that the data folder is on.
 
     Attributes:
         snapshot_bytes: what the next snapshot will take. It lets the log be cut, so there must always be room for it.
@@ -26,18 +24,12 @@ class DataDisk:
         self.snapshot_bytes = 0
         self._folder = folder
         self._reserve_bytes = reserve_bytes
-        self._free_bytes = 0
-        self._looked_at = float("-inf")
 
     @property
     def free_bytes(self) -> int:
         """Return what this process can still write."""
-        now = time.monotonic()
-        if now - self._looked_at >= _LOOK_SECONDS:
-            status = os.statvfs(self._folder)
-            self._free_bytes = status.f_bavail * status.f_frsize
-            self._looked_at = now
-        return self._free_bytes
+        found = os.statvfs(self._folder)
+        return found.f_bavail * found.f_frsize
 
     @property
     def is_low(self) -> bool:

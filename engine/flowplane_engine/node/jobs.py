@@ -55,6 +55,9 @@ class Host(Protocol):
     def check_leading(self) -> None:
         """Raise `Unavailable` when this node does not lead the partition."""
 
+    def check_room(self) -> None:
+        """Raise `Overloaded` when nothing can be written."""
+
     def execute(self, command: Callable[..., T], *args: Any) -> T:
         """Run a command now. Its events join the open batch."""
 
@@ -130,8 +133,10 @@ class JobDispatcher:
 
         Raises:
             Unavailable: this node does not lead the partition, or no longer.
+            Overloaded: the disk is full.
         """
         self._host.check_leading()
+        self._host.check_room()
         waiter = _Waiter(request, is_stream=False)
         timer = None
         if request.wait_ms > 0:

@@ -23,6 +23,7 @@ GAUGES = {
     "snapshot_position": "Last record that a snapshot covers",
     "log_bytes": "Size of the log",
     "disk_free_bytes": "Free space on the disk of the data",
+    "memory_bytes": "Resident memory of the node",
     "clock_ahead_ms": "How far the engine's time is ahead of the machine's clock",
 }
 COUNTERS = {

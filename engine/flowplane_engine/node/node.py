@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.log.errors import AnotherWriter, LogDamaged, LogUnavailable
+from flowplane_engine.node.capacity import Capacity, Shortage
 from flowplane_engine.node.clock import EngineClock
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.partition import MemoryInvalid, Partition
@@ -21,7 +22,6 @@ from flowplane_engine.node.snapshotting import Snapshotting
 
 if TYPE_CHECKING:
     from flowplane_engine.log.stream import Log
-    from flowplane_engine.node.disk import DataDisk
     from flowplane_engine.node.folder import DataFolder
     from flowplane_engine.node.partition import Batch
 
@@ -37,16 +37,17 @@ class Node:
         problem: why no commands are taken, or None.
     """
 
-    def __init__(self, folder: DataFolder, log: Log, disk: DataDisk) -> None:
+    def __init__(self, folder: DataFolder, log: Log, capacity: Capacity) -> None:
         """Keep the partition in a folder that this node has opened."""
         self.clock = EngineClock()
-        self.partition = Partition(self.clock, disk)
+        self.partition = Partition(self.clock, capacity)
+        self.capacity = capacity
         self.problem: Problem | None = None
         self._folder = folder
-        self._disk = disk
+        self._disk = capacity.disk
         self._log = log
         self._snapshots = SnapshotFolder(folder.snapshots)
-        self._snapshotting = Snapshotting(self._snapshots, log, disk)
+        self._snapshotting = Snapshotting(self._snapshots, log, capacity.disk)
         self._writer = RecordWriter(secrets.randbits(63))
         self._is_stopping = False
 
@@ -58,7 +59,7 @@ class Node:
         if self._is_stopping:
             return "stopping"
         if self.partition.is_leading:
-            return "blocked" if self._disk.is_full else "serving"
+            return "blocked" if self.capacity.shortage is Shortage.DISK_FULL else "serving"
         return "starting" if self.problem is None else "blocked"
 
     @property
@@ -177,7 +178,7 @@ class Node:
 
     async def _write(self, batch: Batch) -> None:
         records = self._writer.split(batch.time, batch.events) if batch.events else []
-        if self.partition.is_leading and not self._disk.is_full:
+        if self.partition.is_leading and self.capacity.shortage is not Shortage.DISK_FULL:
             self._snapshotting.take_if_due(self.partition.engine, self._log.last_position + len(records))
         for record in records:
             await self._log.append(record)

@@ -16,8 +16,8 @@ from typing import Any, Protocol, TypeVar
 
 from flowplane_engine.core.engine import DueItemFailed, Engine, FinishedInstance
 from flowplane_engine.core.events import Event
-from flowplane_engine.core.instances import ElementInstance
 from flowplane_engine.core.rejections import CommandRejected
+from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import CommandFailed, Overloaded, Unavailable
 from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.node.jobs import Handout, JobDispatcher
@@ -32,8 +32,8 @@ MAX_OPEN_CALLERS = 10_000
 MAX_OPEN_BYTES = 64 * 1024 * 1024
 # A machine's clock may be set forwards while this node waits for the next timer.
 LONGEST_TIMER_SECONDS = 10.0
-FULL_DISK_PAUSE_MS = 1000
-# Commands that make the data grow. They are refused while the disk is nearly full; all others help to free space.
+SHORTAGE_PAUSE_MS = 1000
+# Commands that make the data grow. They are refused during a shortage; all others help to free space.
 GROWING_COMMANDS = frozenset({"deploy", "create_instance", "publish_message", "broadcast_signal", "modify_instance"})
 
 
@@ -41,19 +41,15 @@ class Clock(Protocol):
     """The time that the engine goes by."""
 
     def read_ms(self) -> int:
-        """Return the milliseconds since 1970; never less than before."""
+        """Return the milliseconds since 1970."""
 
 
-class Disk(Protocol):
-    """The disk that the log is on."""
-
-    @property
-    def is_low(self) -> bool:
-        """Tell whether so little space is left that the data must not grow."""
+class Room(Protocol):
+    """The node's disk and memory."""
 
     @property
-    def is_full(self) -> bool:
-        """Tell whether nothing more can be written."""
+    def shortage(self) -> Shortage | None:
+        """Tell what the node lacks."""
 
 
 @dataclass(slots=True)
@@ -97,12 +93,12 @@ class MemoryInvalid(Exception):
 class Partition:
     """A partition that this node leads between `lead` and its end."""
 
-    def __init__(self, clock: Clock, disk: Disk) -> None:
+    def __init__(self, clock: Clock, room: Room) -> None:
         self.engine = Engine()
         self.jobs = JobDispatcher(self)
         self.counts = Counts()
         self._clock = clock
-        self._disk = disk
+        self._room = room
         self._is_leading = False
         self._unavailable_reason = "The node is starting. Try again soon."
         self._failure: MemoryInvalid | None = None
@@ -113,7 +109,7 @@ class Partition:
         self._ends: dict[int, list[asyncio.Future[FinishedInstance]]] = {}
         self._is_stopping = False
         self._timer: asyncio.TimerHandle | None = None
-        self._timer_due: int | None = None
+        self._timer_due = 0
 
     # For the gateway --------------------------------------------------------------------------------------------------
 
@@ -141,14 +137,12 @@ class Partition:
         await self.wait_for_disk()
         return result
 
-    async def create_and_wait(
-        self, create: Callable[..., ElementInstance], *args: Any, **kwargs: Any
-    ) -> tuple[ElementInstance, FinishedInstance]:
-        """Create a process instance, and return it with its end once that is on disk. Raises what `submit` raises."""
-        self._admit(create, args, kwargs)
-        instance = self.execute(create, *args, **kwargs)
+    def begin(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
+        """Run a command as `submit` does, but return at once: for a caller who goes on with `wait_for_end`."""
+        self._admit(command, args, kwargs)
+        result = self.execute(command, *args, **kwargs)
         self.request_commit()
-        return instance, await self.wait_for_end(instance.key)
+        return result
 
     async def wait_for_end(self, instance_key: int) -> FinishedInstance:
         """Wait until a process instance has ended, and that is on disk. Limit the time with `asyncio.timeout`.
@@ -175,6 +169,13 @@ class Partition:
         if not self._is_leading:
             raise Unavailable(self._unavailable_reason)
 
+    def check_room(self, *, is_growing: bool = False) -> None:
+        """Raise `Overloaded` when disk or memory have no room for a command."""
+        shortage = self._room.shortage
+        if shortage is not None and (is_growing or shortage is Shortage.DISK_FULL):
+            self.counts.refusals += 1
+            raise Overloaded(shortage.sentence)
+
     def execute(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         """Run a command now, and leave its events in the open batch: await `submit` where somebody hears of the result.
 
@@ -183,7 +184,7 @@ class Partition:
         """
         self.check_leading()
         engine = self.engine
-        engine.state.now = self._clock.read_ms()
+        engine.set_time(self._clock.read_ms())
         complete_events = len(engine.events)
         self.counts.commands += 1
         try:
@@ -278,19 +279,12 @@ class Partition:
         if is_full:
             self.counts.refusals += 1
             raise Overloaded
-        if self._disk.is_full:
-            self.counts.refusals += 1
-            raise Overloaded("The node's disk is full. Nothing can be done until there is space again.")
-        if self._disk.is_low and command.__name__ in GROWING_COMMANDS:
-            self.counts.refusals += 1
-            raise Overloaded(
-                "The node's disk is nearly full, so nothing new can begin. What is running can be completed."
-            )
+        self.check_room(is_growing=command.__name__ in GROWING_COMMANDS)
         self._open_bytes += size
 
     def _close_batch(self) -> Batch:
         """Hand out jobs, and begin a new open batch."""
-        if self._failure is None and not self._disk.is_full:
+        if self._failure is None and self._room.shortage is not Shortage.DISK_FULL:
             # The failure is noted, and what was complete before it is still written.
             with suppress(CommandFailed):
                 self.jobs.hand_out()
@@ -316,19 +310,25 @@ class Partition:
                 if not waiting.done():
                     waiting.set_result(instance)
 
+    @property
+    def _are_timers_held(self) -> bool:
+        shortage = self._room.shortage
+        return shortage is not None and shortage.holds_timers
+
     def _process_due(self) -> None:
         """Do what is to be done by itself at this time."""
         self._timer = None
-        if self.is_leading and len(self.engine.events) < MAX_OPEN_EVENTS and not self._disk.is_full:
+        if self.is_leading and len(self.engine.events) < MAX_OPEN_EVENTS and not self._are_timers_held:
             # The failure is noted, and its item is set aside once memory is read again.
             with suppress(CommandFailed):
                 self.execute(self.engine.process_due)
         self._wake.set()
 
     def _set_timer(self) -> None:
-        """Wake up when the next thing is due, or to see whether a full disk has space again."""
-        due = self._clock.read_ms() + FULL_DISK_PAUSE_MS if self._disk.is_full else self.engine.next_due()
-        if due == self._timer_due and self._timer is not None:
+        """Wake up when the next thing is due, or to see whether a shortage is over."""
+        due = self._clock.read_ms() + SHORTAGE_PAUSE_MS if self._are_timers_held else self.engine.next_due()
+        # After a leap of the clock the same item is due sooner than the timer was set for.
+        if self._timer is not None and due == self._timer_due > self.engine.state.now:
             return
         if self._timer is not None:
             self._timer.cancel()

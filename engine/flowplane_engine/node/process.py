@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.gateway import methods
 from flowplane_engine.log.stream import Log
+from flowplane_engine.node.capacity import Capacity
 from flowplane_engine.node.management import ManagementServer
 from flowplane_engine.node.node import Node
 from flowplane_engine.node.problems import CannotRun, Problem
@@ -34,8 +35,8 @@ async def serve(settings: Settings, folder: DataFolder, disk: DataDisk, log_serv
     Raises:
         CannotRun: it cannot start, or its data cannot be read.
     """
-    node = Node(folder, Log(log_server, folder.last_position), disk)
-    management = ManagementServer(NodeStatus(node, disk).routes)
+    node = Node(folder, Log(log_server, folder.last_position), Capacity(disk, settings.memory_limit_bytes))
+    management = ManagementServer(NodeStatus(node).routes)
     server = RpcServer(methods(node.partition, lambda: _find_address(settings, server), _make_token_check(settings)))
     await management.start(settings.management)
     try:

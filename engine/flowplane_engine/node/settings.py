@@ -42,6 +42,7 @@ class Settings:
     token_keys: Path | None
     audience: str
     disk_reserve_bytes: int
+    memory_limit_bytes: int
     salvage: bool
 
 
@@ -80,6 +81,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         type=_parse_megabytes,
         default=str(DEFAULT_RESERVE_BYTES // MEGABYTE),
     )
+    add("memory-limit", "MEGABYTES", "near this, nothing new can begin (no limit)", type=_parse_megabytes)
     parser.add_argument(
         "--salvage", action="store_true", help="give up what stands behind the damage in a damaged log, and exit"
     )
@@ -101,6 +103,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         token_keys=given.token_keys,
         audience=given.audience or "",
         disk_reserve_bytes=given.disk_reserve,
+        memory_limit_bytes=given.memory_limit or 0,
         salvage=given.salvage,
     )
 

@@ -9,13 +9,11 @@ from flowplane_engine import __version__
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.folder import FORMAT
 from flowplane_engine.node.management import Answer, json_answer
-from flowplane_engine.node.problems import Problem
 from flowplane_engine.node.snapshotting import SnapshotFailed
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from flowplane_engine.node.disk import DataDisk
     from flowplane_engine.node.node import Node
 
 _NOT_READY = json_answer({"error": "not_ready"}, HTTPStatus.SERVICE_UNAVAILABLE)
@@ -24,10 +22,9 @@ _NOT_READY = json_answer({"error": "not_ready"}, HTTPStatus.SERVICE_UNAVAILABLE)
 class NodeStatus:
     """Answers the management interface's requests."""
 
-    def __init__(self, node: Node, disk: DataDisk) -> None:
+    def __init__(self, node: Node) -> None:
         """Tell of this node."""
         self._node = node
-        self._disk = disk
 
     @property
     def routes(self) -> dict[tuple[str, str], Callable[[], Awaitable[Answer]]]:
@@ -62,16 +59,14 @@ class NodeStatus:
             "position": node.position,
             "snapshot_position": node.snapshot_position,
             "log_bytes": node.log_bytes,
-            "disk_free_bytes": self._disk.free_bytes,
+            "disk_free_bytes": node.capacity.disk.free_bytes,
+            "memory_bytes": node.capacity.memory_bytes,
             "clock_ahead_ms": node.clock.ahead_ms,
         }
 
     def _find_reason(self) -> str:
-        if self._disk.is_full:
-            return Problem.DISK_FULL.code
-        if self._node.problem is not None:
-            return self._node.problem.code
-        return "disk_low" if self._disk.is_low else ""
+        problem, shortage = self._node.problem, self._node.capacity.shortage
+        return problem.code if problem else shortage or ""
 
     async def _tell_usage(self) -> Answer:
         partition = self._node.partition

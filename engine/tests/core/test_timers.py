@@ -152,3 +152,17 @@ def test_an_incident_names_the_variable_that_a_timer_lacks():
     scenario = Scenario(pause(date="=now() + delay"))
     scenario.start()
     assert "there is no variable 'delay'" in scenario.problems()[0]
+
+
+def test_timers_deadlines_and_messages_keep_their_time_when_the_clock_is_set_back():
+    scenario = Scenario(reminder("R1/PT1M"))
+    scenario.start()
+    scenario.take("pay")
+    scenario.publish("paid", ttl=60)
+
+    scenario.do(scenario.engine.set_time, NOON - 86_400_000)
+
+    scenario.wait(59)
+    assert (scenario.jobs(), len(scenario.engine.state.messages)) == ([], 1)
+    scenario.wait(1)
+    assert (scenario.jobs(), len(scenario.engine.state.messages)) == (["pay", "remind"], 0)

@@ -26,16 +26,15 @@ class Clock:
         return int(time.time() * 1000) + self.ahead_ms
 
 
-class Disk:
-    is_low = False
-    is_full = False
+class Room:
+    shortage = None
 
 
 class Stand:
     """Listens on a free port of this machine until the block ends."""
 
     def __init__(self, authorize=None):
-        self.clock, self.disk = Clock(), Disk()
+        self.clock, self.room = Clock(), Room()
         self._authorize = authorize
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, daemon=True)
@@ -63,7 +62,7 @@ class Stand:
     async def _start(self):
         self._can_write = asyncio.Event()
         self._can_write.set()
-        self.partition = Partition(self.clock, self.disk)
+        self.partition = Partition(self.clock, self.room)
         self._server = RpcServer(methods(self.partition, lambda: ("127.0.0.1", self._server.port), self._authorize))
         await self._server.start("127.0.0.1", 0)
         self._lead()

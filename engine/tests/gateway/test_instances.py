@@ -1,6 +1,7 @@
 """What clients can do with process instances."""
 
 import json
+import re
 import threading
 
 import grpc
@@ -67,6 +68,19 @@ def test_who_waits_too_long_for_a_result_is_told_that_the_instance_goes_on(stand
     with refused(StatusCode.DEADLINE_EXCEEDED, "within 50 ms. It goes on."):
         run(stand, timeout_ms=50)
 
+    assert len(stand.activate("pay")) == 1
+
+
+def test_a_caller_whose_result_does_not_come_learns_of_the_incident_and_can_resolve_it(stand):
+    stand.deploy(process(start(), script_task("check", "=amount >= 100", "large"), service_task("pay"), end()))
+
+    with pytest.raises(grpc.RpcError) as late:
+        run(stand, timeout_ms=50, variables='{"amount": "99"}')
+
+    told = re.search(r"instance (\d+) .* incident (\d+) at 'check': (.*)", late.value.details())
+    assert all(words in told[3] for words in ("amount >= 100", "string", "number"))
+    stand.gateway.SetVariables(pb.SetVariablesRequest(elementInstanceKey=int(told[1]), variables='{"amount": 99}'))
+    stand.gateway.ResolveIncident(pb.ResolveIncidentRequest(incidentKey=int(told[2])))
     assert len(stand.activate("pay")) == 1
 
 

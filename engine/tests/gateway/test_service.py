@@ -7,6 +7,7 @@ import pytest
 from flowplane_engine import __version__
 from flowplane_engine.gateway.access import TokenVerifier
 from flowplane_engine.node import partition
+from flowplane_engine.node.capacity import Shortage
 from grpc import StatusCode
 from grpc_health.v1 import health_pb2
 from pyzeebe.proto import gateway_pb2 as pb
@@ -87,7 +88,7 @@ def test_calls_past_the_limit_are_refused_at_once_and_do_nothing(stand, monkeypa
 def test_nothing_new_begins_on_a_full_disk_but_work_is_completed(stand):
     stand.deploy(process(start(), service_task("pay"), end()))
     stand.start()
-    stand.disk.is_low = True
+    stand.room.shortage = Shortage.DISK_LOW
 
     with refused(StatusCode.RESOURCE_EXHAUSTED, "disk is nearly full"):
         stand.start()

@@ -77,6 +77,7 @@ def test_on_a_full_disk_the_node_waits_and_goes_on_by_itself(node, disk):
     wait_for(node, "blocked", "disk_full")
 
     assert "disk is full" in refusal(node.create)
+    assert "disk is full" in refusal(node.take_jobs)
     assert node.ask("/readyz")[0] == 503
     assert node.ask("/snapshot", "POST")[0] == 503
 

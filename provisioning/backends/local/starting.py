@@ -127,6 +127,7 @@ class Start:
             "TLS_CERTIFICATE": files.chain,
             "TLS_KEY": files.key,
             "TOKEN_KEYS": self.region.keys,
+            "MEMORY_LIMIT": self.desired.size.memory_mib,
             "AUDIENCE": self.desired.audience,
         }
         return {"LANG": "C.UTF-8", **{f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in settings.items()}}

@@ -31,6 +31,8 @@ class NodeStatus(StrEnum):
     STOPPING = "stopping"
     DISK_LOW = "disk_low"
     DISK_FULL = "disk_full"
+    MEMORY_LOW = "memory_low"
+    MEMORY_FULL = "memory_full"
     LOG_SERVER_FAILED = "log_server_failed"
     NO_ANSWER = "no_answer"
     UNKNOWN = "unknown"
@@ -50,6 +52,14 @@ _SENTENCES = {
         "deployments until an operator frees space."
     ),
     NodeStatus.DISK_FULL: "The engine's disk is full. Nothing is lost, and it goes on when an operator frees space.",
+    NodeStatus.MEMORY_LOW: (
+        "The engine's memory is nearly full, so it takes no new instances, messages or deployments. Complete or cancel "
+        "instances, or choose a larger size."
+    ),
+    NodeStatus.MEMORY_FULL: (
+        "The engine's memory is full, so nothing new begins and timers wait. Complete or cancel instances, or choose a "
+        "larger size."
+    ),
     NodeStatus.LOG_SERVER_FAILED: "The engine cannot write its log, so it takes no commands. It keeps trying.",
     NodeStatus.NO_ANSWER: "The engine's process runs, and does not answer yet.",
     NodeStatus.UNKNOWN: "The engine reports a problem that this release of Flowplane does not know.",

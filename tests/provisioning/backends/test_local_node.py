@@ -69,6 +69,15 @@ def test_a_node_that_is_short_of_disk_is_described_in_our_words(stage, cluster):
     assert observed.waits_for.startswith("The engine's disk is nearly full.")
 
 
+def test_a_node_keeps_to_the_memory_of_its_size(stage, cluster):
+    tiny = replace(cluster, size=replace(cluster.size, memory_mib=10))
+    stage.start(tiny)
+
+    observed = await_sight(stage.backend, tiny, lambda observed: observed.broker(0).answers)
+
+    assert observed.waits_for.startswith("The engine's memory is full")
+
+
 @pytest.mark.parametrize(
     ("content", "cause", "is_damaged"),
     [("2", "a later release wrote its data.", False), ("?", "its data is damaged.", True)],

@@ -1,0 +1,87 @@
+"""Whether disk and memory have room for more work, and what the node holds back when they have not."""
+
+from __future__ import annotations
+
+import ctypes
+import mmap
+import os
+import time
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.disk import DataDisk
+
+# The rest is for running instances to go on.
+LOW_MEMORY_SHARE: Final = 0.8
+_LOOK_SECONDS: Final = 0.2
+
+
+class Shortage(StrEnum):
+    """What the node lacks. With any of these it refuses commands that make the data grow."""
+
+    DISK_FULL = "disk_full"
+    MEMORY_FULL = "memory_full"
+    DISK_LOW = "disk_low"
+    MEMORY_LOW = "memory_low"
+
+    @property
+    def holds_timers(self) -> bool:
+        """Tell whether work that needs no client waits too: a model may start instances of itself without end."""
+        return self in {Shortage.DISK_FULL, Shortage.MEMORY_FULL}
+
+    @property
+    def sentence(self) -> str:
+        """Say to a client why its command is refused."""
+        if self is Shortage.DISK_FULL:
+            return "The node's disk is full. Nothing can be done until there is space again."
+        what = "disk" if self is Shortage.DISK_LOW else "memory"
+        return f"The node's {what} is nearly full, so nothing new can begin. What is running can be completed."
+
+
+class Capacity:
+    """The disk and memory of this node."""
+
+    def __init__(self, disk: DataDisk, memory_limit_bytes: int) -> None:
+        """A memory limit of 0 is none."""
+        self.disk = disk
+        self._memory_limit_bytes = memory_limit_bytes
+        self._shortage: Shortage | None = None
+        self._look_at = 0.0
+        # Open from the start: a node may run out of file descriptors under a flood of connections.
+        self._statistics = os.open("/proc/self/statm", os.O_RDONLY)
+
+    @property
+    def memory_bytes(self) -> int:
+        """The resident memory of this process."""
+        return int(os.pread(self._statistics, 256, 0).split()[1]) * mmap.PAGESIZE
+
+    @property
+    def shortage(self) -> Shortage | None:
+        """The gravest shortage, as of a moment ago."""
+        if (now := time.monotonic()) >= self._look_at:
+            self._shortage, self._look_at = self._find_shortage(), now + _LOOK_SECONDS
+        return self._shortage
+
+    def _find_shortage(self) -> Shortage | None:
+        memory_share = self._measure_memory_share()
+        if self.disk.is_full:
+            return Shortage.DISK_FULL
+        if memory_share >= 1:
+            return Shortage.MEMORY_FULL
+        if self.disk.is_low:
+            return Shortage.DISK_LOW
+        return Shortage.MEMORY_LOW if memory_share >= LOW_MEMORY_SHARE else None
+
+    def _measure_memory_share(self) -> float:
+        if not self._memory_limit_bytes:
+            return 0
+        if self.memory_bytes >= LOW_MEMORY_SHARE * self._memory_limit_bytes:
+            _return_free_memory()
+        return self.memory_bytes / self._memory_limit_bytes
+
+
+def _return_free_memory() -> None:
+    """Have glibc give back what ended instances took. It would keep that, and the node would stay full for ever."""
+    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
+        trim(0)

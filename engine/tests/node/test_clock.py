@@ -1,0 +1,103 @@
+"""A node on a machine whose clock leaps."""
+
+import json
+import time
+
+import pytest
+from tests.bpmn.build import catch, end, process, script_task, service_task, start, timer
+from tests.node.process import NodeProcess
+
+HOUR, YEAR = 3600, 365 * 24 * 3600
+# The node's two clocks are off by the seconds in a file.
+PROGRAM = """
+import pathlib, sys
+from flowplane_engine.__main__ import main
+from flowplane_engine.node import clock
+file, wall, steady = pathlib.Path(sys.argv.pop(1)), clock._read_wall_ms, clock._read_steady_ms
+offsets = [0, 0]
+def read_wall():
+    offsets[:] = map(int, file.read_text().split())
+    return wall() + 1000 * offsets[0]
+clock._read_wall_ms, clock._read_steady_ms = read_wall, lambda: steady() + 1000 * offsets[1]
+main()
+"""
+PAUSE = process(start(), catch("wait", timer("=pause")), service_task("pay"), end())
+NOW = process(
+    start(), catch("wait", timer("PT0.001S")), script_task("ask", "=now().year", "year"), service_task("tell"), end(),
+    process_id="now",
+)  # fmt: skip
+
+
+class Machine:
+    def __init__(self, folder):
+        self._file = folder / "clocks"
+        self._wall = self._steady = 0
+        self._write()
+        self.node = NodeProcess(folder / "data", program=("-c", PROGRAM, self._file))
+
+    def leap(self, seconds):
+        """Set the clock, and return the year that expressions see once all that is due has been done."""
+        self._wall += seconds
+        self._write()
+        self.node.create(process_id="now")
+        jobs = []
+        self.node.wait_until(lambda: jobs.extend(self.node.take_jobs("tell", timeout_ms=100 * YEAR * 1000)) or jobs)
+        return json.loads(jobs[0].variables)["year"]
+
+    def let_pass(self, seconds):
+        self._steady += seconds
+        return self.leap(seconds)
+
+    def _write(self):
+        self._file.with_suffix(".new").write_text(f"{self._wall} {self._steady}")
+        self._file.with_suffix(".new").replace(self._file)
+
+
+@pytest.fixture
+def machine(tmp_path):
+    machine = Machine(tmp_path)
+    with machine.node as node:
+        node.deploy(PAUSE)
+        node.deploy(NOW)
+        yield machine
+
+
+def test_a_leap_forward_fires_what_is_due_by_then(machine):
+    due, _ = (machine.node.create({"pause": pause}) for pause in ("PT1H", "PT3H"))
+
+    machine.leap(2 * HOUR)
+
+    assert machine.node.waiting_instances() == {due}
+
+
+def test_a_short_leap_back_changes_nothing_also_over_a_restart(machine):
+    node = machine.node
+    before = node.create({"pause": "PT1H"})
+    machine.leap(-50 * YEAR)
+    node.kill()
+    node.start()
+    during = node.create({"pause": "PT1H"})
+    assert node.status()["clock_ahead_ms"] > 49 * YEAR * 1000
+
+    machine.leap(50 * YEAR)
+
+    assert node.waiting_instances() == set()
+    machine.let_pass(HOUR + 60)
+    assert node.waiting_instances() == {before, during}
+
+
+def test_a_clock_that_stays_back_is_followed_and_timers_keep_their_time(machine):
+    node, year = machine.node, time.gmtime().tm_year
+    machine.leap(10 * YEAR)
+    key = node.create({"pause": "PT1H"})
+    machine.leap(-10 * YEAR)
+
+    assert machine.let_pass(10 * 60) > year + 5
+    assert machine.let_pass(6 * 60) <= year + 1
+
+    node.kill()
+    node.start()
+    machine.let_pass(30 * 60)
+    assert node.waiting_instances() == set()
+    machine.let_pass(30 * 60)
+    assert node.waiting_instances() == {key}
