@@ -134,7 +134,7 @@ bench-doors: setup-development ## The REST door beside a bare one, at a million 
 bench-installation: setup-development ## How long backup and restore of our own database take (N=10000: clusters)
 	$(BIN)/python -m bench.installation $(N)
 
-bench-k8s: setup-bench ## A tenant on Kubernetes beside `helm install` (root; 2 minutes; by ARGS='--figure ...' healthy and burst 5, fair 1, fleet of N=1000 14)
+bench-k8s: setup-bench ## A tenant on Kubernetes beside `helm install` (root; 2 minutes; by ARGS='--figure ...' burst 5, fair 1, fleet of N=1000 14)
 	$(BIN)/python -m bench.k8s $(if $(N),--tenants $(N)) $(ARGS)
 
 bench-k8s-fleet: setup-bench ## 8,000 tenants at rest in two regions, as root (an hour and a half)

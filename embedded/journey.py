@@ -6,6 +6,7 @@ import json
 import subprocess
 import time
 from dataclasses import dataclass, replace
+from itertools import chain, count
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
@@ -26,8 +27,6 @@ if TYPE_CHECKING:
 
 ORGANIZATION = "Demo Traders"
 CLUSTER = "orders"
-# For a home whose cluster of that name runs a release that Flowplane does not run any more.
-SECOND_CLUSTER = "orders 2"
 CHANNEL = "stable"
 CREDENTIAL = "order-fulfilment"
 MAIL_SECONDS = 60.0
@@ -112,21 +111,22 @@ class Journey:
         if known is None:
             with self.terminal.step("Create an engine cluster") as step:
                 self._create_cluster(step)
+        elif known["lifecycle"] == "suspended":
+            self.visitor.api("POST", f"/clusters/{known['id']}/resume")
         with self.terminal.step(
             "Wait until the engine is healthy" if known is None else "Bring the engine back"
         ) as step:
             self._wait_until_healthy(step)
 
     def _known_cluster(self) -> dict[str, Any] | None:
-        clusters = self._clusters()
-        if any(cluster["id"] == self.login.cluster_id and not cluster["is_managed"] for cluster in clusters):
-            self._remember("")
-        mine = [each for each in clusters if each["is_managed"] and self.login.cluster_id in (each["id"], "")]
-        named = [each for each in mine if each["name"] in (CLUSTER, SECOND_CLUSTER) and each["lifecycle"] != "deleted"]
-        if not named:
-            return None
-        self._remember(named[0]["id"])
-        return named[0]
+        """Return the cluster of an earlier demo, under whatever name it has now, unless it cannot run any more."""
+        for cluster in self._clusters():
+            # A demo that was killed may not have noted the id.
+            is_mine = cluster["id"] == self.login.cluster_id if self.login.cluster_id else cluster["name"] == CLUSTER
+            if is_mine and cluster["is_managed"] and cluster["lifecycle"] != "deleted":
+                self._remember(cluster["id"])
+                return cluster
+        return None
 
     def _clusters(self) -> list[dict[str, Any]]:
         clusters: list[dict[str, Any]] = self.visitor.api("GET", "/clusters")["items"]
@@ -135,9 +135,10 @@ class Journey:
     def _create_cluster(self, step: Step) -> None:
         catalogue = self.visitor.api("GET", "/catalogue")
         sizes = [size for size in catalogue["plan_types"] if size["is_available"]]
-        is_taken = any(each["name"] == CLUSTER and not each["is_managed"] for each in self._clusters())
+        taken = {cluster["name"] for cluster in self._clusters()}
+        names = chain([CLUSTER], (f"{CLUSTER} {number}" for number in count(2)))
         wish = {
-            "name": SECOND_CLUSTER if is_taken else CLUSTER,
+            "name": next(name for name in names if name not in taken),
             "stage": "dev",
             "region": catalogue["regions"][0]["slug"],
             "plan_type": min(sizes, key=lambda size: size["memory_mib"])["slug"],

@@ -199,7 +199,8 @@ def halt(machine: Machine, supervisor: Supervisor) -> None:
 def stop_engines(machine: Machine) -> None:
     """Stop every engine of this home, its data kept.
 
-    The region's own command lets them finish; whoever is left in the region's folder then is ended as well.
+    The region's own command lets them finish; a node that it does not know is ended as well. Engines of releases 8.x
+    run on: nothing could start them again, so only `take_down` ends them.
     """
     region = machine.home.region
     try:
@@ -207,7 +208,8 @@ def stop_engines(machine: Machine) -> None:
             argv = [str(VENV / "bin" / "python"), "-m", "provisioning.backends.local.stop_all", str(folder)]
             run(argv, purpose="Stopping the engines", cwd=CHECKOUT)
     finally:
-        stop(processes_inside(region), lambda process: runs_inside(process, region))
+        nodes = [process for process in processes_inside(region) if "flowplane_engine" in process.command]
+        stop(nodes, lambda process: runs_inside(process, region))
 
 
 def _end_holder(home: Home) -> None:
@@ -231,6 +233,7 @@ def take_down(home: Home, ports: Ports, *, with_state: bool) -> bool:
     _end_holder(home)
     with held(home):
         halt(machine, Supervisor(home, ports))
+        stop(processes_inside(home.region), lambda process: runs_inside(process, home.region))
         if with_state:
             purge(home)
     return True

@@ -37,7 +37,6 @@ PICTURES = CHECKOUT / "docs" / "images"
 DESKTOP = (1440, 900)
 PHONE = (390, 844)
 
-# An engine's first start fetches 200 MB when the cache is cold.
 PATIENCE_MILLISECONDS = 600_000.0
 
 # A page of ours on a machine that is busy with an engine's start; Playwright's own 5 s are for a quiet one.
@@ -190,7 +189,7 @@ class Camera:
 
 
 def take_pictures(public_url: str, folder: Path) -> None:
-    """Walk through the product at this address and take every picture of the docs. Minutes, mostly the engine's."""
+    """Walk through the product at this address and take every picture of the docs."""
     folder.mkdir(parents=True, exist_ok=True)
     camera = Camera(folder)
     with browser() as context:
@@ -203,8 +202,6 @@ def take_pictures(public_url: str, folder: Path) -> None:
         ada.plan_cluster("orders")
         camera.shoot(ada.page, "new-cluster", DESKTOP)
         ada.create_cluster()
-        expect(ada.page.locator(".fp-step-running")).to_be_visible(timeout=PATIENCE_MILLISECONDS)
-        camera.shoot(ada.page, "progress", DESKTOP)
         ada.watch_until("healthy")
         camera.shoot(ada.page, "cluster", DESKTOP)
         ada.page.emulate_media(color_scheme="dark")

@@ -11,9 +11,11 @@ import sys
 import time
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
+from uuid import uuid4
 
 import pytest
 
+from embedded.doors import Visitor
 from embedded.environment import base_environment
 from embedded.home import locate
 from embedded.processes import Process, processes, runs_inside
@@ -117,6 +119,30 @@ def test_from_sign_up_to_fulfilled_orders_and_again_on_the_same_engine(laptop: L
     status, said = laptop.finish("down", "--purge")
     assert status == 0, said
     assert not (laptop.folder / "home").exists()
+
+
+def test_the_demo_resumes_its_cluster_and_leaves_an_engine_of_a_former_release_running(laptop: Laptop) -> None:
+    with laptop.command("demo") as demo:
+        read_until(demo, "Serving until")
+        login = json.loads((laptop.folder / "home/secrets/demo.json").read_text())
+        visitor = Visitor(f"http://localhost:{laptop.variables['FLOWPLANE_WEB_PORT']}")
+        visitor.submit("/accounts/login/", login=login["email"], password=login["password"])
+        visitor.request("PATCH", f"/clusters/{login['cluster_id']}", {"name": "mine"})
+        suspended = visitor.request("POST", f"/clusters/{login['cluster_id']}/suspend")
+        demo.terminate()
+        demo.communicate()
+    assert suspended.status_code == 202
+    folder = next(laptop.folder.glob("home/*/local/engines")) / str(uuid4())
+    folder.mkdir()
+    (folder / "card.json").write_text('{"release": "8.5.8"}')
+
+    with subprocess.Popen(["cat"], cwd=folder, stdin=subprocess.PIPE) as former:
+        status, said = laptop.finish("demo", "--once")
+        assert status == 0, said
+        assert "Ship the order that the last demo left waiting" in said
+        assert former.poll() is None
+        laptop.finish("down")
+        assert former.poll() is not None
 
 
 def test_an_interrupted_demo_leaves_no_process_and_the_next_one_goes_on(laptop: Laptop) -> None:
