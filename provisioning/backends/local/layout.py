@@ -41,6 +41,11 @@ class ClusterFolder:
         return self.path / "data"
 
     @property
+    def data_marker(self) -> Path:
+        """Written before the first launch. It tells the data's folder from an empty one, such as a bare mount point."""
+        return self.data / "cluster.json"
+
+    @property
     def management_socket(self) -> Path:
         return self.data / "management.sock"
 

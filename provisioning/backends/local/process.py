@@ -102,12 +102,6 @@ class Identity:
         return pages * os.sysconf("SC_PAGE_SIZE") // BYTES_PER_MIB
 
 
-def own_identity() -> Identity:
-    identity = identity_of(os.getpid())
-    assert identity is not None
-    return identity
-
-
 def identity_of(pid: int) -> Identity | None:
     stat = _stat_of(pid)
     return None if stat is None else Identity(pid, int(stat[START_TIME]), read_boot_id())

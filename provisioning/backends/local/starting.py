@@ -58,7 +58,7 @@ class Start:
 
     def _refuse_lost_data(self) -> None:
         """Never start an engine on nothing in place of its data. The lock's file tells that one was launched before."""
-        if self.cluster.lock.exists() and not self.cluster.data.is_dir():
+        if self.cluster.lock.exists() and not self.cluster.data_marker.exists():
             raise RegionUnreachable(
                 "The folder with this cluster's data is missing. Mount its disk again, or put the folder back: the "
                 "engine is not started on an empty one.",
@@ -100,6 +100,8 @@ class Start:
             write_json(self.cluster.ports, note, is_durable=True)
         for folder in (self.cluster.data, self.cluster.log):
             _make_folder(folder, 0o700, own)
+        if not self.cluster.data_marker.exists():
+            write_json(self.cluster.data_marker, {"id": str(self.cluster.cluster_id)}, is_durable=True)
 
     def _launch(self, ports: Ports) -> None:
         run_launcher(

@@ -24,7 +24,7 @@ from common.errors import Permanent
 from provisioning.backends.local import starting
 from provisioning.backends.local.admission import DISK_WATERMARK_MIB
 from provisioning.backends.local.files import on_disk
-from provisioning.backends.local.process import Identity, find_holders, identity_of, own_identity
+from provisioning.backends.local.process import Identity, find_holders, identity_of
 from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.stop_all import stop_all
 from provisioning.backends.local.tls import KeyPairFiles
@@ -80,6 +80,7 @@ def folder(stage, cluster):
     folder = stage.folder(cluster)
     folder.log.mkdir(parents=True)
     folder.data.mkdir()
+    folder.data_marker.touch()
     starting.write_card(cluster, folder)
     folder.fence.write_text(f"{5:020d}")
     return folder
@@ -295,6 +296,16 @@ def test_an_engine_whose_folder_is_missing_is_not_started_on_an_empty_one(stage,
     assert not stage.folder(cluster).path.exists()
 
 
+def test_an_engine_whose_folder_was_emptied_is_not_started_on_nothing(stage, cluster):
+    stage.start(cluster)
+    stop_all(stage.region.path)
+    shutil.rmtree(stage.folder(cluster).data)
+    stage.folder(cluster).data.mkdir()
+
+    with pytest.raises(RegionUnreachable, match="put the folder back"):
+        stage.start(cluster)
+
+
 def test_an_engines_end_and_start_are_told_at_once(stage, cluster):
     record = stage.start(cluster)
     with follow(stage.backend, cluster.cluster_id, lambda: record.identity.signal(signal.SIGKILL)) as changes:
@@ -331,7 +342,7 @@ def test_deletion_spares_who_merely_has_the_lock_file_open(stage, folder, sleepe
 
 
 def test_stopping_and_deleting_leave_a_reused_pid_alone(stage, cluster, folder):
-    stranger = {**own_identity().to_record(), "start_time": 1}
+    stranger = {**identity_of(os.getpid()).to_record(), "start_time": 1}
     folder.record.write_text(json.dumps({**order_for(folder, [])["record"], **stranger}))
 
     stage.backend.stop(cluster, cluster.nodes, epoch=6)
@@ -560,7 +571,7 @@ def test_what_the_system_refuses_is_for_another_turn_with_a_sentence(number, sen
 
 
 def test_a_damaged_record_is_no_answer_and_names_its_file(stage, cluster, folder):
-    folder.record.write_text(json.dumps(own_identity().to_record()))
+    folder.record.write_text(json.dumps(identity_of(os.getpid()).to_record()))
     with pytest.raises(RegionUnreachable, match=r"engine\.json"):
         stage.backend.observe(cluster)
 
