@@ -238,7 +238,7 @@ def _clusters() -> Iterator[Metric]:
         labels=["lifecycle", "available", "stalled"],
     )
     rows = (
-        Cluster.objects.live()
+        Cluster.objects.managed()
         .annotate(is_available=_holds(ConditionType.AVAILABLE), is_stalled=_holds(ConditionType.STALLED))
         .values("lifecycle", "is_available", "is_stalled")
         .annotate(count=Count("pk"))

@@ -215,7 +215,12 @@ REST_FRAMEWORK = {
 }
 SPECTACULAR_SETTINGS = {
     "TITLE": "Flowplane",
-    "DESCRIPTION": "Workflow engines as a service: organizations, clusters, credentials and operations.",
+    "DESCRIPTION": (
+        "Workflow engines as a service: organizations, clusters, credentials and operations.\n\n"
+        "Not available yet: backups with their schedules and drills, upgrades, sizes with several nodes or partitions, "
+        "and new clusters on Kubernetes. These requests get 409 with the code `not_available_yet`. A change to the "
+        "engine of a cluster whose `is_managed` is false gets 409 with the code `unmanaged`."
+    ),
     "VERSION": "1",
     "SERVE_INCLUDE_SCHEMA": False,
     "SCHEMA_PATH_PREFIX": "/api/v1",
@@ -245,13 +250,14 @@ DATA_UPLOAD_MAX_MEMORY_SIZE = 1_000_000
 
 # --- Engines ---------------------------------------------------------------------------------------------------------
 HOME_DIR = Path(env.text("HOME"))
-CACHE_DIR = Path(env.text("CACHE"))
 # Earlier releases needed these for the engine that they ran.
 SETTINGS_WITHOUT_EFFECT = env.accept_without_effect("OFFERING", "CAMUNDA_LICENSE_KEY", "JAVA_HOME")
 # The local region's engine releases: folders, separated by commas, whose names begin with the release's version.
+# A bare name is one below the cache, where `make engine-release` installs them.
+_RELEASES_DIR = Path(env.text("CACHE")) / "engine"
 ENGINE_RELEASES = {
-    folder.name.partition("-")[0]: folder / "flowplane-engine"
-    for folder in map(Path, filter(None, env.text("ENGINE_RELEASES", "").split(",")))
+    folder.name.partition("-")[0]: _RELEASES_DIR / folder / "flowplane-engine"
+    for folder in (Path(name.strip()) for name in env.text("ENGINE_RELEASES", "").split(",") if name.strip())
 }
 CA_CERT_FILE = Path(env.text("CA_CERT_FILE"))
 CA_KEY_FILE = Path(env.text("CA_KEY_FILE"))

@@ -61,10 +61,8 @@ class ClusterForm(forms.Form):
             options = [option for option, _ in getattr(self.fields[name], "choices", ())]
             if value in options or not options:
                 self.initial[name] = value
-        if later := ", ".join(row.name for row in offer.later_plan_types):
-            self.fields[
-                "plan_type"
-            ].help_text = f"Sizes with several nodes or partitions are not available yet: {later}."
+        if later := "; ".join(row.name for row in offer.later_plan_types):
+            self.fields["plan_type"].help_text = f"These sizes are not available yet: {later}."
 
     def request(self) -> ClusterRequest:
         """The wish, from valid data."""
@@ -284,7 +282,7 @@ class DeletionForm(TypedNameForm):
     purge = forms.BooleanField(
         label="Remove everything at once, without an undo window",
         required=False,
-        help_text="Its backups are removed, too. This cannot be undone.",
+        help_text="Any backups are removed, too. This cannot be undone.",
     )
 
 

@@ -78,6 +78,16 @@ class Region(models.Model):
             raise ValidationError({"labels": f"“{wrong[0]}” is no label. Write it as name=value, such as country=de."})
 
     @property
+    def has_backups(self) -> bool:
+        """Whether its clusters can be backed up."""
+        return features.is_available(features.Feature.BACKUPS, self.backend)
+
+    @property
+    def has_upgrades(self) -> bool:
+        """Whether its clusters can move to a later release."""
+        return features.is_available(features.Feature.UPGRADES, self.backend)
+
+    @property
     def place(self) -> Place:
         """The region as placement sees it."""
         return Place(

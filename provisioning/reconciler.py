@@ -14,7 +14,7 @@ from uuid import UUID
 from django.db import connection
 
 from common.errors import Permanent, Temporary
-from provisioning import executor, features, planner, services, wakeups
+from provisioning import executor, planner, services, wakeups
 from provisioning import selectors as read
 from provisioning.absence import Absence
 from provisioning.backends.base import ClusterBackend
@@ -517,10 +517,10 @@ def _refuse_start(subject: read.TurnSubject, observed: ObservedCluster) -> None:
 def _refuse_what_is_gone(subject: read.TurnSubject, observed: ObservedCluster) -> None:
     """Make nothing in the place of a cluster that ran once: neither empty, nor as it was at its last restore."""
     if subject.row.was_healthy and not (observed.exists and observed.brokers):
+        source = " from its last backup" if subject.row.region.has_backups else ""
         raise DataGone(
             "All of this cluster is gone from its region, its data too. No empty engine is started in its place. It "
-            "goes on when an operator brings its data back; else make a new cluster from its last backup and delete "
-            "this one."
+            f"goes on when an operator brings its data back; else make a new cluster{source} and delete this one."
         )
 
 
@@ -529,7 +529,7 @@ def _damaged(subject: read.TurnSubject, observed: ObservedCluster) -> Permanent:
     if _is_trial(subject):
         return _trial_failed(subject, observed, observed.damage)
     remedy = "Suspend the cluster, have an operator repair its files, and resume it."
-    if features.is_available(features.Feature.BACKUPS, subject.row.region.backend):
+    if subject.row.region.has_backups:
         remedy = f"Restore a backup into this cluster. Without one: {remedy}"
     return DataDamaged(f"{observed.damage} They are left as they are, for an operator to examine. {remedy}")
 

@@ -174,7 +174,7 @@ class ClusterView:
     @property
     def has_backups(self) -> bool:
         """Whether clusters like this one can be backed up at all."""
-        return self.is_managed and features.is_available(Feature.BACKUPS, self.row.region.backend)
+        return self.is_managed and self.row.region.has_backups
 
     @property
     def host_name(self) -> str:
@@ -193,8 +193,7 @@ class BackupView:
     def is_usable(self) -> bool:
         """Whether a cluster can be started on it."""
         is_readable = is_managed(self.row.release_id)
-        is_available = features.is_available(Feature.BACKUPS, self.row.cluster.region.backend)
-        return self.row.state == BackupState.COMPLETED and is_readable and is_available
+        return self.row.state == BackupState.COMPLETED and is_readable and self.row.cluster.region.has_backups
 
     @property
     def is_deletable(self) -> bool:
@@ -245,9 +244,10 @@ class TurnSubject:
 
 def catalogue() -> Offer:
     """Everything on offer. Four queries; the same for every organization."""
-    open_regions = [region for region in regions() if not placement.refusal(region.place)]
+    known = regions()
+    open_regions = [region for region in known if not placement.refusal(region.place)]
     sizes = PlanType.objects.filter(is_offered=True).order_by("memory_mib")
-    fitting = [size for size in sizes if any(has_size(region, size) for region in open_regions)]
+    fitting = [size for size in sizes if any(has_size(region, size) for region in open_regions or known)]
     releases = Release.objects.filter(is_offered=True, version__startswith=MANAGED_RELEASES)
     channels = Channel.objects.filter(default_release__in=releases).prefetch_related(Prefetch("releases", releases))
     return Offer(
@@ -260,7 +260,7 @@ def catalogue() -> Offer:
 
 def has_backups() -> bool:
     """Whether backups can be taken in any region. One query."""
-    return any(features.is_available(Feature.BACKUPS, region.backend) for region in regions())
+    return any(region.has_backups for region in regions())
 
 
 def has_size(region: Region, size: PlanType) -> bool:
@@ -630,7 +630,7 @@ def _with_steps(rows: QuerySet[Operation]) -> QuerySet[Operation]:
 def _cluster_view(row: Cluster) -> ClusterView:
     found: Any = row  # the annotations are invisible to the type checker
     # One at a time: nothing can follow while an upgrade is under way.
-    may_upgrade = not row.former_release_id and is_managed(row.release_id)
+    may_upgrade = not row.former_release_id and is_managed(row.release_id) and row.region.has_upgrades
     return ClusterView(
         row,
         phase=phase_of(row),

@@ -28,12 +28,12 @@ class Pace:
 
 
 # For as long as an installation has no history of its own. Estimates, generous for a machine with two busy cores:
-# fetching 200 MB and unpacking 240 MB is bound by the network, a first start by class loading.
+# fetching an image is bound by the network, a start by the data that the node has to read.
 PRIORS: dict[StepKind, Pace] = {
     StepKind.PREPARE_RELEASE: Pace(median=40.0, p95=180.0),
     StepKind.START_ENGINE: Pace(median=1.0, p95=5.0),
-    StepKind.AWAIT_HEALTHY: Pace(median=6.0, p95=30.0),
-    StepKind.STOP_ENGINE: Pace(median=3.0, p95=10.0),
+    StepKind.AWAIT_HEALTHY: Pace(median=1.0, p95=30.0),
+    StepKind.STOP_ENGINE: Pace(median=1.0, p95=10.0),
     StepKind.TAKE_BACKUP: Pace(median=3.0, p95=60.0),
     StepKind.RESTORE_DATA: Pace(median=10.0, p95=120.0),
     StepKind.ROLL_BROKERS: Pace(median=40.0, p95=180.0),

@@ -101,12 +101,10 @@ def _releases(view: ClusterView) -> Iterable[tuple[str, str]]:
 CHOICES = {
     "resize": Choice(
         "Resize", "Resize the cluster",
-        "Partitions and their copies were fixed when the cluster was created; its brokers and their memory can change. "
-        "The engine itself takes brokers in and lets them go, without an interruption.",
+        "Processes, instances and credentials stay. The plan says whether clients notice an interruption.",
         Permission.CLUSTERS_WRITE, services.resize_cluster,
         form=ResizeForm, choices=_sizes,
-        none="No other size on offer has this cluster’s partitions and copies. Start a new cluster on a backup of this "
-        "one, which may have other copies, or create one of the size you need and move your processes to it.",
+        none="No other size on offer has this cluster’s partitions and copies, which were fixed when it was created.",
     ),
     "upgrade": Choice(
         "Upgrade", "Upgrade the cluster",

@@ -161,7 +161,7 @@ class PlanTypeAdmin(CatalogueAdmin):
     """Sizes of clusters."""
 
     list_display = (
-        "name", "slug", "brokers", "partitions", "memory_mib", "heap_mib", "disk_mib", "gateway", "is_offered",
+        "name", "slug", "brokers", "partitions", "memory_mib", "disk_mib", "gateway", "is_offered",
     )  # fmt: skip
     list_filter = ("is_offered", "gateway")
     fixed = ("slug", "brokers", "partitions", "replication_factor", "gateway")

@@ -228,6 +228,9 @@ class ClusterAdmin(OperatorAdmin):
     def reconcile_now(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
         """Make the cluster due; the loop does the rest."""
         row = self._row(cluster_id)
+        if not row.release.is_managed:
+            messages.error(request, Unmanaged.of(row.release_id).message)
+            return redirect("admin:provisioning_cluster_change", cluster_id)
         wakeups.wake(cluster_id, is_by_hand=True)
         audit.record(operator_of(request), action="operator.cluster.woken", target=row)
         messages.success(request, f"{row.name} is due now. A worker takes its turn within seconds.")

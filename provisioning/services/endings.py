@@ -82,7 +82,7 @@ def way_back(kind: OperationKind, steps: Sequence[StepKind]) -> str:
         case OperationKind.DELETE if StepKind.UNDO_WINDOW in steps:
             return "Restore the cluster while its undo window is open."
         case OperationKind.DELETE:
-            return "Its data and its backups are removed at once."
+            return "Its data and any backups are removed at once."
         case OperationKind.UPGRADE:
             sentence = _WAY_BACK_OF_ROLLING_UPGRADE if StepKind.ROLL_BROKERS in steps else _WAY_BACK_OF_UPGRADE
             return sentence + (_AFTER_BACKUP if StepKind.TAKE_BACKUP in steps else "")

@@ -240,7 +240,9 @@ def foresee_creation(row: Cluster) -> tuple[StepKind, ...]:
 
 
 def _readiness(region: Region, release: Release) -> ReleaseState:
-    """Where somebody has run a release before, it most likely needs no fetching."""
+    """A local region has its releases installed. Elsewhere, one that has run there most likely needs no fetching."""
+    if region.backend == "local":
+        return ReleaseState.READY
     known = Cluster.objects.filter(region=region, release=release, was_healthy=True).exists()
     return ReleaseState.READY if known else ReleaseState.ABSENT
 
@@ -315,8 +317,8 @@ def resize_rule(plan_type: str) -> WishRule:
         before = read.last_sight(row)
         was = row.plan_type
         if size.pk != was.pk:
-            _require_same_partitions(row, size)
             _require_size(size, row.region)
+            _require_same_partitions(row, size)
         row.plan_type = size
         steps = planner.foresee(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
         row.plan_type = was

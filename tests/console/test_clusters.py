@@ -146,15 +146,25 @@ def test_what_this_machine_cannot_do_yet_is_said_and_not_offered(
 ) -> None:
     make_healthy(orders.row)
     Region.objects.update(backend="local")
+    Cluster.objects.filter(pk=orders.row.pk).update(channel="next")
     session = browser(alice)
     form = session.get(page("cluster_new"))
     assert [size for size, _ in form.context["form"].fields["plan_type"].choices] == ["small", "small-plus"]
-    assert "not available yet: Resilient, " in form.content.decode()
+    assert "not available yet: Resilient" in form.content.decode()
     backups = session.get(page("cluster_backups", orders.row.pk)).content.decode()
     assert "Backups are not available yet." in backups
     assert "Take a backup now" not in backups
     assert "Backups are not available yet" in session.get(page("backups")).content.decode()
     assert "act-upgrade" not in session.get(page("cluster", orders.row.pk)).content.decode()
+    assert b"Upgrades are not available yet." in session.get(page("cluster_upgrade", orders.row.pk)).content
+    assert b"stay until you delete" not in session.get(page("cluster_delete", orders.row.pk)).content
+
+
+def test_without_a_region_for_new_clusters_the_form_says_so_and_blames_no_size(browser: Browser, alice: Person) -> None:
+    Region.objects.update(backend="kubernetes")
+    answer = browser(alice).get(page("cluster_new"))
+    assert b"No region takes new clusters now." in answer.content
+    assert "Small" not in answer.context["form"].fields["plan_type"].help_text
 
 
 def test_a_cluster_of_a_former_engine_is_shown_with_the_reason_and_without_buttons(
@@ -165,6 +175,7 @@ def test_a_cluster_of_a_former_engine_is_shown_with_the_reason_and_without_butto
     text = browser(alice).get(page("cluster", orders.row.pk)).content.decode()
     assert "Flowplane does not manage clusters on engine release 8.5.8 any more." in text
     assert 'id="act-' not in text
+    assert b"not managed" in browser(alice).get(page("clusters")).content
 
 
 def test_the_page_asks_every_second_while_something_moves_and_rarely_after(
