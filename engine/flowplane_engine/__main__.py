@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+import errno
 import gc
 import logging
 import sys
 
 from flowplane_engine.log.server import LogServer
-from flowplane_engine.node.disk import DataDisk
 from flowplane_engine.node.folder import DataFolder
 from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.settings import Settings, read_settings
@@ -33,20 +33,19 @@ def main() -> None:
 
 def _serve(settings: Settings, folder: DataFolder) -> None:
     folder.open()
-    disk = DataDisk(folder.path, settings.disk_reserve_bytes)
     server = LogServer(folder.log)
     try:
-        # On a full disk the node waits for space, and starts the server then.
-        if not disk.is_full:
-            server.start()
+        server.start()
     except OSError as error:
-        raise CannotRun(Problem.LOG_SERVER_FAILED, f"The log server cannot be started: {error}") from error
+        # On a full disk the node waits for space, and starts the server then.
+        if error.errno != errno.ENOSPC:
+            raise CannotRun(Problem.LOG_SERVER_FAILED, f"The log server cannot be started: {error}") from error
     # These take as long as the log server's start, so both happen side by side.
     import uvloop  # noqa: PLC0415
 
     from flowplane_engine.node.process import serve  # noqa: PLC0415
 
-    uvloop.run(serve(settings, folder, disk, server))
+    uvloop.run(serve(settings, folder, server))
 
 
 def _salvage(folder: DataFolder) -> None:

@@ -119,10 +119,11 @@ class Engine:
         """Return when something is to be done that no client asks for, in ms since 1970; or earlier than that."""
         return self.state.due[0][0] if self.state.due else None
 
-    def process_due(self) -> None:
+    def process_due(self, *, holds_tokens: bool = False) -> None:
         """Do what is due: timers, deadlines, back-offs, postponed steps, messages that expire.
 
         After much of it others get their turn: as long as `next_due` has passed, more is to be done.
+        `holds_tokens` leaves timers and postponed steps for later: only these can make the state grow.
 
         Raises:
             DueItemFailed: one of them failed half-way.
@@ -130,19 +131,25 @@ class Engine:
         state, tokens = self.state, self._tokens
         last_event, last_byte = len(tokens.events) + MAX_DUE_EVENTS, tokens.written_bytes + MAX_WRITTEN_BYTES
         last_effort = tokens.count_effort() + MAX_EFFORT
+        held = []
         while state.due and state.due[0][0] <= state.now:
             if (
                 len(tokens.events) > last_event
                 or tokens.written_bytes > last_byte
                 or tokens.count_effort() > last_effort
             ):
-                return
+                break
             due, key = heapq.heappop(state.due)
+            if holds_tokens and isinstance(state.waits.get(key), Timer | PostponedStep):
+                held.append((due, key))
+                continue
             try:
                 self._process_item(key, due)
                 self._execution.run()
             except Exception as error:
                 raise DueItemFailed(key) from error
+        for item in held:
+            heapq.heappush(state.due, item)
 
     def _process_item(self, key: int, due: int) -> None:
         if key in self.state.messages:

@@ -40,6 +40,8 @@ class LogClient:
 
     def __init__(self) -> None:
         self._client = Client()
+        # Unlike every other connection's: a late answer to one of those must not be taken for ours.
+        self._inbox = self._client.new_inbox()
         self._requests = 0
         self._waiting: dict[str, tuple[Callable[[Msg], bool], asyncio.Future[None]]] = {}
 
@@ -62,7 +64,7 @@ class LogClient:
                     error_cb=_ignore,
                     closed_cb=self._fail_all,
                 )
-                await self._client.subscribe("answer.*", cb=self._receive)
+                await self._client.subscribe(f"{self._inbox}.*", cb=self._receive)
         except (OSError, TimeoutError, NatsError) as error:
             raise RequestFailed(f"cannot connect: {type(error).__name__}") from error
 
@@ -97,13 +99,13 @@ class LogClient:
             raise RequestFailed(error.get("description", "refused"), error.get("err_code", 0))
         return answer
 
-    async def read(self, stream: str, position: int, limit: int, max_bytes: int) -> list[tuple[int, bytes]]:
-        """Return the next records of a stream from a position on, each with its own.
+    async def read(self, stream: str, position: int, limit: int, max_bytes: int) -> list[bytes]:
+        """Return the next records of a stream from a position on.
 
         Raises:
             RequestFailed: the server does not answer, or cannot read.
         """
-        records: list[tuple[int, bytes]] = []
+        records: list[bytes] = []
         status = ""
 
         def receive(message: Msg) -> bool:
@@ -112,7 +114,7 @@ class LogClient:
             if "Status" in headers:
                 status = headers["Status"]
                 return True
-            records.append((int(headers["Nats-Sequence"]), message.data))
+            records.append(message.data)
             return False
 
         request = {"seq": position, "batch": limit, "max_bytes": max_bytes}
@@ -131,7 +133,7 @@ class LogClient:
     ) -> None:
         """Publish a request, and return when `receive` says that its answer is complete."""
         self._requests += 1
-        reply = f"answer.{self._requests}"
+        reply = f"{self._inbox}.{self._requests}"
         done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._waiting[reply] = receive, done
         content = body if isinstance(body, bytes) else json.dumps(body).encode()

@@ -6,7 +6,8 @@ first, and put back when something is missing afterwards: they may still hold mo
 
 from __future__ import annotations
 
-import logging
+import errno
+import os
 import shutil
 from typing import TYPE_CHECKING
 
@@ -15,7 +16,8 @@ from flowplane_engine.files import rename_durably, sync
 if TYPE_CHECKING:
     from pathlib import Path
 
-logger = logging.getLogger(__name__)
+# For the files that the server writes as it starts.
+_SPARE_BYTES = 1024 * 1024
 
 
 class SafetyCopy:
@@ -28,21 +30,23 @@ class SafetyCopy:
         self._unfinished = folder.with_name("before-start.new")
 
     def take(self) -> None:
-        """Copy the files as they are now. A copy that is still there comes first: nobody has looked at its log yet."""
+        """Copy the files as they are now. A copy that is still there comes first: its log was never found whole.
+
+        Raises:
+            OSError: it could not be made, above all for lack of space. The server must not start then.
+        """
         self.restore()
         shutil.rmtree(self._unfinished, ignore_errors=True)
-        if not self._folder.exists():
+        originals = list(self._folder.rglob("*"))
+        if shutil.disk_usage(self._folder.parent).free < sum(path.stat().st_size for path in originals) + _SPARE_BYTES:
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        if not originals:
             return
-        try:
-            shutil.copytree(self._folder, self._unfinished, copy_function=_copy_durably)
-        except shutil.Error as error:
-            # Without room for a copy the log is still needed, and most likely whole.
-            shutil.rmtree(self._unfinished, ignore_errors=True)
-            logger.warning("log_not_copied files=%d", len(error.args[0]))
-        else:
-            for folder in self._unfinished.glob("**/"):
-                sync(folder)
-            rename_durably(self._unfinished, self._copy)
+        shutil.copytree(self._folder, self._unfinished)
+        # The originals too: a server may have died between a write and its sync, and that record counts from now on.
+        for path in (*originals, self._unfinished, *self._unfinished.rglob("*")):
+            sync(path)
+        rename_durably(self._unfinished, self._copy)
 
     def restore(self) -> None:
         """Put the files back, if there is a copy."""
@@ -56,8 +60,3 @@ class SafetyCopy:
             # In one step, and for good: a part of the copy, or an old one, must never be put back.
             rename_durably(self._copy, self._unfinished)
             shutil.rmtree(self._unfinished, ignore_errors=True)
-
-
-def _copy_durably(source: str, target: str) -> None:
-    shutil.copy2(source, target)
-    sync(target)

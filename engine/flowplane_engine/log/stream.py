@@ -11,6 +11,7 @@ import logging
 import time
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.log import frames
 from flowplane_engine.log.client import LogClient, RequestFailed
 from flowplane_engine.log.errors import AnotherWriter, LogDamaged, LogUnavailable
 from flowplane_engine.log.server import SYSTEM_USER, USER
@@ -76,32 +77,32 @@ class Log:
         await self.open()
 
     def confirm_whole(self) -> None:
-        """Note that all records were read. Until then `close` puts the files back as they were."""
+        """Note that the state could be read. Until then `close` puts the files back as they were."""
         self._is_whole = True
         self._server.safety_copy.discard()
 
-    async def read(self, after: int, last: int) -> AsyncIterator[tuple[int, bytes]]:
-        """Yield position and content of the records behind one position, up to another.
+    async def read(self, after: int) -> AsyncIterator[bytes]:
+        """Yield every record behind this position.
 
         Raises:
             LogDamaged: one of them is missing.
             LogUnavailable: the server went away.
         """
         position = after
-        while position < last:
-            count = min(last - position, _READ_RECORDS)
+        while position < self.last_position:
             try:
-                records = await (await self._connect()).read(self._name, position + 1, count, _READ_BYTES)
+                records = await (await self._connect()).read(self._name, position + 1, _READ_RECORDS, _READ_BYTES)
             except RequestFailed as error:
                 await self._disconnect()
                 raise LogUnavailable(f"the log cannot be read: {error}") from error
             if not records:
                 raise LogDamaged(f"record {position + 1} is missing")
-            for found, record in records:
-                if found != position + 1:
-                    raise LogDamaged(f"record {position + 1} is missing")
-                position = found
-                yield found, record
+            for frame in records:
+                position += 1
+                found = frames.unwrap(frame)
+                if found is None or found[0] != position:
+                    raise LogDamaged(f"record {position} is missing")
+                yield found[1]
 
     async def append(self, record: bytes) -> None:
         """Write a record behind the last one, and return once it is on disk.
@@ -202,6 +203,8 @@ class Log:
         state["first_seq"] = max(state["first_seq"], 1)
         if state["last_seq"] < self.last_position:
             raise LogDamaged(f"the log ends at record {state['last_seq']}, and had record {self.last_position}")
+        if missing := state["last_seq"] - state["first_seq"] + 1 - state["messages"]:
+            raise LogDamaged(f"{missing} records between {state['first_seq']} and {state['last_seq']} are missing")
         return state
 
     async def _check_durability(self, address: str) -> None:
@@ -222,11 +225,12 @@ class Log:
 
     async def _append_once(self, client: LogClient, record: bytes) -> None:
         position = self.last_position + 1
+        frame = frames.wrap(position, record)
         try:
-            await client.request(self._name, record, {"Nats-Expected-Last-Sequence": str(self.last_position)})
+            await client.request(self._name, frame, {"Nats-Expected-Last-Sequence": str(self.last_position)})
         except RequestFailed as error:
             if error.code != WRONG_LAST_SEQUENCE:
                 raise
             # Either an earlier try was written and only its answer got lost, or somebody else writes here.
-            if await client.read(self._name, position, 1, _READ_BYTES) != [(position, record)]:
+            if await client.read(self._name, position, 1, _READ_BYTES) != [frame]:
                 raise AnotherWriter(f"record {position} is another writer's") from None

@@ -26,11 +26,6 @@ class Shortage(StrEnum):
     MEMORY_LOW = "memory_low"
 
     @property
-    def holds_timers(self) -> bool:
-        """Tell whether work that needs no client waits too: a model may start instances of itself without end."""
-        return self in {Shortage.DISK_FULL, Shortage.MEMORY_FULL}
-
-    @property
     def sentence(self) -> str:
         """Say to a client why its command is refused."""
         if self is Shortage.DISK_FULL:

@@ -74,7 +74,8 @@ class DataFolder:
             write_durably(path, b"%d\n" % FORMAT)
             return
         except ValueError:
-            raise CannotRun(Problem.DATA_DAMAGED, f"{path} does not hold the number of a format.") from None
+            message = f"{path} is damaged. Write {FORMAT} into it, unless a later release has used the folder."
+            raise CannotRun(Problem.DATA_DAMAGED, message) from None
         if found > FORMAT:
             raise CannotRun(
                 Problem.NEWER_FORMAT,

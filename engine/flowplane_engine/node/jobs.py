@@ -22,6 +22,8 @@ T = TypeVar("T")
 
 # Clients refuse an answer above 4 MB. The rest is for what surrounds the jobs.
 LARGEST_ANSWER_BYTES = 4 * 1024 * 1024 - 64 * 1024
+# What an answer takes for each job beyond its description.
+FRAMING_BYTES = 5
 # Jobs are activated and described in portions, since only their descriptions tell how many fit.
 PORTION = 32
 
@@ -80,6 +82,7 @@ class _Waiter:
         self.request = request
         self.is_stream = is_stream
         self.is_closed = False
+        self.error: Exception | None = None
         # Handed out, and not yet with the worker.
         self.pending_jobs = 0
         self.pending_bytes = 0
@@ -96,6 +99,7 @@ class _Waiter:
         return self.is_stream or self.pending_bytes + size <= LARGEST_ANSWER_BYTES
 
     def notify(self, error: Exception | None = None) -> None:
+        self.error = error
         if self.future.done():
             return
         if error is None:
@@ -172,6 +176,9 @@ class JobDispatcher:
                     job = waiter.take_job()
                     self._request_handout(waiter)
                     yield job.description
+                # The error may have come just after jobs did, when the future was done already.
+                if waiter.error is not None:
+                    raise waiter.error
                 await waiter.future
                 waiter.future = asyncio.get_running_loop().create_future()
         finally:
@@ -232,7 +239,7 @@ class JobDispatcher:
             is_full = False
             for job in jobs:
                 description = None if is_full else request.describe(job)
-                size = 0 if description is None else request.size_of(description)
+                size = 0 if description is None else request.size_of(description) + FRAMING_BYTES
                 if size > LARGEST_ANSWER_BYTES:
                     self._refuse_large_job(job, size)
                 elif is_full or not waiter.has_room_for(size):

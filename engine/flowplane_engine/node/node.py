@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import gc
 import logging
 import secrets
@@ -44,7 +45,6 @@ class Node:
         self.capacity = capacity
         self.problem: Problem | None = None
         self._folder = folder
-        self._disk = capacity.disk
         self._log = log
         self._snapshots = SnapshotFolder(folder.snapshots)
         self._snapshotting = Snapshotting(self._snapshots, log, capacity.disk)
@@ -87,8 +87,11 @@ class Node:
         if self.state != "serving":
             raise Unavailable("The node takes no commands now.")
         wanted = self._snapshotting.request()
-        self.partition.request_commit()
-        return await asyncio.shield(wanted)
+        # A snapshot begins with a batch, and not before the one under way has ended.
+        while not wanted.done():
+            self.partition.request_commit()
+            await asyncio.wait([wanted], timeout=_RETRY_SECONDS)
+        return wanted.result()
 
     # Its life ---------------------------------------------------------------------------------------------------------
 
@@ -100,7 +103,7 @@ class Node:
         """
         try:
             failed_item = 0
-            while await self._wait_for_space():
+            while not self._is_stopping:
                 failed_item = await self._lead_once(failed_item)
         except LogDamaged as error:
             raise CannotRun(
@@ -130,21 +133,14 @@ class Node:
         except AnotherWriter:
             logger.error("log_has_another_writer")
         except (LogUnavailable, OSError) as error:
-            self.problem = Problem.LOG_SERVER_FAILED
-            logger.error("node_blocked problem=%s reason=%s", self.problem.code, error)
+            is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
+            before, self.problem = self.problem, Problem.DISK_FULL if is_full else Problem.LOG_SERVER_FAILED
+            if self.problem is not before:
+                logger.error("node_blocked problem=%s reason=%s", self.problem.code, error)
             await asyncio.sleep(_RETRY_SECONDS)
         finally:
             await self._snapshotting.cancel()
         return 0
-
-    async def _wait_for_space(self) -> bool:
-        """Wait while the disk is full, where the log server would fail in many ways. Return False after `stop`."""
-        while self._disk.is_full and not self._is_stopping:
-            if self.problem is not Problem.DISK_FULL:
-                logger.error("node_blocked problem=%s free_bytes=%d", Problem.DISK_FULL.code, self._disk.free_bytes)
-                self.problem = Problem.DISK_FULL
-            await asyncio.sleep(_RETRY_SECONDS)
-        return not self._is_stopping
 
     def stop(self) -> None:
         """Write what is open, and let `run` return."""
@@ -178,9 +174,16 @@ class Node:
 
     async def _write(self, batch: Batch) -> None:
         records = self._writer.split(batch.time, batch.events) if batch.events else []
-        if self.partition.is_leading and self.capacity.shortage is not Shortage.DISK_FULL:
-            self._snapshotting.take_if_due(self.partition.engine, self._log.last_position + len(records))
-        for record in records:
-            await self._log.append(record)
-            self._snapshotting.note_written(len(record))
-        self._folder.last_position = self._log.last_position
+        position, shortage = self._log.last_position + len(records), self.capacity.shortage
+        if self.partition.is_leading and shortage is not Shortage.DISK_FULL:
+            self._snapshotting.take_if_due(self.partition.engine, position, is_disk_low=shortage is Shortage.DISK_LOW)
+        try:
+            for record in records:
+                await self._log.append(record)
+                self._snapshotting.note_written(len(record))
+        except LogDamaged:
+            # Memory is the only place that still has everything. It is ahead of the log, and so is this position.
+            if self.partition.is_leading:
+                self._snapshots.save(position + 1, self.partition.engine.snapshot())
+            raise
+        self._folder.last_position = position

@@ -127,9 +127,8 @@ class Partition:
             Unavailable: this node does not lead; or it stopped doing so before it knew that the events are on disk.
             CommandFailed: the engine failed unexpectedly.
         """
-        self._admit(command, args, kwargs)
         try:
-            result = self.execute(command, *args, **kwargs)
+            result = self.begin(command, *args, **kwargs)
         except CommandRejected:
             # The reason may be an event that is not on disk yet, such as the same command from another caller.
             await self.wait_for_disk()
@@ -139,8 +138,10 @@ class Partition:
 
     def begin(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         """Run a command as `submit` does, but return at once: for a caller who goes on with `wait_for_end`."""
-        self._admit(command, args, kwargs)
+        size = sum(len(value) for value in (*args, *kwargs.values()) if type(value) is bytes)
+        self._admit(command, size)
         result = self.execute(command, *args, **kwargs)
+        self._open_bytes += size
         self.request_commit()
         return result
 
@@ -263,14 +264,13 @@ class Partition:
 
     # Inside -----------------------------------------------------------------------------------------------------------
 
-    def _admit(self, command: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+    def _admit(self, command: Callable[..., Any], size: int) -> None:
         """Refuse a command that there is no room for."""
         self.check_leading()
         if getattr(command, "__self__", self.engine) is not self.engine:
             raise RuntimeError(
                 "The command belongs to an engine that was replaced. Read `partition.engine` for each call."
             )
-        size = sum(len(value) for value in (*args, *kwargs.values()) if type(value) is bytes)
         is_full = (
             len(self._callers) >= MAX_OPEN_CALLERS
             or len(self.engine.events) >= MAX_OPEN_EVENTS
@@ -280,7 +280,6 @@ class Partition:
             self.counts.refusals += 1
             raise Overloaded
         self.check_room(is_growing=command.__name__ in GROWING_COMMANDS)
-        self._open_bytes += size
 
     def _close_batch(self) -> Batch:
         """Hand out jobs, and begin a new open batch."""
@@ -310,23 +309,24 @@ class Partition:
                 if not waiting.done():
                     waiting.set_result(instance)
 
-    @property
-    def _are_timers_held(self) -> bool:
-        shortage = self._room.shortage
-        return shortage is not None and shortage.holds_timers
-
     def _process_due(self) -> None:
         """Do what is to be done by itself at this time."""
         self._timer = None
-        if self.is_leading and len(self.engine.events) < MAX_OPEN_EVENTS and not self._are_timers_held:
+        shortage = self._room.shortage
+        if self.is_leading and len(self.engine.events) < MAX_OPEN_EVENTS and shortage is not Shortage.DISK_FULL:
             # The failure is noted, and its item is set aside once memory is read again.
             with suppress(CommandFailed):
-                self.execute(self.engine.process_due)
+                self.execute(self.engine.process_due, holds_tokens=shortage is Shortage.MEMORY_FULL)
         self._wake.set()
 
     def _set_timer(self) -> None:
         """Wake up when the next thing is due, or to see whether a shortage is over."""
-        due = self._clock.read_ms() + SHORTAGE_PAUSE_MS if self._are_timers_held else self.engine.next_due()
+        due = self.engine.next_due()
+        if (shortage := self._room.shortage) is not None:
+            # The same moment for a whole pause, or steady traffic would put it off for ever.
+            soon = (self._clock.read_ms() // SHORTAGE_PAUSE_MS + 1) * SHORTAGE_PAUSE_MS
+            is_held = shortage in {Shortage.DISK_FULL, Shortage.MEMORY_FULL}
+            due = soon if is_held or due is None else min(due, soon)
         # After a leap of the clock the same item is due sooner than the timer was set for.
         if self._timer is not None and due == self._timer_due > self.engine.state.now:
             return

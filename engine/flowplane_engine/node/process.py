@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.gateway import methods
 from flowplane_engine.log.stream import Log
 from flowplane_engine.node.capacity import Capacity
+from flowplane_engine.node.disk import DataDisk
 from flowplane_engine.node.management import ManagementServer
 from flowplane_engine.node.node import Node
 from flowplane_engine.node.problems import CannotRun, Problem
@@ -20,7 +21,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from flowplane_engine.log.server import LogServer
-    from flowplane_engine.node.disk import DataDisk
     from flowplane_engine.node.folder import DataFolder
     from flowplane_engine.node.settings import Settings
 
@@ -29,12 +29,13 @@ logger = logging.getLogger(__name__)
 _GRACE_SECONDS: Final = 2.0
 
 
-async def serve(settings: Settings, folder: DataFolder, disk: DataDisk, log_server: LogServer) -> None:
+async def serve(settings: Settings, folder: DataFolder, log_server: LogServer) -> None:
     """Run the node until SIGTERM or SIGINT.
 
     Raises:
         CannotRun: it cannot start, or its data cannot be read.
     """
+    disk = DataDisk(folder.path, settings.disk_reserve_bytes)
     node = Node(folder, Log(log_server, folder.last_position), Capacity(disk, settings.memory_limit_bytes))
     management = ManagementServer(NodeStatus(node).routes)
     server = RpcServer(methods(node.partition, lambda: _find_address(settings, server), _make_token_check(settings)))

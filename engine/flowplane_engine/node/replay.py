@@ -31,6 +31,7 @@ class Replay:
         self.engine = Engine() if snapshot is None else Engine.restore(snapshot.state)
         self.position = 0 if snapshot is None else snapshot.position
         self.read_bytes = 0
+        self._reader = RecordReader()
 
     async def read(self, log: Log) -> None:
         """Apply all further records of an open log.
@@ -44,21 +45,16 @@ class Replay:
                 f"the log holds records {log.first_position} to {log.last_position}, "
                 f"and the snapshots that can be read end at {self.position}"
             )
-        snapshot_position = self.position
-        await self._apply(log)
-        # The state does not need the earlier records. But after a crash the server cuts off a damaged one with all
-        # that follows it in its file, so nothing may be written behind it.
-        async for _ in log.read(log.first_position - 1, snapshot_position):
-            pass
+        async for record in log.read(self.position):
+            self.apply(record)
 
-    async def _apply(self, log: Log) -> None:
-        reader = RecordReader()
-        async for position, record in log.read(self.position, log.last_position):
-            if (batch := reader.read(record)) is not None:
-                try:
-                    self.engine.apply_all(batch.events)
-                except Exception as error:  # noqa: BLE001 - whatever it is, its own message may hold workflow data
-                    raise RecordNotApplied(f"record {position} cannot be applied, {describe_failure(error)}") from None
-                self.engine.state.now = batch.time
-            self.position = position
-            self.read_bytes += len(record)
+    def apply(self, record: bytes) -> None:
+        """Apply the next record. Raises as `read`."""
+        self.position += 1
+        self.read_bytes += len(record)
+        if (batch := self._reader.read(record)) is not None:
+            try:
+                self.engine.apply_all(batch.events)
+            except Exception as error:  # noqa: BLE001 - whatever it is, its own message may hold workflow data
+                raise RecordNotApplied(f"record {self.position} cannot be applied, {describe_failure(error)}") from None
+            self.engine.state.now = batch.time

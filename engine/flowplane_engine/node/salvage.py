@@ -6,24 +6,25 @@ A node never does this by itself: what stands behind the damage was acknowledged
 from __future__ import annotations
 
 import os
-import shutil
 import time
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.files import rename_durably
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
+from flowplane_engine.log.frames import find_records
 from flowplane_engine.log.server import LogServer
 from flowplane_engine.log.stream import Log
 from flowplane_engine.node.problems import CannotRun, Problem
-from flowplane_engine.node.records import UnknownRecord
+from flowplane_engine.node.records import RecordWriter, UnknownRecord
 from flowplane_engine.node.replay import RecordNotApplied, Replay
 from flowplane_engine.node.snapshots import SnapshotFolder
 
 if TYPE_CHECKING:
     from flowplane_engine.node.folder import DataFolder
 
-# Clients still hold keys from the lost records. A worker must not complete another job by one of them.
-SKIPPED_KEYS: Final = 2**32
+MOST_KEYS_IN_A_RECORD: Final = 2**20
+# After a power failure more records may be lost than the folder knows of.
+UNKNOWN_RECORDS: Final = 4096
 
 
 async def salvage(folder: DataFolder) -> str:
@@ -45,48 +46,50 @@ async def salvage(folder: DataFolder) -> str:
 async def _salvage(folder: DataFolder) -> str:
     snapshots = SnapshotFolder(folder.snapshots)
     replay = Replay(snapshots.load_newest())
-    last_position, is_whole = await _read_copy(folder, replay)
-    if is_whole:
+    if await _is_whole(folder, replay):
         return "The data is not damaged. Nothing was changed."
-    snapshots.set_damaged_aside()
-    position = last_position + 1
-    replay.engine.state.last_key += SKIPPED_KEYS
-    snapshots.write(position, replay.engine.snapshot())
-    snapshots.publish(position)
-    kept = folder.path / f"log.damaged-{time.time_ns()}"
-    if folder.log.exists():
-        rename_durably(folder.log, kept)
-    log = Log(LogServer(folder.log), position)
-    try:
-        await log.create()
-    finally:
-        await log.close()
-    folder.last_position = position
+    records = find_records(folder.log)
+    while replay.position + 1 in records:
+        replay.apply(records[replay.position + 1])
+    last_position = max(folder.last_position, replay.position, *records)
     lost = last_position - replay.position
+    # Clients still hold keys from the lost records. A worker must not complete another job by one of them.
+    replay.engine.state.last_key += (lost + UNKNOWN_RECORDS) * MOST_KEYS_IN_A_RECORD
+    snapshots.set_damaged_aside()
+    state = replay.engine.snapshot()
+    snapshots.save(last_position + 1, state)
+    kept = folder.path / f"log.damaged-{time.time_ns()}"
+    rename_durably(folder.log, kept)
+    folder.last_position = await _begin_log(folder, last_position + 1, replay.engine.state.now)
+    # The snapshots from before are of no use with the new log, and one file alone must not hold everything.
+    snapshots.save(folder.last_position, state)
     return (
-        f"{replay.position} of {last_position} known records were salvaged, {lost} lost. The node can start again."
-        + (f" The damaged log is kept in {kept}." if kept.exists() else "")
+        f"{replay.position} of {last_position} known records were salvaged, {lost} lost. The node can start again. "
+        f"The damaged log is kept in {kept}."
     )
 
 
-async def _read_copy(folder: DataFolder, replay: Replay) -> tuple[int, bool]:
-    """Read as far as the log allows. Return the last position that it is known to have had, and whether it is whole."""
-    # The log server cuts off what it cannot read.
-    copy = folder.path / "log.salvage"
-    shutil.rmtree(copy, ignore_errors=True)
-    if folder.log.exists():
-        shutil.copytree(folder.log, copy)
-    log = Log(LogServer(copy), 0)
-    is_whole = True
+async def _is_whole(folder: DataFolder, replay: Replay) -> bool:
+    """Read as far as a node would come, and leave the log's files as they are."""
+    log = Log(LogServer(folder.log), folder.last_position)
     try:
         await log.open()
         await replay.read(log)
     except RecordNotApplied:
         raise
     except LogDamaged:
-        is_whole = False
+        return False
     finally:
         await log.close()
-        shutil.rmtree(copy, ignore_errors=True)
-    last_position = max(folder.last_position, log.last_position, replay.position)
-    return last_position, is_whole and log.last_position == last_position
+    return True
+
+
+async def _begin_log(folder: DataFolder, after: int, now: int) -> int:
+    """Make a log with one empty batch, and return that batch's position."""
+    log = Log(LogServer(folder.log), after)
+    try:
+        await log.create()
+        await log.append(*RecordWriter(0).split(now, []))
+    finally:
+        await log.close()
+    return log.last_position

@@ -105,6 +105,11 @@ class SnapshotFolder:
             self._file(superfluous).unlink()
         return positions[KEPT - 1] if len(positions) >= KEPT else 0
 
+    def save(self, position: int, state: bytes) -> None:
+        """Write a snapshot and make it count."""
+        self.write(position, state)
+        self.publish(position)
+
     def discard(self, position: int) -> None:
         """Delete a written snapshot that must not count."""
         self._new_file(position).unlink(missing_ok=True)

@@ -7,7 +7,7 @@ import logging
 import time
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.log.errors import LogUnavailable
+from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.node.background import BackgroundWork
 from flowplane_engine.node.failures import describe_failure
 
@@ -22,6 +22,7 @@ logger = logging.getLogger(__name__)
 # As much log is read in about a second. With a larger state the interval grows, or the node would only write snapshots.
 LOG_BYTES_BETWEEN: Final = 8 * 1024 * 1024
 _RETRY_SECONDS: Final = 60.0
+_LOW_DISK_SECONDS: Final = 10.0
 _POLL_SECONDS: Final = 0.05
 
 
@@ -38,7 +39,7 @@ class Snapshotting:
         self._log = log
         self._disk = disk
         self._written_bytes = 0
-        self._not_before = 0.0
+        self._not_before = self._begun_at = 0.0
         self._running: asyncio.Task[None] | None = None
         self._wanted: asyncio.Future[int] | None = None
 
@@ -65,13 +66,19 @@ class Snapshotting:
             self._wanted = asyncio.get_running_loop().create_future()
         return self._wanted
 
-    def take_if_due(self, engine: Engine, position: int) -> None:
+    def take_if_due(self, engine: Engine, position: int, *, is_disk_low: bool) -> None:
         """Begin a snapshot if it is time. The engine is as it will be behind the record at `position`."""
-        if self._running is not None or not self._is_due():
+        if self._running is not None or not self._is_due(is_disk_low=is_disk_low):
             return
         wanted, self._wanted = self._wanted, None
-        self._written_bytes = 0
-        work = BackgroundWork(lambda: self._snapshots.write(position, engine.snapshot()))
+        try:
+            work = BackgroundWork(lambda: self._snapshots.write(position, engine.snapshot()))
+        except OSError as error:
+            self._note_failure(position, error)
+            if wanted is not None:
+                wanted.set_exception(SnapshotFailed())
+            return
+        self._written_bytes, self._begun_at = 0, time.monotonic()
         self._running = asyncio.get_running_loop().create_task(self._finish(work, position, wanted))
 
     async def take_last(self, engine: Engine) -> None:
@@ -84,7 +91,7 @@ class Snapshotting:
                 await self._publish(position)
             except OSError as error:
                 # The log holds everything, so the next start only takes longer.
-                logger.error("snapshot_failed position=%d reason=%s", position, describe_failure(error))
+                self._note_failure(position, error)
 
     async def cancel(self) -> None:
         """Give up a snapshot that is being written."""
@@ -93,10 +100,20 @@ class Snapshotting:
             await asyncio.wait([self._running])
             self._running = None
 
-    def _is_due(self) -> bool:
+    def _note_failure(self, position: int, error: Exception) -> None:
+        logger.error("snapshot_failed position=%d reason=%s", position, describe_failure(error))
+        self._not_before = time.monotonic() + _RETRY_SECONDS
+
+    def _is_due(self, *, is_disk_low: bool) -> bool:
         if self._wanted is not None:
             return True
-        if self._written_bytes < LOG_BYTES_BETWEEN or time.monotonic() < self._not_before:
+        now = time.monotonic()
+        if now < self._not_before:
+            return False
+        # Only a snapshot frees the space of instances that have ended, and little is written while the disk is low.
+        if is_disk_low and self._written_bytes and now - self._begun_at >= _LOW_DISK_SECONDS:
+            return True
+        if self._written_bytes < LOG_BYTES_BETWEEN:
             return False
         position = self.position
         return not position or self._written_bytes >= self._snapshots.size(position)
@@ -111,9 +128,8 @@ class Snapshotting:
             await self._publish(position)
             if wanted is not None and not wanted.done():
                 wanted.set_result(position)
-        except (OSError, SnapshotFailed, LogUnavailable) as error:
-            logger.error("snapshot_failed position=%d reason=%s", position, describe_failure(error))
-            self._not_before = time.monotonic() + _RETRY_SECONDS
+        except (OSError, SnapshotFailed, LogUnavailable, LogDamaged) as error:
+            self._note_failure(position, error)
         finally:
             work.cancel()
             self._snapshots.discard(position)

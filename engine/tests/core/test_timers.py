@@ -166,3 +166,17 @@ def test_timers_deadlines_and_messages_keep_their_time_when_the_clock_is_set_bac
     assert (scenario.jobs(), len(scenario.engine.state.messages)) == ([], 1)
     scenario.wait(1)
     assert (scenario.jobs(), len(scenario.engine.state.messages)) == (["pay", "remind"], 0)
+
+
+def test_while_tokens_are_held_deadlines_pass_and_messages_expire():
+    scenario = Scenario(reminder("R1/PT1S"))
+    scenario.start()
+    scenario.take("pay")
+    scenario.publish("paid", ttl=60)
+    scenario.engine.set_time(NOON + 60_000)
+
+    scenario.do(scenario.engine.process_due, holds_tokens=True)
+
+    assert (scenario.jobs(), len(scenario.engine.state.messages)) == (["pay"], 0)
+    scenario.wait(0)
+    assert scenario.jobs() == ["pay", "remind"]

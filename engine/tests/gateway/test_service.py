@@ -75,7 +75,7 @@ def test_calls_past_the_limit_are_refused_at_once_and_do_nothing(stand, monkeypa
     with stand.log_stopped():
         # The first one is being written, and the others wait for their turn.
         accepted = [stand.gateway.CreateProcessInstance.future(request)]
-        stand.wait_until(lambda: stand.partition.counts.commands and not stand.partition._callers)
+        stand.wait_until(lambda: stand.partition._is_writing)
         accepted += [stand.gateway.CreateProcessInstance.future(request) for _ in range(3)]
         stand.wait_until(lambda: len(stand.partition._callers) == 3)
         with refused(StatusCode.RESOURCE_EXHAUSTED, "Try again later"):
@@ -83,6 +83,46 @@ def test_calls_past_the_limit_are_refused_at_once_and_do_nothing(stand, monkeypa
 
     keys = {call.result(10).processInstanceKey for call in accepted}
     assert {job.processInstanceKey for job in stand.activate("pay")} == keys
+
+
+def test_rejected_commands_take_no_room_from_others(stand, monkeypatch):
+    stand.deploy(process(start(), end()))
+    monkeypatch.setattr(partition, "MAX_OPEN_BYTES", 1500)
+    for _ in range(3):
+        with refused(StatusCode.NOT_FOUND):
+            stand.start({"text": "x" * 1000}, "mistyped")
+
+    assert stand.start({"text": "x" * 1000})
+
+
+def test_a_job_stream_that_has_just_got_a_job_hears_that_the_node_stops(stand):
+    stand.deploy(process(start(), service_task("pay"), end()))
+    request = pb.StreamActivatedJobsRequest(type="pay", worker="test", timeout=60_000)
+    stream = stand.gateway.StreamActivatedJobs(request, timeout=30)
+    stand.wait_for_workers(1)
+
+    async def create_and_stop():
+        stand.partition.begin(stand.partition.engine.create_instance, "process")
+        stand.partition.stop()
+
+    stand.run(create_and_stop())
+
+    assert next(stream).type == "pay"
+    with refused(StatusCode.UNAVAILABLE):
+        next(stream)
+
+
+def test_an_answer_full_of_small_jobs_can_be_received(stand):
+    stand.deploy(process(start(), service_task("pay"), end()))
+
+    async def create_many():
+        for _ in range(2000):
+            stand.partition.begin(stand.partition.engine.create_instance, "process")
+
+    for _ in range(30):
+        stand.run(create_many())
+
+    assert 40_000 < len(stand.activate("pay", limit=100_000)) < 60_000
 
 
 def test_nothing_new_begins_on_a_full_disk_but_work_is_completed(stand):

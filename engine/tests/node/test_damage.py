@@ -2,9 +2,13 @@
 
 import hashlib
 import shutil
+import signal
+import subprocess
+import sys
 
+import grpc
 import pytest
-from tests.node.process import run_command
+from tests.node.process import ROOT, run_command
 
 DAMAGED, NEWER = 6, 5
 
@@ -40,6 +44,7 @@ def cut_in_record(node, mark):
 def crash(node):
     """End node and log server so that neither closes its files."""
     server = node.log_server()
+    node.process.send_signal(signal.SIGSTOP)
     server.kill()
     node.kill()
     server.wait(30)
@@ -147,17 +152,55 @@ def test_a_record_that_a_power_failure_tore_was_never_acknowledged_and_is_droppe
     assert node.waiting_instances() == keys
 
 
-def test_damage_that_a_snapshot_covers_is_found_and_costs_nothing(node):
+@pytest.mark.parametrize("is_cut", [False, True])
+def test_damage_that_a_snapshot_covers_costs_none_of_the_records_behind_it(node, is_cut):
     node.deploy()
     keys = create(node, 1, 2)
-    node.ask("/snapshot", "POST")
+    if is_cut:
+        node.ask("/snapshot", "POST")
     keys |= create(node, 3)
-    kill_node(node)
+    node.stop()
     flip_record(node, 1)
+    node.start()
+    keys |= create(node, 4, 5)
+    crash(node)
 
-    assert node.fail_to_start()[0] == DAMAGED
+    assert ", 0 lost" in run_command("--data", node.folder, "--salvage").stdout
 
-    assert "0 lost" in run_command("--data", node.folder, "--salvage").stdout
+    node.start()
+    assert node.waiting_instances() == keys
+
+
+def test_a_node_that_finds_its_log_damaged_while_it_runs_saves_its_memory(node):
+    node.deploy()
+    keys = create(node, 1, 2, 3)
+    flip_record(node, 1)
+    node.log_server().kill()
+    with pytest.raises(grpc.RpcError):
+        node.create()
+    assert node.wait() == DAMAGED
+
+    assert ", 0 lost" in run_command("--data", node.folder, "--salvage").stdout
+
+    # Nor does the salvaged state depend on one file.
+    flip(snapshots(node)[-1], -40)
+    node.start()
+    assert node.waiting_instances() >= keys
+
+
+@pytest.mark.parametrize("point", ["log-copied", "snapshot-counts", "record-made", "append-known"])
+def test_a_salvage_that_is_killed_can_be_repeated(node, tmp_path, point):
+    node.deploy()
+    keys = create(node, 1)
+    create(node, 2)
+    crash(node)
+    flip_record(node, 2)
+    (tmp_path / "now").touch()
+    killing = [sys.executable, "-m", "tests.node.killing", point, "node", tmp_path / "now"]
+    assert subprocess.call([*killing, "--data", node.folder, "--salvage"], cwd=ROOT) == -signal.SIGKILL
+
+    assert run_command("--data", node.folder, "--salvage").returncode == 0
+
     node.start()
     assert node.waiting_instances() == keys
 

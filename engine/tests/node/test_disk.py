@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 import grpc
@@ -98,6 +99,37 @@ def test_a_node_stops_and_starts_on_a_full_disk(node, disk):
 
     wait_for(node, "serving", "")
     assert node.waiting_instances() == keys
+
+
+def test_a_node_starts_as_soon_as_there_is_room_for_a_copy_of_its_log(node, disk):
+    for _ in range(6):
+        node.create({"text": "x" * MEGABYTE})
+    node.kill()
+    disk.fill(free_megabytes=5)
+    node.launch()
+    wait_for(node, "blocked", "disk_full")
+    node.kill()
+
+    disk.fill(free_megabytes=12)
+    node.start()
+
+    assert node.instances_started() == 6
+
+
+def test_a_disk_that_instances_have_filled_is_freed_when_they_end(node):
+    keys = []
+    assert "full" in refusal(lambda: keys.extend(create_slowly(node) for _ in range(200)))
+
+    for key in keys:
+        node.gateway.CancelProcessInstance(pb.CancelProcessInstanceRequest(processInstanceKey=key))
+
+    wait_for(node, "serving", "")
+
+
+def create_slowly(node):
+    """The node looks at its disk five times a second, and this one is tiny."""
+    time.sleep(0.05)
+    return node.create({"text": "x" * 500_000})
 
 
 def test_a_disk_that_becomes_full_under_a_write_loses_nothing(node, disk):

@@ -1,10 +1,9 @@
 """What is acknowledged survives a kill at every point of the way to the disk, and no command counts twice."""
 
-import json
-
 import grpc
 import pytest
-from pyzeebe.proto import gateway_pb2 as pb
+from tests.bpmn.build import end, process, script_task, service_task
+from tests.bpmn.build import start as start_event
 from tests.node.killing import COMMIT_POINTS, SNAPSHOT_POINTS, START_POINTS
 from tests.node.process import NodeProcess
 
@@ -66,21 +65,19 @@ def test_a_log_server_killed_on_the_way_to_the_disk(node, trigger, point):
 
 def test_a_node_killed_in_the_middle_of_a_batch_that_takes_several_records(node, trigger):
     start(node, "append-known", "node", trigger)
-    node.deploy()
-    large = json.dumps({"text": "x" * 3_000_000})
-    request = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1, variables=large)
+    node.deploy(process(start_event(), script_task("copy", "=text", "copy"), service_task("pay"), end()))
 
     trigger.touch()
-    calls = [node.gateway.CreateProcessInstance.future(request) for _ in range(6)]
-    assert {call.exception().code() for call in calls} == {grpc.StatusCode.UNAVAILABLE}
+    with pytest.raises(grpc.RpcError):
+        node.create({"text": "x" * 3_000_000})
     node.wait()
     node.start()
 
-    jobs = node.take_jobs()
-    assert len(jobs) == node.instances_started() < 6
-    assert all(json.loads(job.variables) == json.loads(large) for job in jobs)
-    node.create()
-    assert len(node.take_jobs()) == 1
+    assert (node.status()["position"], node.instances_started()) == (2, 0)
+    key = node.create({"text": "short"})
+    node.kill()
+    node.start()
+    assert node.waiting_instances() == {key}
 
 
 @pytest.mark.parametrize("victim", ["node", "log"])

@@ -74,6 +74,16 @@ def test_snapshots_come_by_themselves_and_the_log_is_cut_behind_them(node):
     assert len(list(node.folder.glob("snapshots/*.snapshot"))) == 2
 
 
+def test_requests_for_snapshots_that_overlap_are_all_answered(node):
+    def ask_after(seconds):
+        time.sleep(seconds)
+        return node.ask("/snapshot", "POST")[0]
+
+    node.deploy()
+    with ThreadPoolExecutor() as pool:
+        assert set(pool.map(ask_after, [0, 0.02, 0.04])) == {200}
+
+
 def test_only_the_nodes_user_reaches_it_and_other_requests_are_refused(node):
     assert node.socket.stat().st_mode & 0o777 == 0o600
     assert node.ask("/instances")[0] == 404

@@ -57,6 +57,10 @@ class Load:
 
 
 def kill(node, victim, chance):
+    if victim == "stop":
+        assert node.stop() == 0
+        node.start()
+        return
     if victim != "node":
         node.log_server().kill()
     if victim != "log server":
@@ -74,6 +78,7 @@ def test_random_kills_under_load(node, kills):
     chance = random.Random(int(os.environ.get("SEED") or 1))
     node.deploy(process(start(), service_task("pay"), service_task("ship"), end()))
     victims = chance.choices(["node", "log server", "both"], k=kills)
+    victims.insert(kills // 2, "stop")
     with node.connect() as channel, ThreadPoolExecutor(12) as pool:
         load = Load(GatewayStub(channel))
         clients = [pool.submit(load.repeat, work) for work in [load.create, load.pay] * 6]

@@ -9,6 +9,7 @@ import pytest
 from flowplane_engine.rpc import Limits, RpcError, RpcStatus
 from google.protobuf.wrappers_pb2 import BytesValue, Int32Value, StringValue
 from tests.rpc.service import REFUSAL, Client, Service
+from tests.rpc.wire import Wire
 
 LONGEST = 4 * 1024 * 1024
 ROOM_FOR_LONG_ANSWERS = [("grpc.max_receive_message_length", -1)]
@@ -77,11 +78,12 @@ def test_a_message_of_the_wrong_type_is_refused(service, client):
     assert "google.protobuf.BytesValue" in caught.value.details()
 
 
-def test_a_handler_ends_with_its_deadline(service, client):
-    with ends_with(grpc.StatusCode.DEADLINE_EXCEEDED):
-        client.wait(StringValue(), timeout=0.2)
+def test_a_handler_ends_with_its_deadline(service):
+    with Wire(service.port) as wire:
+        wire.send(wire.call(1, "/test.Service/Wait", extra=[("grpc-timeout", "500m")]))
 
-    service.wait_until(lambda: service.cancelled == 1)
+        assert wire.answer(1)["grpc-status"] == str(grpc.StatusCode.DEADLINE_EXCEEDED.value[0])
+        service.wait_until(lambda: service.cancelled == 1)
 
 
 def test_a_handler_ends_when_its_caller_cancels(service, client):

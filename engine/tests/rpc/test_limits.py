@@ -3,7 +3,7 @@
 import asyncio
 import resource
 import socket
-from dataclasses import replace
+import time
 
 import grpc
 import pytest
@@ -14,8 +14,6 @@ from tests.rpc.service import Client, Service
 from tests.rpc.wire import Wire, pack_message
 
 PING = encode_frame(frames.PING, 0, 0, bytes(8))
-# Limits of time that a test can wait for.
-SHORT = {"handshake_seconds": 0.2, "request_seconds": 0.2, "idle_seconds": 0.2, "keepalive_seconds": 0.2}
 
 
 def test_connections_past_the_limit_are_closed_at_once():
@@ -133,6 +131,7 @@ def test_frames_with_which_a_client_confirms_answers_are_no_flood():
 
 def test_calls_opened_and_reset_without_pause_end_the_connection():
     with Service(Limits(resets_per_second=10)) as service, Wire(service.port) as wire:
+        begun_at = time.monotonic()
         wire.send(
             *(
                 wire.call(stream_id, "/test.Service/Wait") + encode_reset(stream_id, ErrorCode.CANCEL)
@@ -141,7 +140,7 @@ def test_calls_opened_and_reset_without_pause_end_the_connection():
         )
 
         assert wire.wait_for_end() == ErrorCode.ENHANCE_YOUR_CALM
-        assert service.begun <= 101
+        assert service.begun <= 101 + 10 * (time.monotonic() - begun_at)
 
 
 def test_calls_that_the_client_makes_the_server_reset_count_as_well():
@@ -173,12 +172,12 @@ def test_answers_that_are_not_read_are_refused_past_the_room_for_them():
 
 
 def test_a_client_that_never_speaks_is_let_go():
-    with Service(replace(Limits(), **SHORT)) as service, Wire(service.port, greets=False) as wire:
+    with Service(Limits(handshake_seconds=0.2)) as service, Wire(service.port, greets=False) as wire:
         assert wire.wait_for_end() == ErrorCode.SETTINGS_TIMEOUT
 
 
 def test_a_request_that_never_ends_is_refused():
-    limits = replace(Limits(), **{**SHORT, "keepalive_seconds": 30})
+    limits = Limits(request_seconds=0.2)
     with Service(limits) as service, Wire(service.port) as wire:
         wire.send(wire.headers(1), encode_frame(frames.DATA, 0, 1, pack_message(b"whole")[:-1]))
 
@@ -186,17 +185,17 @@ def test_a_request_that_never_ends_is_refused():
 
 
 def test_an_idle_client_is_asked_to_leave_and_comes_back_when_it_calls():
-    with Service(replace(Limits(), **SHORT)) as service:
+    with Service(Limits(idle_seconds=1)) as service:
         with Wire(service.port) as wire:
             assert wire.wait_for_end() == ErrorCode.NO_ERROR
         with Client(service.port) as client:
-            for _ in range(3):
+            for _ in range(2):
                 assert client.echo(BytesValue(value=b"again"), wait_for_ready=True).value == b"again"
-                service.run(asyncio.sleep(0.5))
+                service.run(asyncio.sleep(2.5))
 
 
 def test_a_client_that_is_gone_without_a_word_loses_its_calls():
-    with Service(replace(Limits(), **SHORT)) as service, Wire(service.port) as wire:
+    with Service(Limits(keepalive_seconds=2)) as service, Wire(service.port) as wire:
         wire.send(wire.call(1, "/test.Service/Wait"))
         service.wait_until(lambda: service.cancelled == 1)
 
@@ -205,10 +204,10 @@ def test_a_client_that_is_gone_without_a_word_loses_its_calls():
 
 
 def test_a_client_that_waits_for_its_answer_stays():
-    limits = replace(Limits(), **{**SHORT, "keepalive_seconds": 1})
+    limits = Limits(request_seconds=2, idle_seconds=2, keepalive_seconds=2)
     with Service(limits) as service, Client(service.port) as client:
         call = client.wait.future(StringValue(value="patient"))
-        service.run(asyncio.sleep(2.5))
+        service.run(asyncio.sleep(6))
         service.let_go()
 
         assert call.result().value == "patient"

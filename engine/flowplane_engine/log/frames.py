@@ -1,0 +1,52 @@
+"""The frame around each record: with it, a record can be found and checked without the log server.
+
+That server gives up all that follows a damaged record in its file, even where that record is not needed any more.
+"""
+
+from __future__ import annotations
+
+import struct
+import zlib
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+# No text in UTF-8 holds these bytes.
+_MARK: Final = b"\xf5\xffFP"
+# The mark, the record's position, its length, and a checksum of position and record.
+_HEADER = struct.Struct("<4sQII")
+
+
+def wrap(position: int, record: bytes) -> bytes:
+    """Return a record in its frame."""
+    return _HEADER.pack(_MARK, position, len(record), _checksum(position, record)) + record
+
+
+def unwrap(content: bytes, start: int = 0) -> tuple[int, bytes] | None:
+    """Return position and record of the frame that begins here, or None when there is no whole one."""
+    begin = start + _HEADER.size
+    if len(content) < begin:
+        return None
+    mark, position, length, checksum = _HEADER.unpack_from(content, start)
+    record = content[begin : begin + length]
+    return (position, record) if mark == _MARK and _checksum(position, record) == checksum else None
+
+
+def find_records(folder: Path) -> dict[int, bytes]:
+    """Return every whole record in the files below a folder, by its position."""
+    records = {}
+    for file in folder.rglob("*"):
+        content, start = file.read_bytes() if file.is_file() else b"", 0
+        while (start := content.find(_MARK, start)) >= 0:
+            if found := unwrap(content, start):
+                position, record = found
+                records[position] = record
+                start += _HEADER.size + len(record)
+            else:
+                start += 1
+    return records
+
+
+def _checksum(position: int, record: bytes) -> int:
+    return zlib.crc32(record, zlib.crc32(position.to_bytes(8)))

@@ -1,0 +1,101 @@
+"""Failures that no input causes: a defect in the engine, a system that refuses, another writer in the log."""
+
+import asyncio
+
+import grpc
+import pytest
+from flowplane_engine.log.errors import AnotherWriter
+from flowplane_engine.log.server import LogServer
+from flowplane_engine.log.stream import Log
+from tests.bpmn.build import catch, end, process, service_task, start, timer
+
+DEFECT = """
+from flowplane_engine.core.state import State
+create_job = State._create_job
+def fail(state, event):
+    if event.type == "canary":
+        raise KeyError(event.type)
+    create_job(state, event)
+State._create_job = fail
+"""
+NO_FORK = """
+import os
+def fail():
+    raise OSError(12, "Cannot allocate memory")
+os.fork = fail
+"""
+
+
+def restart_with(node, change):
+    node.kill()
+    node.start("-c", f"{change}\nfrom flowplane_engine.__main__ import main\nmain()")
+    node.deploy()
+
+
+def test_a_command_that_fails_half_way_leaves_nothing(node):
+    restart_with(node, DEFECT)
+    node.deploy(process(start(), service_task("canary"), end(), process_id="broken"))
+    key = node.create()
+
+    with pytest.raises(grpc.RpcError) as failed:
+        node.create(process_id="broken")
+
+    assert failed.value.code() is grpc.StatusCode.INTERNAL
+    node.wait_until(lambda: node.status()["state"] == "serving")
+    assert (node.instances_started(), node.waiting_instances()) == (1, {key})
+    assert "KeyError" in node.errors
+    assert "canary" not in node.errors
+
+
+def test_a_timer_that_always_fails_becomes_an_incident(node):
+    restart_with(node, DEFECT)
+    node.deploy(process(start(), catch("wait", timer("PT0.1S")), service_task("canary"), end(), process_id="broken"))
+
+    node.create(process_id="broken")
+
+    node.wait_until(lambda: b"flowplane_engine_incidents 1.0" in node.ask("/metrics")[1])
+    assert {node.create()} == node.waiting_instances()
+
+
+def test_a_node_that_cannot_take_snapshots_goes_on_serving(node):
+    restart_with(node, NO_FORK)
+
+    for _ in range(12):
+        node.create({"text": "x" * 1_000_000})
+
+    assert node.ask("/snapshot", "POST")[0] == 500
+    assert node.instances_started() == 12
+
+
+def test_a_record_of_an_unknown_kind_is_not_skipped(node):
+    node.stop()
+
+    async def write():
+        log = Log(LogServer(node.folder / "log"), 0)
+        await log.open()
+        log.confirm_whole()
+        await log.append(b"of a later release")
+        await log.close()
+
+    asyncio.run(write())
+
+    assert node.fail_to_start()[0] == 5
+
+
+def test_a_writer_that_has_missed_a_record_writes_nothing(tmp_path):
+    async def write():
+        server = LogServer(tmp_path)
+        first, second = Log(server, 0), Log(server, 0)
+        try:
+            await first.open()
+            await second.open()
+            await first.append(b"first")
+            with pytest.raises(AnotherWriter):
+                await second.append(b"second")
+            await second.open()
+            return [record async for record in second.read(0)]
+        finally:
+            await second.close()
+            await first.close()
+
+    assert asyncio.run(write()) == [b"first"]
