@@ -18,7 +18,7 @@ from provisioning.errors import Fenced, NoCapacity, RegionUnreachable, ReleaseUn
 from provisioning.models import Cluster, Operation
 from provisioning.spec import ObservedBroker, ObservedCluster, ReleaseState
 from provisioning.states import OPEN_STATES, ConditionType, OperationKind, OperationState, Phase, StepKind, StepState
-from provisioning.verdicts import Verdict
+from provisioning.verdicts import PRIORS, Pace, Verdict
 from tests.factories import Person
 from tests.provisioning.conftest import ask
 from tests.provisioning.pretend import PretendRegion
@@ -83,7 +83,11 @@ def test_each_step_shows_while_it_is_waited_for(alice: Person, cluster: Cluster,
     assert selectors.cluster(alice.actor, cluster.pk).phase is Phase.CREATING
 
 
-def test_a_step_that_was_not_needed_counts_for_nothing(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_a_step_that_was_not_needed_counts_for_nothing(
+    alice: Person, cluster: Cluster, region: PretendRegion, monkeypatch
+) -> None:
+    # Long enough that the time which this test takes does not count.
+    monkeypatch.setitem(PRIORS, StepKind.AWAIT_HEALTHY, Pace(median=30.0, p95=60.0))
     region.slow, region.release = True, ReleaseState.READY
     reconciler.turn(cluster.pk)
     operation = latest(cluster, alice)
