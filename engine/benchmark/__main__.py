@@ -75,10 +75,11 @@ def measure_waiting(node: RunningNode, seconds: float) -> list[Figure]:
         memory = node.memory_mb(with_log_server=False)
         node.kill()
         seconds_until_serving = node.start()
+        restored = node.memory_mb(with_log_server=False)
     waiting = f"{MANY_WAITING:,} waiting instances"
     return [
         Figure(f"CPU beside {waiting}", beside_many.cpu_ms / beside_few.cpu_ms, 1.2, "x", f"against {FEW_WAITING:,}"),
-        Figure(f"memory with {waiting}", memory, 160, "MB", "RSS of the node alone"),
+        Figure(f"memory with {waiting}", memory, 160, "MB", f"RSS of the node alone; {restored:.0f} MB after the kill"),
         Figure("serving again after a kill", seconds_until_serving, 3, "s", "the same instances"),
     ]
 

@@ -40,7 +40,8 @@ def memory_mb(pids: list[int]) -> float:
 
 
 def free_port() -> int:
-    """Return a port of loopback that nobody listens on now."""
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
+    """Return a port of loopback that a server can listen on, and that the system gives to nobody else for a minute."""
+    # The side that closes a connection first keeps its port in TIME_WAIT.
+    with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()):
+        listener.accept()[0].close()
         return int(listener.getsockname()[1])

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -86,7 +87,9 @@ def _provide_program() -> Path:
         unfinished = program.with_suffix(".unfinished")
         shutil.rmtree(unfinished, ignore_errors=True)
         copy: list[str | Path] = ["mvn", "-q", "-B", "-f", HERE / "pom.xml", "dependency:copy-dependencies"]
-        subprocess.run([*copy, "-DincludeScope=runtime", f"-DoutputDirectory={unfinished}/lib"], check=True)
+        subprocess.run(
+            [*copy, "-DincludeScope=runtime", f"-DoutputDirectory={unfinished}/lib"], check=True, stdout=sys.stderr
+        )
         compile_class: list[str | Path] = ["javac", "-cp", f"{unfinished}/lib/*", "-d", unfinished / "classes"]
         subprocess.run([*compile_class, HERE / "src" / "peer" / "Server.java"], check=True)
         unfinished.rename(program)

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from sys import intern
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, Any, Generic, TypeAlias, TypeVar
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from flowplane_engine.bpmn.graph import Element, Process
     from flowplane_engine.core.events import IncidentReason, Step
+
+T = TypeVar("T")
 
 NO_VARIABLES = b"{}"
 # Shared by all instances that keep nothing, and never written to.
@@ -34,6 +36,23 @@ class LoopProgress:
         self.results[index] = result
 
 
+class _RareField(Generic[T]):
+    """An attribute that few element instances set. Such attributes share one slot, so the others are smaller."""
+
+    def __init__(self, default: T) -> None:
+        self._default = default
+
+    def __get__(self, instance: ElementInstance, _: type) -> T:
+        fields: dict[object, T] | None = instance.rare_fields
+        return self._default if fields is None else fields.get(self, self._default)
+
+    def __set__(self, instance: ElementInstance, value: T) -> None:
+        if instance.rare_fields is not None:
+            instance.rare_fields[self] = value
+        elif value is not self._default:
+            instance.rare_fields = {self: value}
+
+
 class ElementInstance:
     """An activity, event, gateway or scope that is active, with everything in it.
 
@@ -50,24 +69,26 @@ class ElementInstance:
     """
 
     __slots__ = (
-        "arrived_flows",
         "child_count",
-        "correlation_key",
         "element",
         "entered_children",
         "first_child",
         "is_compensating",
-        "kept",
         "key",
         "last_child",
-        "loop",
         "next_sibling",
         "parent",
         "position",
         "previous_sibling",
+        "rare_fields",
         "variables",
         "waits",
     )
+
+    arrived_flows = _RareField[tuple[int, ...]](())
+    loop = _RareField[LoopProgress | None](None)
+    kept = _RareField(NO_INSTANCES)
+    correlation_key = _RareField("")
 
     def __init__(self, key: int, element: Element, parent: ElementInstance | None) -> None:
         """Begin without variables and children."""
@@ -84,11 +105,8 @@ class ElementInstance:
         self.entered_children = 0
         self.variables = NO_VARIABLES
         self.waits: tuple[Wait, ...] = ()
-        self.arrived_flows: tuple[int, ...] = ()
-        self.loop: LoopProgress | None = None
-        self.kept = NO_INSTANCES
         self.is_compensating = False
-        self.correlation_key = ""
+        self.rare_fields: dict[object, Any] | None = None
 
     def __repr__(self) -> str:
         """Name the element, never its variables."""

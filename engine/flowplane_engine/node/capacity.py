@@ -72,11 +72,11 @@ class Capacity:
         if not self._memory_limit_bytes:
             return 0
         if self.memory_bytes >= LOW_MEMORY_SHARE * self._memory_limit_bytes:
-            _return_free_memory()
+            return_free_memory()
         return self.memory_bytes / self._memory_limit_bytes
 
 
-def _return_free_memory() -> None:
-    """Have glibc give back what ended instances took. It would keep that, and the node would stay full for ever."""
+def return_free_memory() -> None:
+    """Have glibc give freed memory back to the system. It would keep that, and it would count as used."""
     if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
         trim(0)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.log.errors import AnotherWriter, LogDamaged, LogUnavailable
-from flowplane_engine.node.capacity import Capacity, Shortage
+from flowplane_engine.node.capacity import Capacity, Shortage, return_free_memory
 from flowplane_engine.node.clock import EngineClock
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.partition import MemoryInvalid, Partition
@@ -160,6 +160,7 @@ class Node:
         finally:
             gc.freeze()
             gc.enable()
+            return_free_memory()
 
     async def _read(self) -> Engine:
         await self._log.open()
