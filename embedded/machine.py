@@ -95,9 +95,12 @@ def running(
         with announce("Bring the database up to date"):
             database.provide_roles(machine.home, machine.parts)
             machine.manage("owner", "migrate", "--no-input", "--verbosity", "0", SKIP_CHECKS)
+            # These two need the tables and not the catalogue, so they load their code meanwhile.
+            supervisor.spawn(("web", "worker"))
             machine.manage("system", "bootstrap", SKIP_CHECKS)
         with announce("Start web, worker, clock and watch"):
-            supervisor.start(PRODUCT)
+            supervisor.spawn(("clock", "watch"))
+            supervisor.wait_until_running(PRODUCT)
             wait_for_web(machine.ports)
         yield supervisor
     finally:
@@ -192,6 +195,9 @@ def halt(machine: Machine, supervisor: Supervisor) -> None:
         stop_orphans(machine.home)
     try:
         stop_engines(machine)
+        if supervisor.answers():
+            # Supervisor's own shutdown takes a second for each.
+            supervisor.stop_together(STORES)
     finally:
         _clear(machine.home, supervisor)
 

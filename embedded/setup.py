@@ -7,6 +7,7 @@ everything in place and returns at once; a run that was killed half-way is simpl
 from __future__ import annotations
 
 import argparse
+import compileall
 import os
 import shutil
 import subprocess
@@ -74,6 +75,7 @@ def set_up(purpose: str) -> None:
         provide_virtual_environment(python)
         install_requirements(purpose)
         install_front_end()
+        compile_sources()
 
 
 def find_python() -> Path:
@@ -180,6 +182,15 @@ def install_front_end() -> None:
     argv = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"]
     run(argv, purpose="Installing the front-end files", cwd=CHECKOUT)
     write_whole(stamp, digest(lock.read_bytes()))
+
+
+def compile_sources() -> None:
+    """Compile what has changed of our code, as pip does for a wheel's.
+
+    Container images often tell Python to write no bytecode, and then each of our processes would compile it again.
+    """
+    for package in ("billing", "common", "config", "console", "embedded", "examples", "provisioning", "tenants"):
+        compileall.compile_dir(CHECKOUT / package, quiet=2)
 
 
 def is_current(stamp: Path, lock: Path) -> bool:

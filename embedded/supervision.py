@@ -205,13 +205,21 @@ class Supervisor:
         return True
 
     def start(self, names: Sequence[str]) -> None:
-        """Start programs and return when each has stayed up for a second.
+        """Start programs and wait until they run. Raises as `wait_until_running`."""
+        self.spawn(names)
+        self.wait_until_running(names)
+
+    def spawn(self, names: Sequence[str]) -> None:
+        """Start programs and return at once."""
+        for name in names:
+            self._call("startProcess", name, False)
+
+    def wait_until_running(self, names: Sequence[str]) -> None:
+        """Return when each program has stayed up for a second.
 
         Raises:
             SetupError: one did not; the end of its log is quoted.
         """
-        for name in names:
-            self._call("startProcess", name, False)
         deadline = time.monotonic() + ANSWER_SECONDS
         while (states := self.states()) and any(states[name] != "RUNNING" for name in names):
             failed = [name for name in names if states[name] in ("FATAL", "EXITED", "BACKOFF")]
