@@ -363,8 +363,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_EDGE_REST_PORT
@@ -480,8 +478,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_EDGE_REST_PORT
@@ -720,8 +716,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_EDGE_REST_PORT
@@ -825,8 +819,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_EDGE_REST_PORT
@@ -1062,8 +1054,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_EDGE_REST_PORT
@@ -1155,8 +1145,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_EDGE_REST_PORT
@@ -1373,8 +1361,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_EDGE_REST_PORT
@@ -1471,8 +1457,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_EDGE_REST_PORT
@@ -1561,7 +1545,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: migration-b95d1ad367
+  name: migration-419f443128
   namespace: flowplane
   labels:
     app.kubernetes.io/name: flowplane
@@ -1661,8 +1645,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_EDGE_REST_PORT
@@ -1754,8 +1736,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_EDGE_REST_PORT

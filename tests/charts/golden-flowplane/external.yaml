@@ -447,8 +447,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -548,8 +546,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -755,8 +751,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -844,8 +838,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -1048,8 +1040,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -1137,8 +1127,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -1337,8 +1325,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         volumeMounts:
@@ -1427,8 +1413,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         ports:
@@ -1513,7 +1497,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: migration-a2342e21d8
+  name: migration-93f06c7af4
   namespace: flowplane
   labels:
     app.kubernetes.io/name: flowplane
@@ -1603,8 +1587,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         volumeMounts:
@@ -1692,8 +1674,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         volumeMounts:

@@ -108,8 +108,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -214,8 +212,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -430,8 +426,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -524,8 +518,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -737,8 +729,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -831,8 +821,6 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
-        - name: FLOWPLANE_ENGINE_IMAGE
-          value: ''
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
