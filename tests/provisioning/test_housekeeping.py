@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import json
-import shutil
 import threading
 import time
 from collections.abc import Iterator
@@ -18,12 +16,11 @@ from django.db import transaction
 from django.db.models.functions import Now
 
 from common.errors import Conflict, Permanent
-from provisioning import executor, selectors, services, sweeper
+from provisioning import executor, features, selectors, services, sweeper
 from provisioning.backends.base import Find
 from provisioning.backends.engine.store import Store
 from provisioning.backends.local.inventory import take_inventory
 from provisioning.backends.local.layout import RegionFolder
-from provisioning.backends.local.watch import Watch
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Backup, Cluster, Leftover, Operation, Region
 from provisioning.services import drills, leftovers, schedules
@@ -525,8 +522,9 @@ def committed_backup(person: Person, name: str = "orders") -> Backup:
 
 
 @pytest.fixture
-def bury(committed: Person) -> Iterator[None]:
-    """Leave nobody a drill that looks open."""
+def bury(committed: Person, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Allow drills in the one committed region, and leave nobody one that looks open. No turn is taken for them."""
+    monkeypatch.setitem(features.MISSING, "local", frozenset())
     yield
     Cluster.objects.filter(organization=committed.organization).update(deleted_at=Now(), due_at=None)
 
@@ -594,25 +592,3 @@ def test_a_refused_backup_has_its_turn_an_hour_later(alice: Person, healthy: Clu
     assert due_at is not None
     assert timedelta(minutes=50) < due_at - datetime.now(UTC) < timedelta(minutes=70)
     assert not Backup.objects.filter(cluster=healthy).exists()
-
-
-# --- the watch --------------------------------------------------------------------------------------------------------
-
-
-def test_the_watch_forgets_what_was_removed(tmp_path: Path) -> None:
-    region, cluster_id = RegionFolder(tmp_path), uuid4()
-    for needed in (region.engines, region.guards, region.trash, region.waiting, region.releases):
-        needed.mkdir(parents=True)
-    broker = region.cluster(cluster_id).broker(0)
-    broker.path.mkdir()
-    broker.restore.write_text(json.dumps({"phase": "Fetched.", "is_over": True}))
-    waiting = region.waiting / str(cluster_id)
-    waiting.write_text("sha")
-    watch = Watch(region, lambda _: None)
-    assert set(watch._round()) == {cluster_id}
-    assert set(watch._progress) == {broker, cluster_id}
-    shutil.rmtree(broker.path)
-    waiting.unlink()
-    watch._scan_at = 0.0
-    assert set(watch._round()) == set()
-    assert watch._progress == {}

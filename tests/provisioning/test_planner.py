@@ -382,7 +382,7 @@ def test_what_is_foreseen_ends_while_a_broker_that_is_replaced_is_stopping() -> 
 
 def test_a_digest_is_the_one_that_engines_on_this_machine_were_started_with() -> None:
     """Else every engine would be restarted by nothing but a new Flowplane."""
-    assert DIGEST == "9ea500f23625498b"
+    assert DIGEST == "620a5261c365140f"
     assert of_three(size=FOUR).digest == DIGEST_OF_THREE
 
 

@@ -289,6 +289,7 @@ def test_a_node_that_has_no_room_is_said(stage: KubernetesStage, cluster: Desire
     assert not sight.available
 
 
+@pytest.mark.chaos
 def test_an_image_that_a_node_cannot_have_is_said(stage: KubernetesStage, cluster: DesiredCluster) -> None:
     """On the real node, which looks for it: a simulated one runs whatever it is told to."""
     values = {**stage.settings.values, "scheduling": {}, "image": {"pullPolicy": "Never"}}
