@@ -19,7 +19,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from benchmark.figures import Figure, table
-from benchmark.measuring import ROUNDS, run_callers, start_instances, workers
+from benchmark.measuring import PAIRS, ROUNDS, compare_cpu, run_callers, start_instances, workers
 from benchmark.models import ONE_TASK, ORDER, model
 from benchmark.operaton import RunningOperaton, run_orders
 from benchmark.running_node import RunningNode
@@ -65,20 +65,19 @@ def measure_memory(node: RunningNode, _: float) -> list[Figure]:
 
 def measure_waiting(node: RunningNode, seconds: float) -> list[Figure]:
     """Compare the work beside few and many waiting instances, then kill the node."""
-    with node:
-        node.deploy(model("one", ONE_TASK), model("waiting", ("never",)))
-        with workers(node, ONE_TASK, streams=True):
-            start_instances(node, "waiting", FEW_WAITING)
-            beside_few = run_callers(node, "one", 4, seconds)
-            start_instances(node, "waiting", MANY_WAITING - FEW_WAITING)
-            beside_many = run_callers(node, "one", 4, seconds)
+    with node, RunningNode(node.program, node.folder / "baseline") as baseline:
+        for each, count in ((node, MANY_WAITING), (baseline, FEW_WAITING)):
+            each.deploy(model("one", ONE_TASK), model("waiting", ("never",)))
+            start_instances(each, "waiting", count)
+        with workers(node, ONE_TASK, streams=True), workers(baseline, ONE_TASK, streams=True):
+            ratio = compare_cpu(node, baseline, "one", 4, seconds)
         memory = node.memory_mb(with_log_server=False)
         node.kill()
         seconds_until_serving = node.start()
         restored = node.memory_mb(with_log_server=False)
     waiting = f"{MANY_WAITING:,} waiting instances"
     return [
-        Figure(f"CPU beside {waiting}", beside_many.cpu_ms / beside_few.cpu_ms, 1.2, "x", f"against {FEW_WAITING:,}"),
+        Figure(f"CPU beside {waiting}", ratio, 1.2, "x", f"against {FEW_WAITING:,}; {PAIRS} interleaved pairs"),
         Figure(f"memory with {waiting}", memory, 160, "MB", f"RSS of the node alone; {restored:.0f} MB after the kill"),
         Figure("serving again after a kill", seconds_until_serving, 3, "s", "the same instances"),
     ]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import statistics
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
     from benchmark.running_node import RunningNode
 
 ROUNDS = 3
+PAIRS = 9
 WARM_UP_SECONDS = 1
 
 
@@ -50,6 +52,14 @@ def run_callers(node: RunningNode, process_id: str, callers: int, seconds: float
     _read(node, "callers", *options, str(WARM_UP_SECONDS))
     rounds = [_run_round(node, *options, str(seconds)) for _ in range(ROUNDS)]
     return sorted(rounds, key=lambda run: run.rate)[ROUNDS // 2]
+
+
+def compare_cpu(node: RunningNode, baseline: RunningNode, process_id: str, callers: int, seconds: float) -> float:
+    """Return a node's CPU for an instance over the baseline's. They take turns, because a machine's speed drifts."""
+    options = ["--process", process_id, "--callers", str(callers), "--seconds", str(seconds * ROUNDS / PAIRS)]
+    pairs = [(_run_round(node, *options), _run_round(baseline, *options)) for _ in range(PAIRS)]
+    # Means, so that the rounds with a snapshot count.
+    return statistics.mean(one.cpu_ms for one, _ in pairs) / statistics.mean(other.cpu_ms for _, other in pairs)
 
 
 def _run_round(node: RunningNode, *options: str) -> Run:

@@ -36,7 +36,7 @@ async def _answer(_request: Any) -> Any:
     return ANSWER
 
 
-class _Servicer(GatewayServicer):  # type: ignore[misc]  # generated code has no types
+class _Servicer(GatewayServicer):
     async def CreateProcessInstance(self, request: Any, context: Any) -> Any:  # noqa: N802 - the protocol's name
         return await _answer(request)
 
@@ -51,7 +51,7 @@ async def _serve(name: str, folder: Path | None) -> None:
         port = server.port
     else:
         server = grpc.aio.server()
-        add_GatewayServicer_to_server(_Servicer(), server)
+        add_GatewayServicer_to_server(_Servicer(), server)  # type: ignore[abstract] # one call is enough
         if folder is None:
             port = server.add_insecure_port("127.0.0.1:0")
         else:
@@ -83,7 +83,7 @@ async def _call(port: int, folder: Path | None, callers: int, seconds: float) ->
 
     await asyncio.gather(*(call_repeatedly(GatewayStub(channels[each % len(channels)])) for each in range(callers)))
     for channel in channels:
-        await channel.close()
+        await channel.close(None)
     return answered
 
 

@@ -25,7 +25,7 @@ class RunningNode:
 
     def __init__(self, program: list[str], folder: Path) -> None:
         """Run this program, and keep data and credentials in this folder."""
-        self._program = program
+        self.program = program
         self.folder = folder
         self.address = f"localhost:{free_port()}"
         folder.mkdir(parents=True, exist_ok=True)
@@ -43,7 +43,7 @@ class RunningNode:
     def start(self) -> float:
         """Start the node, and return after how many seconds it has answered a client."""
         begun = time.perf_counter()
-        command: list[str | Path] = [*self._program, "--data", self.folder / "data", "--listen", self.address]
+        command: list[str | Path] = [*self.program, "--data", self.folder / "data", "--listen", self.address]
         command += ["--tls-certificate", self.folder / "tls.crt", "--tls-key", self.folder / "tls.key"]
         command += ["--token-keys", self.folder / "keys.json", "--audience", AUDIENCE]
         with (self.folder / "node.log").open("ab") as log:

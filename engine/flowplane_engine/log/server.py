@@ -34,7 +34,8 @@ _STOP_SECONDS: Final = 20.0
 _POLL_SECONDS: Final = 0.003
 _PR_SET_PDEATHSIG: Final = 1
 # Go's collector waits for the heap to double. A smaller step costs little, and keeps the server small at rest.
-_ENVIRONMENT: Final = {"GOGC": "50", "GOMEMLIMIT": "48MiB"}
+# It gets one append at a time, so further threads would only wake each other.
+_ENVIRONMENT: Final = {"GOGC": "50", "GOMEMLIMIT": "48MiB", "GOMAXPROCS": "1"}
 
 # `sync_interval: always` makes the server write to the disk before it acknowledges. `max_file` lifts a limit that would
 # else be three quarters of the free space at start: the disk itself is the limit (`node.disk`).
