@@ -8,7 +8,7 @@ from datetime import timedelta
 from typing import Any
 
 from django.db import transaction
-from django.db.models import BigIntegerField, F
+from django.db.models import BigIntegerField, F, Subquery
 from django.db.models.functions import Cast, Extract, Greatest, Now
 
 from provisioning.models import Cluster, Installation, Leftover, Region
@@ -51,12 +51,15 @@ def beat() -> int:
 
     Notices whether the database's clock has gone back since. Three statements.
     """
-    rows = Installation.objects.filter(pk=1).select_for_update().annotate(now=Now())
+    # The clock may have leapt forwards and back between two beats. Then only a claim has seen its latest time.
+    ahead = Cluster.objects.live().filter(claimed_at__gt=Now()).order_by("-claimed_at").values("claimed_at")
+    latest = Greatest("beat_at", Subquery(ahead[:1]))
+    rows = Installation.objects.filter(pk=1).select_for_update().annotate(now=Now(), latest=latest)
     row = rows.first()
     if row is None:
         Installation.objects.get_or_create(pk=1)
         row = rows.get()
-    back = (row.beat_at or row.now) - row.now
+    back = (row.latest or row.now) - row.now
     if back > LEAP:
         logger.warning("the database's clock has gone back by %s: leases and due times follow it", back)
         _follow(back)

@@ -46,6 +46,12 @@ def worker_frozen_in_its_turn(stack: Stack, cluster_id: str) -> Iterator[None]:
 
         def caught() -> bool | None:
             if not is_at_it("wait_event = 'PgSleep'"):
+                # An engine starts within a few turns. When all of them were missed, the cluster rests for minutes.
+                admin.execute(
+                    "UPDATE provisioning_cluster SET due_at = now() "
+                    "WHERE id = %s AND due_at > now() + interval '1 min'",
+                    [cluster_id],
+                )
                 return None
             os.kill(worker, signal.SIGSTOP)
             time.sleep(2 * SLOW_SECONDS)

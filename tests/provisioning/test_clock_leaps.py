@@ -37,7 +37,7 @@ def seconds_until(row: Cluster, name: str) -> float:
 
 def beat_with_the_last(seconds_from_now: float) -> None:
     """Beat, when the one before was so long from now."""
-    installation.beat()
+    Installation.objects.get_or_create(pk=1)
     Installation.objects.update(beat_at=Now() + timedelta(seconds=seconds_from_now))
     installation.beat()
 
@@ -52,10 +52,17 @@ def test_a_clock_that_has_gone_back_is_followed_once(held: Cluster) -> None:
     assert Cluster.objects.values(*seconds).get(pk=held.pk) == before
 
 
+@pytest.mark.parametrize("last_beat", [-10, 1800])
+def test_a_clock_that_leaps_forwards_and_back_between_two_beats_is_followed(held: Cluster, last_beat: float) -> None:
+    beat_with_the_last(last_beat)
+    assert seconds_until(held, "lease_expires_at") == pytest.approx(20, abs=10)
+
+
 @pytest.mark.parametrize("seconds", [-10.0, -3600.0, 30.0])
 def test_a_clock_that_goes_on_leaps_forwards_or_is_set_right_by_a_little_changes_no_cluster(
     held: Cluster, seconds: float
 ) -> None:
+    Cluster.objects.filter(pk=held.pk).update(claimed_at=Now() + timedelta(seconds=seconds))
     beat_with_the_last(seconds)
     assert seconds_until(held, "due_at") == pytest.approx(3620, abs=10)
 
