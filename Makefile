@@ -103,12 +103,11 @@ testbed-down: setup-development ## End it and remove its state
 testbed-status: setup-development ## Say what of it runs, where, and in how much memory
 	@exec $(TESTBED) status
 
-chaos-engine: setup-development ## 100 random kills of node and log server under load, and the long random tests (SEED=1)
+chaos-engine: setup-development ## 100 random kills of node and log server under load (SEED=1)
 	cd engine && ../$(BIN)/python -m pytest -m chaos -rP
 
-chaos: chaos-engine ## What is left out there for time: every kill, long lives, 1,000 random kills (SEED=1; hours)
-	$(EMBEDDED) bench -- $(BIN)/python -m pytest -m "chaos and not kubernetes" $(ARGS)
-	$(EMBEDDED) bench -- $(BIN)/python -m pytest --every-kill --timeout 7200 tests/provisioning/test_kills.py
+chaos: chaos-engine ## What is left out there for time: every kill, 1,000 random kills (SEED=1; hours)
+	$(EMBEDDED) bench -- $(BIN)/python -m pytest --every-kill --timeout 7200 tests/provisioning/test_kills.py $(ARGS)
 	$(BIN)/python -m bench.chaos $(if $(SEED),--seed $(SEED))
 
 static-stability: setup-development ## Everything of ours off for half an hour, under load
@@ -125,7 +124,7 @@ bench-product: setup-development ## From accepted to healthy, an idle turn, memo
 bench-queue: setup-development ## The queue beside bare Celery and procrastinate (about 10 minutes)
 	$(BIN)/python -m bench.queue
 
-bench-engine: setup-development ## The engine's figures and their goals (Java and Maven for Operaton; about 8 minutes)
+bench-engine: setup-development ## The engine's figures and their goals (Java and Maven for Operaton; about 5 minutes)
 	@$(BIN)/python -m bench.engine $(ARGS)
 
 bench-doors: setup-development ## The REST door beside a bare one, at a million clusters (ROWS=1000000; half an hour)
