@@ -214,8 +214,13 @@ def stop_engines(machine: Machine) -> None:
             argv = [str(VENV / "bin" / "python"), "-m", "provisioning.backends.local.stop_all", str(folder)]
             run(argv, purpose="Stopping the engines", cwd=CHECKOUT)
     finally:
-        nodes = [process for process in processes_inside(region) if "flowplane_engine" in process.command]
-        stop(nodes, lambda process: runs_inside(process, region))
+        left = [process for process in processes_inside(region) if _is_of_our_engine(process)]
+        stop(left, lambda process: runs_inside(process, region))
+
+
+def _is_of_our_engine(process: Process) -> bool:
+    """Tell whether this is a node, or a log server, which may outlive its node for a moment."""
+    return any(word == "flowplane_engine" or word.endswith("/nats-server") for word in process.command)
 
 
 def _end_holder(home: Home) -> None:

@@ -136,10 +136,15 @@ def test_the_demo_resumes_its_cluster_and_leaves_an_engine_of_a_former_release_r
     folder.mkdir()
     (folder / "card.json").write_text('{"release": "8.5.8"}')
 
-    with subprocess.Popen(["cat"], cwd=folder, stdin=subprocess.PIPE) as former:
+    ours = folder.with_name(login["cluster_id"])
+    with (
+        subprocess.Popen(["cat"], cwd=folder, stdin=subprocess.PIPE) as former,
+        subprocess.Popen(["bin/nats-server"], executable="cat", cwd=ours, stdin=subprocess.PIPE) as stray_log_server,
+    ):
         status, said = laptop.finish("demo", "--once")
         assert status == 0, said
         assert "Ship the order that the last demo left waiting" in said
+        assert stray_log_server.poll() is not None
         assert former.poll() is None
         laptop.finish("down")
         assert former.poll() is not None
