@@ -10,6 +10,9 @@ TESTBED := $(BIN)/python -m testbed
 UV_COMPILE := $(BIN)/uv pip compile --quiet --universal --generate-hashes --python-version 3.11 --no-header \
 	--no-emit-index-url --no-emit-find-links
 
+# Container images often set this, and then every run of pytest compiles all tests again.
+unexport PYTHONDONTWRITEBYTECODE
+
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup setup-development setup-bench check test screenshots bench
 .PHONY: engine engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
@@ -75,7 +78,7 @@ test-here: setup-development
 
 # With FLOWPLANE_TEST_KUBECONFIG set, on that cluster instead of one of our own.
 test-kubernetes: setup-development ## The tests on a Kubernetes of our own, with simulated pods, as root
-	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around --tier simulated -- )$(EMBEDDED) bench -- \
+	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around -- )$(EMBEDDED) bench -- \
 		$(BIN)/python -m pytest -m "kubernetes and not chaos" $(ARGS)
 
 test-kubernetes-long: setup-development ## What takes too long for those: the product in pods (half an hour)

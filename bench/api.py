@@ -36,8 +36,9 @@ from embedded.database import SUPERUSER
 from embedded.environment import Ports
 from embedded.errors import SetupError
 from embedded.processes import end_session
+from embedded.scratch import free_port
 from embedded.setup import CHECKOUT, VENV
-from embedded.testbench import Testbench, free_port
+from embedded.testbench import Testbench
 
 ROWS, PAIRS = 1_000_000, 9
 CONNECTIONS = 4

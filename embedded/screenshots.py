@@ -11,7 +11,6 @@ import contextlib
 import os
 import re
 import shutil
-import socket
 import sys
 import tempfile
 from dataclasses import dataclass, field
@@ -21,11 +20,9 @@ from uuid import uuid4
 
 from playwright.sync_api import expect, sync_playwright
 
-from embedded.accounts import service_account
-from embedded.environment import Ports
 from embedded.errors import SetupError
-from embedded.home import Home, locate, purge
 from embedded.machine import furnish, running
+from embedded.scratch import free_ports, temporary_home
 from embedded.setup import CHECKOUT
 
 if TYPE_CHECKING:
@@ -213,24 +210,10 @@ def take_pictures(public_url: str, folder: Path) -> None:
 @contextlib.contextmanager
 def product() -> Iterator[str]:
     """A product of our own with an empty home, gone afterwards; its address."""
-    # Not the user's folder for temporary files: the service user must pass through.
-    with tempfile.TemporaryDirectory(prefix="flowplane-pictures-", dir="/tmp") as name:
-        folder = Path(name)
-        folder.chmod(0o755)
-        home = Home(folder / "home", locate().cache, service_account())
-        machine = furnish(home, Ports(_free_port(), _free_port()))
-        try:
-            with running(machine, lambda title: contextlib.nullcontext(print(title))):
-                yield machine.ports.public_url
-        finally:
-            purge(home)
-
-
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port
+    with temporary_home() as home:
+        machine = furnish(home, free_ports())
+        with running(machine, lambda title: contextlib.nullcontext(print(title))):
+            yield machine.ports.public_url
 
 
 def main() -> int:

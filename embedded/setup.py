@@ -189,7 +189,8 @@ def compile_sources() -> None:
 
     Container images often tell Python to write no bytecode, and then each of our processes would compile it again.
     """
-    for package in ("billing", "common", "config", "console", "embedded", "examples", "provisioning", "tenants"):
+    apps = ("billing", "common", "config", "console", "provisioning", "tenants")
+    for package in (*apps, "embedded", "engine/flowplane_engine", "examples", "testbed"):
         compileall.compile_dir(CHECKOUT / package, quiet=2)
 
 

@@ -5,12 +5,13 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
-import socket
 import subprocess
 import tempfile
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
+
+import psycopg
 
 from embedded import broker, certificates, database, keyring, parts, store
 from embedded.accounts import service_account
@@ -25,12 +26,16 @@ from embedded.errors import SetupError
 from embedded.files import alone
 from embedded.home import Home, locate, prepare
 from embedded.processes import end_session, identity, passed_on, processes_inside, run, runs_inside, stop, uninterrupted
+from embedded.scratch import engine_ports, free_port
 from embedded.setup import CHECKOUT, VENV
+from embedded.supervision import SKIP_CHECKS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
 PREFIX = "flowplane-test-"
+# Names the copies of the database and of the regions' folder that `reset` goes back to.
+PRISTINE = "pristine"
 
 
 class Testbench:
@@ -74,8 +79,17 @@ class Testbench:
         self._manage("owner", "migrate", "--no-input", "--verbosity", "0")
         self._manage("system", "bootstrap")
 
+    def start_for_tests(self) -> dict[str, str]:
+        """Start and migrate, keep copies for `reset`, and return the environment of a process that runs tests."""
+        self.start()
+        self.migrate()
+        with psycopg.connect(database.superuser_address(self.home), autocommit=True) as connection:
+            connection.execute(f"CREATE DATABASE {PRISTINE} TEMPLATE flowplane")
+        shutil.copytree(self.home.region, self.home.root / PRISTINE)
+        return {**self.environment("app"), "FLOWPLANE_ENGINE_PORTS": engine_ports()}
+
     def _manage(self, role: str, *arguments: str) -> None:
-        argv = [str(VENV / "bin" / "python"), "manage.py", *arguments]
+        argv = [str(VENV / "bin" / "python"), "manage.py", *arguments, SKIP_CHECKS]
         run(argv, purpose=f"`manage.py {arguments[0]}` on the test database", cwd=CHECKOUT, env=self.environment(role))
 
     def restart_database(self) -> None:
@@ -131,20 +145,29 @@ class Testbench:
         self._children.append(child)
 
 
-def free_port() -> int:
-    """Return a port that is free now; somebody may still take it."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
+def reset(home: Home) -> None:
+    """Put a bench's database and regions back as `start_for_tests` left them. Every open connection breaks.
+
+    Raises:
+        SetupError: this is not the home of such a bench; nothing is changed.
+    """
+    if not (home.root / PRISTINE).is_dir():
+        raise SetupError(f"{home.root} is not a test bench: run tests by `make test`.")
+    with psycopg.connect(database.superuser_address(home), autocommit=True) as connection:
+        connection.execute("DROP DATABASE flowplane WITH (FORCE)")
+        connection.execute(f"CREATE DATABASE flowplane TEMPLATE {PRISTINE} OWNER flowplane_owner STRATEGY FILE_COPY")
+        # A copy has all rights of config/sql/roles.sql but those on the database itself.
+        connection.execute("REVOKE ALL ON DATABASE flowplane FROM PUBLIC")
+        connection.execute("GRANT CONNECT ON DATABASE flowplane TO flowplane_app, flowplane_system")
+    _remove(home.region)
+    shutil.copytree(home.root / PRISTINE, home.region)
 
 
 def run_on_bench(command: Sequence[str]) -> int:
     """Run a command on a migrated bench, as the web process's database role; return its exit status."""
     bench = Testbench()
     try:
-        bench.start()
-        bench.migrate()
-        variables = bench.environment("app")
+        variables = bench.start_for_tests()
         if given := os.environ.get(TEST_KUBECONFIG):
             variables[TEST_KUBECONFIG_INSIDE] = given
         with subprocess.Popen(command, cwd=CHECKOUT, env=variables) as child, passed_on(child):

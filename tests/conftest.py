@@ -6,6 +6,7 @@ through one of the clients here runs as `flowplane_app` with nobody in scope, as
 
 from __future__ import annotations
 
+import gc
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
@@ -14,6 +15,7 @@ from typing import Any
 import hypothesis
 import pytest
 from django.conf import settings
+from django.contrib.auth.hashers import PBKDF2PasswordHasher
 from django.core.cache import cache
 from django.db import connection, transaction
 from django.test import Client
@@ -22,6 +24,8 @@ from rest_framework.test import APIClient
 
 from billing.models import Plan
 from billing.plans import STARTING_PLANS
+from embedded import testbench
+from embedded.home import Home, locate
 from provisioning.models import Channel, Release
 from tenants import tokens
 from tenants.auth import ORGANIZATION_KEY
@@ -30,6 +34,8 @@ from tenants.roles import Role
 from tenants.scoping import leave_scope
 from tests.factories import Person, make_credential, make_organization, make_person
 from tests.kubernetes import Kubernetes, marked_cluster
+
+pytest_plugins = ["tests.parallel"]
 
 # The same examples at every run: what failed fails again.
 hypothesis.settings.register_profile("repeatable", derandomize=True, deadline=None, database=None)
@@ -44,12 +50,20 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--off-seconds", type=int, default=30, help="how long everything of ours is switched off")
 
 
-@pytest.fixture(scope="session")
+def pytest_collection_finish() -> None:
+    """Spare the garbage collector the modules and tests, which stay to the end."""
+    gc.collect()
+    gc.freeze()
+
+
+@pytest.fixture(scope="module")
 def django_db_setup(django_db_blocker: DjangoDbBlocker) -> None:
-    """Use the database as it is: `make test` has made and migrated it as its owner, which tests may not be.
+    """Give each file a new copy of the migrated database, so that no file meets rows that another one committed.
 
     Its catalogue gets a second release of the engine, so that there is something to upgrade to.
     """
+    connection.close()
+    testbench.reset(Home(settings.HOME_DIR.parent, locate().cache))
     with django_db_blocker.unblock(), transaction.atomic():
         set_role("flowplane_system")
         offer_later_release()
@@ -80,6 +94,12 @@ def system_role(request: pytest.FixtureRequest) -> None:
 def hurry() -> None:
     """Let a test ask as fast as it can: how much one organization may ask at once is for one test to show."""
     settings.API_REQUESTS = dict.fromkeys(settings.API_REQUESTS, 0)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def cheap_passwords() -> None:
+    """Hash passwords in one round here. The product's own processes in tests/e2e take the full million."""
+    PBKDF2PasswordHasher.iterations = 1
 
 
 @pytest.fixture(autouse=True)

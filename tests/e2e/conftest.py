@@ -11,7 +11,7 @@ from embedded.machine import running
 from tests.e2e.stack import Stack, machine_of_its_own
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def stack() -> Iterator[Stack]:
     """PostgreSQL, Redis, web, worker, clock and watch under their process runner; stopped afterwards, engines too."""
     with (

@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-import itertools
 import os
 import signal
-import socket
 import subprocess
 import sys
-import tempfile
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -21,14 +18,12 @@ import pytest
 import requests
 from pyzeebe.proto import gateway_pb2, gateway_pb2_grpc
 
-from embedded.accounts import service_account
 from embedded.database import superuser_address
 from embedded.doors import Visitor, confirmation_path, wait_for
-from embedded.environment import Ports
 from embedded.errors import SetupError
-from embedded.home import Home, purge
 from embedded.machine import Machine, furnish, wait_for_web
 from embedded.processes import Process, identity
+from embedded.scratch import engine_ports, free_ports, temporary_home
 from embedded.setup import CHECKOUT
 from embedded.supervision import Supervisor
 
@@ -232,33 +227,12 @@ def restarted_by_hand(stack: Stack, engine: int) -> Iterator[int]:
         again.wait(120)
 
 
-def free_port() -> int:
-    """A port of loopback that nobody listens on."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port
-
-
 @contextlib.contextmanager
 def machine_of_its_own() -> Iterator[Machine]:
     """A home that is gone afterwards; whoever starts something in it stops it again."""
-    # Not the user's folder for temporary files: the service user must pass through.
-    folder = Path(tempfile.mkdtemp(prefix="flowplane-stack-", dir="/tmp"))
-    folder.chmod(0o755)
-    home = Home(folder / "home", Path(os.environ["FLOWPLANE_CACHE"]), service_account())
-    # Another stack may run beside this one, and an engine whose port is taken waits for ever.
-    first = 27000 + (os.getpid() + next(_stacks)) % 50 * 100
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("FLOWPLANE_ENGINE_PORTS", f"{first}-{first + 99}")
-        try:
-            yield furnish(home, Ports(free_port(), free_port(), free_port()))
-        finally:
-            purge(home)
-            folder.rmdir()
-
-
-_stacks = itertools.count()
+    with temporary_home() as home, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("FLOWPLANE_ENGINE_PORTS", engine_ports())
+        yield furnish(home, free_ports())
 
 
 def topology(variables: Mapping[str, str], token: str, *, seconds: float = 15.0) -> Any:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
-import tempfile
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -12,6 +10,7 @@ import pytest
 
 from embedded.accounts import service_account
 from embedded.home import Home
+from embedded.scratch import temporary_folder
 from embedded.testbench import Testbench
 
 if TYPE_CHECKING:
@@ -29,10 +28,8 @@ def wait_until(holds: Callable[[], object]) -> None:
 @pytest.fixture
 def folder() -> Iterator[Path]:
     """A short path that the service user can reach; pytest's own are neither."""
-    path = Path(tempfile.mkdtemp(prefix="flowplane-unit-", dir="/tmp")).resolve()
-    path.chmod(0o755)
-    yield path
-    shutil.rmtree(path)
+    with temporary_folder() as path:
+        yield path
 
 
 @pytest.fixture

@@ -15,13 +15,13 @@ from pyrage import x25519
 
 from config.archive import recipients_from, write
 from embedded import keyring
-from embedded.environment import Ports, base_environment, chosen_settings
+from embedded.environment import base_environment, chosen_settings
 from embedded.home import Home, locate, prepare
 from embedded.machine import furnish, held, running, take_down
+from embedded.scratch import free_ports
 from embedded.setup import CHECKOUT
 from embedded.supervision import PRODUCT
 from tests.config.test_archive import exhaust, make_manifest
-from tests.embedded.test_demo import free_ports
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -39,7 +39,7 @@ class Laptop:
 
     def __init__(self, home: Home) -> None:
         self.home = home
-        self.ports = Ports(*free_ports(3))
+        self.ports = free_ports()
 
     def command(self, *words: str | Path) -> tuple[int, str]:
         """`python -m embedded ...`, as make runs it."""

@@ -19,6 +19,7 @@ from embedded.doors import Visitor
 from embedded.environment import base_environment
 from embedded.home import locate
 from embedded.processes import Process, processes, runs_inside
+from embedded.scratch import engine_ports, free_port
 from embedded.setup import CHECKOUT
 from tests.embedded.test_home import modes_of_parents
 
@@ -64,28 +65,19 @@ class Laptop:
 
 @pytest.fixture
 def laptop(folder: Path) -> Iterator[Laptop]:
-    ports = free_ports(3)
     variables = {
         "FLOWPLANE_HOME": str(folder / "home"),
         # Shared with everybody: what is made for it is found by content.
         "FLOWPLANE_CACHE": str(locate().cache),
-        "FLOWPLANE_WEB_PORT": str(ports[0]),
-        "FLOWPLANE_WEB_TLS_PORT": str(ports[1]),
-        "FLOWPLANE_STORE_PORT": str(ports[2]),
-        "FLOWPLANE_ENGINE_PORTS": "28500-28599",
+        "FLOWPLANE_WEB_PORT": str(free_port()),
+        "FLOWPLANE_WEB_TLS_PORT": str(free_port()),
+        "FLOWPLANE_STORE_PORT": str(free_port()),
+        "FLOWPLANE_ENGINE_PORTS": engine_ports(),
     }
     laptop = Laptop(folder, variables)
     yield laptop
     laptop.finish("down", "--purge")
     assert laptop.leftovers() == []
-
-
-def free_ports(count: int) -> list[int]:
-    probes = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [probe.getsockname()[1] for probe in probes]
-    for probe in probes:
-        probe.close()
-    return ports
 
 
 def read_until(running: subprocess.Popen[str], mark: str) -> str:

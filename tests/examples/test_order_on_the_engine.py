@@ -11,15 +11,15 @@ from pathlib import Path
 
 import pytest
 
+from embedded.scratch import free_port
+
 CHECKOUT = Path(__file__).resolve().parents[2]
 
 
 @pytest.fixture
 def node(tmp_path):
     """How to start a node, at the same address and with the same data each time."""
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        address = f"127.0.0.1:{listener.getsockname()[1]}"
+    address = f"127.0.0.1:{free_port()}"
     command = [sys.executable, "-m", "flowplane_engine", "--data", tmp_path / "data", "--listen", address]
     processes = []
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import signal
 import socket
@@ -24,6 +23,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import NameOID
 
+from embedded.scratch import free_port, reserve_ports, temporary_folder
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.local import LocalBackend, LocalSettings, create_region
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
@@ -111,10 +111,14 @@ def make_authority(folder: Path) -> None:
 @pytest.fixture(scope="session")
 def open_folder() -> Iterator[Path]:
     """A folder that the engine user may pass through, unlike pytest's own."""
-    folder = Path(tempfile.mkdtemp(prefix="flowplane-engines-", dir="/tmp")).resolve()
-    folder.chmod(0o755)
-    yield folder
-    shutil.rmtree(folder)
+    with temporary_folder() as folder:
+        yield folder
+
+
+@pytest.fixture(scope="session")
+def region_ports() -> range:
+    """Ports for the regions of this worker's tests, which run one after the other."""
+    return reserve_ports()
 
 
 @pytest.fixture(scope="session")
@@ -159,25 +163,18 @@ def has_termination_in(mask: str, pid: int) -> bool:
     return bool(int(words[words.index(f"{mask}:") + 1], 16) >> (signal.SIGTERM - 1) & 1)
 
 
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
-
-
 def can_connect(port: int) -> bool:
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
 @pytest.fixture
-def stage(open_folder: Path) -> Iterator[LocalStage]:
-    """A region of this test's own; ports depend on the process, for test runs side by side."""
+def stage(open_folder: Path, region_ports: range) -> Iterator[LocalStage]:
+    """A region of this test's own."""
     if not (open_folder / "ca.pem").exists():
         make_authority(open_folder)
     home = Path(tempfile.mkdtemp(prefix="region-", dir=open_folder))
     create_region(home)
-    first_port = 20000 + os.getpid() % 100 * 60
     sleeper = home / "sleeper"
     sleeper.write_text(SLEEPER)
     sleeper.chmod(0o755)
@@ -186,7 +183,7 @@ def stage(open_folder: Path) -> Iterator[LocalStage]:
             region_home=home,
             ca_cert=open_folder / "ca.pem",
             ca_key=open_folder / "ca.key",
-            ports=range(first_port, first_port + 60),
+            ports=region_ports,
             releases={"1.0.0": sleeper},
             memory_budget_mib=10_000,
         )
