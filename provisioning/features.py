@@ -26,8 +26,8 @@ _REFUSALS = {
 # Region.backend -> what does not work there yet. A kind that is not named, such as a region that tests keep in memory,
 # can do everything: what is written for these features stays tested there.
 MISSING: dict[str, frozenset[Feature]] = {
-    "local": frozenset({Feature.BACKUPS, Feature.UPGRADES, Feature.SEVERAL_NODES}),
-    "kubernetes": frozenset(Feature),
+    "local": frozenset({Feature.SEVERAL_NODES}),
+    "kubernetes": frozenset({Feature.SEVERAL_NODES}),
 }
 
 

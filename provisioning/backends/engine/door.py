@@ -1,4 +1,4 @@
-"""The way to one broker's management interface; what it leads through is the backend's matter."""
+"""The way to a node's management interface; what it leads through is the backend's matter."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Answer:
 
 
 class Door(Protocol):
-    """Leads to one broker."""
+    """Leads to one node."""
 
-    def ask(self, method: str, path: str, body: Any = None, *, limits: Limits) -> Answer | None:
-        """Ask the broker at `path` (below its root, without a slash at the beginning); None when nobody answers."""
+    def ask(self, method: str, path: str, *, limits: Limits) -> Answer | None:
+        """Ask the node at `path` (below its root, without a slash at the beginning); None when nobody answers."""

@@ -1,19 +1,17 @@
 """The region's backup store: what lies in it, by cluster and number. Engines write into it by themselves.
 
-An engine lays a partition's part of a backup below `<cluster id>/<partition>/<number>/<broker>/`, with a manifest.
+An engine lays a partition's part of a backup below `<cluster id>/<partition>/<number>/`.
 """
 
 from __future__ import annotations
 
-import json
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import astuple, dataclass, field
+from dataclasses import dataclass, field
 from functools import cached_property
-from hashlib import sha256
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 from uuid import UUID
 
@@ -22,7 +20,6 @@ from urllib3.exceptions import HTTPError
 
 from common.errors import Temporary
 from provisioning.backends.engine.names import parse_id
-from provisioning.backends.engine.origins import rank
 from provisioning.spec import BackupRef
 
 # Most processes never ask the store, and its library is slow to load: it is imported where it is used.
@@ -32,14 +29,10 @@ if TYPE_CHECKING:
     from minio.datatypes import Object
 
 TIMEOUT = urllib3.Timeout(connect=2.0, read=10.0)
-# Within a turn, whose lease is 20 s: the engine is asked for a backup's state (5 s, see `admin`), the store (5 s), the
-# engine's topology (2 s for each broker that hangs), and the engine for the backup (5 s).
+# A store that hangs must not outlast a turn's lease of 20 s.
 TURN_TIMEOUT = urllib3.Timeout(connect=1.0, read=4.0)
-# One call of the backend is to be quick; a backup is some ten objects for each partition.
+# One call of the backend is to be quick.
 MAX_REMOVALS = 500
-MANIFEST = "manifest.json"
-# A manifest names files; one of a megabyte would name ten thousand.
-MAX_MANIFEST_BYTES = 1_000_000
 # Of servers that do not put their refusal into S3's words.
 STATUS = re.compile(r"Response code: (\d+)")
 NOT_THERE = frozenset({"NoSuchBucket", "NoSuchKey"})
@@ -61,26 +54,6 @@ class BackupStore:
     secret_key: str = field(repr=False)
     path_style: bool = True
 
-    @property
-    def fingerprint(self) -> str:
-        """Tells whether a running engine knows this very store; says nothing about the key."""
-        return sha256(repr(astuple(self)).encode()).hexdigest()[:16]
-
-
-@dataclass(frozen=True, slots=True)
-class BackupContent:
-    """What the store says of a complete backup.
-
-    Attributes:
-        size_bytes: how much all of it is.
-        release: the newest that took part in taking it.
-        checkpoints: of each partition, the position of the record that it ends with.
-    """
-
-    size_bytes: int
-    release: str
-    checkpoints: Mapping[int, int]
-
 
 class Store:
     """One S3 bucket. Every method raises `Temporary`, with a sentence, when the store does not do its part."""
@@ -100,19 +73,6 @@ class Store:
         with _answering():
             names = (found.object_name or "" for found in self._list("", is_deep=False))
             return {found for name in names if (found := parse_id(name.rstrip("/"))) is not None}
-
-    def look_into(self, backup: BackupRef) -> BackupContent | None:
-        """Return what is there of a backup, None when it is not there as a whole. A request for each partition, and
-        one for each manifest."""
-        with _answering():
-            objects = list(self._objects(backup))
-            manifests = [self._read(found) for found in objects if (found.object_name or "").endswith(f"/{MANIFEST}")]
-            complete = [one for one in manifests if one["statusCode"] == "completed"]
-            checkpoints = {one["id"]["partitionId"]: one["descriptor"]["checkpointPosition"] for one in complete}
-            if not complete or len(checkpoints) != complete[0]["descriptor"]["numberOfPartitions"]:
-                return None
-            releases = [str(one["descriptor"]["brokerVersion"]) for one in complete]
-            return BackupContent(sum(found.size or 0 for found in objects), max(releases, key=rank), checkpoints)
 
     def remove(self, backup: BackupRef) -> bool:
         """Remove up to `MAX_REMOVALS` objects of a backup; True when none is left."""
@@ -158,14 +118,6 @@ class Store:
     def _list(self, prefix: str, *, is_deep: bool) -> Iterable[Object]:
         found: Iterable[Object] = self._client.list_objects(self._settings.bucket, prefix=prefix, recursive=is_deep)
         return found
-
-    def _read(self, found: Object) -> dict[str, Any]:
-        answer = self._client.get_object(self._settings.bucket, found.object_name or "")
-        try:
-            return dict(json.loads(answer.read(MAX_MANIFEST_BYTES)))
-        finally:
-            answer.close()
-            answer.release_conn()
 
 
 @contextmanager

@@ -10,8 +10,9 @@ from uuid import UUID
 
 from common.errors import Permanent
 from provisioning.backends.base import Find
-from provisioning.backends.engine.store import Store
+from provisioning.backends.engine.store import TURN_TIMEOUT, BackupStore, Store
 from provisioning.backends.local import ending, fence
+from provisioning.backends.local.door import node_of
 from provisioning.backends.local.files import on_disk, read_json, write_json, write_whole
 from provisioning.backends.local.inventory import list_belongings, take_inventory
 from provisioning.backends.local.layout import RegionFolder
@@ -42,7 +43,7 @@ class LocalBackend:
         cluster = self._region.cluster(desired.cluster_id)
         missing = self._explain_missing(desired.release)
         return replace(
-            observe_node(cluster, self._settings.address),
+            observe_node(desired, cluster, self._settings.address),
             exists=cluster.path.exists() or bool(self._region.trash_of(desired.cluster_id)),
             release=ReleaseState.FAILED if missing else ReleaseState.READY,
             release_detail=missing,
@@ -98,17 +99,40 @@ class LocalBackend:
         """See `ClusterBackend`."""
         _refuse()
 
+    @on_disk()
     def back_up(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """See `ClusterBackend`."""
-        _refuse()
+        """See `ClusterBackend`.
 
+        Raises:
+            Permanent: the region has no store.
+            Temporary: the store or the engine does not answer.
+        """
+        assert desired.backup is not None
+        self._require_region()
+        Store(self._require_store(), TURN_TIMEOUT).provide_bucket()
+        cluster = self._region.cluster(desired.cluster_id)
+        with fence.held(cluster, epoch):
+            node_of(cluster).back_up(desired.backup)
+
+    @on_disk()
     def restore(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """See `ClusterBackend`."""
-        _refuse()
+        """See `ClusterBackend`. A node that does not run is started, and fetches the data first. Raises as `start`."""
+        self._require_region()
+        self._require_store()
+        cluster = self._region.cluster(desired.cluster_id)
+        with fence.held(cluster, epoch):
+            if (record := running(cluster)) is not None and not record.has_data(desired.data):
+                node_of(cluster).restore(desired.data)
+        if record is None:
+            self.start(desired, desired.nodes, epoch=epoch)
 
+    @on_disk()
     def let_go(self, desired: DesiredCluster, *, epoch: int) -> None:
         """See `ClusterBackend`."""
-        _refuse()
+        self._require_region()
+        cluster = self._region.cluster(desired.cluster_id)
+        with fence.held(cluster, epoch):
+            node_of(cluster).delete_previous()
 
     @on_disk()
     def delete(self, cluster_id: UUID, *, epoch: int) -> bool:
@@ -137,9 +161,7 @@ class LocalBackend:
             Permanent: the region has no store.
             Temporary: the store does not answer, or refuses.
         """
-        if self._settings.store is None:
-            raise Permanent("The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and what belongs to it.")
-        return Store(self._settings.store).remove(backup)
+        return Store(self._require_store()).remove(backup)
 
     @on_disk()
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
@@ -182,6 +204,11 @@ class LocalBackend:
             "An operator installs it with `make engine-release`, and names its folder in FLOWPLANE_ENGINE_RELEASES."
         )
 
+    def _require_store(self) -> BackupStore:
+        if self._settings.store is None:
+            raise Permanent("The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and what belongs to it.")
+        return self._settings.store
+
     def _require_region(self) -> None:
         if not self._region.engines.is_dir():
             raise RegionUnreachable(
@@ -191,4 +218,4 @@ class LocalBackend:
 
 
 def _refuse() -> NoReturn:
-    raise Permanent("Engines on this machine have one node and one partition each, and no backups yet.")
+    raise Permanent("Engines on this machine have one node and one partition each.")

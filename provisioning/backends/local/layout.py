@@ -50,6 +50,11 @@ class ClusterFolder:
         return self.data / "management.sock"
 
     @property
+    def keeps_previous(self) -> bool:
+        """Whether the node keeps data from before a restore or an upgrade, or a backup that nobody wants any more."""
+        return (self.data / "previous").exists() or (self.data / "fetched").exists()
+
+    @property
     def status(self) -> Path:
         """What the node last answered to the watch."""
         return self.path / "status.json"

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from provisioning.backends.engine.node import DAMAGE, DAMAGED_EXIT, NodeStatus, explain_failed_restore
+from provisioning.backends.local.door import node_of
 from provisioning.backends.local.layout import ClusterFolder
-from provisioning.backends.local.record import EngineRecord
-from provisioning.backends.local.status import NodeStatus, find_status
-from provisioning.spec import Endpoint, ObservedBroker, ObservedCluster
+from provisioning.backends.local.record import EngineRecord, read_exit_status
+from provisioning.backends.local.status import find_status
+from provisioning.spec import DesiredCluster, Endpoint, ObservedBroker, ObservedCluster, Work
 
 
-def observe_node(cluster: ClusterFolder, address: str) -> ObservedCluster:
+def observe_node(desired: DesiredCluster, cluster: ClusterFolder, address: str) -> ObservedCluster:
     """Return what the node tells about its cluster. Clients reach this machine under `address`.
 
     Raises:
@@ -19,18 +21,56 @@ def observe_node(cluster: ClusterFolder, address: str) -> ObservedCluster:
     record = EngineRecord.read(cluster)
     if record is None:
         return ObservedCluster()
-    node = ObservedBroker(0, digest=record.digest, release=record.release)
-    known = ObservedCluster(endpoint=Endpoint(f"{address}:{record.ports.grpc}"), restarts=record.starts)
+    node = ObservedBroker(
+        0, digest=record.digest, release=record.release, has_wished_data=record.has_data(desired.data)
+    )
+    known = ObservedCluster(
+        brokers=(node,),
+        endpoint=Endpoint(f"{address}:{record.ports.grpc}"),
+        restarts=record.starts,
+        keeps_former=cluster.keeps_previous,
+    )
     if not record.is_running():
-        return replace(
-            known, brokers=(node,), last_exit=record.explain_end(cluster), damage=record.explain_damage(cluster)
-        )
+        return _add_end(known, desired, cluster, record)
+    return _add_transfers(_add_status(known, cluster, record), desired, cluster)
+
+
+def _add_end(
+    known: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder, record: EngineRecord
+) -> ObservedCluster:
+    # What it found wrong with other data, or as another release, says nothing about the next start.
+    is_current = record.has_data(desired.data) and record.release == desired.release.version
+    status = read_exit_status(cluster) if is_current else 0
+    failure = explain_failed_restore(status)
+    return replace(
+        known,
+        last_exit=record.explain_end(cluster),
+        damage=DAMAGE if status == DAMAGED_EXIT else "",
+        data=Work.FAILED if failure else Work.DONE,
+        data_detail=failure,
+    )
+
+
+def _add_transfers(known: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder) -> ObservedCluster:
+    """Ask the node how far a restore or a backup is, if one is wished."""
+    if known.broker(0).stopping:
+        return known
+    if not known.broker(0).has_wished_data:
+        work, detail = node_of(cluster).restore_state(desired.data)
+        return replace(known, data=work, data_detail=detail)
+    if desired.backup is not None:
+        work, detail = node_of(cluster).backup_state(desired.backup)
+        return replace(known, backup=work, backup_detail=detail)
+    return known
+
+
+def _add_status(known: ObservedCluster, cluster: ClusterFolder, record: EngineRecord) -> ObservedCluster:
     stopping_seconds = record.stopping_seconds(cluster)
     is_stopping = stopping_seconds is not None
     status, age_seconds = (NodeStatus.STOPPING, 0.0) if is_stopping else find_status(cluster, record.identity)
     is_healthy = status is NodeStatus.SERVING
     node = replace(
-        node,
+        known.broker(0),
         running=True,
         stopping=is_stopping,
         stopping_seconds=stopping_seconds or 0.0,

@@ -7,25 +7,12 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
+from provisioning.backends.engine.node import EXITS, explain_exit, restore_from
 from provisioning.backends.local.files import read_json, tail, write_json
 from provisioning.backends.local.layout import ClusterFolder, Ports
 from provisioning.backends.local.process import Identity, read_boot_id
 from provisioning.errors import RegionUnreachable
-from provisioning.spec import is_managed
-
-# The codes that end a node's last line. Nothing else of its output is ever repeated: it may hold workflow data.
-DAMAGED = b"[data_damaged]"
-CAUSES = (
-    (DAMAGED, "its data is damaged"),
-    (b"[newer_format]", "a later release wrote its data"),
-    (b"[disk_full]", "the disk was full"),
-    (b"[address_not_available]", "its port was taken"),
-    (b"[folder_in_use]", "another process uses its data"),
-    (b"[folder_not_writable]", "it cannot write to its folder"),
-    (b"[invalid_setting]", "its certificate or the region's token keys cannot be used"),
-    (b"[log_server_failed]", "its log server could not be started"),
-    (b"MemoryError", "it ran out of memory"),
-)
+from provisioning.spec import DesiredData, is_managed
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +25,8 @@ class EngineRecord:
     ports: Ports
     starts: int
     last_exit: str
+    data_epoch: int
+    restore_from: str
 
     @classmethod
     def read(cls, cluster: ClusterFolder) -> EngineRecord | None:
@@ -58,6 +47,8 @@ class EngineRecord:
                 Ports(int(record["ports"])),
                 int(record["starts"]),
                 str(record["last_exit"]),
+                int(record.get("data_epoch", 0)),
+                str(record.get("restore_from", "")),
             )
         except (KeyError, TypeError, ValueError) as error:
             raise RegionUnreachable(
@@ -85,15 +76,23 @@ class EngineRecord:
             return self.last_exit
         if self.identity.boot_id != read_boot_id():
             return "The engine ended because the machine was restarted."
-        words = tail(cluster.console)
-        cause = next((cause for mark, cause in CAUSES if mark in words), "its process was killed, or gave up")
-        return f"The engine ended without being told to: {cause}."
+        other = (
+            "it ran out of memory" if b"MemoryError" in tail(cluster.console) else "its process was killed, or gave up"
+        )
+        return f"The engine ended without being told to: {explain_exit(read_exit_status(cluster)) or other}."
 
-    def explain_damage(self, cluster: ClusterFolder) -> str:
-        """Return a sentence if this process, which runs no more, could not read its data; else ""."""
-        if DAMAGED not in tail(cluster.console):
-            return ""
-        return "The engine cannot read its data: files of it are damaged on the region's disk."
+    def has_data(self, data: DesiredData) -> bool:
+        """Whether it was started on this data."""
+        return (self.data_epoch, self.restore_from) == (data.epoch, restore_from(data))
+
+
+def read_exit_status(cluster: ClusterFolder) -> int:
+    """Return why a node could not run, 0 when it does not say. We are not its parent, so only its last line tells.
+
+    Nothing else of its output is ever repeated: it may hold workflow data.
+    """
+    words = tail(cluster.console)
+    return next((status for status, (code, _) in EXITS.items() if f"[{code}]".encode() in words), 0)
 
 
 def running(cluster: ClusterFolder) -> EngineRecord | None:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from common.errors import Permanent
+from provisioning.backends.engine.node import restore_from
 from provisioning.backends.engine.tls import load_authority
 from provisioning.backends.local import admission
 from provisioning.backends.local.files import DISK_ERRORS, exclusive, read_json, write_json
@@ -119,7 +120,7 @@ class Start:
         )
 
     def _environment(self, ports: Ports) -> dict[str, str]:
-        """Return the node's whole environment: it inherits nothing, and so none of our secrets."""
+        """Return the node's whole environment: it inherits nothing, and so no secret of ours but the store's key."""
         files = KeyPairFiles(self.cluster.tls)
         settings = {
             "DATA": self.cluster.data,
@@ -131,7 +132,19 @@ class Start:
             "TOKEN_KEYS": self.region.keys,
             "MEMORY_LIMIT": self.desired.size.memory_mib,
             "AUDIENCE": self.desired.audience,
+            "DATA_EPOCH": self.desired.data.epoch,
+            "RESTORE_FROM": restore_from(self.desired.data),
         }
+        if (store := self.settings.store) is not None:
+            settings |= {
+                "BACKUP_ENDPOINT": store.endpoint,
+                "BACKUP_REGION": store.region,
+                "BACKUP_BUCKET": store.bucket,
+                "BACKUP_ADDRESSING": "path" if store.path_style else "host",
+                "BACKUP_PREFIX": self.desired.cluster_id,
+                "BACKUP_ACCESS_KEY": store.access_key,
+                "BACKUP_SECRET_KEY": store.secret_key,
+            }
         return {"LANG": "C.UTF-8", **{f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in settings.items()}}
 
     def _record(self, ports: Ports) -> dict[str, Any]:
@@ -140,6 +153,8 @@ class Start:
         return {
             "digest": self.desired.digest,
             "release": self.desired.release.version,
+            "data_epoch": self.desired.data.epoch,
+            "restore_from": restore_from(self.desired.data),
             "epoch": self.epoch,
             "ports": ports.first,
             "memory_mib": self.desired.size.memory_mib,

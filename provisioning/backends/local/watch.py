@@ -10,10 +10,12 @@ from dataclasses import dataclass, field
 from select import POLLIN, poll
 from uuid import UUID
 
+from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.local.door import node_of
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.process import Identity
 from provisioning.backends.local.record import EngineRecord, is_left_alone
-from provisioning.backends.local.status import NodeStatus, ask_status, save_status
+from provisioning.backends.local.status import save_status
 from provisioning.errors import RegionUnreachable
 
 SCAN_SECONDS = 1.0
@@ -37,7 +39,7 @@ class _Node:
 
     def refresh_status(self) -> bool:
         """Ask the node, and return whether its status has changed."""
-        before, self.status = self.status, ask_status(self.cluster)
+        before, self.status = self.status, node_of(self.cluster).status()
         save_status(self.cluster, self.process, self.status)
         now = time.monotonic()
         is_awaited = self.status is not NodeStatus.SERVING and now - self.found_at < NEW_FOR_SECONDS

@@ -99,4 +99,3 @@ def test_backups_of_which_nothing_else_is_left_are_in_the_inventory_and_a_silent
 def test_the_stores_keys_are_in_no_representation(stage: LocalStage, backup_store: BackupStore) -> None:
     settings = replace(stage.settings, store=backup_store)
     assert backup_store.secret_key not in repr(settings)
-    assert backup_store.secret_key not in backup_store.fingerprint

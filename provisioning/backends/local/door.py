@@ -1,0 +1,53 @@
+"""The way to the management interface of a node on this machine: a Unix socket in its data folder."""
+
+from __future__ import annotations
+
+import os
+import socket
+from contextlib import closing
+from dataclasses import dataclass
+from http.client import HTTPConnection, HTTPException
+from pathlib import Path
+
+from provisioning.backends.engine.door import Answer, Limits
+from provisioning.backends.engine.node import Node
+from provisioning.backends.local.layout import ClusterFolder
+
+MAX_ANSWER_BYTES = 64 * 1024
+
+
+def node_of(cluster: ClusterFolder) -> Node:
+    """Return a cluster's node, whether it runs or not."""
+    return Node(_SocketDoor(cluster.management_socket))
+
+
+@dataclass(frozen=True, slots=True)
+class _SocketDoor:
+    path: Path
+
+    def ask(self, method: str, path: str, *, limits: Limits) -> Answer | None:
+        try:
+            with closing(_Connection(self.path, limits.read)) as connection:
+                connection.request(method, f"/{path}")
+                answer = connection.getresponse()
+                return Answer(answer.status, answer.read(MAX_ANSWER_BYTES))
+        except (OSError, HTTPException):
+            return None
+
+
+class _Connection(HTTPConnection):
+    """HTTP over a Unix socket."""
+
+    def __init__(self, path: Path, seconds: float) -> None:
+        super().__init__("localhost", timeout=seconds)
+        self._path = path
+
+    def connect(self) -> None:
+        """Reach the socket through its open folder: its own path may have more than the 107 bytes allowed."""
+        folder = os.open(self._path.parent, os.O_PATH | os.O_DIRECTORY)
+        try:
+            self.sock = socket.socket(socket.AF_UNIX)
+            self.sock.settimeout(self.timeout)
+            self.sock.connect(f"/proc/self/fd/{folder}/{self._path.name}")
+        finally:
+            os.close(folder)
