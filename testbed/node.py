@@ -15,7 +15,7 @@ from testbed.plane import POD_NETWORK, words
 from testbed.steps import step, wait_until
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
     from pathlib import Path
 
     from testbed.bed import Bed
@@ -76,12 +76,12 @@ disabled_plugins = {unused}
 """
 
 
-def start(bed: Bed, plane: Plane, archive: Path) -> None:
+def start(bed: Bed, plane: Plane, archives: Sequence[Path]) -> None:
     """Start the node and return when pods run, names resolve and the edge answers. About 15 s."""
     with step("containerd answers"):
         _start_containerd(plane)
     with step("images imported"):
-        import_images(plane, archive)
+        import_images(plane, archives)
     with step("node ready"):
         _start_kubelet(bed, plane)
         _start_kube_proxy(plane)
@@ -125,12 +125,15 @@ def _ctr_answers(plane: Plane) -> bool:
     return plane.containerd_socket.is_socket() and "Server" in _ctr(plane, "version")
 
 
-def import_images(plane: Plane, archive: Path) -> None:
+def import_images(plane: Plane, archives: Sequence[Path]) -> None:
     """Before the kubelet starts: a pod whose image is missing waits longer each time it looks."""
-    mark = plane.folder / "containerd" / f"imported-{archive.parent.name}"
-    if not mark.exists():
-        _ctr(plane, "--namespace", "k8s.io", "images", "import", "--local", str(archive))
-        mark.touch()
+    for archive in archives:
+        # One mark for each kind: another version takes over the images' names, so an earlier one is imported again.
+        kind, _, version = archive.parent.name.rpartition("-")
+        mark = plane.folder / "containerd" / f"imported-{kind}"
+        if not mark.exists() or mark.read_text() != version:
+            _ctr(plane, "--namespace", "k8s.io", "images", "import", "--local", str(archive))
+            mark.write_text(version)
 
 
 def _ctr(plane: Plane, *arguments: str) -> str:

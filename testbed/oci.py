@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
+ARCHIVE = "images.oci.tar"
 LAYER = "application/vnd.oci.image.layer.v1.tar"
 CONFIG = "application/vnd.oci.image.config.v1+json"
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
@@ -52,22 +53,13 @@ class Image:
         }
 
 
-def write_layer(
-    target: Path, contents: Iterable[tuple[Path, str]], *, folders: Mapping[str, int] | None = None
-) -> Path:
-    """Write a layer of files and trees, each with its place in the image; the same contents give the same bytes.
-
-    `folders` are empty ones, each with the user and group that owns it; all else is root's.
-    """
+def write_layer(target: Path, contents: Iterable[tuple[Path, str]]) -> Path:
+    """Write a layer of files and trees, each with its place in the image; the same contents give the same bytes."""
     with tarfile.open(target, "w", format=tarfile.PAX_FORMAT) as layer:
         for source, place in contents:
             for path in (source, *sorted(source.rglob("*"))):
                 inside = f"{place}/{path.relative_to(source)}" if path != source else place
                 _add(layer, path, inside.lstrip("/"))
-        for place, owner in (folders or {}).items():
-            member = tarfile.TarInfo(place.lstrip("/"))
-            member.type, member.mode, member.uid, member.gid = tarfile.DIRTYPE, 0o775, owner, owner
-            layer.addfile(member)
     return target
 
 
@@ -85,9 +77,9 @@ def _add(layer: tarfile.TarFile, path: Path, place: str) -> None:
         layer.addfile(member, content)
 
 
-def write_archive(target: Path, images: Iterable[Image]) -> None:
-    """Write these images into one archive that containerd imports."""
-    digests: dict[Path, str] = {}
+def write_archive(target: Path, images: Iterable[Image], *, without: Iterable[Path] = ()) -> None:
+    """Write these images into one archive that containerd imports, `without` the layers that it has by then."""
+    digests = {layer: f"sha256:{_hash_file(layer)}" for layer in without}
     manifests = []
     with tarfile.open(target, "w") as archive:
         _put(archive, "oci-layout", json.dumps({"imageLayoutVersion": "1.0.0"}).encode())
@@ -120,10 +112,14 @@ def _put_json(archive: tarfile.TarFile, kind: str, value: Any) -> dict[str, Any]
     return _describe(kind, f"sha256:{sha256}", len(content))
 
 
-def _put_file(archive: tarfile.TarFile, path: Path) -> str:
+def _hash_file(path: Path) -> str:
     with path.open("rb") as content:
-        sha256 = hashlib.file_digest(content, "sha256").hexdigest()
-        content.seek(0)
+        return hashlib.file_digest(content, "sha256").hexdigest()
+
+
+def _put_file(archive: tarfile.TarFile, path: Path) -> str:
+    sha256 = _hash_file(path)
+    with path.open("rb") as content:
         member = tarfile.TarInfo(f"blobs/sha256/{sha256}")
         member.size = path.stat().st_size
         archive.addfile(member, content)

@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import json
 import tarfile
+from hashlib import sha256
 from pathlib import Path
 
 from testbed.oci import Image, write_archive, write_layer
@@ -17,18 +18,16 @@ def tree(folder: Path) -> Path:
 
 def test_the_same_contents_give_the_same_layer(tmp_path: Path) -> None:
     layers = [
-        write_layer(tmp_path / f"{name}.tar", [(tree(tmp_path / name), "/opt/engine")], folders={"/data": 1001})
-        for name in ("one", "two")
+        write_layer(tmp_path / f"{name}.tar", [(tree(tmp_path / name), "/opt/engine")]) for name in ("one", "two")
     ]
     assert layers[0].read_bytes() == layers[1].read_bytes()
 
 
-def test_a_layer_belongs_to_root_but_for_the_folders_that_are_another_s(tmp_path: Path) -> None:
-    layer = write_layer(tmp_path / "layer.tar", [(tree(tmp_path / "tree"), "/opt/engine")], folders={"/data": 1001})
+def test_a_layer_belongs_to_root(tmp_path: Path) -> None:
+    layer = write_layer(tmp_path / "layer.tar", [(tree(tmp_path / "tree"), "/opt/engine")])
     with tarfile.open(layer) as content:
         owners = {member.name: (member.uid, member.mode & 0o777) for member in content}
     assert owners["opt/engine/bin/start"] == (0, 0o755)
-    assert owners["data"] == (1001, 0o775)
     assert "opt/engine/bin/again" in owners
 
 
@@ -47,3 +46,13 @@ def test_images_share_a_layer_and_carry_their_names(tmp_path: Path) -> None:
     ]
     # One layer, and a configuration and a manifest for each.
     assert sum(1 for name in names if name.startswith("blobs/")) == 5
+
+
+def test_an_archive_without_a_layer_describes_the_same_image(tmp_path: Path) -> None:
+    layer = write_layer(tmp_path / "layer.tar", [(tree(tmp_path / "tree"), "/opt")])
+    images = [Image("localhost/one:1", [layer])]
+    write_archive(tmp_path / "whole.tar", images)
+    write_archive(tmp_path / "thin.tar", images, without=[layer])
+    with tarfile.open(tmp_path / "whole.tar") as whole, tarfile.open(tmp_path / "thin.tar") as thin:
+        differing = set(whole.getnames()) ^ set(thin.getnames())
+    assert differing == {f"blobs/sha256/{sha256(layer.read_bytes()).hexdigest()}"}

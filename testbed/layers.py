@@ -1,0 +1,102 @@
+"""The large layers of images, which seldom change: Debian's file systems and the wheels of a lock file."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import sys
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from embedded.processes import run
+from embedded.setup import CHECKOUT, VENV
+from testbed import oci
+from testbed.shelf import keep
+from testbed.steps import step
+
+# Debian bookworm's; trixie's is newer than pyproject.toml allows.
+PYTHON = "3.11"
+NOT_IN_IMAGES = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/var/cache/apt/*", "/var/lib/apt/*")
+APT_SOURCES = (Path("/etc/apt/sources.list"), *sorted(Path("/etc/apt/sources.list.d").glob("*")))
+
+
+def provide_debian(cache: Path, suite: str, packages: str, *hooks: str) -> Path:
+    """Return a layer with these packages, separated by commas. A hook is a shell command that finds it in "$1"."""
+
+    def make(folder: Path) -> None:
+        _make_rootfs(folder / "rootfs.tar", suite, packages, hooks)
+
+    return keep(cache, "rootfs", map(str.encode, (suite, packages, *hooks, *NOT_IN_IMAGES)), make) / "rootfs.tar"
+
+
+def provide_wheels(cache: Path, lock: Path, place: str) -> Path:
+    """Return a layer that has the lock file's wheels installed in the folder `place`."""
+
+    def make(folder: Path) -> None:
+        wheels = folder / "wheels"
+        argv = [str(VENV / "bin" / "uv"), "pip", "install", "--quiet", "--no-deps", "--require-hashes"]
+        argv += ["--only-binary", ":all:", "--python-version", PYTHON, "--python-platform", "x86_64-unknown-linux-gnu"]
+        run([*argv, "--target", wheels, "--requirement", lock], purpose=f"Fetching the wheels of {lock}", cwd=folder)
+        compile_python(wheels)
+        oci.write_layer(folder / "wheels.tar", [(wheels, place)])
+        shutil.rmtree(wheels)
+
+    return keep(cache, "wheels", [lock.read_bytes(), place.encode(), PYTHON.encode()], make) / "wheels.tar"
+
+
+def provide_base(cache: Path, name: str, layers: Sequence[Path]) -> Path:
+    """Return an archive that brings these layers to the node, so that archives of our code can leave them out."""
+
+    def make(folder: Path) -> None:
+        oci.write_archive(folder / oci.ARCHIVE, [oci.Image(f"localhost/{name}:testbed", layers)])
+
+    return keep(cache, name, [*map(bytes, layers), Path(oci.__file__).read_bytes()], make) / oci.ARCHIVE
+
+
+def read_sources(files: Iterable[Path]) -> list[bytes]:
+    """Return the names and contents of the checkout's files, as inputs for `keep`."""
+    return [part for path in files for part in (bytes(path.relative_to(CHECKOUT)), path.read_bytes())]
+
+
+def compile_python(folder: Path) -> None:
+    """Compile beforehand, without a date that the layer would change: nothing can be written in the image."""
+    if f"{sys.version_info.major}.{sys.version_info.minor}" != PYTHON:
+        print(f"    Not compiled, because this is not Python {PYTHON}: processes start more slowly.")
+        return
+    argv = [sys.executable, "-m", "compileall", "-q", "--invalidation-mode", "unchecked-hash", str(folder)]
+    run(argv, purpose="Compiling an image's Python code", cwd=folder)
+
+
+def _make_rootfs(target: Path, suite: str, packages: str, hooks: Sequence[str]) -> None:
+    argv = [
+        "mmdebstrap",
+        "--quiet",
+        "--variant=essential",
+        f"--include={packages}",
+        *(f"--dpkgopt=path-exclude={pattern}" for pattern in NOT_IN_IMAGES),
+        *(f"--customize-hook={hook}" for hook in hooks),
+        "--format=tar",
+        suite,
+        str(target),
+        *_mirror(),
+    ]
+    with step(f"made a file system of Debian {suite}"):
+        run(argv, purpose="Making the images' file system", env=_plain_environment())
+
+
+def _mirror() -> list[str]:
+    """Return the Debian mirror that this machine's own apt uses; none leaves the choice to mmdebstrap."""
+    for source in APT_SOURCES:
+        if source.is_file():
+            address = re.search(
+                r"^(?:URIs:|deb(?: \[.*?\])?) *(\S+/debian/?)(?:\s|$)", source.read_text(), re.MULTILINE
+            )
+            if address:
+                return [address[1]]
+    return []
+
+
+def _plain_environment() -> dict[str, str]:
+    # perl complains at length about a language that the new file system lacks.
+    return {**os.environ, "LC_ALL": "C.UTF-8"}
