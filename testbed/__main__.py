@@ -75,8 +75,10 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def _build(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
-    programs, archive = _provide()
-    print(f"programs: {programs.folder}\nimages:   {archive}\ndefinitions: {definitions.provide(locate().cache)}")
+    programs, archives = _provide()
+    print(f"programs: {programs.folder}")
+    print("images:", *archives)
+    print(f"definitions: {definitions.provide(locate().cache)}")
     return 0
 
 
@@ -85,7 +87,7 @@ def _tidy(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
     return 0
 
 
-def _provide() -> tuple[Programs, Path]:
+def _provide() -> tuple[Programs, list[Path]]:
     """Return the programs and the images of a real node."""
     cache = locate().cache
     cache.mkdir(parents=True, exist_ok=True)
@@ -121,11 +123,11 @@ def _up(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
 
 def _product(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
     # Made outside, where packages and wheels can be had; brought in from inside.
-    archive = product.provide(locate().cache, build.provide(locate().cache))
+    archives = product.provide(locate().cache, build.provide(locate().cache))
     if not bed.is_inside():
         return _inside(bed, given)
     with step("the product's images imported"):
-        node.import_images(_named(bed, plane.DEFAULT_NAME), archive)
+        node.import_images(_named(bed, plane.DEFAULT_NAME), archives)
     return 0
 
 

@@ -7,7 +7,6 @@ changed in a copy while we build, and the copy is thrown away.
 from __future__ import annotations
 
 import json
-import os
 import re
 import shutil
 import tempfile
@@ -15,10 +14,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from embedded.errors import SetupError
-from embedded.processes import run
 from embedded.setup import Tool, find_python, provide_tools
 from testbed.shelf import files_below, keep
 from testbed.steps import step
+from testbed.toolchain import run_go
 
 BOX = Path(__file__).resolve().parent / "box"
 # Only the program that is compiled for a real node has these.
@@ -43,7 +42,6 @@ QUEUE = re.compile(
 QUEUE_PLACES = 2
 CNI_FOLDER = Path("/usr/lib/cni")
 TOOLS = (
-    Tool("go", ("golang-go",), "compiles Kubernetes"),
     Tool("nft", ("nftables",), "shows what a testbed leaves behind"),
     Tool("ip", ("iproute2",), "makes the testbed's network"),
     Tool("openssl", ("openssl",), "makes certificates"),
@@ -120,7 +118,7 @@ def _build(folder: Path) -> None:
     source = _prepare(folder)
     _build_box(source, folder)
     with step(f"compiled and linked {HELM}"):
-        _go(folder, "install", "-trimpath", "-ldflags", "-s -w", HELM, GOBIN=str(folder))
+        run_go(folder, "install", "-trimpath", "-ldflags", "-s -w", HELM, GOBIN=str(folder))
     stages = _folder_of(source, SIMULATOR) / "kustomize" / "stage"
     (folder / "stages.yaml").write_text("---\n".join((stages / name).read_text() for name in STAGES))
     # For tests and people, under its own name.
@@ -132,14 +130,13 @@ def _build_for_node(folder: Path) -> None:
     source = _prepare(folder)
     _build_box(source, folder, "-tags", "node")
     with step("compiled and linked the container shim"):
-        _go(source, "build", "-trimpath", "-ldflags", "-s -w", "-o", f"{folder}/", SHIM, "./pause")
+        run_go(source, "build", "-trimpath", "-ldflags", "-s -w", "-o", f"{folder}/", SHIM, "./pause")
     (folder / "ctr").symlink_to("box")
     shutil.rmtree(source)
 
 
 def _prepare(folder: Path) -> Path:
     """Return a copy of our module that can be compiled: with the dependency that is changed beside it."""
-    _require_go()
     source = folder / "source"
     shutil.copytree(BOX, source)
     with step("patched the dependencies"):
@@ -151,7 +148,7 @@ def _build_box(source: Path, folder: Path, *flags: str) -> None:
     kubernetes = _version_of(source, "k8s.io/kubernetes")
     with step(f"compiled and linked Kubernetes {kubernetes}"):
         target = ("-o", str(folder / "box"), ".")
-        _go(source, "build", "-trimpath", *flags, "-ldflags", _stamp(kubernetes), *target)
+        run_go(source, "build", "-trimpath", *flags, "-ldflags", _stamp(kubernetes), *target)
 
 
 def tidy() -> None:
@@ -160,7 +157,7 @@ def tidy() -> None:
         source = Path(folder) / "source"
         shutil.copytree(BOX, source)
         _patch_policies(source)
-        _go(source, "mod", "tidy")
+        run_go(source, "mod", "tidy")
         for name in ("go.mod", "go.sum"):
             shutil.copy(source / name, BOX / name)
 
@@ -169,7 +166,7 @@ def _patch_policies(source: Path) -> None:
     """Put a changed copy where go.mod looks for it."""
     version = _version_of(source, POLICIES)
     target = source / "third_party" / "kube-network-policies"
-    downloaded = json.loads(_go(source.parent, "mod", "download", "-json", f"{POLICIES}@{version}"))
+    downloaded = json.loads(run_go(source.parent, "mod", "download", "-json", f"{POLICIES}@{version}"))
     shutil.copytree(downloaded["Dir"], target)
     _open(target)
     package = target / "pkg" / "dataplane"
@@ -205,26 +202,4 @@ def _version_of(source: Path, module: str) -> str:
 
 
 def _folder_of(source: Path, module: str) -> Path:
-    return Path(_go(source, "list", "-m", "-f", "{{.Dir}}", module).strip())
-
-
-def _require_go() -> None:
-    needed = re.search(r"^go (\S+)", (BOX / "go.mod").read_text(), re.MULTILINE)
-    assert needed
-    found = run(["go", "env", "GOVERSION"], purpose="Asking for Go's version", cwd=Path("/")).strip().removeprefix("go")
-    if _numbers(found) < _numbers(needed[1]):
-        raise SetupError(f"Go {needed[1]} or later is needed to build the testbed; {shutil.which('go')} is {found}.")
-
-
-def _numbers(version: str) -> tuple[int, ...]:
-    return tuple(int(number) for number in re.findall(r"\d+", version)[:3])
-
-
-def _go(folder: Path, *arguments: str, **variables: str) -> str:
-    """Run Go, politely: whoever builds is at work on something else meanwhile."""
-    # Static programs run in any image; a checkout's own version control has no say.
-    flags = f"{os.environ.get('GOFLAGS', '')} -buildvcs=false".strip()
-    # The compiler lives for seconds: collecting its garbage less often saves a quarter of its time (docs/testing.md).
-    env = {"GOGC": "400", **os.environ, "CGO_ENABLED": "0", "GOFLAGS": flags, "GOWORK": "off", **variables}
-    purpose = f"`go {' '.join(arguments[:2])}`"
-    return run(["nice", "-n", "10", "go", *arguments], purpose=purpose, cwd=folder, env=env)
+    return Path(run_go(source, "list", "-m", "-f", "{{.Dir}}", module).strip())

@@ -7,13 +7,12 @@ compiles nothing anew. No controller comes with them: that a route leads anywher
 from __future__ import annotations
 
 import json
-import os
 from dataclasses import dataclass
 from pathlib import Path
 
 from embedded.errors import SetupError
-from embedded.processes import run
 from testbed.shelf import keep
+from testbed.toolchain import run_go
 
 
 @dataclass(frozen=True)
@@ -54,9 +53,7 @@ def provide(cache: Path) -> Path:
 def _fetch(folder: Path) -> None:
     for source in SOURCES:
         wanted = f"{source.module}@{source.version}"
-        command = ["go", "mod", "download", "-json", wanted]
-        answer = run(command, purpose=f"Fetching {wanted}", cwd=folder, env={**os.environ, "GOWORK": "off"})
-        found = json.loads(answer)
+        found = json.loads(run_go(folder, "mod", "download", "-json", wanted))
         if found["Sum"] != source.sum:
             raise SetupError(f"{wanted} has the sum {found['Sum']}, and we know {source.sum}.")
         file = Path(found["Dir"], source.file)

@@ -1,6 +1,5 @@
 """Who gets into a running engine: a stock client with its env file, while keys and issuers change."""
 
-import os
 import subprocess
 from uuid import uuid4
 
@@ -9,6 +8,7 @@ import pytest
 from embedded.doors import wait_for
 from embedded.processes import run
 from embedded.setup import CHECKOUT, VENV
+from engine.tests.go_tools import build_go_tool
 from tests.e2e.engine import accepted, refused, until_accepted
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
@@ -27,13 +27,12 @@ def variables(stack):
 
 
 def test_zbctl_needs_nothing_but_the_env_file_either(variables, tmp_path):
-    go = {**os.environ, "GOBIN": str(tmp_path), "GOFLAGS": "-mod=readonly -buildvcs=false"}
-    subprocess.run(["go", "install", "tool"], cwd=CHECKOUT / "engine/tests/clients/zbctl", env=go, check=True)
+    zbctl = build_go_tool(CHECKOUT / "engine/tests/clients/zbctl")
 
     def status(**changed):
         # zbctl keeps its token in the home folder.
         environment = {**variables, "HOME": str(tmp_path / uuid4().hex), **changed}
-        return subprocess.run([tmp_path / "zbctl", "status"], env=environment, capture_output=True, check=False)
+        return subprocess.run([zbctl, "status"], env=environment, capture_output=True, check=False)
 
     assert b"Partition 1 : Leader, Healthy" in status().stdout
     assert status(ZEEBE_TOKEN_AUDIENCE=str(uuid4())).returncode != 0

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from tests.bpmn.build import catch, end, message, process, service_task, start
-from tests.go_tools import install_go_tool
+from tests.go_tools import build_go_tool
 
 # The program is compiled first.
 pytestmark = pytest.mark.timeout(700)
@@ -15,8 +15,8 @@ MODULE = Path(__file__).with_name("zbctl")
 
 
 @pytest.fixture(scope="module")
-def program(tmp_path_factory):
-    return install_go_tool(MODULE, tmp_path_factory.mktemp("zbctl")) / "zbctl"
+def program():
+    return build_go_tool(MODULE)
 
 
 @pytest.fixture

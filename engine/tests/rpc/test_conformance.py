@@ -1,12 +1,12 @@
 """h2spec, the conformance suite for HTTP/2, run whole against the server."""
 
-import os
 import subprocess
 from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
 from flowplane_engine.rpc import CertificateFiles
+from tests.go_tools import build_go_tool
 from tests.rpc.certificates import issue
 from tests.rpc.service import Service
 
@@ -15,14 +15,8 @@ CASES = 146
 
 
 @pytest.fixture(scope="session")
-def h2spec(tmp_path_factory):
-    """The program in the version that go.mod names, compiled the first time (half a minute)."""
-    cache = os.environ.get("FLOWPLANE_CACHE")
-    folder = Path(cache) / "h2spec" if cache else tmp_path_factory.mktemp("h2spec")
-    # Go compares every module with go.sum, and rebuilds nothing that is up to date.
-    environment = {**os.environ, "GOBIN": str(folder), "GOFLAGS": "-mod=readonly -buildvcs=false", "GOWORK": "off"}
-    subprocess.run(["go", "install", "tool"], cwd=MODULE, env=environment, check=True, timeout=600)
-    return folder / "h2spec"
+def h2spec():
+    return build_go_tool(MODULE)
 
 
 @pytest.mark.timeout(700)
