@@ -7,6 +7,15 @@ BIN := .venv/bin
 SETUP := $(PYTHON) -m embedded.setup
 EMBEDDED := $(BIN)/python -m embedded
 TESTBED := $(BIN)/python -m testbed
+PYTEST := $(EMBEDDED) bench -- $(BIN)/python -m pytest
+# With FLOWPLANE_TEST_KUBECONFIG set, tests run on that cluster instead of one of our own.
+PYTEST_ON_KUBERNETES = $(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around -- )$(PYTEST) $(call report,kubernetes)
+# Many tests wait for processes, so there are more workers than cores. A selection runs in one process.
+WORKERS = $(if $(ARGS),0,4)
+# How much of the Kubernetes tests `make test` runs: smoke or changed.
+KUBERNETES = smoke
+REPORTS := build/test-reports
+report = $(if $(ARGS),,--junit-xml "$(CURDIR)/$(REPORTS)/$(1).xml")
 UV_COMPILE := $(BIN)/uv pip compile --quiet --universal --generate-hashes --python-version 3.11 --no-header \
 	--no-emit-index-url --no-emit-find-links
 
@@ -16,6 +25,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup setup-development setup-bench check test screenshots bench
 .PHONY: engine engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
+.PHONY: test-kubernetes-smoke test-kubernetes-changed testbed-build chaos-kills chaos-product
 .PHONY: bench-product bench-queue bench-engine bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines static-stability format lock
 
@@ -60,42 +70,60 @@ check: setup-development ## Format, lint, types, import contracts, missing and u
 	cd engine && ../$(BIN)/mypy
 	PYTHONPATH=engine $(BIN)/lint-imports
 	$(EMBEDDED) detached -- $(BIN)/python -W ignore::RuntimeWarning manage.py makemigrations --check --dry-run
-	$(EMBEDDED) bench -- $(BIN)/python -m pytest --quiet tests/architecture/test_migrations.py
+	$(PYTEST) --quiet tests/architecture/test_migrations.py
 
-# The parts wait more than they work, so they run side by side, and what they print is mixed.
+# The parts run side by side, so what they print is mixed; a summary follows.
 test: setup-development ## The test suite, on real servers and engines (ARGS='-k name': a part of the control plane's)
-	@$(if $(ARGS),echo "Not run: the tests of the engine (make test-engine ARGS=...) and of Kubernetes (make test-kubernetes ARGS=...)."; \
-		exec $(MAKE) test-here,if [ "$$(id -u)" = 0 ]; then \
-		exec $(MAKE) --jobs=2 --keep-going test-here test-engine test-kubernetes; \
-		else echo "Not run: the tests marked kubernetes, which need root (make test-kubernetes)."; \
-		exec $(MAKE) --jobs=2 --keep-going test-here test-engine; fi)
+ifdef ARGS
+	@echo "Not run: the tests of the engine (make test-engine ARGS=...) and of Kubernetes (make test-kubernetes ARGS=...)."
+	@exec $(MAKE) test-here
+else
+	@rm -rf $(REPORTS)
+	@began=$$(date +%s); kubernetes=test-kubernetes-$(KUBERNETES); \
+	[ "$$(id -u)" = 0 ] || { kubernetes=; echo "Not run: the tests marked kubernetes, which need root."; }; \
+	$(MAKE) --jobs=3 --keep-going test-here test-engine $$kubernetes; status=$$?; \
+	$(BIN)/python -m tests.budget "make test" --began $$began --reports $(REPORTS) \
+		--minutes $(if $(filter smoke,$(KUBERNETES)),15,25); \
+	exit $$status
+endif
 
 test-engine: setup-development ## The engine's own tests
-	cd engine && ../$(BIN)/python -m pytest -m "not chaos" $(ARGS)
+	cd engine && ../$(BIN)/python -m pytest -m "not chaos" $(call report,engine) $(ARGS)
 
 test-here: setup-development
-	$(EMBEDDED) bench -- $(BIN)/python -m pytest -m "not chaos and not kubernetes" $(ARGS)
+	$(PYTEST) -m "not chaos and not kubernetes" -n $(WORKERS) $(call report,control-plane) $(ARGS)
 
-# With FLOWPLANE_TEST_KUBECONFIG set, on that cluster instead of one of our own.
-test-kubernetes: setup-development ## The tests on a Kubernetes of our own, with simulated pods, as root
-	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around -- )$(EMBEDDED) bench -- \
-		$(BIN)/python -m pytest -m "kubernetes and not chaos" $(ARGS)
+test-kubernetes: setup-development ## The tests on a Kubernetes of our own, as root
+ifdef ARGS
+	$(PYTEST_ON_KUBERNETES) -m "kubernetes and not chaos" $(ARGS)
+else
+	$(BIN)/python -m tests.kubernetes_tier -- $(PYTEST_ON_KUBERNETES)
+endif
+
+test-kubernetes-smoke: setup-development
+	$(PYTEST_ON_KUBERNETES) -m "kubernetes and smoke" $(ARGS)
+
+test-kubernetes-changed: setup-development
+	$(BIN)/python -m tests.kubernetes_tier --if-changed -- $(PYTEST_ON_KUBERNETES)
 
 test-kubernetes-long: setup-development ## What takes too long for those: the product in pods (half an hour)
-	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around --product -- )$(EMBEDDED) bench -- \
-		$(BIN)/python -m pytest -m "kubernetes and chaos" --ignore tests/provisioning/backends/faults $(ARGS)
+	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around --product -- )$(PYTEST) \
+		-m "kubernetes and chaos" --ignore tests/provisioning/backends/faults $(ARGS)
 
-chaos-k8s: chaos-k8s-simulated ## Faults of regions, deaths at every step, on a Kubernetes of our own (root; 20 minutes)
+chaos-k8s: chaos-k8s-simulated chaos-k8s-engines ## Faults of regions, deaths at every step, on a Kubernetes of our own (root; 20 minutes)
 
 # They end and freeze what their Kubernetes is made of, so it is always one of their own.
-chaos-k8s-simulated: export FLOWPLANE_TEST_KUBECONFIG =
+chaos-k8s-simulated chaos-k8s-engines: export FLOWPLANE_TEST_KUBECONFIG =
 
 chaos-k8s-simulated: setup-development
-	$(TESTBED) around --tier simulated -- $(EMBEDDED) bench -- \
-		$(BIN)/python -m pytest --timeout 1200 tests/provisioning/backends/faults $(ARGS)
+	$(TESTBED) around --tier simulated -- $(PYTEST) \
+		--timeout 1200 tests/provisioning/backends/faults $(ARGS)
 
-chaos-k8s-engines:
-	@echo "chaos-k8s-engines: the engine does not run on Kubernetes yet, so nothing is done."
+chaos-k8s-engines: setup-development
+	$(TESTBED) around --tier node -- $(PYTEST) tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
+
+testbed-build: setup-development
+	$(TESTBED) build
 
 testbed-up: setup-development ## That Kubernetes alone (TIER=control, simulated, node or all)
 	@exec $(TESTBED) up $(TIER)
@@ -109,12 +137,17 @@ testbed-status: setup-development ## Say what of it runs, where, and in how much
 chaos-engine: setup-development ## 100 random kills of node and log server under load (SEED=1)
 	cd engine && ../$(BIN)/python -m pytest -m chaos -rP
 
-chaos: chaos-engine ## What is left out there for time: every kill, 1,000 random kills (SEED=1; hours)
-	$(EMBEDDED) bench -- $(BIN)/python -m pytest --every-kill --timeout 7200 tests/provisioning/test_kills.py $(ARGS)
+chaos: setup-development ## What is left out there for time: every kill, 1,000 random kills (SEED=1; under an hour)
+	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills
+
+chaos-kills: setup-development
+	$(PYTEST) -n 2 --dist worksteal --every-kill --timeout 1800 tests/provisioning/test_kills.py $(ARGS)
+
+chaos-product: setup-development
 	$(BIN)/python -m bench.chaos $(if $(SEED),--seed $(SEED))
 
 static-stability: setup-development ## Everything of ours off for half an hour, under load
-	$(EMBEDDED) bench -- $(BIN)/python -m pytest -s --off-seconds 1800 tests/e2e/test_static_stability.py
+	$(PYTEST) -s --off-seconds 1800 tests/e2e/test_static_stability.py
 
 screenshots: setup-development ## Make the pictures of docs/images anew
 	$(BIN)/python -m embedded.screenshots

@@ -39,10 +39,10 @@ import requests
 from bench.figures import newcomer, nodes_of
 from embedded.accounts import service_account
 from embedded.doors import Visitor
-from embedded.environment import chosen_ports
 from embedded.errors import SetupError
 from embedded.home import Home, locate, purge
 from embedded.machine import Machine, furnish, running
+from embedded.scratch import engine_ports, free_ports
 from embedded.supervision import PRODUCT, STORES, Supervisor
 
 # Far more than a cluster takes that nobody kills.
@@ -239,7 +239,8 @@ def main() -> int:
     folder = Path(tempfile.mkdtemp(prefix="flowplane-chaos-", dir="/tmp"))
     folder.chmod(0o755)
     home = Home(folder / "home", locate().cache, service_account())
-    machine = furnish(home, chosen_ports())
+    os.environ.setdefault("FLOWPLANE_ENGINE_PORTS", engine_ports())
+    machine = furnish(home, free_ports())
     tally, is_clean = Tally(), False
     try:
         with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:

@@ -6,9 +6,14 @@ import subprocess
 import sys
 from pathlib import Path
 
-from embedded.processes import processes_inside
+import pytest
+
+from embedded.errors import SetupError
+from embedded.home import Home, prepare
+from embedded.processes import processes_inside, runs_inside
 from embedded.setup import CHECKOUT
-from embedded.testbench import sweep
+from embedded.testbench import reset, sweep
+from tests.embedded.conftest import wait_until
 
 OWNER = (
     "import os, signal; from embedded.testbench import Testbench; bench = Testbench(); bench.start(); "
@@ -23,8 +28,17 @@ def test_a_bench_whose_owner_was_killed_is_swept_with_its_servers() -> None:
         folder = Path(owner.stdout.readline().strip())
         sweep()
         assert processes_inside(folder), "a living owner's bench was swept"
+        servers = processes_inside(folder)
+        assert any(server.leads_session for server in servers), "they would end with their owner"
         owner.send_signal(signal.SIGKILL)
-    assert processes_inside(folder)
     sweep()
-    assert not processes_inside(folder)
-    assert not folder.exists()
+    # Every new bench sweeps, so another worker may be at it.
+    wait_until(lambda: not folder.exists())
+    assert not any(runs_inside(server, folder) for server in servers)
+
+
+def test_only_a_bench_is_reset(home: Home) -> None:
+    prepare(home)
+    with pytest.raises(SetupError, match="is not a test bench"):
+        reset(home)
+    assert home.region.exists()
