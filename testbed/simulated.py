@@ -1,6 +1,6 @@
 """Simulated nodes: pods there become ready at once and run nothing, so hundreds of clusters fit on one machine.
 
-Asked through the API server on the engine's management port, each of them answers as a broker that is well and alone
+Asked through the API server on the engine's management port, each of them answers as an engine that serves
 (`engines.py`): whoever looks after engines finds nothing to do, as with real ones.
 """
 

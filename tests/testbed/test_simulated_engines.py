@@ -1,4 +1,4 @@
-"""A simulated pod answers as a broker that is well, and only where it was asked as one."""
+"""A simulated pod answers as an engine that is well, and only where it was asked as one."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from dataclasses import dataclass
 import pytest
 
 from provisioning.backends.engine.door import Answer, Limits
-from provisioning.backends.engine.health import Look, Topology, look_at
+from provisioning.backends.engine.node import Node, NodeStatus
 from tests.kubernetes import Kubernetes, Namespace, Refused, eventually
 from tests.testbed import objects
 
@@ -26,7 +26,7 @@ class KubectlDoor:
 
     cluster: Kubernetes
 
-    def ask(self, method: str, path: str, body: object = None, *, limits: Limits) -> Answer | None:
+    def ask(self, method: str, path: str, *, limits: Limits) -> Answer | None:
         try:
             return Answer(200, self.cluster.kubectl("get", "--raw", f"{PROXY}/{path}").encode())
         except Refused:
@@ -45,18 +45,18 @@ def pod(kubernetes: Kubernetes) -> Iterator[Namespace]:
 
 
 def test_a_simulated_pod_looks_like_an_engine_that_is_well(pod: Namespace) -> None:
-    look = look_at(KubectlDoor(pod.cluster), is_one_of_several=True)
-    assert look == Look(answered=True, up=True, healthy=(1,), topology=Topology(1, (0,)))
+    report = Node(KubectlDoor(pod.cluster)).report()
+    assert (report.status, report.keeps_previous) == (NodeStatus.SERVING, False)
 
 
 def test_what_it_does_not_know_is_refused(pod: Namespace) -> None:
     with pytest.raises(Refused, match="the server could not find"):
-        pod.cluster.kubectl("get", "--raw", f"{PROXY}/actuator/backups")
+        pod.cluster.kubectl("get", "--raw", f"{PROXY}/backup")
 
 
 def test_the_machine_itself_answers_nothing(pod: Namespace) -> None:
     address = pod.get("pod/simulated")["status"]["podIP"]
-    with urllib.request.urlopen(f"http://{address}:9600/actuator/health/status", timeout=5) as answer:
-        assert json.load(answer) == {"status": "UP"}
+    with urllib.request.urlopen(f"http://{address}:9600/readyz", timeout=5) as answer:
+        assert json.load(answer) == {"ready": True}
     with pytest.raises((urllib.error.URLError, ConnectionError)):
-        urllib.request.urlopen("http://127.0.0.1:9600/actuator/health/status", timeout=5)
+        urllib.request.urlopen("http://127.0.0.1:9600/readyz", timeout=5)

@@ -1,13 +1,8 @@
-"""What things are called, for people and on disk."""
+"""Read a cluster's id from the name of a folder, label or key."""
 
 from __future__ import annotations
 
 from uuid import UUID
-
-
-def name_of(node: int, brokers: int) -> str:
-    """Return what a broker is called in a sentence."""
-    return "The engine" if brokers == 1 else f"Broker {node + 1} of {brokers}"
 
 
 def parse_id(name: str) -> UUID | None:

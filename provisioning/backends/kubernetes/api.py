@@ -199,12 +199,10 @@ class Api:
             except (HTTPError, ValueError) as error:
                 raise RegionUnreachable("The region's watch fell silent.", internal=repr(error)[:300]) from error
 
-    def ask_pod(
-        self, namespace: str, pod: str, port: int, method: str, path: str, body: Any, limits: Limits
-    ) -> Answer | None:
+    def ask_pod(self, namespace: str, pod: str, port: int, method: str, path: str, limits: Limits) -> Answer | None:
         """Ask a program in a pod, through the API server; None when it does not answer."""
         place = f"/api/v1/namespaces/{namespace}/pods/{pod}:{port}/proxy/{path}"
-        request = Request(method, place, "pod's answer", {}, body)
+        request = Request(method, place, "pod's answer", {})
         timeout = urllib3.Timeout(connect=limits.connect, read=limits.read)
         with self._gate.passing():
             try:
@@ -331,7 +329,7 @@ def _to_event(event: Mapping[str, Any]) -> tuple[str, Object]:
 
 
 def _is_the_servers(response: urllib3.BaseHTTPResponse) -> bool:
-    """Whether the API server itself speaks, and not a pod behind it: a broker's own 503 is an answer."""
+    """Whether the API server itself speaks, and not a pod behind it: a node's own 503 is an answer."""
     try:
         return bool(response.json().get("kind") == "Status")
     except (ValueError, AttributeError):

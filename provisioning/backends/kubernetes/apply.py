@@ -17,7 +17,6 @@ from provisioning.backends.kubernetes.errors import Changed, Missing
 from provisioning.backends.kubernetes.fence import ATTEMPTS, Ground, require_held
 from provisioning.backends.kubernetes.holdings import Holdings
 from provisioning.backends.kubernetes.kinds import (
-    DEPLOYMENT,
     RULES,
     SECRET,
     STATEFUL_SET,
@@ -30,7 +29,7 @@ from provisioning.backends.kubernetes.kinds import (
     notes_in,
 )
 from provisioning.backends.kubernetes.names import (
-    BROKER,
+    ENGINE,
     KEYS_DIGEST,
     MANAGED_BY,
     MANAGER,
@@ -43,8 +42,6 @@ from provisioning.backends.kubernetes.names import (
 from provisioning.spec import DesiredCluster
 
 logger = logging.getLogger(__name__)
-
-WORKLOADS = frozenset({STATEFUL_SET.name, DEPLOYMENT.name, "Job"})
 
 
 def names_in_certificate(desired: DesiredCluster) -> list[str]:
@@ -70,7 +67,7 @@ def finish(rendered: Iterable[Object], held: Holdings, *, starts: int) -> tuple[
     return tuple(_finished(one, held, starts) for one in rendered)
 
 
-def lay_down(api: Api, ground: Ground, finished: Iterable[Object], *, with_workloads: bool = True) -> None:
+def lay_down(api: Api, ground: Ground, finished: Iterable[Object]) -> None:
     """Apply objects in their order; one request each, and of rules that are there only one for each that differs.
 
     An apply leaves what others added to a list of ours (a port, a variable, a container), although a list is one thing;
@@ -79,12 +76,12 @@ def lay_down(api: Api, ground: Ground, finished: Iterable[Object], *, with_workl
     finished = tuple(finished)
     rules = {} if ground.is_new else _rules(api, ground, finished)
     for one in finished:
-        if one["kind"] == STATEFUL_SET.name and with_workloads:
+        if one["kind"] == STATEFUL_SET.name:
             put(api, ground, one)
         elif (there := rules.get(key_of(one))) is not None:
             if where_it_differs(one, there):
                 _replace_rule(api, ground, one, there)
-        elif with_workloads or one["kind"] not in WORKLOADS:
+        else:
             _make(api, ground, one)
 
 
@@ -157,7 +154,7 @@ def on_version(api: Api, ground: Ground, version: str, act: Callable[[str], None
         try:
             return act(version)
         except Changed:
-            version = str(meta(api.get(STATEFUL_SET, ground.namespace, BROKER) or {}).get("resourceVersion", ""))
+            version = str(meta(api.get(STATEFUL_SET, ground.namespace, ENGINE) or {}).get("resourceVersion", ""))
             require_held(api, ground)
     raise Temporary("The engine's StatefulSet changes all the time.", retry_after_seconds=1.0)
 

@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import cached_property, partial
-from typing import Any
+from typing import Any, NoReturn
 from uuid import UUID
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.base import Find
-from provisioning.backends.engine import backups
-from provisioning.backends.engine.admin import EngineAdmin, require_retirable
-from provisioning.backends.engine.health import Topology, read_topology
-from provisioning.backends.engine.store import TIMEOUT, Store
+from provisioning.backends.engine.node import Node, explain_failed_restore
+from provisioning.backends.engine.store import Store
 from provisioning.backends.engine.tls import Authority, load_authority
 from provisioning.backends.kubernetes import apply, fence, system
 from provisioning.backends.kubernetes.api import Api
@@ -21,36 +18,16 @@ from provisioning.backends.kubernetes.budget import Gate
 from provisioning.backends.kubernetes.card import card_of
 from provisioning.backends.kubernetes.charts import Charts, Wish
 from provisioning.backends.kubernetes.connection import connect
-from provisioning.backends.kubernetes.data import Volumes
 from provisioning.backends.kubernetes.door import ProxyDoor
-from provisioning.backends.kubernetes.errors import Changed, Missing
+from provisioning.backends.kubernetes.errors import Changed
 from provisioning.backends.kubernetes.fence import Ground
+from provisioning.backends.kubernetes.former import KubernetesFormerEngines
 from provisioning.backends.kubernetes.healing import Healing
 from provisioning.backends.kubernetes.holdings import Holdings, read_holdings
 from provisioning.backends.kubernetes.inventory import list_belongings, take_inventory
-from provisioning.backends.kubernetes.kinds import (
-    CLAIM,
-    DEPLOYMENT,
-    NAMESPACE,
-    POD,
-    STATEFUL_SET,
-    former_kinds_in,
-    kinds_in,
-    meta,
-)
+from provisioning.backends.kubernetes.kinds import NAMESPACE, POD, STATEFUL_SET, Object, kinds_in, unused_kinds_in
 from provisioning.backends.kubernetes.look import Lookout
-from provisioning.backends.kubernetes.names import (
-    BROKER,
-    CARD,
-    GATEWAY,
-    REBALANCED,
-    REMOVING,
-    claim_of,
-    namespace_of,
-    pod_of,
-)
-from provisioning.backends.kubernetes.notes import NamespaceNotes
-from provisioning.backends.kubernetes.observe import starts_of
+from provisioning.backends.kubernetes.names import CARD, ENGINE, ENGINE_POD, FORMER_STOPPED, REMOVING, namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.watch import ALWAYS, Watch
 from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster
@@ -64,6 +41,7 @@ class KubernetesBackend:
         self._api = Api(partial(connect, settings.kubeconfig), Gate(settings.budget))
         self._healing = Healing()
         self._keys = system.TokenKeys(self._api)
+        self.former = KubernetesFormerEngines(self._api)
 
     @property
     def requests(self) -> int:
@@ -80,130 +58,108 @@ class KubernetesBackend:
         """
         return self._lookout.observe(desired)
 
+    def require_image(self) -> None:
+        """Raise `ReleaseUnavailable` unless the region has a name for the engine's image."""
+        self._settings.require_image()
+
     def prepare(self, release: DesiredRelease) -> None:
-        """See `ClusterBackend`. Nothing to do: a node fetches the image when a pod needs it, and says how that goes."""
+        """See `ClusterBackend`. The kubelet fetches the image when a pod needs it. Raises as `require_image`."""
+        self.require_image()
 
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
         """See `ClusterBackend`. Applies everything; a pod that runs is left alone, whatever it was started with.
 
-        For no broker at all: the objects around them are made as they are wished, and what is not wished is removed.
+        With no nodes this repairs drift, and removes the objects that are not wished.
 
         Raises:
             NoCapacity: a quota of the region's does not allow an object.
             Fenced: a newer turn has taken over.
             Permanent: something that only a person can mend.
         """
-        nodes = tuple(nodes)
-        if not nodes:
+        self.require_image()
+        if desired.size.brokers > 1 or desired.size.partitions > 1:
+            _refuse_several()
+        is_repair = not tuple(nodes)
+        if is_repair:
             self._healing.begin(desired.cluster_id)
         # Before anything is made: what the chart refuses must not leave an empty namespace behind.
-        self._charts.kinds(Wish(desired, desired.size.brokers))
+        self._charts.kinds(Wish(desired))
         ground = self._enter_or_found(desired, epoch)
-        held = read_holdings(self._api, ground)
-        idle = [node for node in nodes if node not in held.alive]
-        replicas = max(held.replicas, desired.size.brokers)
-        is_start = any(node >= held.replicas for node in idle)
-        starts = held.starts + 1 if is_start else max(held.starts, 1)
-        finished = self._lay_down(desired, ground, held, idle, replicas=replicas, starts=starts)
-        values = self._settings.values
-        if not nodes:
-            apply.prune(self._api, ground, kinds_in(values), finished)
-        # A broker's start beside others that run, as in a roll, finds what it left at the one before.
-        if not ground.is_new and not (nodes and held.alive):
-            apply.prune(self._api, ground, former_kinds_in(values), finished, where_allowed=True)
+        if ground.is_new:
+            self._lay_down(desired, ground, Holdings(), starts=1)
+            return
+        held = read_holdings(self._api, desired.cluster_id)
+        is_start = not is_repair and not held.replicas
+        finished = self._lay_down(desired, ground, held, starts=max(held.starts + is_start, 1))
+        if is_repair or (held.stateful_set is None and FORMER_STOPPED in ground.annotations):
+            apply.prune(self._api, ground, kinds_in(self._settings.values), finished)
+        apply.prune(self._api, ground, unused_kinds_in(self._settings.values), finished, where_allowed=True)
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
-        """See `ClusterBackend`. All brokers: the number of pods is set to none. Some: they come back as wished.
+        """See `ClusterBackend`. Sets the number of pods to none.
 
-        The kubelet ends by force what does not end in time; a pod whose node is silent stays, for two engines on one
+        The kubelet ends by force what does not end in time. A pod on a silent machine stays, for two engines on one
         volume would be worse than none.
         """
         ground = fence.enter(self._api, desired.cluster_id, epoch, _wished(desired))
-        if ground is None:
+        if ground is None or not tuple(nodes):
             return
-        held, doomed = read_holdings(self._api, ground), set(nodes)
-        if held.stateful_set is None:
-            return
-        if set(held.alive) <= doomed:
-            self._suspend(desired, ground, held)
-        elif going := [node for node in held.alive if node in doomed and not held.pods[node].is_stopping]:
-            self._replace(desired, ground, held, going)
+
+        def scale_down(version: str) -> None:
+            change = {"metadata": {"resourceVersion": version}, "spec": {"replicas": 0}}
+            self._api.merge(STATEFUL_SET, ground.namespace, ENGINE, change)
+
+        held = read_holdings(self._api, desired.cluster_id)
+        if held.replicas:
+            apply.on_version(self._api, ground, held.version, scale_down)
+        elif held.stateful_set is None and held.pod is not None:
+            # Its StatefulSet was deleted by hand, so nothing else would end it.
+            self._delete_pod(ground, held.pod.uid)
 
     def rescale(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """See `ClusterBackend`. A change that is under way already is left to come to its end.
-
-        Raises:
-            Temporary: no broker answers, or the engine cannot now.
-            Permanent: the engine refuses.
-        """
-        ground = self._enter(desired, epoch)
-        door, topology = self._ask_topology(ground, read_holdings(self._api, ground))
-        if not topology.is_changing and set(topology.members) != set(desired.nodes):
-            EngineAdmin(door).rescale(desired.nodes, replication_factor=desired.size.replication_factor)
+        """See `ClusterBackend`."""
+        _refuse_several()
 
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
-        """See `ClusterBackend`. Asks the engine itself: what it counts on is not touched.
-
-        Raises:
-            Temporary: the engine counts on one of them or does not say on whom, it is wished, or no broker answers.
-        """
-        ground = self._enter(desired, epoch)
-        held, doomed = read_holdings(self._api, ground), sorted(set(nodes))
-        _, topology = self._ask_topology(ground, held, besides=doomed)
-        for node in doomed:
-            require_retirable(node, desired, topology)
-        left = max(desired.nodes) + 1
-        if held.replicas > left:
-            self._resize(ground, left, held.version)
-        for node in doomed:
-            if (claim := held.claims.get(node)) is not None and not meta(claim).get("deletionTimestamp"):
-                self._api.delete(CLAIM, ground.namespace, claim_of(node), uid=str(meta(claim)["uid"]))
+        """See `ClusterBackend`."""
+        _refuse_several()
 
     def rebalance(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """See `ClusterBackend`.
-
-        Raises:
-            Temporary: no broker answers, or the engine cannot now.
-        """
-        ground = self._enter(desired, epoch)
-        held = read_holdings(self._api, ground)
-        EngineAdmin(self._ask_topology(ground, held)[0]).rebalance()
-        starts = starts_of(tuple(pod.found for pod in held.pods.values()))
-        self._api.merge(NAMESPACE, "", ground.namespace, {"metadata": {"annotations": {REBALANCED: starts}}})
+        """See `ClusterBackend`."""
+        _refuse_several()
 
     def back_up(self, desired: DesiredCluster, *, epoch: int) -> None:
         """See `ClusterBackend`.
 
         Raises:
-            Permanent: the region has no store, the engine does not know it, or the number cannot be used any more.
+            Permanent: the region has no store, or the engine does not know it.
             Temporary: the engine does not answer.
         """
         assert desired.backup is not None
         self._require_store()
-        ground = self._enter(desired, epoch)
-        door, _ = self._ask_topology(ground, read_holdings(self._api, ground))
-        namespace = {"metadata": {"name": ground.namespace, "annotations": ground.annotations}}
-        backups.begin(NamespaceNotes(self._api, namespace), desired.backup, EngineAdmin(door))
+        self._node(self._enter(desired, epoch)).back_up(desired.backup)
 
     def restore(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """See `ClusterBackend`. A Job for each broker, which outlives the caller.
+        """See `ClusterBackend`. A running node fetches beside its data; one that failed to at its start is replaced.
 
-        Raises:
-            Permanent: the region has no store, or no backup is named.
-            Temporary: the store does not answer, or an earlier attempt is being ended.
+        Raises as `back_up`.
         """
         self._require_store()
-        if desired.data.source is None:
-            raise Permanent("No backup is named that the data could be fetched from.")
-        ground = self._enter_or_found(desired, epoch)
-        volumes = self._volumes(desired, ground, read_holdings(self._api, ground))
-        volumes.restore(apply.provide_identity(self._api, ground, desired, self._authority), desired.data.source)
+        ground = self._enter(desired, epoch)
+        held = read_holdings(self._api, desired.cluster_id)
+        pod = held.live_pod
+        if pod is None:
+            return
+        if not pod.has_data(desired.data):
+            self._node(ground).restore(desired.data)
+        elif explain_failed_restore(pod.exit_status):
+            # The store's settings may have been corrected, and the kubelet would wait for up to five minutes.
+            self._lay_down(desired, ground, held, starts=held.starts + pod.restarts + 1)
+            self._delete_pod(ground, pod.uid)
 
     def let_go(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """See `ClusterBackend`. Begins Jobs; a later call notes that they are through."""
-        ground = self._enter(desired, epoch)
-        volumes = self._volumes(desired, ground, read_holdings(self._api, ground))
-        volumes.let_go(apply.provide_identity(self._api, ground, desired, self._authority))
+        """See `ClusterBackend`."""
+        self._node(self._enter(desired, epoch)).delete_previous()
 
     def delete(self, cluster_id: UUID, *, epoch: int) -> bool:
         """See `ClusterBackend`. The namespace goes with all that is in it; whatever holds it up is never stripped.
@@ -268,48 +224,20 @@ class KubernetesBackend:
     def _authority(self) -> Authority:
         return load_authority(self._settings.ca_cert, self._settings.ca_key)
 
-    def _volumes(self, desired: DesiredCluster, ground: Ground, held: Holdings) -> Volumes:
-        return Volumes(self._api, self._charts, self._settings, desired, ground, held)
+    def _node(self, ground: Ground) -> Node:
+        return Node(ProxyDoor(self._api, ground.namespace))
 
-    def _lay_down(
-        self, desired: DesiredCluster, ground: Ground, held: Holdings, nodes: list[int], *, replicas: int, starts: int
-    ) -> tuple[Any, ...]:
-        """Apply everything, once it is sure that these brokers could start on what they have."""
-        empty_from = self._volumes(desired, ground, held).require_usable(nodes)
+    def _lay_down(self, desired: DesiredCluster, ground: Ground, held: Holdings, *, starts: int) -> tuple[Object, ...]:
+        """Apply all objects of a running cluster, and return them."""
         identity = apply.provide_identity(self._api, ground, desired, self._authority)
-        rendered = self._charts.render(Wish(desired, replicas, empty_from), identity)
+        rendered = self._charts.render(Wish(desired, retained_mib=held.retained_mib), identity)
         finished = apply.finish(rendered, held, starts=starts)
         apply.lay_down(self._api, ground, finished)
         return finished
 
-    def _suspend(self, desired: DesiredCluster, ground: Ground, held: Holdings) -> None:
-        self._volumes(desired, ground, held).keep_notes(held.alive)
-        if held.replicas:
-            self._resize(ground, 0, held.version)
-        if self._charts.has_gateways(desired):
-            with suppress(Missing):
-                self._api.merge(DEPLOYMENT, ground.namespace, GATEWAY, {"spec": {"replicas": 0}})
-
-    def _replace(self, desired: DesiredCluster, ground: Ground, held: Holdings, nodes: list[int]) -> None:
-        """Delete these very pods; the StatefulSet, which is as wished by then, makes them anew."""
-        volumes = self._volumes(desired, ground, held)
-        anew = [node for node in nodes if volumes.is_to_begin_anew(node)]
-        volumes.keep_notes(nodes)
-        usable = [node for node in nodes if node not in anew]
-        self._lay_down(desired, ground, held, usable, replicas=held.replicas, starts=held.starts)
-        for node in nodes:
-            if node in anew:
-                # It goes once the pod is gone, and the StatefulSet waits for that before it makes both anew.
-                uid = str(meta(held.claims[node])["uid"])
-                self._api.delete(CLAIM, ground.namespace, claim_of(node), uid=uid)
-            self._api.delete(POD, ground.namespace, pod_of(node), uid=held.pods[node].uid)
-
-    def _resize(self, ground: Ground, replicas: int, version: str) -> None:
-        def act(version: str) -> None:
-            change = {"metadata": {"resourceVersion": version}, "spec": {"replicas": replicas}}
-            self._api.merge(STATEFUL_SET, ground.namespace, BROKER, change)
-
-        apply.on_version(self._api, ground, version, act)
+    def _delete_pod(self, ground: Ground, uid: str) -> None:
+        fence.require_held(self._api, ground)
+        self._api.delete(POD, ground.namespace, ENGINE_POD, uid=uid)
 
     def _enter(self, desired: DesiredCluster, epoch: int) -> Ground:
         ground = fence.enter(self._api, desired.cluster_id, epoch, _wished(desired))
@@ -329,29 +257,19 @@ class KubernetesBackend:
             raise Temporary("What was there of the cluster is being removed first.", retry_after_seconds=2.0)
         return ground
 
-    def _ask_topology(
-        self, ground: Ground, held: Holdings, *, besides: Iterable[int] = ()
-    ) -> tuple[ProxyDoor, Topology]:
-        """Return a broker that answers and what it knows; the one that knows the newest.
-
-        Raises:
-            Temporary: none answers.
-        """
-        asked = [ProxyDoor(self._api, ground.namespace, node) for node in held.ready if node not in besides]
-        told = [(door, topology) for door in asked if (topology := read_topology(door)) is not None]
-        if not told:
-            raise Temporary("No broker of the engine answers.")
-        return max(told, key=lambda one: one[1].version)
-
     def _require_store(self) -> Store:
         if self._settings.store is None:
             raise Permanent(
                 "The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and what belongs to it, and suspend "
                 "and resume the cluster once."
             )
-        return Store(self._settings.store, TIMEOUT)
+        return Store(self._settings.store)
 
 
 def _wished(desired: DesiredCluster) -> Mapping[str, str | None]:
     """Return the notes on the namespace of a cluster that is to be there: a removal that was begun is called off."""
     return {CARD: card_of(desired), REMOVING: None}
+
+
+def _refuse_several() -> NoReturn:
+    raise Permanent("Engines on Kubernetes have one node and one partition each.")

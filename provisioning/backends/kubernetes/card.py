@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from provisioning.backends.kubernetes.kinds import Object, notes_in
-from provisioning.backends.kubernetes.names import CARD
+from provisioning.backends.kubernetes.names import CARD, FORMER_STOPPED
 from provisioning.spec import DesiredCluster, is_managed
 
 
@@ -27,6 +27,6 @@ def card_in(namespace: Object) -> Mapping[str, Any]:
 
 
 def release_left_alone(namespace: Object) -> str:
-    """Return the release of the engine in a namespace when Flowplane does not manage that release, else ""."""
+    """Return the release of a namespace's former engine until its owner has stopped it, else ""."""
     release = str(card_in(namespace).get("release", ""))
-    return "" if is_managed(release) else release
+    return "" if is_managed(release) or FORMER_STOPPED in notes_in(namespace) else release

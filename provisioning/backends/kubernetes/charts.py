@@ -11,7 +11,7 @@ import json
 import subprocess
 from collections import OrderedDict
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from hashlib import sha256
 from pathlib import Path
 from threading import Lock
@@ -21,10 +21,10 @@ from uuid import UUID
 import yaml
 
 from common.errors import Permanent
+from provisioning.backends.engine.node import restore_from
 from provisioning.backends.engine.tls import KeyPair
 from provisioning.backends.kubernetes.kinds import (
     CONFIG_MAP,
-    DEPLOYMENT,
     SECRET,
     SERVICE,
     SERVICE_ACCOUNT,
@@ -34,15 +34,16 @@ from provisioning.backends.kubernetes.kinds import (
 )
 from provisioning.backends.kubernetes.names import MANAGER, namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.spec import DesiredCluster, DesiredSize, Gateway
+from provisioning.spec import DesiredCluster
 
 HELM_SECONDS = 20.0
-# A region has a handful of sizes and releases, each with a few numbers of pods; one rendering is some 50 kB.
+# A region has a handful of sizes and releases, each with a few data epochs; one rendering is some 20 kB.
 MAX_KEPT = 64
 # No cluster is without these. What is not rendered is removed, so a chart that came to us torn would end every engine.
 ESSENTIAL = frozenset({kind.name for kind in (SERVICE_ACCOUNT, SECRET, CONFIG_MAP, SERVICE, STATEFUL_SET)})
 # What Helm is told in place of an identity. None is part of another, and none looks like anything that is rendered.
 CLUSTER_ID = "5eed0f1a-0000-4000-8000-c1a57e21d000"
+SOURCE = "5eed0f1a-0000-4000-8000-bac0bac0bac0/1"
 HOST_NAME = "placeholder-host.flowplane.invalid"
 AUDIENCE = "placeholder-audience"
 DIGEST = "placeholder-digest"
@@ -67,14 +68,12 @@ class Wish:
 
     Attributes:
         replicas: pods that are to run.
-        empty_from: brokers from this number on may begin with nothing, None when none may.
-        extra: values for one occasion, such as a restore's.
+        retained_mib: the sizes of a former engine's claims, which the quota has to leave room for.
     """
 
     desired: DesiredCluster
-    replicas: int
-    empty_from: int | None = None
-    extra: Mapping[str, Any] = field(default_factory=dict)
+    replicas: int = 1
+    retained_mib: tuple[int, ...] = ()
 
 
 class Charts:
@@ -104,19 +103,16 @@ class Charts:
         desired = wish.desired
         made = {
             "cluster": {"id": CLUSTER_ID, "hostName": HOST_NAME, "audience": AUDIENCE},
-            "release": {
-                "version": desired.release.version,
-                "servesRest": desired.release.serves_rest,
-            },
+            "release": {"version": desired.release.version},
             "image": {
                 "repository": self._settings.image,
                 "tag": self._settings.tags.get(desired.release.version, desired.release.version),
             },
-            "size": _size(desired.size),
-            "gateway": {"mode": desired.gateway.value},
+            "size": {"memoryMiB": desired.size.memory_mib, "diskMiB": desired.size.disk_mib},
+            "storage": {"retained": {"claims": len(wish.retained_mib), "mebibytes": sum(wish.retained_mib)}},
             "replicas": wish.replicas,
             "dataEpoch": str(desired.data.epoch),
-            "mayBeginEmptyFrom": wish.empty_from,
+            "restoreFrom": SOURCE if desired.data.source else "",
             "digest": DIGEST,
             "tls": {"certificate": CERTIFICATE, "key": PRIVATE_KEY},
             "tokenKeys": {"jwks": KEYS},
@@ -124,19 +120,7 @@ class Charts:
             "updateStrategy": "OnDelete",
             "managedBy": MANAGER,
         }
-        return _merged(_merged(made, self._settings.values), wish.extra)
-
-    def has_gateways(self, desired: DesiredCluster) -> bool:
-        """Return whether pods of their own answer clients: as the size says, or the region's own values."""
-        values = self.values(Wish(desired, desired.size.brokers))
-        return bool(values["gateway"]["mode"] == Gateway.STANDALONE)
-
-    def gateways(self, desired: DesiredCluster) -> int:
-        """Return how many pods of their own answer clients of a cluster that runs; 0 where its brokers do."""
-        if not self.has_gateways(desired):
-            return 0
-        rendered = self.kinds(Wish(desired, desired.size.brokers))
-        return next(int(one["spec"]["replicas"]) for one in rendered if one["kind"] == DEPLOYMENT.name)
+        return _merged(made, self._settings.values)
 
     def _store(self) -> dict[str, Any]:
         store = self._settings.store
@@ -156,6 +140,7 @@ class Charts:
         store = self._settings.store
         return {
             CLUSTER_ID: str(desired.cluster_id),
+            SOURCE: restore_from(desired.data),
             HOST_NAME: desired.host_name,
             AUDIENCE: desired.audience,
             DIGEST: desired.digest,
@@ -209,17 +194,6 @@ class Charts:
                 internal=f"missing: {', '.join(sorted(missing))}",
             )
         return rendered
-
-
-def _size(size: DesiredSize) -> dict[str, int]:
-    return {
-        "brokers": size.brokers,
-        "partitions": size.partitions,
-        "replicationFactor": size.replication_factor,
-        "memoryMiB": size.memory_mib,
-        "heapMiB": size.heap_mib,
-        "diskMiB": size.disk_mib,
-    }
 
 
 def _merged(base: Mapping[str, Any], over: Mapping[str, Any]) -> dict[str, Any]:

@@ -1,23 +1,26 @@
-"""A broker's management interface, through the API server: no network policy opens it to anybody."""
+"""A node's management interface, through the API server: no network policy opens it to anybody."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any
 
+from common.errors import Temporary
 from provisioning.backends.engine.door import Answer, Limits
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.names import MANAGEMENT_PORT, pod_of
+from provisioning.backends.kubernetes.names import ENGINE_POD, MANAGEMENT_PORT
 
 
 @dataclass(frozen=True, slots=True)
 class ProxyDoor:
-    """A `Door` to the broker with this number."""
+    """A `Door` to the node in a namespace. With `must_answer`, its silence raises `Temporary`."""
 
     api: Api
     namespace: str
-    node: int
+    must_answer: bool = False
 
-    def ask(self, method: str, path: str, body: Any = None, *, limits: Limits) -> Answer | None:
+    def ask(self, method: str, path: str, *, limits: Limits) -> Answer | None:
         """See `Door`."""
-        return self.api.ask_pod(self.namespace, pod_of(self.node), MANAGEMENT_PORT, method, path, body, limits)
+        answer = self.api.ask_pod(self.namespace, ENGINE_POD, MANAGEMENT_PORT, method, path, limits)
+        if answer is None and self.must_answer:
+            raise Temporary("The engine does not answer.")
+        return answer

@@ -61,11 +61,11 @@ class Ground:
     is_going: bool = False
 
 
-def require_ours(found: Object, cluster_id: UUID) -> None:
+def require_ours(found: Object, cluster_id: UUID, *, may_be_former: bool = False) -> None:
     """Refuse a namespace that has a cluster's name and is not that cluster's: it is neither used nor removed.
 
     Raises:
-        Permanent: it is somebody else's, or that of an engine which Flowplane does not manage.
+        Permanent: it is somebody else's, or that of a former engine which its owner has not stopped.
     """
     if cluster_of(found) != cluster_id or labels(found).get(MANAGED_BY) != MANAGER:
         raise Permanent(
@@ -73,14 +73,21 @@ def require_ours(found: Object, cluster_id: UUID) -> None:
             "give it its labels back, if it is.",
             internal=str(dict(labels(found)))[:300],
         )
-    if release := release_left_alone(found):
+    if not may_be_former and (release := release_left_alone(found)):
         raise Permanent(
             f"The cluster's engine is of release {release}, which Flowplane does not manage: it is left as it is.",
             internal=namespace_of(cluster_id),
         )
 
 
-def enter(api: Api, cluster_id: UUID, epoch: int, notes: Mapping[str, str | None] | None = None) -> Ground | None:
+def enter(
+    api: Api,
+    cluster_id: UUID,
+    epoch: int,
+    notes: Mapping[str, str | None] | None = None,
+    *,
+    may_be_former: bool = False,
+) -> Ground | None:
     """Raise the cluster's epoch, note something with it and label it as it was; None when there is no namespace.
 
     One request to read, one to write.
@@ -95,7 +102,7 @@ def enter(api: Api, cluster_id: UUID, epoch: int, notes: Mapping[str, str | None
         found = api.get(NAMESPACE, "", name)
         if found is None:
             return None
-        require_ours(found, cluster_id)
+        require_ours(found, cluster_id, may_be_former=may_be_former)
         _require_newest(cluster_id, epoch, int(notes_in(found).get(EPOCH, 0)))
         try:
             return _raise(api, cluster_id, found, {EPOCH: str(epoch), **(notes or {})})

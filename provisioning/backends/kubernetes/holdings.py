@@ -1,31 +1,43 @@
-"""What is there of a cluster: its workload, pods and claims, as they are read before anything is changed."""
+"""What is there of a cluster: its StatefulSet, pod and claims."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
-from typing import Any
+import math
+from dataclasses import dataclass
+from uuid import UUID
 
-from provisioning.backends.engine.origins import Contents
+from kubernetes.utils import parse_quantity
+
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.fence import Ground
 from provisioning.backends.kubernetes.kinds import CLAIM, POD, STATEFUL_SET, Object, meta, name_in, notes_in
-from provisioning.backends.kubernetes.names import BROKER, STARTS, node_of, selector_of
-from provisioning.backends.kubernetes.pods import Pod, contents_of
-from provisioning.spec import DesiredData
+from provisioning.backends.kubernetes.names import (
+    ENGINE,
+    ENGINE_CLAIM,
+    ENGINE_POD,
+    STARTS,
+    is_former_claim,
+    namespace_of,
+    selector_of,
+)
+from provisioning.backends.kubernetes.pods import Pod
 
 
 @dataclass(frozen=True, slots=True)
 class Holdings:
-    """The parts of one cluster that changing it depends on."""
+    """The objects that observing or changing a cluster depends on."""
 
     stateful_set: Object | None = None
-    pods: Mapping[int, Pod] = field(default_factory=dict)
-    claims: Mapping[int, Object] = field(default_factory=dict)
+    pod: Pod | None = None
+    claims: tuple[Object, ...] = ()
 
     @property
     def replicas(self) -> int:
-        return int(((self.stateful_set or {}).get("spec") or {}).get("replicas", 0))
+        return int(self._spec.get("replicas", 0))
+
+    @property
+    def template(self) -> Pod:
+        """The pod that the StatefulSet would make now."""
+        return Pod(self._spec.get("template") or {})
 
     @property
     def version(self) -> str:
@@ -37,40 +49,32 @@ class Holdings:
         return int(notes_in(self.stateful_set or {}).get(STARTS, 0))
 
     @property
-    def alive(self) -> tuple[int, ...]:
-        """Brokers whose pods are there and not finished, also those that are stopping."""
-        return tuple(sorted(node for node, pod in self.pods.items() if not pod.is_finished))
+    def live_pod(self) -> Pod | None:
+        """The pod, unless it has ended for good. One whose container keeps ending is live."""
+        return None if self.pod is None or self.pod.is_finished else self.pod
 
     @property
-    def ready(self) -> tuple[int, ...]:
-        return tuple(sorted(node for node, pod in self.pods.items() if pod.is_ready))
+    def has_claim(self) -> bool:
+        return any(name_in(one) == ENGINE_CLAIM for one in self.claims)
 
     @property
-    def empty_from(self) -> int | None:
-        """From which broker on they may begin with nothing, as it was last applied."""
-        spec = (((self.stateful_set or {}).get("spec") or {}).get("template") or {}).get("spec") or {}
-        told: Iterable[Mapping[str, Any]] = (
-            one for container in spec.get("initContainers") or () for one in container.get("env") or ()
-        )
-        return next((int(one["value"]) for one in told if one["name"] == "MAY_BEGIN_EMPTY_FROM"), None)
+    def retained_mib(self) -> tuple[int, ...]:
+        """The size of each claim that a former engine has left."""
+        sizes = [one["spec"]["resources"]["requests"]["storage"] for one in self.claims if is_former_claim(one)]
+        return tuple(math.ceil(parse_quantity(size) / 2**20) for size in sizes)
 
-    def contents(self, node: int, wished: DesiredData) -> Contents:
-        return contents_of(self.pods.get(node), self.claims.get(node), self.stateful_set, wished)
+    @property
+    def _spec(self) -> Object:
+        return (self.stateful_set or {}).get("spec") or {}
 
 
-def read_holdings(api: Api, ground: Ground) -> Holdings:
-    """Read them: three requests, none of a namespace that was made this moment.
+def read_holdings(api: Api, cluster_id: UUID) -> Holdings:
+    """Read them in three requests.
 
-    The StatefulSet is read after the epoch was raised, so whoever has an older epoch and its version comes too late.
+    A writer calls this after it has raised the epoch, so an older writer's version of the StatefulSet is refused.
     """
-    if ground.is_new:
-        return Holdings()
-    selector = selector_of(ground.cluster_id)
-    stateful_set = api.get(STATEFUL_SET, ground.namespace, BROKER)
-    pods = map(Pod, api.find(POD, ground.namespace, selector=selector).items)
-    claims = api.find(CLAIM, ground.namespace, selector=selector).items
-    return Holdings(
-        stateful_set,
-        {pod.node: pod for pod in pods if pod.node is not None},
-        {node: one for one in claims if (node := node_of(name_in(one))) is not None},
-    )
+    namespace, selector = namespace_of(cluster_id), selector_of(cluster_id)
+    stateful_set = api.get(STATEFUL_SET, namespace, ENGINE)
+    pods = api.find(POD, namespace, selector=selector).items
+    claims = api.find(CLAIM, namespace, selector=selector).items
+    return Holdings(stateful_set, next((Pod(one) for one in pods if name_in(one) == ENGINE_POD), None), claims)

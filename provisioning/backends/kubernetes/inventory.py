@@ -17,7 +17,7 @@ from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.card import card_in, release_left_alone
 from provisioning.backends.kubernetes.errors import Missing
 from provisioning.backends.kubernetes.fence import require_ours
-from provisioning.backends.kubernetes.kinds import CLAIM, JOB, NAMESPACE, POD, Kind, Object, meta, name_in, notes_in
+from provisioning.backends.kubernetes.kinds import CLAIM, NAMESPACE, POD, Kind, Object, meta, name_in, notes_in
 from provisioning.backends.kubernetes.names import EPOCH, OURS, cluster_of, namespace_of
 from provisioning.backends.kubernetes.pods import parse_time
 
@@ -38,7 +38,7 @@ class _Parts:
 
 
 def take_inventory(api: Api, store: Store | None) -> Iterator[Find]:
-    """Yield a find for each cluster of which anything is there, but for those that Flowplane does not manage.
+    """Yield a find for each cluster of which anything is there, but for former engines that were not stopped.
 
     A request for each 2,000 objects of three kinds.
     """
@@ -68,7 +68,7 @@ def list_belongings(api: Api, kinds: Iterable[Kind], cluster_id: UUID) -> Iterat
         return
     require_ours(namespace, cluster_id)
     yield f"{NAMESPACE.name} {name}"
-    for kind in (CLAIM, POD, JOB, *kinds):
+    for kind in (CLAIM, POD, *kinds):
         # A volume's own name is what a storage's owner asks for.
         is_volume = kind is CLAIM
         # Of a kind that the region does not know (any more) there is nothing.

@@ -32,7 +32,6 @@ NAMESPACE = Kind("Namespace", "namespaces", "v1", is_namespaced=False)
 POD = Kind("Pod", "pods", "v1")
 EVENT = Kind("Event", "events", "v1")
 CLAIM = Kind("PersistentVolumeClaim", "persistentvolumeclaims", "v1")
-JOB = Kind("Job", "jobs", "batch/v1")
 SERVICE_ACCOUNT = Kind("ServiceAccount", "serviceaccounts", "v1")
 QUOTA = Kind("ResourceQuota", "resourcequotas", "v1")
 LIMITS = Kind("LimitRange", "limitranges", "v1")
@@ -40,33 +39,24 @@ POLICY = Kind("NetworkPolicy", "networkpolicies", "networking.k8s.io/v1")
 SECRET = Kind("Secret", "secrets", "v1")
 CONFIG_MAP = Kind("ConfigMap", "configmaps", "v1")
 SERVICE = Kind("Service", "services", "v1")
-DISRUPTION_BUDGET = Kind("PodDisruptionBudget", "poddisruptionbudgets", "policy/v1")
 STATEFUL_SET = Kind("StatefulSet", "statefulsets", "apps/v1")
-DEPLOYMENT = Kind("Deployment", "deployments", "apps/v1")
 INGRESS = Kind("Ingress", "ingresses", "networking.k8s.io/v1")
 TLS_ROUTE = Kind("TLSRoute", "tlsroutes", "gateway.networking.k8s.io/v1")
 SERVICE_MONITOR = Kind("ServiceMonitor", "servicemonitors", "monitoring.coreos.com/v1")
+# Only former engines have these.
+JOB = Kind("Job", "jobs", "batch/v1")
+DISRUPTION_BUDGET = Kind("PodDisruptionBudget", "poddisruptionbudgets", "policy/v1")
+DEPLOYMENT = Kind("Deployment", "deployments", "apps/v1")
 
 # What every cluster has, in the order in which it is applied: first what pods need at their start.
-OWNED = (
-    SERVICE_ACCOUNT,
-    QUOTA,
-    LIMITS,
-    POLICY,
-    SECRET,
-    CONFIG_MAP,
-    SERVICE,
-    DISRUPTION_BUDGET,
-    STATEFUL_SET,
-    DEPLOYMENT,
-)
+OWNED = (SERVICE_ACCOUNT, QUOTA, LIMITS, POLICY, SECRET, CONFIG_MAP, SERVICE, STATEFUL_SET)
 # Rules, not workloads: a field that somebody adds changes what they say (a narrower choice of pods leaves the others
 # open), so no field in them is anybody else's. They are compared whole, and replaced.
-RULES = frozenset({QUOTA.name, LIMITS.name, POLICY.name, DISRUPTION_BUDGET.name})
+RULES = frozenset({QUOTA.name, LIMITS.name, POLICY.name})
 # What it has when the region's values ask for it.
 OPTIONAL = (INGRESS, TLS_ROUTE, SERVICE_MONITOR)
-_ORDER = {kind.name: number for number, kind in enumerate((*OWNED, JOB, *OPTIONAL))}
-_BY_NAME = {kind.name: kind for kind in (NAMESPACE, *OWNED, JOB, *OPTIONAL)}
+_ORDER = {kind.name: number for number, kind in enumerate((*OWNED, *OPTIONAL))}
+_BY_NAME = {kind.name: kind for kind in (NAMESPACE, *OWNED, *OPTIONAL)}
 
 
 def kind_of(rendered: Object) -> Kind:
@@ -84,7 +74,7 @@ def kinds_in(values: Mapping[str, Any]) -> tuple[Kind, ...]:
     return (*OWNED, *(kind for kind, is_asked in _optional_in(values).items() if is_asked))
 
 
-def former_kinds_in(values: Mapping[str, Any]) -> tuple[Kind, ...]:
+def unused_kinds_in(values: Mapping[str, Any]) -> tuple[Kind, ...]:
     """Return the kinds that clusters of a region may have from when its values were others."""
     return tuple(kind for kind, is_asked in _optional_in(values).items() if not is_asked)
 

@@ -1,8 +1,7 @@
 """Read what one look at a cluster needs: as little as the moment asks for.
 
-A cluster that is to go costs one request, one that is coming up four, a steady one one more for each kind of object it
-has, because only then drift is worth a look; and now and then one that does not come up. Brokers are asked only when
-there are several and enough are ready.
+A cluster that is to go costs one request. One that is coming up costs four, and one more once its node can be asked. A
+steady one is also compared with the chart, at one request for each kind of object.
 """
 
 from __future__ import annotations
@@ -13,25 +12,20 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from uuid import UUID
 
-from provisioning.backends.engine import backups
-from provisioning.backends.engine.health import Look, look_at
+from provisioning.backends.engine.node import Node, NodeStatus
 from provisioning.backends.engine.tls import Authority, is_good
 from provisioning.backends.kubernetes import apply, fence, system
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Charts, Identity, Wish
 from provisioning.backends.kubernetes.door import ProxyDoor
 from provisioning.backends.kubernetes.drift import Key, first_difference, key_of
-from provisioning.backends.kubernetes.holdings import Holdings
+from provisioning.backends.kubernetes.holdings import read_holdings
 from provisioning.backends.kubernetes.kinds import (
-    CLAIM,
     CONFIG_MAP,
     EVENT,
-    JOB,
     NAMESPACE,
-    POD,
     SECRET,
     SERVICE,
-    STATEFUL_SET,
     Kind,
     Object,
     kind_of,
@@ -41,7 +35,6 @@ from provisioning.backends.kubernetes.kinds import (
     notes_in,
 )
 from provisioning.backends.kubernetes.names import (
-    BROKER,
     GATEWAY,
     KEYS_DIGEST,
     MANAGED_BY,
@@ -49,14 +42,11 @@ from provisioning.backends.kubernetes.names import (
     TLS,
     TOKEN_KEYS,
     namespace_of,
-    node_of,
     selector_of,
 )
-from provisioning.backends.kubernetes.notes import NamespaceNotes
 from provisioning.backends.kubernetes.observe import SERVICE_EDGES, Observation, Scene
-from provisioning.backends.kubernetes.pods import Pod
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster, Work
+from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
 
 # A cluster that does not come up is looked at every second; all its objects, a dozen requests, need not be, and the
 # less the longer it lasts: whatever has become of a node, its engines are late together.
@@ -89,13 +79,9 @@ class Lookout:
         if desired.lifecycle is Lifecycle.DELETED:
             # Whatever is in it goes with it.
             return Observation(desired, Scene(namespace=namespace), self.settings).report()
-        selector = selector_of(desired.cluster_id)
         scene = Scene(
             namespace=namespace,
-            stateful_set=self.api.get(STATEFUL_SET, name, BROKER),
-            pods=self.api.find(POD, name, selector=selector).items,
-            claims=self.api.find(CLAIM, name, selector=selector).items,
-            gateways=self.charts.gateways(desired) if desired.lifecycle is Lifecycle.RUNNING else 0,
+            held=read_holdings(self.api, desired.cluster_id),
             service=self._service(name) if self.settings.edge in SERVICE_EDGES else None,
             now=self.api.now,
         )
@@ -107,18 +93,12 @@ class Lookout:
         namespace = scene.namespace
         assert namespace is not None
         name = name_in(namespace)
-        if first.needs_jobs:
-            jobs = self.api.find(JOB, name, selector=selector_of(desired.cluster_id)).items
-            scene = replace(scene, jobs=jobs)
         if first.needs_warnings:
             scene = replace(scene, warnings=self.api.find(EVENT, name, fields="type=Warning").items)
-        if first.asked:
-            scene = replace(scene, looks=self._ask(name, first.asked))
+        scene = _ask_node(ProxyDoor(self.api, name), desired, scene)
         is_going = bool(meta(namespace).get("deletionTimestamp"))
         if desired.lifecycle is Lifecycle.RUNNING and not is_going and self._is_to_be_compared(desired, first):
             scene = replace(scene, drift=self._drift(desired, scene, name))
-        if desired.backup is not None:
-            scene = replace(scene, backup=self._backup(desired, scene, first.ready))
         return scene
 
     def _service(self, namespace: str) -> Object | None:
@@ -137,29 +117,14 @@ class Lookout:
         self._compares[desired.cluster_id] = (now + pause, min(2 * pause, MAX_COMPARE_LATE_SECONDS))
         return True
 
-    def _ask(self, namespace: str, nodes: tuple[int, ...]) -> dict[int, Look]:
-        """Ask each broker how it is, and the first that knows which brokers there are."""
-        looks: dict[int, Look] = {}
-        knows = False
-        for node in nodes:
-            looks[node] = look_at(ProxyDoor(self.api, namespace, node), is_one_of_several=not knows and len(nodes) > 1)
-            knows = knows or looks[node].topology is not None
-        return looks
-
-    def _backup(self, desired: DesiredCluster, scene: Scene, ready: tuple[int, ...]) -> tuple[Work, str]:
-        assert desired.backup is not None
-        assert scene.namespace is not None
-        notes = NamespaceNotes(self.api, scene.namespace)
-        doors = [ProxyDoor(self.api, name_in(scene.namespace), node) for node in ready]
-        return backups.state(notes, desired.backup, doors)
-
     def _drift(self, desired: DesiredCluster, scene: Scene, namespace: str) -> str:
         """Return which object is not as it would be rendered now, "" when all are."""
         assert scene.namespace is not None
         if fence.lacks(desired.cluster_id, scene.namespace):
             return "the namespace's labels are not as they were"
-        held = _holdings(scene)
-        wish = Wish(desired, max(held.replicas, desired.size.brokers), held.empty_from)
+        self.settings.require_image()
+        held = scene.held
+        wish = Wish(desired, retained_mib=held.retained_mib)
         # Who the cluster is does not matter for which kinds of objects it has.
         kinds = {kind_of(one) for one in self.charts.kinds(wish)}
         found = {key: one for kind in kinds for key, one in self._owned(kind, namespace, desired).items()}
@@ -184,10 +149,20 @@ class Lookout:
         }
 
 
-def _holdings(scene: Scene) -> Holdings:
-    pods = [pod for pod in map(Pod, scene.pods) if pod.node is not None]
-    return Holdings(
-        scene.stateful_set,
-        {pod.node: pod for pod in pods if pod.node is not None},
-        {node: one for one in scene.claims if (node := node_of(name_in(one))) is not None},
-    )
+def _ask_node(door: ProxyDoor, desired: DesiredCluster, scene: Scene) -> Scene:
+    """Add what the node says, if its process runs."""
+    pod = scene.held.live_pod
+    if pod is None or pod.is_stopping or not pod.is_engine_up:
+        return scene
+    report = Node(door).report()
+    scene = replace(scene, status=report.status, keeps_previous=report.keeps_previous)
+    if not pod.is_ready and report.status in {NodeStatus.NO_ANSWER, NodeStatus.STARTING}:
+        # It serves nobody, and may be about to end again. Its successor fetches the wished data by itself.
+        return scene
+    if not pod.has_data(desired.data):
+        # A lost answer must not get a serving node stopped before the backup is known to be good.
+        node = Node(replace(door, must_answer=pod.is_ready))
+        scene = replace(scene, fetch=node.restore_state(desired.data))
+    if desired.backup is not None:
+        scene = replace(scene, backup=Node(door).backup_state(desired.backup))
+    return scene

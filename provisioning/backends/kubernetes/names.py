@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from uuid import UUID
 
 from provisioning.backends.engine.names import parse_id
-from provisioning.backends.kubernetes.kinds import Object, labels
+from provisioning.backends.kubernetes.kinds import Object, labels, name_in
 
 MANAGER = "flowplane"
 SYSTEM = "flowplane-system"
@@ -25,24 +25,22 @@ EPOCH = "flowplane.dev/epoch"
 REMOVING = "flowplane.dev/removing"
 CARD = "flowplane.dev/card"
 STARTS = "flowplane.dev/starts"
-BACKUP = "flowplane.dev/backup"
-REBALANCED = "flowplane.dev/rebalanced"
+# On the namespace of a former engine that its owner has stopped: from then on the new engine may have it.
+FORMER_STOPPED = "flowplane.dev/former-stopped"
 DIGEST = "flowplane.dev/digest"
 RELEASE = "flowplane.dev/release"
 DATA_EPOCH = "flowplane.dev/data-epoch"
-DATA = "flowplane.dev/data"
-FORMER = "flowplane.dev/keeps-former"
-RESTORE = "flowplane.dev/restore"
-LETS_GO = "flowplane.dev/lets-go"
+RESTORE_FROM = "flowplane.dev/restore-from"
 KEYS_DIGEST = "flowplane.dev/keys-digest"
 
-BROKER = "broker"
+ENGINE = "engine"
+ENGINE_POD = "engine-0"
+ENGINE_CLAIM = "data-engine-0"
 GATEWAY = "gateway"
 TLS = "engine-tls"
 TOKEN_KEYS = "token-keys"  # noqa: S105
 REGISTER = "register"
 FENCES = "fences"
-CLAIM_TEMPLATE = "data"
 MANAGEMENT_PORT = 9600
 
 
@@ -70,15 +68,6 @@ def selector_of(cluster_id: UUID) -> str:
     return f"{CLUSTER}={cluster_id}"
 
 
-def pod_of(node: int) -> str:
-    return f"{BROKER}-{node}"
-
-
-def claim_of(node: int) -> str:
-    return f"{CLAIM_TEMPLATE}-{BROKER}-{node}"
-
-
-def node_of(name: str) -> int | None:
-    """Return which broker's a pod or a claim is, by its name; None for something else's."""
-    owner, _, number = name.removeprefix(f"{CLAIM_TEMPLATE}-").rpartition("-")
-    return int(number) if owner == BROKER and number.isdecimal() else None
+def is_former_claim(claim: Object) -> bool:
+    """Return whether a claim holds data of a former engine."""
+    return name_in(claim).startswith("data-broker-")

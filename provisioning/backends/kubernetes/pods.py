@@ -1,56 +1,35 @@
-"""What a pod, its claim and its Job say of one broker. Pure.
+"""What a pod says of its node. Pure.
 
-Of what a container says, only its last word is read, which our own scripts wrote: an engine's log may hold workflow
-data, and none of it is ever asked for.
+Only the exit status of a container is read. Its log and its last message may hold workflow data.
 """
 
 from __future__ import annotations
 
-import json
-import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
-from provisioning.backends.engine.origins import Contents, Origin
-from provisioning.backends.kubernetes.kinds import Object, labels, meta, name_in, notes_in
-from provisioning.backends.kubernetes.names import (
-    BROKER,
-    COMPONENT,
-    DATA,
-    DATA_EPOCH,
-    DIGEST,
-    FORMER,
-    GATEWAY,
-    RELEASE,
-    node_of,
-)
+from provisioning.backends.engine.node import explain_exit, restore_from
+from provisioning.backends.kubernetes.kinds import Object, meta, notes_in
+from provisioning.backends.kubernetes.names import DATA_EPOCH, DIGEST, ENGINE, RELEASE, RESTORE_FROM
 from provisioning.spec import DesiredData
 
 _IMAGE_REASONS = frozenset({"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"})
 # What a scheduler's sentence has in it when it is about the volume.
 _VOLUME_WORDS = ("persistentvolumeclaim", "storageclass", "volume node affinity")
-# With -XX:+ExitOnOutOfMemoryError Java ends with 3.
-_CAUSES = {3: "it ran out of memory", 137: "its process was killed", 143: "its process was asked to stop"}
-_OF = "flowplane.dev/of-pod"
+_START_REASONS = frozenset({"CreateContainerConfigError", "CreateContainerError", "RunContainerError"})
+# Exit statuses that are no failure of the node's own.
+_CAUSES = {0: "its process was asked to stop", 137: "its process was killed", 143: "its process was asked to stop"}
 MAX_WORDS = 300
-_ORIGIN = re.compile(r"^(data|former) (\S+) (\d+)$", re.MULTILINE)
+BEING_STARTED = "The engine is being started."
 
 
 @dataclass(frozen=True, slots=True)
 class Pod:
-    """A pod of a broker's, or of a gateway's."""
+    """An engine's pod, or the template for one."""
 
     found: Object
-
-    @property
-    def node(self) -> int | None:
-        return node_of(name_in(self.found)) if labels(self.found).get(COMPONENT) == BROKER else None
-
-    @property
-    def is_gateway(self) -> bool:
-        return labels(self.found).get(COMPONENT) == GATEWAY
 
     @property
     def uid(self) -> str:
@@ -64,9 +43,10 @@ class Pod:
     def release(self) -> str:
         return notes_in(self.found).get(RELEASE, "")
 
-    @property
-    def data_epoch(self) -> int:
-        return int(notes_in(self.found).get(DATA_EPOCH, 0))
+    def has_data(self, data: DesiredData) -> bool:
+        """Return whether it was started with this data epoch and source."""
+        notes = notes_in(self.found)
+        return (notes.get(DATA_EPOCH, "0"), notes.get(RESTORE_FROM, "")) == (str(data.epoch), restore_from(data))
 
     @property
     def is_finished(self) -> bool:
@@ -96,9 +76,7 @@ class Pod:
     @property
     def engine(self) -> Mapping[str, Any]:
         """The engine's container, {} before there is one."""
-        return next(
-            (one for one in self._status.get("containerStatuses") or () if one.get("name") in (BROKER, GATEWAY)), {}
-        )
+        return next((one for one in self._status.get("containerStatuses") or () if one.get("name") == ENGINE), {})
 
     @property
     def is_engine_up(self) -> bool:
@@ -118,145 +96,44 @@ class Pod:
         return {}
 
     @property
-    def contents(self) -> Contents | None:
-        """What the data's keeper found on the volume, None while it is at work."""
-        word = self._last_word
-        if word.get("exitCode") != 0:
-            return None
-        origins = {
-            match[1]: Origin(int(match[3]), None, match[2]) for match in _ORIGIN.finditer(word.get("message", ""))
-        }
-        return Contents(origins.get("data"), origins.get("former"))
+    def exit_status(self) -> int:
+        """The status with which the node has ended; 0 while it runs again, or once the pod is told to stop."""
+        return 0 if self.is_engine_up or self.is_stopping else int(self.last_end.get("exitCode", 0))
 
-    def explain_end(self, name: str) -> str:
+    def explain_end(self) -> str:
         """Return why it ended without being told to, "" when it has not."""
         if self._status.get("phase") == "Failed" and self._status.get("reason"):
-            return f"{name} was ended by the region: {self._status['reason']}."
+            return f"The engine was ended by the region: {self._status['reason']}."
         end = self.last_end
         if not end or self.is_stopping:
             return ""
         code = int(end.get("exitCode", 0))
-        cause = "it ran out of memory" if end.get("reason") == "OOMKilled" else _CAUSES.get(code)
-        return f"{name} ended without being told to: {cause or f'it gave up (exit code {code})'}."
+        cause = "it ran out of memory" if end.get("reason") == "OOMKilled" else _CAUSES.get(code) or explain_exit(code)
+        return f"The engine ended without being told to: {cause or f'it gave up (exit code {code})'}."
 
-    def waits_for(self, name: str) -> str:
-        """Return a sentence about what it waits for, "" when it is ready."""
-        if self.is_ready:
-            return ""
-        if self.is_stopping:
-            return f"{name} is stopping."
-        return self._placing(name) or self._preparing(name) or self._running(name)
-
-    def _placing(self, name: str) -> str:
+    def explain_wait(self) -> str:
+        """Return why the node's process does not run yet."""
         scheduled = self._condition("PodScheduled")
         if scheduled.get("status") == "False":
             why = str(scheduled.get("message", ""))
             if any(word in why.lower() for word in _VOLUME_WORDS):
-                return f"{name} waits for its volume: {sentence(why)}"
-            return f"{name} finds no node with room for it: {sentence(why)}"
-        return ""
-
-    def _preparing(self, name: str) -> str:
-        for container in (*self._init_containers, self.engine):
-            waiting = (container.get("state") or {}).get("waiting") or {}
-            if waiting.get("reason") in _IMAGE_REASONS:
-                return f"{name} waits for the engine's image, which the region cannot fetch: {container.get('image')}."
-            if waiting.get("reason") in {"CreateContainerConfigError", "CreateContainerError", "RunContainerError"}:
-                return f"{name} cannot be started: {sentence(str(waiting.get('message', '')))}"
-        word = self._last_word
-        if word.get("exitCode", 0) != 0:
-            return sentence(str(word.get("message") or "Its data could not be put in its place, without a word."))
-        if any("running" in (one.get("state") or {}) for one in self._init_containers):
-            return f"{name}'s data is being put in its place."
-        return ""
-
-    def _running(self, name: str) -> str:
+                return f"The engine waits for its volume: {sentence(why)}"
+            return f"The engine finds no node with room for it: {sentence(why)}"
         waiting = (self.engine.get("state") or {}).get("waiting") or {}
-        if waiting.get("reason") == "CrashLoopBackOff":
-            return f"{name} keeps ending; the region starts it again after a while."
-        if not self.is_engine_up:
-            return f"{name} is being started."
-        whose = "The engine's process" if name == "The engine" else name
-        return f"{whose} runs and does not answer yet."
+        if waiting.get("reason") in _IMAGE_REASONS:
+            return f"The engine waits for its image, which the region cannot fetch: {self.engine.get('image')}."
+        if waiting.get("reason") in _START_REASONS:
+            return f"The engine cannot be started: {sentence(str(waiting.get('message', '')))}"
+        if end := self.explain_end():
+            return f"{end} The region starts it again after a while."
+        return BEING_STARTED
 
     @property
     def _status(self) -> Mapping[str, Any]:
         return self.found.get("status") or {}
 
-    @property
-    def _init_containers(self) -> tuple[Mapping[str, Any], ...]:
-        return tuple(self._status.get("initContainerStatuses") or ())
-
-    @property
-    def _last_word(self) -> Mapping[str, Any]:
-        for container in self._init_containers:
-            for state in (container.get("state") or {}, container.get("lastState") or {}):
-                if "terminated" in state:
-                    return dict(state["terminated"])
-        return {}
-
     def _condition(self, kind: str) -> Mapping[str, Any]:
         return next((one for one in self._status.get("conditions") or () if one.get("type") == kind), {})
-
-
-def noted_contents(claim: Object) -> tuple[Contents, str] | None:
-    """Return what a claim's note says is on the volume, and of which pod's time that is; None without a note."""
-    noted = notes_in(claim)
-    if DATA not in noted:
-        return None
-    data, former = (Origin.from_record(json.loads(noted.get(name) or "null")) for name in (DATA, FORMER))
-    return Contents(data, former), noted.get(_OF, "")
-
-
-def note_of(contents: Contents, pod_uid: str = "") -> dict[str, str | None]:
-    """Return the annotations that tell what is on a volume."""
-    record = contents.to_record()
-    return {
-        DATA: json.dumps(record["data"]),
-        DATA_EPOCH: str(contents.data.epoch) if contents.data else None,
-        FORMER: json.dumps(record["former"]) if contents.former else None,
-        _OF: pod_uid or None,
-    }
-
-
-def contents_of(pod: Pod | None, claim: Object | None, stateful_set: Object | None, wished: DesiredData) -> Contents:
-    """Return what is on a broker's volume: from its pod, from its claim's note, else from what was last started.
-
-    An origin's backup is taken to be the wished one when the epoch is: every restore has an epoch of its own.
-    """
-    found = _contents_of(pod, claim, stateful_set)
-    return Contents(_sourced(found.data, wished), _sourced(found.former, wished))
-
-
-def _contents_of(pod: Pod | None, claim: Object | None, stateful_set: Object | None) -> Contents:
-    noted = noted_contents(claim) if claim is not None else None
-    said = pod.contents if pod is not None else None
-    if pod is not None and said is not None and (noted is None or noted[1] != pod.uid):
-        return said
-    if noted is not None:
-        return noted[0]
-    if claim is None or stateful_set is None:
-        return Contents()
-    started = notes_in((stateful_set.get("spec") or {}).get("template") or {})
-    return Contents(Origin(int(started.get(DATA_EPOCH, 0)), None, started.get(RELEASE, "")))
-
-
-def _sourced(origin: Origin | None, wished: DesiredData) -> Origin | None:
-    if origin is None:
-        return None
-    release = "" if origin.release == "-" else origin.release
-    return Origin(origin.epoch, wished.source if origin.epoch == wished.epoch else origin.source, release)
-
-
-def last_words(pods: Iterable[Object], job_name: str) -> str:
-    """Return what the last pod of a Job said at its end, "" when it said nothing."""
-    said = ""
-    for pod in sorted(pods, key=lambda one: str(meta(one).get("creationTimestamp"))):
-        if labels(pod).get("batch.kubernetes.io/job-name") != job_name:
-            continue
-        for container in (pod.get("status") or {}).get("containerStatuses") or ():
-            said = str(((container.get("state") or {}).get("terminated") or {}).get("message") or said)
-    return sentence(said) if said else ""
 
 
 def sentence(words: str) -> str:

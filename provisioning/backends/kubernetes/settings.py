@@ -11,6 +11,10 @@ import yaml
 
 from common.errors import Permanent
 from provisioning.backends.engine.store import BackupStore
+from provisioning.errors import ReleaseUnavailable
+
+# The default of earlier releases of Flowplane, which installations may still name. It is not our engine.
+_FORMER_IMAGE = "camunda/zeebe"
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +45,6 @@ class KubernetesSettings:
         tags: release -> tag, where a tag is not just the release.
         values: what else the chart is told (scheduling, storage, edge, network policy): a region's own.
         endpoint_port: the port under which the edge leads clients to an engine's gRPC.
-        rest_port: the same for REST; None when the edge does not lead there.
         store: where backups go; None when the region has no place for them.
         budget: what one process may ask.
     """
@@ -56,23 +59,29 @@ class KubernetesSettings:
     tags: Mapping[str, str] = field(default_factory=dict)
     values: Mapping[str, Any] = field(default_factory=dict)
     endpoint_port: int = 443
-    rest_port: int | None = None
     store: BackupStore | None = None
     budget: Budget = Budget()
+
+    def explain_missing_image(self) -> str:
+        """Return a sentence if the region has no name for the engine's image, else ""."""
+        image = str((self.values.get("image") or {}).get("repository", self.image) or "")
+        if image and not f"/{image}".endswith(f"/{_FORMER_IMAGE}"):
+            return ""
+        former = f" {_FORMER_IMAGE} is the former engine's." if image else ""
+        return (
+            f"The region “{self.region}” has no image of the engine.{former} An operator names one in "
+            "FLOWPLANE_ENGINE_IMAGE, or as image.repository in the region's values."
+        )
+
+    def require_image(self) -> None:
+        """Raise `ReleaseUnavailable` unless the region has a name for the engine's image."""
+        if missing := self.explain_missing_image():
+            raise ReleaseUnavailable(missing)
 
     @property
     def edge(self) -> str:
         """How clients outside reach engines: the chart's `edge.kind`."""
         return str((self.values.get("edge") or {}).get("kind", "none"))
-
-    @property
-    def leads_to_rest(self) -> bool:
-        """Whether an edge that goes by names leads to REST as well, if it is told its port.
-
-        An Ingress knows one port for a name; a Gateway needs a listener for it.
-        """
-        route = (self.values.get("edge") or {}).get("tlsRoute") or {}
-        return {"ingress": False, "tlsRoute": bool(route.get("restListener"))}.get(self.edge, True)
 
 
 def read_values(path: Path | None) -> Mapping[str, Any]:

@@ -13,7 +13,6 @@ from hashlib import sha256
 from typing import Any
 
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.card import release_left_alone
 from provisioning.backends.kubernetes.errors import Changed, Missing
 from provisioning.backends.kubernetes.kinds import CONFIG_MAP, NAMESPACE, Object, meta, name_in, notes_in
 from provisioning.backends.kubernetes.names import (
@@ -86,8 +85,7 @@ class TokenKeys:
         """Write the keys where they differ.
 
         One request while nothing changes. Every five minutes, and after a change until a minute has passed, another one
-        for each 2,000 clusters; when some have not got them, as many again and one for each of these. A cluster that
-        Flowplane does not manage keeps those that it has.
+        for each 2,000 clusters, and one for each cluster that has not got them.
         """
         document = json.dumps(jwks, sort_keys=True)
         digest, now = digest_of(document), self._clock()
@@ -105,20 +103,11 @@ class TokenKeys:
     def _hand_on(self, document: str, digest: str) -> None:
         change = {"metadata": {"annotations": {KEYS_DIGEST: digest}}, "data": {"certs": document}}
         selector = f"{OURS},{COMPONENT}={TOKEN_KEYS}"
-        held = self._api.find(CONFIG_MAP, selector=selector, is_metadata_only=True).items
-        former = [
-            one for one in held if notes_in(one).get(KEYS_DIGEST) != digest and not meta(one).get("deletionTimestamp")
-        ]
-        if not former:
-            return
-        namespaces = self._api.find(NAMESPACE, selector=OURS, is_metadata_only=True).items
-        left_alone = {name_in(one) for one in namespaces if release_left_alone(one)}
-        for one in former:
-            namespace = str(meta(one)["namespace"])
-            if namespace not in left_alone:
+        for held in self._api.find(CONFIG_MAP, selector=selector, is_metadata_only=True).items:
+            if notes_in(held).get(KEYS_DIGEST) != digest and not meta(held).get("deletionTimestamp"):
                 # It may have just gone with its cluster.
                 with suppress(Missing):
-                    self._api.merge(CONFIG_MAP, namespace, name_in(one), change)
+                    self._api.merge(CONFIG_MAP, str(meta(held)["namespace"]), name_in(held), change)
 
 
 def write_register(api: Api, register: Mapping[str, Any]) -> None:

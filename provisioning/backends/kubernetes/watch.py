@@ -21,14 +21,14 @@ from uuid import UUID
 from common.errors import Permanent, Temporary
 from provisioning.backends.kubernetes.api import SILENCE_SECONDS, Api
 from provisioning.backends.kubernetes.errors import Expired
-from provisioning.backends.kubernetes.kinds import CLAIM, JOB, NAMESPACE, POD, Kind, Object, meta, notes_in
+from provisioning.backends.kubernetes.kinds import CLAIM, NAMESPACE, POD, Kind, Object, meta, notes_in
 from provisioning.backends.kubernetes.names import CLUSTER, EPOCH, REMOVING, cluster_of
 from provisioning.errors import RegionUnreachable
 
 logger = logging.getLogger(__name__)
 
 # Of every cluster, besides the kinds that a region's clusters are made of.
-ALWAYS = (NAMESPACE, POD, CLAIM, JOB)
+ALWAYS = (NAMESPACE, POD, CLAIM)
 # Changes of one cluster come in bursts: a first start is some twenty within a second.
 SETTLE_SECONDS = 0.1
 RETRY_SECONDS = 1.0

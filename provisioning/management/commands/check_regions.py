@@ -1,13 +1,27 @@
-"""Say of each region whether it can be reached with the credentials that we have."""
+"""Say of each region whether it can be reached with the credentials that we have, and can start engines."""
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 
 from common.errors import ControlPlaneError
 from provisioning import selectors, sweeper
+from provisioning.backends.base import ClusterBackend
+
+
+@runtime_checkable
+class _RunsImages(Protocol):
+    """A backend whose engines come from an image."""
+
+    def require_image(self) -> None: ...
+
+
+def _check(backend: ClusterBackend) -> None:
+    if isinstance(backend, _RunsImages):
+        backend.require_image()
+    backend.read_register()
 
 
 class Command(BaseCommand):
@@ -26,7 +40,7 @@ class Command(BaseCommand):
             if slug not in known:
                 raise CommandError(f"There is no region “{slug}”. There are: {', '.join(known)}.")
         asked = [region for slug, region in known.items() if not regions or slug in regions]
-        answers = sweeper.ask_all(asked, lambda backend: backend.read_register())
+        answers = sweeper.ask_all(asked, _check)
         refused = 0
         for region, answer in answers:
             refused += isinstance(answer, Exception)

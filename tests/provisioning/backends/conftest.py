@@ -10,6 +10,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from itertools import count
@@ -123,20 +124,26 @@ def region_ports() -> range:
 
 @pytest.fixture(scope="session")
 def backup_store(open_folder: Path) -> Iterator[BackupStore]:
+    with served_store(open_folder) as store:
+        yield store
+
+
+@contextmanager
+def served_store(folder: Path, address: str = "127.0.0.1") -> Iterator[BackupStore]:
     """A store of the tests' own, which rclone serves out of a folder."""
     port = free_port()
     program = shutil.which("rclone", path=str(Path(sys.executable).parent))
     assert program is not None
-    (open_folder / "store").mkdir()
+    (folder / "store" / "backups-of-tests").mkdir(parents=True)
     server = subprocess.Popen(
-        [program, "serve", "s3", "--config", "/dev/null", "--addr", f"127.0.0.1:{port}", str(open_folder / "store")],
+        [program, "serve", "s3", "--config", "/dev/null", "--addr", f"{address}:{port}", str(folder / "store")],
         env={"RCLONE_AUTH_KEY": '"tests,of-the-tests"', "PATH": "/usr/bin:/bin"},
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
     )
-    store = BackupStore(f"http://127.0.0.1:{port}", "local", "backups-of-tests", "tests", "of-the-tests")
+    store = BackupStore(f"http://{address}:{port}", "local", "backups-of-tests", "tests", "of-the-tests")
     deadline = time.monotonic() + 30
-    while not can_connect(port):
+    while not can_connect(port, address):
         assert time.monotonic() < deadline
         time.sleep(0.05)
     yield store
@@ -163,14 +170,21 @@ def has_termination_in(mask: str, pid: int) -> bool:
     return bool(int(words[words.index(f"{mask}:") + 1], 16) >> (signal.SIGTERM - 1) & 1)
 
 
-def can_connect(port: int) -> bool:
+def can_connect(port: int, address: str = "127.0.0.1") -> bool:
     with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
+        return probe.connect_ex((address, port)) == 0
 
 
 @pytest.fixture
 def stage(open_folder: Path, region_ports: range) -> Iterator[LocalStage]:
     """A region of this test's own."""
+    with local_region(open_folder, region_ports) as settings:
+        yield LocalStage(settings)
+
+
+@contextmanager
+def local_region(open_folder: Path, region_ports: range) -> Iterator[LocalSettings]:
+    """A new region, whose engines are stopped afterwards."""
     if not (open_folder / "ca.pem").exists():
         make_authority(open_folder)
     home = Path(tempfile.mkdtemp(prefix="region-", dir=open_folder))
@@ -178,14 +192,12 @@ def stage(open_folder: Path, region_ports: range) -> Iterator[LocalStage]:
     sleeper = home / "sleeper"
     sleeper.write_text(SLEEPER)
     sleeper.chmod(0o755)
-    yield LocalStage(
-        LocalSettings(
-            region_home=home,
-            ca_cert=open_folder / "ca.pem",
-            ca_key=open_folder / "ca.key",
-            ports=region_ports,
-            releases={"1.0.0": sleeper},
-            memory_budget_mib=10_000,
-        )
+    yield LocalSettings(
+        region_home=home,
+        ca_cert=open_folder / "ca.pem",
+        ca_key=open_folder / "ca.key",
+        ports=region_ports,
+        releases={"1.0.0": sleeper},
+        memory_budget_mib=10_000,
     )
     stop_all(home, grace_seconds=5)

@@ -12,6 +12,8 @@ from uuid import UUID
 from common.errors import Temporary
 from provisioning.backends.base import ClusterBackend
 from provisioning.errors import Fenced
+from provisioning.executor import execute
+from provisioning.planner import plan
 from provisioning.spec import DesiredCluster, ObservedCluster
 
 # What a region with nothing else to do shows within seconds.
@@ -45,6 +47,25 @@ def await_sight(
         return sight
 
     return persist(look)
+
+
+def converge(
+    backend: ClusterBackend,
+    desired: DesiredCluster,
+    next_epoch: Callable[[], int],
+    is_so: Callable[[ObservedCluster], bool] | None = None,
+) -> ObservedCluster:
+    """Do what the planner says until it is so; by default, until nothing is left to do."""
+
+    def step(observed: ObservedCluster) -> bool:
+        action = plan(desired, observed)
+        if is_so(observed) if is_so else action is None:
+            return True
+        if action is not None:
+            execute(action, backend, desired, epoch=next_epoch())
+        return False
+
+    return await_sight(backend, desired, step)
 
 
 def is_well(desired: DesiredCluster) -> Callable[[ObservedCluster], bool]:

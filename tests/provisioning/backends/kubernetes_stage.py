@@ -1,13 +1,13 @@
-"""A region on the Kubernetes that was made for tests. Its pods are simulated: each answers as a well engine."""
+"""A region on the Kubernetes that was made for tests. Its pods are simulated, except in a `real_region`."""
 
 from __future__ import annotations
 
 import shutil
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from itertools import count
 from pathlib import Path
-from typing import Any
 from uuid import uuid4
 
 import yaml
@@ -15,10 +15,12 @@ import yaml
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle, ObservedCluster
+from testbed.engine_image import REPOSITORY
 from testbed.simulated import SCHEDULING
 from tests.kubernetes import Kubernetes, Namespace
-from tests.provisioning.backends.conftest import make_authority
+from tests.provisioning.backends.conftest import make_authority, served_store
 from tests.provisioning.backends.contract import await_sight, is_well, persist
+from tests.provisioning.backends.tokens import Issuer
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 CHART = CHECKOUT / "charts" / "engine-cluster"
@@ -36,12 +38,10 @@ subjects: [{kind: ServiceAccount, name: flowplane-region, namespace: kube-system
 """
 EDGE = [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "flowplane-edge"}}}]
 SMALL = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
-TRIO = replace(SMALL, brokers=3, partitions=3, replication_factor=3)
 FIRST = DesiredRelease("1.0.0")
-NEXT = DesiredRelease("1.0.1", serves_rest=True, rolls_from=("1.0.0",))
+NEXT = DesiredRelease("1.0.1")
 # No registry has it, and none is asked: nothing runs on a simulated node.
 IMAGE = "registry.invalid/engine"
-KEYS: dict[str, Any] = {"keys": [{"kty": "RSA", "kid": "one", "n": "AQ", "e": "AQAB"}]}
 
 
 @dataclass
@@ -50,11 +50,12 @@ class KubernetesStage:
 
     settings: KubernetesSettings
     cluster: Kubernetes
+    issuer: Issuer = field(default_factory=Issuer)
     _epochs: Iterator[int] = field(default_factory=lambda: count(1))
 
     def __post_init__(self) -> None:
         self.backend = KubernetesBackend(self.settings)
-        persist(self.backend.publish_keys, KEYS)
+        persist(self.backend.publish_keys, self.issuer.jwks())
 
     def another_backend(self) -> KubernetesBackend:
         """A second backend of the same region, as another process has it."""
@@ -87,9 +88,14 @@ class KubernetesStage:
         """A cluster's namespace, as kubectl sees it."""
         return self.cluster.inside(f"fp-{desired.cluster_id}")
 
+    def data_folder(self, desired: DesiredCluster) -> Path:
+        """The node's data on the testbed's own disk."""
+        volume = self.place(desired).get("pvc/data-engine-0")["spec"]["volumeName"]
+        return Path(self.cluster.get("pv", volume)["spec"]["hostPath"]["path"]) / "data"
+
     def pod_uids(self, desired: DesiredCluster) -> list[str]:
-        """Which brokers' pods there are: one that was made again is another one."""
-        pods = self.place(desired).get("pod", "-l", "app.kubernetes.io/component=broker")["items"]
+        """Which engine pods there are: one that was made again is another one."""
+        pods = self.place(desired).get("pod", "-l", "app.kubernetes.io/component=engine")["items"]
         return sorted(one["metadata"]["uid"] for one in pods)
 
 
@@ -121,3 +127,20 @@ def make_settings(cluster: Kubernetes, folder: Path) -> KubernetesSettings:
         image=IMAGE,
         values={"size": {"cpuMillis": 50}, "networkPolicy": {"clientsFrom": EDGE}, "scheduling": SCHEDULING},
     )
+
+
+@contextmanager
+def real_region(cluster: Kubernetes, folder: Path) -> Iterator[KubernetesSettings]:
+    """The same region with real engines on the real node, and a store that their pods reach."""
+    simulated, address = make_settings(cluster, folder), node_address(cluster)
+    with served_store(folder, address) as store:
+        network = {"cidr": f"{address}/32", "port": int(store.endpoint.rpartition(":")[2])}
+        real = {"scheduling": {}, "image": {"pullPolicy": "Never"}, "backupStore": {"network": network}}
+        yield replace(simulated, image=REPOSITORY, values={**simulated.values, **real}, store=store)
+
+
+def node_address(cluster: Kubernetes) -> str:
+    """Return the address of the real node."""
+    nodes = cluster.get("nodes", "-l", "type!=simulated")["items"]
+    assert nodes, "`make test-kubernetes` brings a real node"
+    return next(str(one["address"]) for one in nodes[0]["status"]["addresses"] if one["type"] == "InternalIP")

@@ -171,19 +171,19 @@ def test_a_list_goes_on_until_its_end(tmp_path: Path) -> None:
     assert "continue=c" in server.asked[1].path
 
 
-def test_a_broker_that_the_region_does_not_reach_is_silent_and_its_own_refusal_is_an_answer(tmp_path: Path) -> None:
+def test_an_engine_that_the_region_does_not_reach_is_silent_and_its_own_refusal_is_an_answer(tmp_path: Path) -> None:
     limits = Limits(connect=8, read=8)
     unreached = Reply(503, {"kind": "Status", "message": "error trying to reach service"})
     with scripted(unreached, Reply(503, {"status": "DOWN"}), Reply(body={"1": {}})) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
-        answers = [api.ask_pod("ns", "broker-0", 9600, "GET", "actuator/x", None, limits) for _ in range(3)]
+        answers = [api.ask_pod("ns", "engine-0", 9600, "GET", "status", limits) for _ in range(3)]
 
     assert answers[0] is None
     assert answers[1] is not None
     assert answers[1].status == 503
     assert answers[2] is not None
     assert answers[2].content == {"1": {}}
-    assert server.asked[0].path == "/api/v1/namespaces/ns/pods/broker-0:9600/proxy/actuator/x"
+    assert server.asked[0].path == "/api/v1/namespaces/ns/pods/engine-0:9600/proxy/status"
 
 
 def test_an_engine_that_hangs_is_silent_and_its_region_is_not(tmp_path: Path) -> None:
@@ -191,7 +191,7 @@ def test_an_engine_that_hangs_is_silent_and_its_region_is_not(tmp_path: Path) ->
     with scripted(Reply(lines=(), hangs=True)) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
         for _ in range(FAILURES_TO_OPEN + 1):
-            assert api.ask_pod("ns", "broker-0", 9600, "GET", "actuator/x", None, limits) is None
+            assert api.ask_pod("ns", "engine-0", 9600, "GET", "status", limits) is None
         server.script = [Reply()]
         assert api.get(CONFIG_MAP, "a", "x") == {}
 
@@ -200,9 +200,9 @@ def test_what_the_region_refuses_is_not_taken_for_the_engines_word(tmp_path: Pat
     forbidden = Reply(403, {"kind": "Status", "message": 'pods "a" is forbidden: User "us" cannot create'})
     with scripted(UNKNOWN, Reply(409, {"message": "engine"}), forbidden) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
-        answer = api.ask_pod("ns", "broker-0", 9600, "POST", "actuator/x", {}, Limits(8, 8))
+        answer = api.ask_pod("ns", "engine-0", 9600, "POST", "status", Limits(8, 8))
         with pytest.raises(Permanent, match="does not allow us"):
-            api.ask_pod("ns", "broker-0", 9600, "POST", "actuator/x", {}, Limits(8, 8))
+            api.ask_pod("ns", "engine-0", 9600, "POST", "status", Limits(8, 8))
 
     assert answer is not None
     assert answer.status == 409

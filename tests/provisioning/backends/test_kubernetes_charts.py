@@ -1,4 +1,4 @@
-"""What Helm is told of a cluster: its size says who answers clients, and a region's own values come last."""
+"""What Helm is told of a cluster: a region's own values come last, and a region needs an image."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import json
 import shutil
 import subprocess
 from dataclasses import replace
+from io import StringIO
 from pathlib import Path
 from typing import Any
 from uuid import UUID
@@ -13,13 +14,17 @@ from uuid import UUID
 import pytest
 import yaml
 from django.conf import settings
+from django.core.management import CommandError, call_command
 
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.engine.tls import KeyPair
+from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.charts import Charts, Identity, Wish
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.spec import DesiredCluster, Gateway, Lifecycle
-from tests.provisioning.backends.kubernetes_stage import IMAGE, NEXT, SMALL, TRIO
+from provisioning.errors import ReleaseUnavailable
+from provisioning.models import Region
+from provisioning.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle
+from tests.provisioning.backends.kubernetes_stage import IMAGE, NEXT, SMALL
 
 CLUSTER_ID = UUID("5d3b1c9e-6c4f-4f5e-9d2b-0f6f8f1f2a3b")
 WISH = DesiredCluster(CLUSTER_ID, 1, Lifecycle.RUNNING, NEXT, SMALL, "a/1", "a.region.example")
@@ -29,22 +34,36 @@ def charts(**values: Any) -> Charts:
     return Charts(KubernetesSettings("r", None, settings.CHART, Path("ca"), Path("key"), values=values))
 
 
-@pytest.mark.parametrize("gateway", list(Gateway))
-def test_the_size_says_who_answers_clients(gateway: Gateway) -> None:
-    wish = replace(WISH, gateway=gateway)
-    assert charts().values(Wish(wish, 1))["gateway"] == {"mode": gateway.value}
-    assert charts().has_gateways(wish) is (gateway is Gateway.STANDALONE)
-
-
 def test_a_regions_own_values_come_last() -> None:
-    replicas_only = charts(gateway={"replicas": 3})
-    assert replicas_only.values(Wish(WISH, 1))["gateway"] == {"mode": "embedded", "replicas": 3}
-    assert charts(gateway={"mode": "standalone"}).has_gateways(WISH)
+    values = charts(size={"cpuMillis": 50, "diskMiB": 9}).values(Wish(WISH))
+    assert values["size"] == {"memoryMiB": SMALL.memory_mib, "diskMiB": 9, "cpuMillis": 50}
+
+
+@pytest.mark.django_db
+@pytest.mark.parametrize(("image", "values"), [("", {}), (IMAGE, {"image": {"repository": "a.invalid/camunda/zeebe"}})])
+def test_a_region_without_an_image_is_refused_by_name(
+    image: str, values: dict[str, Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    region = KubernetesSettings(
+        "bare", tmp_path / "none", settings.CHART, Path("ca"), Path("key"), image=image, values=values
+    )
+    backend = KubernetesBackend(region)
+    for call in (lambda: backend.prepare(NEXT), lambda: backend.start(WISH, WISH.nodes, epoch=1)):
+        with pytest.raises(ReleaseUnavailable, match=r"“bare” has no image.*FLOWPLANE_ENGINE_IMAGE"):
+            call()
+
+    Region.objects.create(slug="bare", name="Bare", backend="kubernetes", domain="bare.example")
+    monkeypatch.setattr("provisioning.executor.backend_of", lambda *_: backend)
+    said = StringIO()
+    with pytest.raises(CommandError, match="1 of 1 regions"):
+        call_command("check_regions", "bare", stdout=said)
+    assert said.getvalue() == f"bare: {region.explain_missing_image()}\n"
+    assert replace(region, values={"image": {"repository": IMAGE}}).explain_missing_image() == ""
 
 
 @pytest.mark.kubernetes
-@pytest.mark.parametrize("brokers", [1, 3])
-def test_what_is_stamped_is_what_helm_makes_by_itself(brokers: int) -> None:
+@pytest.mark.parametrize("data", [DesiredData(), DesiredData(2, BackupRef(UUID(int=5), 17))], ids=["own", "restored"])
+def test_what_is_stamped_is_what_helm_makes_by_itself(data: DesiredData) -> None:
     store = BackupStore("http://store.example:9000", "local", "backups", "access", "secret")
     helm, network = shutil.which("helm"), {"cidr": "198.51.100.7/32", "port": 9000}
     assert helm is not None, "`make test-kubernetes` brings helm"
@@ -52,13 +71,14 @@ def test_what_is_stamped_is_what_helm_makes_by_itself(brokers: int) -> None:
         "r", None, settings.CHART, Path("ca"), Path("key"), helm, IMAGE, store=store,
         values={"backupStore": {"network": network}},
     )  # fmt: skip
-    desired = replace(WISH, size=SMALL if brokers == 1 else TRIO)
+    desired = replace(WISH, data=data)
     pair = KeyPair(b"-----BEGIN CERTIFICATE-----\nx\n", b"-----BEGIN PRIVATE KEY-----\ny\n")
     identity = Identity(pair, '{"keys": [{"kid": "\\"quoted\\""}]}')
-    made, wish = Charts(region), Wish(desired, brokers)
+    made, wish = Charts(region), Wish(desired)
     stamped = made.render(wish, identity)
     values = made.values(wish) | {
         "cluster": {"id": str(desired.cluster_id), "hostName": desired.host_name, "audience": desired.audience},
+        "restoreFrom": f"{UUID(int=5)}/17" if data.source else "",
         "digest": desired.digest,
         "tls": {"certificate": pair.chain.decode(), "key": pair.key.decode()},
         "tokenKeys": {"jwks": identity.jwks},

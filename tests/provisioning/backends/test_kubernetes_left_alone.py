@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -16,7 +15,6 @@ from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.card import release_left_alone
 from provisioning.backends.kubernetes.fence import labels_for
 from provisioning.backends.kubernetes.kinds import OWNED
-from provisioning.backends.kubernetes.system import TokenKeys
 from tests.provisioning.backends.apiserver import Reply, client_of, kubeconfig, scripted
 
 FORMER = UUID("00000000-0000-4000-8000-000000000001")
@@ -65,18 +63,3 @@ def test_the_inventory_does_not_tell_of_it(tmp_path: Path) -> None:
         found = list(inventory.take_inventory(client_of(kubeconfig(tmp_path, server.port)), None))
 
     assert [one.cluster_id for one in found] == [OURS]
-
-
-def test_it_keeps_the_token_keys_that_it_has(tmp_path: Path) -> None:
-    copies = [{"metadata": {"name": "token-keys", "namespace": one["metadata"]["name"]}} for one in BOTH]
-    known = {
-        "flowplane-system/configmaps/token-keys": Reply(body={"data": {"certs": "{}"}}),
-        "/api/v1/configmaps?": Reply(body={"items": copies}),
-        "/api/v1/namespaces?": Reply(body={"items": BOTH}),
-    }
-    with scripted(Reply(), known=known) as server:
-        TokenKeys(client_of(kubeconfig(tmp_path, server.port))).publish({"keys": ["new"]})
-        written = [asked for asked in server.asked if asked.method == "PATCH"]
-
-    assert [asked.path.split("/")[4] for asked in written] == ["flowplane-system", f"fp-{OURS}"]
-    assert json.loads(written[1].body)["data"] == {"certs": '{"keys": ["new"]}'}

@@ -14,6 +14,7 @@ from common.errors import Temporary
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.charts import Charts, Wish
 from provisioning.backends.kubernetes.kinds import INGRESS
+from provisioning.backends.kubernetes.observe import LOOK_REQUESTS
 from provisioning.backends.kubernetes.watch import Watch
 from provisioning.planner import StartEngine, Wait, plan
 from provisioning.spec import DesiredCluster
@@ -26,6 +27,13 @@ pytestmark = [pytest.mark.kubernetes]
 NOTICE_SECONDS = 20.0
 
 
+@pytest.fixture(autouse=True)
+def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Compare a cluster that does not come up without waiting half a minute first."""
+    monkeypatch.setattr("provisioning.backends.kubernetes.observe.LATE_SECONDS", 0.0)
+    monkeypatch.setattr("provisioning.backends.kubernetes.look.COMPARE_LATE_SECONDS", 0.0)
+
+
 @pytest.fixture(scope="module")
 def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> KubernetesStage:
     return KubernetesStage(make_settings(kubernetes, tmp_path_factory.mktemp("region")), kubernetes)
@@ -33,7 +41,7 @@ def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> K
 
 @pytest.fixture(scope="module")
 def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
-    """A cluster of one broker that is well; each test leaves it so."""
+    """A cluster that is well; each test leaves it so."""
     desired = stage.desired()
     stage.start(desired)
     yield desired
@@ -66,7 +74,7 @@ def test_a_first_start_costs_about_one_request_for_each_object(stage: Kubernetes
     persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
 
     assert requests / objects <= 1.5
-    assert look_requests <= 14
+    assert look_requests == LOOK_REQUESTS
 
 
 def test_a_steady_cluster_stands_as_wished(stage: KubernetesStage, cluster: DesiredCluster) -> None:
@@ -81,13 +89,12 @@ EDITS: dict[str, Callable[[Any], None]] = {
     "limitrange/engine": lambda one: one["spec"]["limits"][0]["default"].__setitem__("memory", "65Mi"),
     "networkpolicy/default-deny": lambda one: one["spec"].__setitem__("podSelector", {"matchLabels": {"a": "b"}}),
     "secret/engine-tls": lambda one: one["data"].__setitem__("tls.crt", "bm90aGluZw=="),
-    "configmap/engine-files": lambda one: one["data"].__setitem__("volume.sh", "exit 1"),
     "configmap/token-keys": lambda one: one["data"].__setitem__("certs", '{"keys": []}'),
     # Whatever is added to a rule changes what it says: this one lets everybody in.
-    "networkpolicy/members": lambda one: one["spec"]["ingress"].append({}),
+    "networkpolicy/clients": lambda one: one["spec"]["ingress"].append({}),
     "service/gateway": lambda one: one["spec"]["selector"].__setitem__("nobody", "here"),
-    "service/brokers": lambda one: one["spec"].__setitem__("publishNotReadyAddresses", False),
-    "statefulset/broker": lambda one: one["spec"]["template"]["spec"].__setitem__("terminationGracePeriodSeconds", 1),
+    "service/engines": lambda one: one["spec"].__setitem__("publishNotReadyAddresses", False),
+    "statefulset/engine": lambda one: one["spec"]["template"]["spec"].__setitem__("terminationGracePeriodSeconds", 1),
 }
 
 
@@ -101,7 +108,7 @@ def test_whatever_somebody_does_to_an_object_is_undone(
     uids = stage.pod_uids(cluster)
     if deed == "edited":
         place.edit(name, EDITS[name])
-    elif name == "statefulset/broker":
+    elif name == "statefulset/engine":
         place.kubectl("delete", name, "--cascade=orphan", "--wait=true")
     else:
         place.kubectl("delete", name, "--wait=true")
@@ -141,7 +148,7 @@ def test_the_watch_tells_when_a_pod_or_an_object_changes(stage: KubernetesStage,
     labelled_at: list[float] = []
 
     def label() -> None:
-        place.kubectl("label", "pod/broker-0", f"a.example/b=v{time.time():.0f}", "--overwrite")
+        place.kubectl("label", "pod/engine-0", f"a.example/b=v{time.time():.0f}", "--overwrite")
         labelled_at.append(time.monotonic())
 
     with follow(stage.another_backend(), cluster.cluster_id, label) as changes:
@@ -218,23 +225,20 @@ def test_behind_ports_of_the_node_each_cluster_is_reached_under_its_own(stage: K
     assert {int(port)} == {one["nodePort"] for one in ports if one["name"] == "grpc"}
 
 
-def test_what_an_engine_that_does_not_come_up_lacks_is_made_again(
-    stage: KubernetesStage, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Without the brokers' Service several would never find each other; without the policy anybody may call."""
-    monkeypatch.setattr("provisioning.backends.kubernetes.look.random.uniform", lambda *_: 0.0)
+def test_what_an_engine_that_does_not_come_up_lacks_is_made_again(stage: KubernetesStage) -> None:
+    """What is missing may be what keeps it down; and without the policy anybody may call."""
     desired = without_room(stage)
     place = stage.place(desired)
     persist(stage.backend.start, desired, desired.nodes, epoch=stage.next_epoch())
     try:
         await_sight(stage.backend, desired, lambda sight: plan(desired, sight) == Wait(StepKind.AWAIT_HEALTHY))
-        place.kubectl("delete", "networkpolicy/default-deny", "service/brokers", "--wait=true")
+        place.kubectl("delete", "networkpolicy/default-deny", "service/engines", "--wait=true")
         await_sight(stage.backend, desired, lambda sight: plan(desired, sight) == StartEngine(()))
         mender = stage.another_backend()
         persist(mender.start, desired, (), epoch=stage.next_epoch())
         # Its first look compares all: nothing differs for the sole reason that no pod is ready.
         assert persist(mender.observe, desired).entrance is None
         assert place.get("networkpolicy/default-deny")["spec"]["podSelector"] == {}
-        assert place.get("service/brokers")["spec"]["clusterIP"] == "None"
+        assert place.get("service/engines")["spec"]["clusterIP"] == "None"
     finally:
         persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())

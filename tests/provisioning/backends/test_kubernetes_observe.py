@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -11,23 +10,26 @@ from uuid import UUID
 
 import pytest
 
-from provisioning.backends.engine.health import Look, Topology
-from provisioning.backends.engine.origins import Contents, Origin
-from provisioning.backends.kubernetes.observe import Observation, Scene, job_state, restore_wish, starts_of
-from provisioning.backends.kubernetes.pods import Pod, note_of, sentence
+from common.errors import Temporary
+from provisioning.backends.engine.node import DAMAGE, NodeStatus, restore_from
+from provisioning.backends.kubernetes.door import ProxyDoor
+from provisioning.backends.kubernetes.holdings import Holdings
+from provisioning.backends.kubernetes.look import _ask_node
+from provisioning.backends.kubernetes.observe import Observation, Scene
+from provisioning.backends.kubernetes.pods import Pod, sentence
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.planner import LetGo, RemoveCluster, RestoreData, StartEngine, StopEngine, Wait, plan
-from provisioning.spec import BackupRef, DesiredCluster, DesiredData, Gateway, Lifecycle, ObservedCluster, Work
+from provisioning.planner import LetGo, PrepareRelease, RemoveCluster, RestoreData, StartEngine, StopEngine, Wait, plan
+from provisioning.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle, ObservedCluster, Work
 from provisioning.states import StepKind
-from tests.provisioning.backends.kubernetes_stage import FIRST, NEXT, SMALL, TRIO
+from tests.provisioning.backends.apiserver import Reply, client_of, kubeconfig, scripted
+from tests.provisioning.backends.kubernetes_stage import FIRST, NEXT, SMALL
 
 CLUSTER_ID = UUID("5d3b1c9e-6c4f-4f5e-9d2b-0f6f8f1f2a3b")
 NOW = datetime(2026, 11, 28, 12, 0, tzinfo=UTC)
-SETTINGS = KubernetesSettings("r", None, Path("chart"), Path("ca"), Path("key"))
+SETTINGS = KubernetesSettings("r", None, Path("chart"), Path("ca"), Path("key"), image="a/b")
 WISH = DesiredCluster(CLUSTER_ID, 1, Lifecycle.RUNNING, FIRST, SMALL, f"{CLUSTER_ID}/1", f"{CLUSTER_ID}.region.example")
-THREE = replace(WISH, size=TRIO)
 RESTORED = replace(WISH, data=DesiredData(1, BackupRef(CLUSTER_ID, 7)))
-LABELS = {"app.kubernetes.io/component": "broker", "flowplane.dev/cluster": str(CLUSTER_ID)}
+LABELS = {"app.kubernetes.io/component": "engine", "flowplane.dev/cluster": str(CLUSTER_ID)}
 
 
 def stamp(seconds_ago: float) -> str:
@@ -43,7 +45,7 @@ def workload(replicas: int = 1, release: str = "1.0.0", epoch: int = 0, made_ago
     started["flowplane.dev/data-epoch"] = str(epoch)
     return {
         "metadata": {
-            "name": "broker",
+            "name": "engine",
             "creationTimestamp": stamp(made_ago),
             "annotations": {"flowplane.dev/starts": "1"},
         },
@@ -51,38 +53,52 @@ def workload(replicas: int = 1, release: str = "1.0.0", epoch: int = 0, made_ago
     }
 
 
-def pod(node: int = 0, wish: DesiredCluster = WISH, made_ago: float = 60, **status: Any) -> dict[str, Any]:
+def pod(wish: DesiredCluster = WISH, made_ago: float = 60, **status: Any) -> dict[str, Any]:
     notes = {
         "flowplane.dev/digest": wish.digest,
         "flowplane.dev/release": wish.release.version,
         "flowplane.dev/data-epoch": str(wish.data.epoch),
+        "flowplane.dev/restore-from": restore_from(wish.data),
     }
-    about = {"name": f"broker-{node}", "uid": f"u{node}", "labels": LABELS, "annotations": notes}
+    about = {"name": "engine-0", "uid": "u", "labels": LABELS, "annotations": notes}
     return {"metadata": {**about, "creationTimestamp": stamp(made_ago)}, "status": {"phase": "Running", **status}}
 
 
-def said(word: str, code: int = 0) -> list[dict[str, Any]]:
-    return [{"name": "prepare-data", "state": {"terminated": {"exitCode": code, "message": word}}}]
-
-
-def ready(node: int = 0, word: str = "data 1.0.0 0\nformer none\n", wish: DesiredCluster = WISH) -> dict[str, Any]:
+def ready(wish: DesiredCluster = WISH, since: float = 60) -> dict[str, Any]:
     return pod(
-        node,
         wish,
-        conditions=[{"type": "Ready", "status": "True"}],
-        initContainerStatuses=said(word),
-        containerStatuses=[{"name": "broker", "state": {"running": {}}, "restartCount": 0}],
+        conditions=[{"type": "Ready", "status": "True", "lastTransitionTime": stamp(since)}],
+        containerStatuses=[{"name": "engine", "state": {"running": {}}, "restartCount": 0}],
     )
 
 
-def claim(node: int = 0, contents: Contents | None = None) -> dict[str, Any]:
-    notes = {name: value for name, value in note_of(contents).items() if value is not None} if contents else {}
-    return {"metadata": {"name": f"data-broker-{node}", "labels": LABELS, "annotations": notes}}
+def scene_of(pod: dict[str, Any] | None = None, **parts: Any) -> Scene:
+    claims = parts.pop("claims", ({"metadata": {"name": "data-engine-0"}},))
+    held = Holdings(parts.pop("stateful_set", workload()), Pod(pod) if pod else None, claims)
+    return Scene(parts.pop("namespace", namespace()), held, now=NOW, **parts)
 
 
 def seen(wish: DesiredCluster = WISH, **parts: Any) -> ObservedCluster:
-    whole = {"namespace": namespace(), "stateful_set": workload(), "claims": (claim(),), "now": NOW, **parts}
-    return Observation(wish, Scene(**whole), SETTINGS).report()
+    return Observation(wish, scene_of(**parts), SETTINGS).report()
+
+
+@pytest.mark.parametrize("status", NodeStatus)
+def test_a_ready_pod_is_as_healthy_as_its_node_says(status: NodeStatus) -> None:
+    sight = seen(pod=ready(since=2), status=status)
+
+    assert (sight.available, sight.waits_for) == (status is NodeStatus.SERVING, status.sentence)
+
+
+def test_readiness_is_enough_after_a_while_where_the_node_cannot_be_asked() -> None:
+    assert seen(pod=ready(since=300), status=NodeStatus.NO_ANSWER).available
+    assert not seen(pod=ready(since=300), status=NodeStatus.DISK_LOW).available
+
+
+def test_a_region_without_an_image_has_no_release() -> None:
+    sight = Observation(WISH, Scene(), replace(SETTINGS, image="")).report()
+
+    assert plan(WISH, sight) == PrepareRelease()
+    assert "FLOWPLANE_ENGINE_IMAGE" in sight.release_detail
 
 
 def test_nothing_is_there() -> None:
@@ -91,11 +107,10 @@ def test_nothing_is_there() -> None:
     assert not sight.exists
     assert sight.endpoint is None
     assert plan(WISH, sight) == StartEngine((0,))
-    assert Observation(RESTORED, Scene(now=NOW), SETTINGS).report().data is Work.ABSENT
 
 
 def test_all_is_well() -> None:
-    sight = seen(pods=(ready(),))
+    sight = seen(pod=ready())
 
     assert sight.available
     assert sight.healthy_partitions == 1
@@ -106,38 +121,6 @@ def test_all_is_well() -> None:
     assert sight.endpoint.grpc == f"{CLUSTER_ID}.region.example:443"
     assert sight.endpoint.rest == ""
     assert plan(WISH, sight) is None
-
-
-def test_a_single_broker_that_has_just_become_ready_is_asked_whether_it_leads() -> None:
-    fresh, old = ready(), ready()
-    for one, seconds in ((fresh, 2), (old, 300)):
-        one["status"]["conditions"][0]["lastTransitionTime"] = stamp(seconds)
-
-    def asked(one: dict[str, Any]) -> tuple[int, ...]:
-        return Observation(WISH, Scene(namespace(), workload(), (one,), now=NOW), SETTINGS).asked
-
-    assert asked(fresh) == (0,)
-    assert asked(old) == ()
-    unled = seen(pods=(fresh,), looks={0: Look(True, True, ())})
-    assert not unled.available
-    assert unled.waits_for == "The engine's partition 1 has no healthy leader yet."
-    unwell = seen(pods=(fresh,), looks={0: Look(True, False, (1,))})
-    assert not unwell.available
-    assert unwell.waits_for == "The engine does not call itself healthy yet."
-    assert seen(pods=(fresh,), looks={0: Look(True, True, (1,))}).available
-
-
-def test_where_an_edge_leads_to_rest_it_is_told() -> None:
-    wish = replace(WISH, release=NEXT)
-    scene = Scene(namespace(), workload(), (ready(wish=wish),), (claim(),), now=NOW)
-    endpoint = Observation(wish, scene, replace(SETTINGS, rest_port=8443)).report().endpoint
-
-    assert endpoint is not None
-    assert endpoint.rest == f"https://{CLUSTER_ID}.region.example:8443"
-    unguarded = replace(wish, gateway=Gateway.STANDALONE)
-    endpoint = Observation(unguarded, scene, replace(SETTINGS, rest_port=8443)).report().endpoint
-    assert endpoint is not None
-    assert endpoint.rest == "", "gateways of their own answer REST to anybody"
 
 
 @pytest.mark.parametrize(
@@ -168,51 +151,22 @@ def test_where_an_edge_leads_to_rest_it_is_told() -> None:
         ),
         (
             {
-                "initContainerStatuses": [
-                    {"name": "prepare-data", "image": "a/b:c", "state": {"waiting": {"reason": "ImagePullBackOff"}}}
+                "containerStatuses": [
+                    {"name": "engine", "image": "a/b:c", "state": {"waiting": {"reason": "ImagePullBackOff"}}}
                 ]
             },
-            "The engine waits for the engine's image, which the region cannot fetch: a/b:c.",
+            "The engine waits for its image, which the region cannot fetch: a/b:c.",
         ),
+        ({"containerStatuses": [{"name": "engine", "state": {"running": {}}}]}, NodeStatus.NO_ANSWER.sentence),
         (
-            {
-                "initContainerStatuses": [
-                    {
-                        "name": "prepare-data",
-                        "state": {"waiting": {"reason": "CrashLoopBackOff"}},
-                        "lastState": {"terminated": {"exitCode": 65, "message": "The note cannot be read."}},
-                    }
-                ]
-            },
-            "The note cannot be read.",
-        ),
-        (
-            {"initContainerStatuses": [{"name": "prepare-data", "state": {"running": {}}}]},
-            "The engine's data is being put in its place.",
-        ),
-        (
-            {
-                "initContainerStatuses": said("data 1.0.0 0\nformer none"),
-                "containerStatuses": [{"name": "broker", "state": {"waiting": {"reason": "CrashLoopBackOff"}}}],
-            },
-            "The engine keeps ending; the region starts it again after a while.",
-        ),
-        (
-            {
-                "initContainerStatuses": said("data 1.0.0 0\nformer none"),
-                "containerStatuses": [{"name": "broker", "state": {"running": {}}}],
-            },
-            "The engine's process runs and does not answer yet.",
-        ),
-        (
-            {"containerStatuses": [{"name": "broker", "state": {"waiting": {"reason": "ContainerCreating"}}}]},
+            {"containerStatuses": [{"name": "engine", "state": {"waiting": {"reason": "ContainerCreating"}}}]},
             "The engine is being started.",
         ),
         (
             {
                 "containerStatuses": [
                     {
-                        "name": "broker",
+                        "name": "engine",
                         "state": {"waiting": {"reason": "CreateContainerConfigError", "message": "no secret"}},
                     }
                 ]
@@ -222,7 +176,7 @@ def test_where_an_edge_leads_to_rest_it_is_told() -> None:
     ],
 )
 def test_what_a_pod_waits_for(status: dict[str, Any], words: str) -> None:
-    sight = seen(pods=(pod(**status),))
+    sight = seen(pod=pod(**status))
 
     assert sight.waits_for == words
     assert sight.running
@@ -233,15 +187,15 @@ def test_what_a_pod_waits_for(status: dict[str, Any], words: str) -> None:
 def test_pods_that_a_quota_refuses_are_told_from_the_warning() -> None:
     warnings = (
         {"lastTimestamp": stamp(20), "message": "older"},
-        {"lastTimestamp": stamp(5), "message": 'pods "broker-0" is forbidden: exceeded quota: engine'},
+        {"lastTimestamp": stamp(5), "message": 'pods "engine-0" is forbidden: exceeded quota: engine'},
     )
-    scene = Scene(namespace(), workload(made_ago=20), now=NOW)
+    scene = scene_of(stateful_set=workload(made_ago=20))
     assert Observation(WISH, scene, SETTINGS).needs_warnings
     sight = Observation(WISH, replace(scene, warnings=warnings), SETTINGS).report()
 
     assert sight.waits_for.startswith("The region's quota does not allow the engine's pods")
     assert not sight.running
-    assert not Observation(WISH, replace(scene, stateful_set=workload(made_ago=1)), SETTINGS).needs_warnings
+    assert not Observation(WISH, scene_of(stateful_set=workload(made_ago=1)), SETTINGS).needs_warnings
 
 
 @pytest.mark.parametrize(
@@ -249,24 +203,24 @@ def test_pods_that_a_quota_refuses_are_told_from_the_warning() -> None:
     [
         ({"exitCode": 137, "reason": "Error"}, "The engine ended without being told to: its process was killed."),
         ({"exitCode": 137, "reason": "OOMKilled"}, "The engine ended without being told to: it ran out of memory."),
-        ({"exitCode": 3, "reason": "Error"}, "The engine ended without being told to: it ran out of memory."),
+        ({"exitCode": 5, "reason": "Error"}, "The engine ended without being told to: a later release wrote its data."),
         ({"exitCode": 1, "reason": "Error"}, "The engine ended without being told to: it gave up (exit code 1)."),
     ],
 )
 def test_how_an_engine_ended(end: dict[str, Any], words: str) -> None:
-    container = {"name": "broker", "state": {"running": {}}, "lastState": {"terminated": end}, "restartCount": 1}
-    sight = seen(pods=(pod(containerStatuses=[container]),))
+    container = {"name": "engine", "state": {"running": {}}, "lastState": {"terminated": end}, "restartCount": 1}
+    sight = seen(pod=pod(containerStatuses=[container]))
 
     assert sight.last_exit == words
     assert sight.restarts == 2
 
 
 def test_what_a_container_writes_into_its_log_is_never_looked_at() -> None:
-    """Only the last word of our own scripts and the kubelet's own reasons become sentences."""
+    """Only the exit status and the kubelet's own reasons become sentences."""
     secret = "customer=4711"
     end = {"exitCode": 1, "reason": "Error", "message": secret}
-    container = {"name": "broker", "state": {"terminated": end}, "lastState": {"terminated": end}, "restartCount": 1}
-    sight = seen(pods=(pod(containerStatuses=[container]),))
+    container = {"name": "engine", "state": {"terminated": end}, "lastState": {"terminated": end}, "restartCount": 1}
+    sight = seen(pod=pod(containerStatuses=[container]))
 
     assert secret not in repr(sight)
 
@@ -274,7 +228,7 @@ def test_what_a_container_writes_into_its_log_is_never_looked_at() -> None:
 def test_a_pod_that_was_told_to_stop() -> None:
     going = ready()
     going["metadata"] |= {"deletionTimestamp": stamp(-20), "deletionGracePeriodSeconds": 30}
-    sight = seen(replace(WISH, lifecycle=Lifecycle.SUSPENDED), pods=(going,))
+    sight = seen(replace(WISH, lifecycle=Lifecycle.SUSPENDED), pod=going)
 
     assert sight.broker(0).stopping
     assert sight.broker(0).stopping_seconds == 10
@@ -283,236 +237,109 @@ def test_a_pod_that_was_told_to_stop() -> None:
 
 
 def test_drift_reads_as_a_closed_entrance_for_which_everything_is_applied_again() -> None:
-    sight = seen(pods=(ready(),), drift="Service gateway is missing")
+    sight = seen(pod=ready(), drift="Service gateway is missing")
 
     assert sight.entrance is False
     assert plan(WISH, sight) == StartEngine(())
 
 
-def test_drift_is_looked_for_only_where_all_brokers_were_started_as_wished() -> None:
-    def is_worth_a_look(wish: DesiredCluster, *pods: dict[str, Any]) -> bool:
-        return Observation(wish, Scene(namespace(), workload(), pods, now=NOW), SETTINGS).is_as_wished
+def test_drift_is_looked_for_only_where_the_pod_was_started_as_wished() -> None:
+    def is_worth_a_look(wish: DesiredCluster, one: dict[str, Any]) -> bool:
+        return Observation(wish, scene_of(one), SETTINGS).is_as_wished
 
     assert is_worth_a_look(WISH, ready())
     assert not is_worth_a_look(WISH, pod())
     assert not is_worth_a_look(replace(WISH, audience="other"), ready())
     # What is not restored yet must not become the template that a pod comes back with.
     assert not is_worth_a_look(RESTORED, ready())
-    assert not is_worth_a_look(THREE, ready(0, wish=THREE), ready(1, wish=THREE))
 
 
 def test_what_does_not_come_up_is_compared_after_a_while_once_it_was_started_as_wished() -> None:
-    def is_late(wish: DesiredCluster, *pods: dict[str, Any]) -> bool:
-        return Observation(wish, Scene(namespace(), workload(), pods, now=NOW), SETTINGS).is_late
+    def is_late(wish: DesiredCluster, one: dict[str, Any]) -> bool:
+        return Observation(wish, scene_of(one), SETTINGS).is_late
 
     assert is_late(WISH, pod(made_ago=60))
     assert not is_late(WISH, pod(made_ago=10)), "a start takes as long"
     assert not is_late(WISH, ready())
     assert not is_late(replace(WISH, audience="other"), pod(made_ago=60))
     assert not is_late(RESTORED, pod(made_ago=60))
-    assert not is_late(THREE, pod(0, THREE), pod(1, THREE)), "the third is to be started first, which applies all"
-    assert is_late(THREE, ready(0, wish=THREE), pod(1, THREE), ready(2, wish=THREE))
 
 
 def test_a_service_that_is_the_edge_itself_has_ports_of_its_own() -> None:
-    wish = replace(WISH, release=NEXT)
-    ports = [{"name": "grpc", "port": 26500, "nodePort": 30111}, {"name": "rest", "port": 8080, "nodePort": 30222}]
-    scene = Scene(namespace(), workload(), (ready(wish=wish),), (claim(),), service={"spec": {"ports": ports}}, now=NOW)
+    scene = scene_of(ready(), service={"spec": {"ports": [{"name": "grpc", "port": 26500, "nodePort": 30111}]}})
 
-    def told(edge: str, scene: Scene = scene) -> tuple[str, str] | None:
-        settings = replace(SETTINGS, rest_port=8443, values={"edge": {"kind": edge}})
-        endpoint = Observation(wish, scene, settings).report().endpoint
-        return None if endpoint is None else (endpoint.grpc, endpoint.rest)
+    def told(edge: str, scene: Scene = scene) -> str | None:
+        endpoint = Observation(WISH, scene, replace(SETTINGS, values={"edge": {"kind": edge}})).report().endpoint
+        return endpoint.grpc if endpoint else None
 
-    host = wish.host_name
-    assert told("none") == (f"{host}:443", f"https://{host}:8443")
-    assert told("nodePort") == (f"{host}:30111", f"https://{host}:30222")
-    assert told("loadBalancer") == (f"{host}:26500", f"https://{host}:8080")
-    assert told("ingress") == (f"{host}:443", ""), "it knows one port for a name"
-    assert told("tlsRoute") == (f"{host}:443", ""), "it has no listener for REST"
+    assert told("none") == told("ingress") == told("tlsRoute") == f"{WISH.host_name}:443"
+    assert told("nodePort") == f"{WISH.host_name}:30111"
+    assert told("loadBalancer") == f"{WISH.host_name}:26500"
     assert told("nodePort", replace(scene, service=None)) is None
 
 
-def test_looks_at_several_brokers_are_counted_as_what_they_cost() -> None:
-    three = tuple(ready(node, wish=THREE) for node in range(3))
+def test_what_a_node_keeps_for_a_rollback_is_deleted_once_it_is_healthy() -> None:
+    assert plan(WISH, seen(pod=ready(), keeps_previous=True)) == LetGo()
 
-    assert seen(pods=(ready(),)).look_requests == 14
-    assert seen(THREE, pods=three, claims=tuple(map(claim, range(3)))).look_requests == 14 + 2 * 3 + 1
+
+def test_a_release_that_does_not_come_up_may_be_rolled_back() -> None:
+    later = replace(WISH, release=NEXT)
+    assert seen(pod=pod(later)).keeps_former
+    assert not seen(pod=ready(later)).keeps_former
+    assert not seen(pod=pod()).keeps_former
+
+
+def test_a_suspended_cluster_tells_what_it_was_started_with() -> None:
+    sight = seen(RESTORED, stateful_set=workload(0, "1.0.1"))
+
+    assert (sight.running, sight.waits_for) == (False, "")
+    assert (sight.broker(0).release, sight.broker(0).has_wished_data) == ("1.0.1", False)
+    assert plan(RESTORED, sight) == StartEngine((0,))
+
+
+def test_a_former_engines_claim_is_not_the_new_engines_data() -> None:
+    assert seen(claims=({"metadata": {"name": "data-broker-0"}},)).brokers == ()
 
 
 @pytest.mark.parametrize(
-    ("contents", "word", "keeps"),
-    [
-        (None, "data 1.0.1 0\nformer 1.0.0 0\n", True),
-        (None, "data 1.0.1 0\nformer \n", False),
-        (None, "data 1.0.1 0\nformer none\n", False),
-    ],
+    ("work", "action"),
+    [(Work.ABSENT, RestoreData()), (Work.RUNNING, Wait(StepKind.RESTORE_DATA)), (Work.DONE, StopEngine((0,)))],
 )
-def test_what_the_datas_keeper_says_of_the_volume(contents: Contents | None, word: str, keeps: bool) -> None:
-    wish = replace(WISH, release=NEXT)
-    sight = seen(wish, pods=(ready(word=word, wish=wish),), claims=(claim(0, contents),))
-
-    assert sight.keeps_former is keeps
-    assert plan(wish, sight) == (LetGo() if keeps else None)
-
-
-def test_a_note_of_this_pods_time_is_newer_than_what_was_said_at_its_start() -> None:
-    running = ready(word="data 1.0.0 0\nformer 0.9.0 0")
-    noted = claim()
-    noted["metadata"]["annotations"] = {
-        name: value for name, value in note_of(Contents(Origin(0, None, "1.0.0")), "u0").items() if value is not None
-    }
-    assert not seen(pods=(running,), claims=(noted,)).keeps_former
-
-
-def test_a_suspended_cluster_keeps_what_was_noted_at_its_stop() -> None:
-    contents = Contents(Origin(0, None, "1.0.1"), Origin(0, None, "1.0.0"))
-    sight = seen(stateful_set=workload(0, "1.0.1"), claims=(claim(0, contents),))
-
-    assert not sight.running
-    assert sight.keeps_former
-    assert sight.broker(0).release == "1.0.1"
-    assert sight.waits_for == ""
-
-
-def job(state: str = "", wish: DesiredCluster = RESTORED) -> dict[str, Any]:
-    conditions = [{"type": state, "status": "True"}] if state else []
-    notes = {"flowplane.dev/restore": restore_wish(wish)}
-    return {"metadata": {"name": "restore-1-0", "annotations": notes}, "status": {"conditions": conditions}}
-
-
-@pytest.mark.parametrize(
-    ("jobs", "work"),
-    [
-        ((), Work.ABSENT),
-        ((job(),), Work.RUNNING),
-        ((job("Complete"),), Work.DONE),
-        ((job("Failed"),), Work.FAILED),
-        ((job("Complete", replace(WISH, data=DesiredData(1, BackupRef(CLUSTER_ID, 8)))),), Work.ABSENT),
-    ],
-)
-def test_how_far_a_restore_is(jobs: tuple[Any, ...], work: Work) -> None:
-    worker = {
-        "metadata": {"name": "x", "labels": {"batch.kubernetes.io/job-name": "restore-1-0"}},
-        "status": {
-            "containerStatuses": [{"name": "restore-data", "state": {"terminated": {"message": "Disk is short"}}}]
-        },
-    }
-    sight = seen(RESTORED, pods=(ready(), worker), jobs=jobs)
-
-    assert sight.data is work
-    assert not sight.broker(0).has_wished_data
-    assert sight.available
-    if work is Work.FAILED:
-        assert sight.data_detail == "Disk is short."
-    expected = {Work.DONE: StopEngine((0,)), Work.ABSENT: RestoreData(), Work.FAILED: RestoreData()}
-    if work in expected:
-        assert plan(RESTORED, sight) == expected[work]
-
-
-def test_a_restored_volume_is_not_taken_for_what_the_template_says() -> None:
-    noted = claim(0, Contents())
-    sight = seen(RESTORED, stateful_set=None, claims=(noted,), jobs=(job(),))
-
-    assert sight.data is Work.RUNNING
-
-
-def looks(**changes: Any) -> dict[int, Look]:
-    topology = Topology(1, (0, 1, 2))
-    return {
-        node: Look(True, True, (node + 1,), {node + 1: 1}, replace(topology, **changes) if node == 0 else None)
-        for node in range(3)
-    }
-
-
-def three(count: int = 3) -> tuple[dict[str, Any], ...]:
-    return tuple(ready(node, wish=THREE) for node in range(count))
-
-
-def test_several_brokers_are_asked_once_enough_of_them_are_ready() -> None:
-    def asked(*pods: dict[str, Any]) -> tuple[int, ...]:
-        return Observation(THREE, Scene(namespace(), workload(3), pods, now=NOW), SETTINGS).asked
-
-    starting = pod(2, THREE, containerStatuses=[{"name": "broker", "state": {"running": {}}}])
-    assert asked() == ()
-    assert asked(*three(1), starting) == ()
-    assert asked(*three(2)) == (0, 1)
-    assert asked(*three(2), starting) == (0, 1, 2)
-
-
-def test_several_brokers_that_are_well() -> None:
-    claims = tuple(claim(node) for node in range(3))
-    sight = seen(THREE, stateful_set=workload(3), pods=three(), claims=claims, looks=looks())
+def test_a_node_serves_until_it_has_fetched_the_backup(work: Work, action: object) -> None:
+    sight = seen(RESTORED, pod=ready(), fetch=(work, ""))
 
     assert sight.available
-    assert sight.members == (0, 1, 2)
-    assert sight.is_balanced
-    assert sight.waits_for == ""
-    assert plan(THREE, sight) is None
-    changing = seen(THREE, stateful_set=workload(3), pods=three(), claims=claims, looks=looks(is_changing=True))
-    assert changing.is_rescaling
+    assert plan(RESTORED, sight) == action
 
 
-def gateway(number: int, wish: DesiredCluster = WISH, *, is_ready: bool = True, **about: Any) -> dict[str, Any]:
-    made = pod(0, wish, conditions=[{"type": "Ready", "status": "True" if is_ready else "False"}])
-    name = {"name": f"gateway-7f-{number}", "uid": f"g{number}"}
-    labels = {**LABELS, "app.kubernetes.io/component": "gateway"}
-    return {**made, "metadata": {**made["metadata"], **name, "labels": labels, **about}}
+def test_a_lost_answer_is_no_reason_to_stop_a_serving_node_for_a_restore(tmp_path: Path) -> None:
+    with scripted(Reply(503, {"kind": "Status"})) as server:
+        door = ProxyDoor(client_of(kubeconfig(tmp_path, server.port)), "ns")
+        with pytest.raises(Temporary, match="does not answer"):
+            _ask_node(door, RESTORED, scene_of(ready()))
+        assert _ask_node(door, RESTORED, scene_of(ended(6, state="running"))).fetch == (Work.DONE, "")
 
 
-BEFORE = replace(WISH, audience=f"{CLUSTER_ID}/0")
+def ended(code: int, wish: DesiredCluster = WISH, state: str = "waiting") -> dict[str, Any]:
+    container = {"name": "engine", "state": {state: {}}, "lastState": {"terminated": {"exitCode": code}}}
+    return pod(wish, containerStatuses=[container])
 
 
-@pytest.mark.parametrize(
-    ("gateways", "answers", "is_current", "words"),
-    [
-        ((gateway(1), gateway(2)), True, True, ""),
-        ((gateway(1),), True, False, "The gateways are being started."),
-        ((gateway(1), gateway(2, is_ready=False)), True, False, "A gateway is being started."),
-        ((), False, False, "The gateways are being started."),
-        ((gateway(1), gateway(2), gateway(3, BEFORE)), True, False, "A gateway from before is ending."),
-        (
-            (gateway(1), gateway(2), gateway(3, BEFORE, deletionTimestamp=stamp(1))),
-            True, False, "A gateway from before is ending.",
-        ),
-        ((gateway(1, BEFORE), gateway(2, BEFORE)), True, False, "A gateway from before is ending."),
-    ],
-)  # fmt: skip
-def test_gateways_of_their_own_are_waited_for_and_so_is_the_end_of_those_from_before(
-    gateways: tuple[dict[str, Any], ...], answers: bool, is_current: bool, words: str
-) -> None:
-    """One that was started before a revocation takes revoked tokens until its very end."""
-    sight = seen(pods=(ready(), *gateways), gateways=2)
+def test_a_fetch_that_failed_at_the_start_counts_for_that_data_only() -> None:
+    other = replace(WISH, data=DesiredData(1, BackupRef(CLUSTER_ID, 8)))
 
-    assert (sight.available, sight.answers_clients, sight.is_entrance_current) == (True, answers, is_current)
-    assert sight.waits_for == words
-    assert plan(WISH, sight) == (None if is_current else Wait(StepKind.AWAIT_HEALTHY))
+    assert seen(RESTORED, pod=ended(11, RESTORED)).data is Work.FAILED
+    assert seen(RESTORED, pod=ended(11, RESTORED, "running")).data is Work.DONE
+    for wish in (WISH, other):
+        assert plan(wish, seen(wish, pod=ended(11, RESTORED))) == StopEngine((0,))
 
 
-def test_gateways_that_a_stop_has_left_are_ended_by_the_next_turn() -> None:
-    suspended = replace(WISH, lifecycle=Lifecycle.SUSPENDED)
+def test_damage_is_told_until_the_node_runs_again() -> None:
+    sight = seen(pod=ended(6))
 
-    assert plan(suspended, seen(suspended, pods=(gateway(1),))) == StopEngine(())
-    assert plan(suspended, seen(suspended, pods=(gateway(1, deletionTimestamp=stamp(1)),))) is None
-
-
-def test_one_of_three_is_down_and_the_others_serve() -> None:
-    down = pod(2, THREE, containerStatuses=[{"name": "broker", "state": {"waiting": {"reason": "CrashLoopBackOff"}}}])
-    views = {node: replace(look, healthy=(1, 2, 3) if node == 0 else ()) for node, look in looks().items() if node < 2}
-    sight = seen(THREE, stateful_set=workload(3), pods=(*three(2), down), looks=views)
-
-    assert sight.available
-    assert not sight.broker(2).healthy
-    assert sight.waits_for == "Broker 3 of 3 keeps ending; the region starts it again after a while."
-
-
-def test_leaders_that_were_asked_to_spread_count_as_spread_until_a_broker_starts() -> None:
-    uneven = {node: replace(look, healthy=(1, 2, 3) if node == 0 else ()) for node, look in looks().items()}
-    parts = {"stateful_set": workload(3), "pods": three(), "looks": uneven}
-    asked = namespace(annotations={"flowplane.dev/rebalanced": starts_of(three())})
-
-    assert not seen(THREE, **parts).is_balanced
-    assert seen(THREE, **parts, namespace=asked).is_balanced
+    assert sight.damage == DAMAGE
+    assert sight.waits_for.endswith("its data is damaged. The region starts it again after a while.")
+    assert seen(pod=ended(6, state="running")).damage == ""
 
 
 @pytest.mark.parametrize(
@@ -549,6 +376,3 @@ def test_a_namespace_that_stays_says_why(conditions: list[dict[str, Any]], words
 def test_small_things() -> None:
     assert sentence("a\n  b") == "a b."
     assert len(sentence("x" * 1000)) == 301
-    assert job_state({}) is Work.RUNNING
-    assert Pod(pod()).contents is None
-    assert json.loads(note_of(Contents())["flowplane.dev/data"] or "") is None

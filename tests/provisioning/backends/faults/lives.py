@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -12,11 +12,10 @@ from provisioning import planner
 from provisioning.models import Cluster, Operation
 from provisioning.planner import plan
 from provisioning.spec import Lifecycle
-from provisioning.states import StepKind
 from tenants.models import AuditEvent
 from tests.kubernetes import Namespace, eventually
 from tests.provisioning.backends.faults.customers import PAUSE_SECONDS, Customer, Customers, desired_of, turns
-from tests.provisioning.backends.faults.stage import Ground, is_named_by_chance
+from tests.provisioning.backends.faults.stage import Ground
 from tests.provisioning.kills import Point, Step, is_busy, is_over, step_of, turn_among_deaths
 
 Wish = Callable[[Customer], Operation]
@@ -65,10 +64,9 @@ def end_of(region: Ground, customer: Customer, cluster: Cluster) -> End:
 
 def _pods_of(place: Namespace) -> Iterator[tuple[str, str, str]]:
     """Each engine's pod with what it runs and may use: whether it was started as wished is the planner's to say."""
-    for pod in place.get("pods", "-l", "app.kubernetes.io/component in (broker,gateway)")["items"]:
+    for pod in place.get("pods", "-l", "app.kubernetes.io/component=engine")["items"]:
         container, about = pod["spec"]["containers"][0], pod["metadata"]
-        name = "gateway" if is_named_by_chance(pod) else about["name"]
-        yield name, container["image"], str(container["resources"]["limits"]["memory"])
+        yield about["name"], container["image"], str(container["resources"]["limits"]["memory"])
 
 
 def undisturbed(customers: Customers, wish: Wish) -> tuple[list[Step], End]:
@@ -111,13 +109,6 @@ def among_deaths(customers: Customers, wish: Wish, points: Mapping[Step, Point])
     return points.keys() - left.keys(), end_of(customers.region, customer, cluster)
 
 
-def is_by_chance(step: Step, steps: Iterable[Step]) -> bool:
-    """Whether it depends on chance that a turn is for this: on how quick the region is, and who is elected.
-
-    Args:
-        steps: all of them. Where brokers are replaced one by one a region brings each back by itself, unless a turn is
-            there before.
-    """
-    is_rolling = any(isinstance(one, planner.StopEngine) and one.step is StepKind.ROLL_BROKERS for one in steps)
-    is_brought_back = isinstance(step, planner.StartEngine) and is_rolling
-    return is_brought_back or isinstance(step, planner.Wait | planner.Rebalance)
+def is_by_chance(step: Step) -> bool:
+    """Whether it depends on how quick the region is that a turn is for this."""
+    return isinstance(step, planner.Wait)

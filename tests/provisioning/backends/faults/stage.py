@@ -64,13 +64,11 @@ class Ground:
 
     def rendered(self, desired: DesiredCluster) -> list[str]:
         """Every object that is made for it, in order."""
-        return [name_of(one) for one in Charts(self.direct).kinds(Wish(desired, desired.size.brokers))]
+        return [name_of(one) for one in Charts(self.direct).kinds(Wish(desired))]
 
     def names_wished(self, desired: DesiredCluster) -> set[str]:
-        """What there is of a cluster of these brokers that stands as it is wished; without gateways of its own."""
-        pods = [f"Pod/broker-{node}" for node in desired.nodes]
-        claims = [f"PersistentVolumeClaim/data-broker-{node}" for node in desired.nodes]
-        return {*self.rendered(desired), *pods, *claims}
+        """What there is of a cluster that stands as it is wished."""
+        return {*self.rendered(desired), "Pod/engine-0", "PersistentVolumeClaim/data-engine-0"}
 
     def names(self, desired: DesiredCluster) -> set[str]:
         """What there is."""
@@ -78,7 +76,7 @@ class Ground:
 
     def uids(self, desired: DesiredCluster) -> dict[str, str]:
         """Which objects there are: another object of the same name is another one."""
-        found = [one for one in self.place(desired).get(KINDS)["items"] if not is_named_by_chance(one)]
+        found = self.place(desired).get(KINDS)["items"]
         uids = {name_of(one): str(one["metadata"]["uid"]) for one in found}
         return {name: uid for name, uid in uids.items() if name not in ITS_OWN}
 
@@ -111,11 +109,6 @@ class Region(Ground):
     def another_backend(self) -> KubernetesBackend:
         """A second process of ours, behind the same proxy."""
         return KubernetesBackend(self.settings)
-
-
-def is_named_by_chance(one: Any) -> bool:
-    """Whether it is a pod of a Job's, which goes with it, or of a Deployment's."""
-    return any(owner["kind"] in ("Job", "ReplicaSet") for owner in one["metadata"].get("ownerReferences", ()))
 
 
 def name_of(one: Any) -> str:

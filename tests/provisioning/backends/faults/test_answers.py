@@ -18,7 +18,6 @@ from tests.kubernetes import eventually
 from tests.provisioning.backends.contract import persist
 from tests.provisioning.backends.faults.proxy import Asked, Said, hang, late, lose_answer, refuse, remember, say_again
 from tests.provisioning.backends.faults.stage import Region
-from tests.provisioning.backends.kubernetes_stage import TRIO
 
 pytestmark = [pytest.mark.kubernetes]
 
@@ -190,7 +189,7 @@ def test_what_was_made_anew_is_not_removed_on_an_old_picture(region: Region) -> 
     region.another_backend().start(desired, (), epoch=region.next_epoch())
     after = region.uids(desired)
     assert after["Service/gateway"] != before["Service/gateway"]
-    left_over = {"metadata": {"labels": place.get("configmap/engine-files")["metadata"]["labels"]}}
+    left_over = {"metadata": {"labels": place.get("configmap/token-keys")["metadata"]["labels"]}}
     place.kubectl("create", "configmap", "left-over")
     region.patch(desired, "configmap/left-over", left_over)
     listed = f"/api/v1/namespaces/{place.name}/configmaps"
@@ -239,13 +238,15 @@ def test_an_old_look_neither_recreates_nor_stops_what_runs(region: Region) -> No
 @pytest.mark.chaos
 def test_an_old_pod_is_not_taken_for_the_one_that_runs_now(region: Region) -> None:
     """Guarantee: a stop names the very pod that it saw; the one that came after it goes on."""
-    desired, said = region.desired(size=TRIO), dict[str, Said]()
+    desired, said = region.desired(), dict[str, Said]()
     region.judge.backend.start(desired, desired.nodes, epoch=region.next_epoch())
-    assert eventually(lambda: ready(region, desired) == 3)
+    assert eventually(lambda: ready(region, desired) == 1)
     with region.proxy.trouble(remember(said), reads_pods):
         region.backend.start(desired, (), epoch=region.next_epoch())
-    region.place(desired).kubectl("delete", "pod/broker-0", "--wait=true")
-    assert eventually(lambda: ready(region, desired) == 3)
+    region.place(desired).kubectl("delete", "pod/engine-0", "--wait=true")
+    assert eventually(lambda: ready(region, desired) == 1)
+    # A stop deletes the pod itself only where no StatefulSet would.
+    region.place(desired).kubectl("delete", "statefulset/engine", "--cascade=orphan")
     now = region.uids(desired)
 
     with region.proxy.trouble(say_again(said), reads_pods) as met, suppress(Temporary):
@@ -254,7 +255,7 @@ def test_an_old_pod_is_not_taken_for_the_one_that_runs_now(region: Region) -> No
     assert met.met
     assert region.uids(desired) == now
     region.backend.stop(desired, (0,), epoch=region.next_epoch())
-    assert region.uids(desired).get("Pod/broker-0") != now["Pod/broker-0"]
+    assert eventually(lambda: "Pod/engine-0" not in region.uids(desired))
     region.remove(desired)
 
 
@@ -263,6 +264,6 @@ def reads_pods(asked: Asked) -> bool:
 
 
 def ready(region: Region, desired: DesiredCluster) -> int:
-    """How many of a cluster's brokers say that they are ready."""
+    """How many of a cluster's pods say that they are ready."""
     pods = [Pod(one) for one in region.place(desired).get("pods")["items"]]
     return sum(pod.is_ready for pod in pods)

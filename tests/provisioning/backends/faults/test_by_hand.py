@@ -84,7 +84,7 @@ def test_all_that_was_deleted_is_made_again_by_the_loop_itself(customers: Custom
     region.settle(desired)
 
     kept = {name: uid for name, uid in region.uids(desired).items() if before[name] == uid}
-    assert {"Pod/broker-0", "PersistentVolumeClaim/data-broker-0"} <= set(kept)
+    assert {"Pod/engine-0", "PersistentVolumeClaim/data-engine-0"} <= set(kept)
     assert len(kept) <= len(before) - len(EDITS)
 
 
@@ -94,9 +94,9 @@ def test_two_writers_do_not_flip_a_field_for_ever(region: Region) -> None:
     desired = region.healthy()
     edits = {"spec": {"publishNotReadyAddresses": False}}
     for _ in range(MAX_HEALS):
-        region.patch(desired, "service/brokers", edits)
+        region.patch(desired, "service/engines", edits)
         region.backend.start(desired, (), epoch=region.next_epoch())
-    region.patch(desired, "service/brokers", edits)
+    region.patch(desired, "service/engines", edits)
     asked = len(region.proxy.asked)
     with pytest.raises(Temporary, match="again and again"):
         region.backend.start(desired, (), epoch=region.next_epoch())

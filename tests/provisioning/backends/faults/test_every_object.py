@@ -1,6 +1,6 @@
 """Somebody with kubectl edits or deletes what we own: it is put right, and what they added of their own stays theirs.
 
-An edit of each of ten kinds is in test_kubernetes_objects.py; here is every object of a cluster of all kinds.
+An edit of each common kind is in test_kubernetes_objects.py; here is every object of a cluster of all kinds.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import pytest
 
 from provisioning.backends.kubernetes.kinds import INGRESS, OWNED
 from provisioning.planner import StartEngine, plan
-from provisioning.spec import DesiredCluster, Gateway
+from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.contract import await_sight, persist
 from tests.provisioning.backends.faults.stage import Ground
@@ -34,8 +34,8 @@ def ground(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> 
 
 @pytest.fixture(scope="module")
 def cluster(ground: Ground) -> Iterator[DesiredCluster]:
-    """A cluster with gateways of its own; each test leaves it as it is wished."""
-    desired = ground.desired(gateway=Gateway.STANDALONE)
+    """A cluster behind an Ingress; each test leaves it as it is wished."""
+    desired = ground.desired()
     ground.judge.start(desired)
     yield desired
     ground.remove(desired)
@@ -43,16 +43,12 @@ def cluster(ground: Ground) -> Iterator[DesiredCluster]:
 
 @pytest.fixture(autouse=True)
 def steady(ground: Ground, cluster: DesiredCluster) -> Iterator[None]:
-    """The guarantee before and after each fault: all is as it is wished, and the same brokers run."""
+    """The guarantee before and after each fault: all is as it is wished, and the same pod runs."""
     ground.await_steady(cluster)
-    before = brokers(ground, cluster)
+    before = ground.judge.pod_uids(cluster)
     yield
     ground.await_steady(cluster)
-    assert brokers(ground, cluster) == before
-
-
-def brokers(ground: Ground, cluster: DesiredCluster) -> dict[str, str]:
-    return {name: uid for name, uid in ground.uids(cluster).items() if name.startswith("Pod/broker-")}
+    assert ground.judge.pod_uids(cluster) == before
 
 
 def put_right(ground: Ground, cluster: DesiredCluster) -> None:
@@ -79,7 +75,7 @@ def test_every_object_that_is_deleted_is_there_again(ground: Ground, cluster: De
 
         assert after.keys() == before.keys()
         assert {one for one, uid in after.items() if uid != before[one]} == {name}
-        assert ground.judge.backend.observe(cluster).entrance is True
+        assert ground.judge.backend.observe(cluster).entrance is None
 
 
 def test_every_object_that_lost_our_labels_gets_them_back(ground: Ground, cluster: DesiredCluster) -> None:
@@ -99,9 +95,9 @@ def test_what_others_write_into_our_objects_is_theirs(ground: Ground, cluster: D
     place.kubectl("label", *names, f"{NOTE}=kept")
     for name in names:
         ground.patch(cluster, name, {"metadata": {"finalizers": ["somebody.example/x"]}})
-    ground.patch(cluster, "configmap/engine-files", {"data": {"theirs": "kept"}})
+    ground.patch(cluster, "configmap/token-keys", {"data": {"theirs": "kept"}})
     try:
-        assert ground.judge.backend.observe(cluster).entrance is True
+        assert ground.judge.backend.observe(cluster).entrance is None
         place.edit("service/gateway", lambda one: one["spec"]["selector"].update(nobody="here"))
         place.edit("networkpolicy/default-deny", lambda one: one["spec"].update(ingress=[{}]))
         put_right(ground, cluster)
@@ -110,7 +106,7 @@ def test_what_others_write_into_our_objects_is_theirs(ground: Ground, cluster: D
             about = one["metadata"]
             assert about["annotations"][NOTE] == about["labels"][NOTE] == "kept"
             assert "somebody.example/x" in about["finalizers"]
-        assert place.get("configmap/engine-files")["data"]["theirs"] == "kept"
+        assert place.get("configmap/token-keys")["data"]["theirs"] == "kept"
     finally:
         for name in names:
             ground.patch(cluster, name, {"metadata": {"finalizers": None}})
@@ -120,10 +116,9 @@ CONTAINER = ("spec", "template", "spec", "containers", 0)
 # What is listed there belongs together: one more port, variable or volume makes something else of it.
 ADDITIONS: dict[str, tuple[str, tuple[str | int, ...], dict[str, Any]]] = {
     "a port": ("service/gateway", ("spec", "ports"), {"name": "theirs", "port": 4242}),
-    "a broker's variable": ("statefulset/broker", (*CONTAINER, "env"), {"name": "THEIRS", "value": "1"}),
-    "a gateway's variable": ("deployment/gateway", (*CONTAINER, "env"), {"name": "THEIRS", "value": "1"}),
+    "a variable": ("statefulset/engine", (*CONTAINER, "env"), {"name": "THEIRS", "value": "1"}),
     "a container": (
-        "statefulset/broker",
+        "statefulset/engine",
         CONTAINER[:-1],
         {"name": "theirs", "image": "localhost/tools:testbed", "securityContext": {"runAsNonRoot": True}},
     ),
@@ -144,7 +139,7 @@ def test_what_others_add_to_a_list_of_ours_goes(ground: Ground, cluster: Desired
 
     assert part_of(after, path) == part_of(before, path)
     assert after["metadata"]["uid"] == before["metadata"]["uid"]
-    assert ground.judge.backend.observe(cluster).entrance is True
+    assert ground.judge.backend.observe(cluster).entrance is None
 
 
 def part_of(found: Any, path: tuple[str | int, ...]) -> Any:
@@ -156,16 +151,13 @@ def part_of(found: Any, path: tuple[str | int, ...]) -> Any:
 @pytest.mark.parametrize(
     ("name", "change"),
     [
-        ("deployment/gateway", lambda one: one["spec"]["template"]["spec"].update(terminationGracePeriodSeconds=1)),
-        ("deployment/gateway", lambda one: one["spec"].update(replicas=0)),
-        ("poddisruptionbudget/gateway", lambda one: one["spec"].update(maxUnavailable=2)),
         ("ingress/grpc", lambda one: one["spec"]["rules"][0].update(host="theirs.example")),
     ],
 )
 def test_an_edit_of_the_kinds_that_only_some_clusters_have_is_undone(
     ground: Ground, cluster: DesiredCluster, name: str, change: Callable[[Any], object]
 ) -> None:
-    """Guarantee: as for the ten others."""
+    """Guarantee: as for the others."""
     place = ground.place(cluster)
     before = place.get(name)
     place.edit(name, change)

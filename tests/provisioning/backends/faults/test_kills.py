@@ -1,6 +1,6 @@
 """A worker dies around everything that it does in a real region: the same end, and one of every object.
 
-The lifecycles of one broker without backups: simulated pods know nothing of others. All of them are in
+The lifecycles without backups: simulated pods know nothing of others. All of them are in
 tests/provisioning/test_kills.py, in a region in memory.
 """
 
@@ -52,7 +52,7 @@ def test_a_worker_that_dies_around_a_call_to_a_real_region_changes_nothing(
     everywhere = request.config.getoption("every_kill")
     for step, point in kills(steps, list(WISHES).index(name), everywhere=everywhere):
         met, end = among_deaths(customers, WISHES[name], {step: point})
-        assert step in met or is_by_chance(step, steps)
+        assert step in met or is_by_chance(step)
         assert end == expected, f"killed {point} of {step}"
 
 

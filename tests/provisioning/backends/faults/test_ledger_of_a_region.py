@@ -107,7 +107,7 @@ def test_a_cluster_whose_row_was_lost_is_found_and_adopted_as_it_stands(region: 
     entry = found(cluster)
     assert entry.state == LeftoverState.FOUND
     assert entry.since == datetime.strptime(namespace["creationTimestamp"], "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=UTC)
-    assert {f"The namespace fp-{cluster.pk}.", f"The pod broker-0 of fp-{cluster.pk}."} <= set(entry.found)
+    assert {f"The namespace fp-{cluster.pk}.", f"The pod engine-0 of fp-{cluster.pk}."} <= set(entry.found)
     foreseen, why_not = leftovers.adoption_of(entry)
     assert foreseen is not None, why_not
     assert (foreseen.name, foreseen.organization) == (cluster.name, customer.person.organization)
@@ -138,7 +138,7 @@ def test_a_cluster_whose_row_was_lost_is_removed_when_an_operator_says_so(region
 
     entry = found(cluster)
     sweeper.tidy_stores()
-    shown = {f"The namespace fp-{cluster.pk}.", f"The pod broker-0 of fp-{cluster.pk}."}
+    shown = {f"The namespace fp-{cluster.pk}.", f"The pod engine-0 of fp-{cluster.pk}."}
     assert shown <= set(entry.found)
     assert writes(region, mark, f"fp-{cluster.pk}") == []
     assert {"Namespace": region.uid(desired), **region.uids(desired)} == before
@@ -260,8 +260,8 @@ def test_an_older_database_removes_nothing_and_holds_what_differs(region: Region
     there = (same, stopped, spared, younger)
     wishes = [desired_of(cluster.pk) for cluster in there]
     before = [(region.uid(wish), region.uids(wish)) for wish in wishes]
-    assert "Pod/broker-0" in before[2][1]
-    assert "Pod/broker-0" not in before[1][1]
+    assert "Pod/engine-0" in before[2][1]
+    assert "Pod/engine-0" not in before[1][1]
 
     older.bring_back()
     # Its window has closed since; nobody knows any more that it was taken back.

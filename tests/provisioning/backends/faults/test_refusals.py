@@ -319,11 +319,6 @@ def without_volume(customers: Customers) -> None:
     _values(customers, storage={"className": "nobodys"})
 
 
-def without_room_for_gateways(customers: Customers) -> None:
-    """The brokers find room, and whoever is to answer their clients does not."""
-    _values(customers, gateway={"mode": "standalone", "memoryMiB": 900_000})
-
-
 def _values(customers: Customers, **values: object) -> None:
     settings = customers.region.direct
     serve_with(SLUG, replace(settings, values={**settings.values, **values}))
@@ -332,12 +327,11 @@ def _values(customers: Customers, **values: object) -> None:
 NO_ROOM = [
     (without_room, "finds no node with room"),
     (without_volume, "waits for its volume"),
-    (without_room_for_gateways, "A gateway finds no node with room"),
 ]
 
 
 @pytest.mark.chaos
-@pytest.mark.parametrize(("take_away", "words"), NO_ROOM, ids=["node", "volume", "gateways"])
+@pytest.mark.parametrize(("take_away", "words"), NO_ROOM, ids=["node", "volume"])
 def test_a_cluster_that_finds_no_room_is_told_why_and_can_be_called_off(
     customers: Customers, take_away: Callable[[Customers], None], words: str
 ) -> None:
@@ -370,7 +364,7 @@ def test_a_quota_of_the_region_is_told_and_gone_round_when_it_is_raised(region: 
     desired = region.healthy()
     place = region.place(desired)
     place.kubectl("create", "quota", "owners", "--hard=pods=0")
-    place.kubectl("delete", "pod/broker-0", "--wait=true")
+    place.kubectl("delete", "pod/engine-0", "--wait=true")
     try:
         sight = await_sight(region.backend, desired, lambda sight: "quota does not allow" in sight.waits_for)
         assert not sight.available

@@ -235,11 +235,11 @@ def test_events_that_are_lost_doubled_or_turned_round_change_nothing_in_the_end(
     with region.proxy.trouble(sift(change), lambda asked: asked.is_watch), following(region) as followed:
         live(region, desired, followed)
         region.settle(desired)
-        region.place(desired).kubectl("delete", "service/gateway", "configmap/engine-files")
+        region.place(desired).kubectl("delete", "service/gateway", "configmap/token-keys")
         live(region, desired, followed)
         region.settle(desired)
         live(region, replace(desired, lifecycle=Lifecycle.SUSPENDED), followed)
-        assert "Pod/broker-0" not in region.uids(desired)
+        assert "Pod/engine-0" not in region.uids(desired)
         live(region, desired, followed)
         region.settle(desired)
         live(region, replace(desired, lifecycle=Lifecycle.DELETED), followed)

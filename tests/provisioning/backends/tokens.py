@@ -1,0 +1,137 @@
+"""An issuer of tokens for tests, and a gRPC client that presents them; nothing of the product signs here."""
+
+from __future__ import annotations
+
+import json
+import time
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import grpc
+from joserfc import jwt
+from joserfc.jwk import ECKey
+from pyzeebe.proto import gateway_pb2, gateway_pb2_grpc
+
+from tests.provisioning.backends.contract import PATIENCE_SECONDS
+
+# An instance waits at its one task, so it shows what it has lived through.
+PROCESS = b"""<?xml version="1.0" encoding="UTF-8"?>
+<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" xmlns:zeebe="http://camunda.org/schema/zeebe/1.0">
+  <process id="waiting" isExecutable="true">
+    <startEvent id="start"/>
+    <sequenceFlow id="flow" sourceRef="start" targetRef="work"/>
+    <serviceTask id="work"><extensionElements><zeebe:taskDefinition type="work"/></extensionElements></serviceTask>
+  </process>
+</definitions>"""
+
+
+def make_key(kid: str) -> ECKey:
+    """A signing key with that id."""
+    return ECKey.generate_key("P-256", {"kid": kid, "use": "sig", "alg": "ES256"})
+
+
+@dataclass
+class Issuer:
+    """Signing keys, of which the last signs."""
+
+    keys: list[ECKey] = field(default_factory=lambda: [make_key("first")])
+
+    def jwks(self) -> dict[str, Any]:
+        """The public halves, as a backend publishes them."""
+        return {"keys": [key.as_dict(private=False) for key in self.keys]}
+
+    def token(self, audience: str, *, key: ECKey | None = None, lives_seconds: int = 600, **claims: Any) -> str:
+        """A token for an audience, by the newest key unless told otherwise."""
+        signer = key or self.keys[-1]
+        now = int(time.time())
+        content = {"iss": "https://issuer", "sub": "client", "aud": audience, "iat": now, "exp": now + lives_seconds}
+        header = {"alg": "ES256", "kid": signer.as_dict(private=False)["kid"]}
+        return jwt.encode(header, {**content, **claims}, signer)
+
+    def bad_tokens(self, audience: str) -> dict[str, str | None]:
+        """Everything that an engine with this audience must refuse, by name."""
+        return {
+            "none": None,
+            "garbage": "garbage",
+            "of another cluster": self.token("00000000-0000-0000-0000-00000000beef/1"),
+            "of an earlier access epoch": self.token(f"{audience}0"),
+            "expired": self.token(audience, lives_seconds=-3600),
+            "forged": self.token(audience, key=make_key("first")),
+            "of an unknown key": self.token(audience, key=make_key("unknown")),
+        }
+
+
+class EngineClient:
+    """A stock gRPC client over TLS, trusting one authority; `name` is what it asks for where nobody resolves that."""
+
+    def __init__(self, address: str, authority: Path, token: str, *, name: str = "") -> None:
+        # By itself it would wait for two minutes before it tries an address again that has failed a few times.
+        options: list[tuple[str, str | int]] = [
+            ("grpc.max_reconnect_backoff_ms", 250),
+            ("grpc.initial_reconnect_backoff_ms", 250),
+            ("grpc.use_local_subchannel_pool", 1),
+        ]
+        if name:
+            options.append(("grpc.ssl_target_name_override", name))
+        credentials = grpc.ssl_channel_credentials(authority.read_bytes())
+        self._channel = grpc.secure_channel(address, credentials, options)
+        self._gateway = gateway_pb2_grpc.GatewayStub(self._channel)
+        self._token = token
+
+    def __enter__(self) -> EngineClient:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._channel.close()
+
+    def ask(self, token: str | None, seconds: float = 60) -> str:
+        """Ask for the topology; the name of the status that came back, OK or another."""
+        try:
+            self._gateway.Topology(gateway_pb2.TopologyRequest(), metadata=_bearer(token), timeout=seconds)
+        except grpc.RpcError as error:
+            return str(error.code().name)
+        return "OK"
+
+    def await_answer(self, token: str = "") -> None:
+        """Ask until a token is taken: routes and keys reach an engine a while after the region has them."""
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while (status := self.ask(token or self._token)) != "OK":
+            assert time.monotonic() < deadline, status
+            time.sleep(0.1)
+
+    def deploy(self) -> None:
+        self._call("DeployResource", resources=[gateway_pb2.Resource(name="waiting.bpmn", content=PROCESS)])
+
+    def create(self, *numbers: int) -> None:
+        """Start an instance for each number."""
+        for number in numbers:
+            variables = json.dumps({"number": number})
+            self._call("CreateProcessInstance", bpmnProcessId="waiting", version=-1, variables=variables)
+
+    def list_waiting(self) -> set[int]:
+        """Return the numbers of all instances, which go on waiting."""
+        return self._answer_jobs("FailJob", retries=1)
+
+    def complete_waiting(self) -> set[int]:
+        """Complete all instances, and return their numbers."""
+        return self._answer_jobs("CompleteJob")
+
+    def _answer_jobs(self, method: str, **fields: Any) -> set[int]:
+        batches = self._call(
+            "ActivateJobs", type="work", worker="test", timeout=600_000, maxJobsToActivate=1000, requestTimeout=-1
+        )
+        jobs = [job for batch in batches for job in batch.jobs]
+        for job in jobs:
+            self._call(method, jobKey=job.key, **fields)
+        numbers = {json.loads(job.variables)["number"] for job in jobs}
+        assert len(numbers) == len(jobs), "an instance is there twice"
+        return numbers
+
+    def _call(self, method: str, **fields: Any) -> Any:
+        request = getattr(gateway_pb2, f"{method}Request")(**fields)
+        return getattr(self._gateway, method)(request, metadata=_bearer(self._token), timeout=60)
+
+
+def _bearer(token: str | None) -> tuple[tuple[str, str], ...]:
+    return (("authorization", f"Bearer {token}"),) if token is not None else ()
