@@ -276,6 +276,12 @@ class RestoreForm(TypedNameForm):
     deed = "replace its data"
 
 
+class FormerDataForm(TypedNameForm):
+    """Deleting the data of a cluster's former engine."""
+
+    deed = "delete the old data"
+
+
 class DeletionForm(TypedNameForm):
     """Deleting: the cluster's name, typed, and whether to skip the undo window."""
 

@@ -7,8 +7,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from provisioning.spec import Gateway
-
 
 @dataclass(frozen=True, slots=True)
 class ReleaseEntry:
@@ -31,7 +29,7 @@ class ChannelEntry:
 
 @dataclass(frozen=True, slots=True)
 class PlanTypeEntry:
-    """Hardware and layout of an engine cluster; sizes in MiB. `gateway` is who answers clients on Kubernetes.
+    """Hardware and layout of an engine cluster; sizes in MiB.
 
     Partitions are fixed when a cluster is created and cannot be added on these releases, so each size has the number
     that its largest load would need.
@@ -43,9 +41,8 @@ class PlanTypeEntry:
     partitions: int
     replication_factor: int
     memory_mib: int
-    heap_mib: int
     disk_mib: int
-    gateway: Gateway = Gateway.EMBEDDED
+    heap_mib: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,13 +67,16 @@ CHANNELS = (
 )
 
 # A node keeps its state in memory, so memory decides how many instances can wait (docs/performance.md).
+# `heap_mib` has no effect. Two sizes keep theirs, because their running nodes' digests contain it.
 PLAN_TYPES = (
-    PlanTypeEntry("small", "Small", 1, 1, 1, memory_mib=640, heap_mib=160, disk_mib=1024),
-    PlanTypeEntry("small-plus", "Small plus", 1, 1, 1, memory_mib=1024, heap_mib=480, disk_mib=2048),
-    PlanTypeEntry("medium", "Medium", 1, 3, 1, memory_mib=1024, heap_mib=320, disk_mib=2048),
-    # Every partition on three brokers, so that one may be lost or replaced while the others serve.
-    PlanTypeEntry("resilient", "Resilient", 3, 3, 3, memory_mib=768, heap_mib=192, disk_mib=2048),
-    PlanTypeEntry("resilient-4", "Resilient, four brokers", 4, 3, 3, memory_mib=768, heap_mib=192, disk_mib=2048),
-    # Clients' connections cost their gateways, not the brokers; by gRPC only.
-    PlanTypeEntry("large", "Large", 3, 6, 3, memory_mib=1536, heap_mib=512, disk_mib=8192, gateway=Gateway.STANDALONE),
+    PlanTypeEntry("micro", "Micro", 1, 1, 1, memory_mib=384, disk_mib=1024),
+    PlanTypeEntry("small", "Small", 1, 1, 1, memory_mib=640, disk_mib=1024, heap_mib=160),
+    PlanTypeEntry("small-plus", "Small plus", 1, 1, 1, memory_mib=1024, disk_mib=2048, heap_mib=480),
+    PlanTypeEntry("single-4g", "Single node, 4 GiB", 1, 1, 1, memory_mib=4096, disk_mib=8192),
+)
+
+# What only the former engine used. The columns may still be written, and the REST fields are still sent.
+WITHOUT_EFFECT = (
+    "These have no effect any more: the columns heap_mib and gateway of sizes; the columns serves_rest, coordinates, "
+    "sha256, main_class and restore_class of releases; the REST fields plan_types[].gateway and releases[].serves_rest."
 )

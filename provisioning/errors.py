@@ -80,7 +80,7 @@ class ThrowAwayCopy(Conflict):
 
 
 class Unmanaged(Conflict):
-    """The cluster runs a release that Flowplane does not manage: it is shown, and otherwise left alone."""
+    """The cluster is on a former engine, which Flowplane neither starts nor changes."""
 
     code = "unmanaged"
 
@@ -88,9 +88,22 @@ class Unmanaged(Conflict):
     def of(cls, release: str) -> Unmanaged:
         """Name the release that the cluster runs."""
         return cls(
-            f"Flowplane does not manage clusters on engine release {release} any more. The engine and its data are "
-            "left as they are."
+            f"Flowplane now has an engine of its own, and does not manage clusters on engine release {release} any "
+            "more. The engine and its data are left as they are until the cluster’s owner stops it, starts the cluster "
+            "on the new engine, or deletes it."
         )
+
+
+class NoFormerEngine(Conflict):
+    """The request is about a former engine, and the cluster never had one."""
+
+    code = "no_former_engine"
+
+
+class FormerEngineRuns(Conflict):
+    """The former engine has to be stopped first."""
+
+    code = "former_engine_runs"
 
 
 class NotAvailableYet(Conflict):

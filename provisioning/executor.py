@@ -19,6 +19,7 @@ from provisioning.backends.local.settings import LocalSettings
 from provisioning.planner import (
     Action,
     CloseCluster,
+    DeleteFormerData,
     LetGo,
     PrepareRelease,
     Rebalance,
@@ -28,10 +29,11 @@ from provisioning.planner import (
     RetireBrokers,
     StartEngine,
     StopEngine,
+    StopFormerEngine,
     TakeBackup,
     Wait,
 )
-from provisioning.spec import DesiredCluster
+from provisioning.spec import DesiredCluster, Lifecycle
 
 
 def _local(region_slug: str) -> ClusterBackend:
@@ -65,7 +67,6 @@ def _kubernetes(region_slug: str) -> ClusterBackend:
             image=settings.ENGINE_IMAGE,
             values=read_values(settings.REGION_VALUES_DIR and settings.REGION_VALUES_DIR / f"{region_slug}.yaml"),
             endpoint_port=settings.EDGE_PORT,
-            rest_port=settings.EDGE_REST_PORT,
             store=_store(),
             budget=_budget(max(1, settings.REGION_REQUESTS_PER_SECOND)),
         )
@@ -95,7 +96,7 @@ class Effect(Enum):
 
     NONE = "nothing was begun"
     BEGUN = "it goes on by itself"
-    # As far as a backend says so: only of a removal.
+    # As far as a backend says so: only of a removal, and of what is done to a former engine.
     THROUGH = "it has come to its end"
 
 
@@ -121,11 +122,27 @@ def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *,
             if not backend.delete(desired.cluster_id, epoch=epoch):
                 raise Temporary("Something of the cluster has come back meanwhile; it is removed first.")
             return Effect.NONE
+        case StopFormerEngine() | DeleteFormerData():
+            return Effect.THROUGH if _retire_former(action, backend, desired, epoch) else Effect.BEGUN
         case Wait():
             return Effect.NONE
         case _:
             _ask(action, backend, desired, epoch)
     return Effect.BEGUN
+
+
+def _retire_former(
+    action: StopFormerEngine | DeleteFormerData, backend: ClusterBackend, desired: DesiredCluster, epoch: int
+) -> bool:
+    """Return whether the action is completed."""
+    former, cluster_id = backend.former, desired.cluster_id
+    if isinstance(action, DeleteFormerData):
+        # An engine that ended by itself was never stopped, and only the stop keeps the endpoint for the new engine.
+        return former.stop(cluster_id, epoch=epoch) and former.delete_data(cluster_id, epoch=epoch)
+    if desired.lifecycle is Lifecycle.RUNNING:
+        # This raises if the region lacks the new engine's release. The former engine then goes on serving.
+        backend.prepare(desired.release)
+    return former.stop(cluster_id, epoch=epoch)
 
 
 def _ask(

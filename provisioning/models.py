@@ -23,6 +23,7 @@ from provisioning.states import (
     OPEN_STATES,
     BackupReason,
     BackupState,
+    FormerState,
     Hold,
     LeftoverKind,
     LeftoverState,
@@ -121,14 +122,15 @@ class PlanType(models.Model):
     partitions = models.PositiveSmallIntegerField(help_text="Fixed when a cluster is created.")
     replication_factor = models.PositiveSmallIntegerField()
     memory_mib = models.PositiveIntegerField()
-    heap_mib = models.PositiveIntegerField()
     disk_mib = models.PositiveIntegerField()
+    # These two have no effect. Running nodes' digests contain them, so a change would restart those nodes.
+    heap_mib = models.PositiveIntegerField(default=0, db_default=0, editable=False)
     gateway = models.CharField(
         max_length=12,
         choices=[(gateway.value, gateway.value) for gateway in Gateway],
         default=Gateway.EMBEDDED.value,
         db_default=Gateway.EMBEDDED.value,
-        help_text="Who answers clients on Kubernetes: every broker, or pods of their own, by gRPC only.",
+        editable=False,
     )
     is_offered = models.BooleanField(default=True)
 
@@ -141,7 +143,8 @@ class Release(models.Model):
 
     version = models.CharField(primary_key=True, max_length=20)
     licence = models.CharField(max_length=32, db_default="apache-2.0", default="apache-2.0", editable=False)
-    serves_rest = models.BooleanField(default=False, db_default=False)
+    # This has no effect: the engine serves gRPC only.
+    serves_rest = models.BooleanField(default=False, db_default=False, editable=False)
     upgrades_from = ArrayField(models.CharField(max_length=20), default=list, blank=True)
     rolls_from = ArrayField(
         models.CharField(max_length=20),
@@ -173,8 +176,10 @@ class Channel(models.Model):
         return self.name
 
 
-# `spec.is_managed`, asked of rows of clusters.
+# `spec.is_managed`, asked of rows of clusters or backups.
 IS_MANAGED = Q(release__version__startswith=MANAGED_RELEASES)
+# `Cluster.is_left_alone`, asked of rows.
+IS_LEFT_ALONE = ~IS_MANAGED & Q(former_engine_state=FormerState.UNTOUCHED.value)
 
 
 class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
@@ -185,7 +190,7 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
         return self.filter(deleted_at=None)
 
     def managed(self) -> ClusterQuerySet:
-        """All that Flowplane does anything for; see `spec.is_managed`."""
+        """All that are on Flowplane's own engine; see `spec.is_managed`."""
         return self.live().filter(IS_MANAGED)
 
     def named(self) -> ClusterQuerySet:
@@ -195,7 +200,7 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
     def counted(self) -> ClusterQuerySet:
         """Those that count against the plan: a deletion frees its place when it is accepted, a drill takes none.
 
-        Nor does a cluster that is not managed: nobody could delete it.
+        Nor does a cluster on a former engine.
         """
         return self.named().filter(IS_MANAGED)
 
@@ -290,6 +295,16 @@ class Cluster(OwnedByOrganization):
         "Backup", null=True, blank=True, on_delete=models.PROTECT, related_name="drills", db_index=False
     )
 
+    # The former engine (see `spec.is_managed`). Its release is noted here once `release` names the new engine's.
+    former_engine_release = models.CharField(max_length=20, default="", db_default="", blank=True)
+    former_engine_state = models.CharField(
+        max_length=12, choices=[(s.value, s.value) for s in FormerState], default="", db_default="", blank=True
+    )
+    # What a worker last observed of it; None before the first time.
+    former_engine_runs = models.BooleanField(null=True, blank=True)
+    former_engine_places = ArrayField(models.TextField(), default=list, db_default=[], blank=True)
+    former_engine_seen_at = models.DateTimeField(null=True, blank=True)
+
     backup_every_hours = models.PositiveSmallIntegerField(
         default=0, db_default=0, help_text="0: only when somebody asks."
     )
@@ -346,6 +361,16 @@ class Cluster(OwnedByOrganization):
 
     def __str__(self) -> str:
         return self.name
+
+    @property
+    def is_left_alone(self) -> bool:
+        """Whether it is on a former engine for which its owner has requested nothing. Workers only observe it."""
+        return not is_managed(self.release_id) and self.former_engine_state == FormerState.UNTOUCHED
+
+    @property
+    def is_deletion_paused(self) -> bool:
+        """Whether its deletion dates from before Flowplane had its own engine. The owner confirms or undoes it."""
+        return self.is_left_alone and self.lifecycle == Lifecycle.DELETED
 
 
 class Operation(OwnedByOrganization):

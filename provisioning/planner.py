@@ -110,6 +110,20 @@ class CloseCluster:
     step: StepKind = StepKind.CLOSE
 
 
+@dataclass(frozen=True, slots=True)
+class StopFormerEngine:
+    """Stop the former engine for good. Only its owner's request leads to this, never `plan`."""
+
+    step: StepKind = StepKind.STOP_FORMER
+
+
+@dataclass(frozen=True, slots=True)
+class DeleteFormerData:
+    """Delete the former engine's data. Only its owner's request leads to this, never `plan`."""
+
+    step: StepKind = StepKind.DELETE_FORMER
+
+
 Action = (
     PrepareRelease
     | TakeBackup
@@ -123,6 +137,8 @@ Action = (
     | Wait
     | RemoveCluster
     | CloseCluster
+    | StopFormerEngine
+    | DeleteFormerData
 )
 
 

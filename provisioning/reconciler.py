@@ -7,7 +7,7 @@ import random
 import time
 import uuid
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import timedelta
 from uuid import UUID
 
@@ -40,6 +40,7 @@ from provisioning.models import Cluster, Region
 from provisioning.placement import minute
 from provisioning.planner import (
     Action,
+    DeleteFormerData,
     LetGo,
     PrepareRelease,
     RemoveCluster,
@@ -47,6 +48,7 @@ from provisioning.planner import (
     RestoreData,
     StartEngine,
     StopEngine,
+    StopFormerEngine,
     TakeBackup,
     Wait,
 )
@@ -54,7 +56,7 @@ from provisioning.services import TurnOutcome
 from provisioning.silence import Silences
 from provisioning.spec import Lifecycle, ObservedCluster, ReleaseState, Work
 from provisioning.statements import MAX_DEATHS, is_away
-from provisioning.states import Hold, OperationKind, StepKind
+from provisioning.states import FormerState, Hold, OperationKind, StepKind
 from provisioning.turnstile import Turnstile
 
 logger = logging.getLogger(__name__)
@@ -85,6 +87,10 @@ UNWATCHED_SECONDS = 20.0
 # watch, which tells of every change and of everything when it starts, and without one.
 RESYNC_REQUESTS_PER_SECOND = 1.0
 UNWATCHED_REQUESTS_PER_SECOND = 10.0
+
+# No watch follows former engines. A worker observes each this often, with about so many requests.
+FORMER_SECONDS = 60.0
+FORMER_LOOK_REQUESTS = 3
 
 MAX_BACKOFF_SECONDS = 300.0
 
@@ -219,11 +225,11 @@ def _give_back_after_refusal(row: Cluster) -> None:
 
 def _take_turn(row: Cluster) -> bool:
     """Take the turn of a claimed row and record it; True when another is worth taking soon."""
-    if not row.release.is_managed:
-        services.leave_alone(row)
+    subject = read.subject_of(row)
+    if row.is_left_alone:
+        _observe_former_engine(subject)
         return False
     turn_id, started = uuid.uuid4().hex, time.monotonic()
-    subject = read.subject_of(row)
     outcome = _parked(subject) if row.deaths >= MAX_DEATHS else _outcome(subject, turn_id)
     try:
         services.record_turn(subject, outcome)
@@ -245,6 +251,16 @@ def _take_turn(row: Cluster) -> bool:
             },
         )
     return outcome.executed and (outcome.due_in_seconds or 0.0) <= AFTER_ACTION_SECONDS
+
+
+def _observe_former_engine(subject: read.TurnSubject) -> None:
+    """Note whether a former engine runs and where its data is. Nothing is planned, whatever the row says."""
+    row, seen = subject.row, None
+    # A region that does not answer leaves the last observation, which people see with its age.
+    with suppress(Temporary, Permanent), _silences.visiting(row.region_id):
+        seen = executor.backend_of(row.region_id, row.region.backend).former.look(row.pk)
+    seconds = max(FORMER_SECONDS, row.region.placed * FORMER_LOOK_REQUESTS / RESYNC_REQUESTS_PER_SECOND)
+    services.leave_alone(subject, seen, due_in_seconds=seconds)
 
 
 def _parked(subject: read.TurnSubject) -> TurnOutcome:
@@ -274,11 +290,37 @@ def show_plan(cluster_id: UUID) -> tuple[read.TurnSubject, ObservedCluster, Acti
         Unmanaged: nothing is done for this cluster, and its region is not asked.
     """
     subject = read.turn_subject(cluster_id)
-    if not subject.row.release.is_managed:
+    if subject.row.is_left_alone:
         raise Unmanaged.of(subject.row.release_id)
     backend = executor.backend_of(subject.row.region.slug, subject.row.region.backend)
-    observed = backend.observe(subject.desired)
-    return subject, observed, planner.plan(subject.desired, observed)
+    observed = _observe(subject, backend)
+    return subject, observed, _next_action(subject, observed)
+
+
+def _observe(subject: read.TurnSubject, backend: ClusterBackend) -> ObservedCluster:
+    """Observe Flowplane's own engine. A cluster has none until its former engine is stopped and it has moved."""
+    row = subject.row
+    if row.former_engine_state == FormerState.STOPPING:
+        return ObservedCluster(exists=True, waits_for="The former engine is stopping.")
+    if row.release.is_managed:
+        return backend.observe(subject.desired)
+    is_removed = subject.desired.lifecycle is Lifecycle.DELETED and row.former_engine_state != FormerState.DELETING
+    return ObservedCluster(exists=not is_removed or bool(backend.belongings(row.pk)))
+
+
+def _next_action(subject: read.TurnSubject, observed: ObservedCluster) -> Action | None:
+    """The planner's action, unless the owner's request for the former engine comes first."""
+    row = subject.row
+    if row.former_engine_state == FormerState.STOPPING:
+        return StopFormerEngine()
+    action = planner.plan(subject.desired, observed)
+    if row.former_engine_state != FormerState.DELETING:
+        return action
+    # The first try precedes the new engine, which may need the disk space. A slow deletion must not hold it up.
+    is_first_try = subject.open_operation_kind is OperationKind.DELETE_FORMER and not (
+        subject.tried_steps or row.failures
+    )
+    return DeleteFormerData() if action is None or is_first_try or not row.release.is_managed else action
 
 
 def _outcome(subject: read.TurnSubject, turn_id: str) -> TurnOutcome:
@@ -289,7 +331,7 @@ def _outcome(subject: read.TurnSubject, turn_id: str) -> TurnOutcome:
     try:
         backend = executor.backend_of(region.slug, region.backend)
         observed = _look(subject, backend)
-        action = planner.plan(subject.desired, observed)
+        action = _next_action(subject, observed)
         if action is None:
             return _resting(subject, observed)
         if subject.stall is not None:
@@ -301,6 +343,8 @@ def _outcome(subject: read.TurnSubject, turn_id: str) -> TurnOutcome:
         if isinstance(action, RemoveCluster) and action.step not in subject.tried_steps:
             services.note_receipt(subject, backend.belongings(subject.row.pk))
         effect = _act(action, backend, subject)
+        is_former_done = effect is Effect.THROUGH and isinstance(action, StopFormerEngine | DeleteFormerData)
+        former = backend.former.look(subject.row.pk) if is_former_done else None
     except Temporary as error:
         seconds = max(error.retry_after_seconds, _backoff_seconds(subject.row.failures))
         message = error.message
@@ -331,7 +375,7 @@ def _outcome(subject: read.TurnSubject, turn_id: str) -> TurnOutcome:
     waits_for = _what_is_waited_for(action, observed)
     executed = effect is not Effect.NONE
     due = _due_after(action, effect, subject) if executed else WAITING_SECONDS
-    return TurnOutcome(observed, action, executed=executed, waits_for=waits_for, due_in_seconds=due)
+    return TurnOutcome(observed, action, executed=executed, waits_for=waits_for, due_in_seconds=due, former=former)
 
 
 def _act(action: Action, backend: ClusterBackend, subject: read.TurnSubject) -> Effect:
@@ -344,7 +388,7 @@ def _look(subject: read.TurnSubject, backend: ClusterBackend) -> ObservedCluster
     """Observe. What a region in maintenance does not answer, or answers wrongly, is nobody's failure."""
     try:
         with _silences.visiting(subject.row.region_id):
-            return backend.observe(subject.desired)
+            return _observe(subject, backend)
     except (Temporary, Permanent):
         _refuse_in_maintenance(subject)
         raise
@@ -374,6 +418,8 @@ def _due_after(action: Action, effect: Effect, subject: read.TurnSubject) -> flo
     if isinstance(action, RemoveCluster) and effect is Effect.BEGUN:
         is_watched = wakeups.is_watched(subject.row.region_id)
         return REMOVE_WATCHED_AGAIN_SECONDS if is_watched else REMOVE_AGAIN_SECONDS
+    if isinstance(action, StopFormerEngine | DeleteFormerData) and effect is Effect.BEGUN:
+        return WAITING_SECONDS
     return WAITING_SECONDS if is_entrance_only else AFTER_ACTION_SECONDS
 
 

@@ -42,6 +42,7 @@ from provisioning.states import (
     BackupState,
     Condition,
     ConditionType,
+    FormerState,
     OperationKind,
     OperationState,
     Phase,
@@ -141,6 +142,33 @@ class Proof:
 
 
 @dataclass(frozen=True, slots=True)
+class FormerEngineView:
+    """What is left of a cluster's former engine, as a worker last observed it; `is_running` is None before that."""
+
+    release: str
+    state: FormerState
+    is_running: bool | None
+    seen_at: datetime | None
+    places: Sequence[str]
+    backups: int
+
+    @property
+    def reason(self) -> str:
+        """Why Flowplane does not manage it."""
+        return (
+            f"Flowplane now has an engine of its own, and no longer runs release {self.release}. The new engine cannot "
+            "read the former one’s data or backups. They stay untouched until you delete them, and count towards no "
+            "limit."
+        )
+
+    @property
+    def is_data_deletable(self) -> bool:
+        """Whether data is left on which no engine runs."""
+        is_at_rest = self.state in (FormerState.UNTOUCHED, FormerState.STOPPED)
+        return is_at_rest and self.is_running is False and bool(self.places)
+
+
+@dataclass(frozen=True, slots=True)
 class ClusterView:
     """A cluster's row with what is derived from it on read.
 
@@ -155,6 +183,7 @@ class ClusterView:
     upgrades: Sequence[str]
     backed_up_at: datetime | None
     proof: Proof | None
+    former_engine: FormerEngineView | None
 
     @property
     def is_available(self) -> bool:
@@ -163,12 +192,12 @@ class ClusterView:
 
     @property
     def is_managed(self) -> bool:
-        """Whether Flowplane does anything for it; see `spec.is_managed`."""
+        """Whether it is on Flowplane's own engine; see `spec.is_managed`."""
         return is_managed(self.row.release_id)
 
     @property
     def notice(self) -> str:
-        """Why nothing can be done with it; "" when something can."""
+        """Why the usual changes are refused; "" on Flowplane's own engine."""
         return "" if self.is_managed else Unmanaged.of(self.row.release_id).message
 
     @property
@@ -190,9 +219,14 @@ class BackupView:
     drill_id: UUID | None
 
     @property
+    def is_of_former_engine(self) -> bool:
+        """Whether a former engine wrote it, so that it can only be kept or deleted."""
+        return not is_managed(self.row.release_id)
+
+    @property
     def is_usable(self) -> bool:
         """Whether a cluster can be started on it."""
-        is_readable = is_managed(self.row.release_id)
+        is_readable = not self.is_of_former_engine
         return self.row.state == BackupState.COMPLETED and is_readable and self.row.cluster.region.has_backups
 
     @property
@@ -352,6 +386,12 @@ def sizes_for(row: Cluster) -> list[PlanType]:
     return [size for size in others if has_size(row.region, size)]
 
 
+def sizes_on_new_engine(row: Cluster) -> list[PlanType]:
+    """Sizes with which a cluster on a former engine can start on the new one, its own first. One query."""
+    sizes = PlanType.objects.filter(Q(is_offered=True) | Q(pk=row.plan_type_id)).order_by("memory_mib", "slug")
+    return sorted((size for size in sizes if has_size(row.region, size)), key=lambda size: size.pk != row.plan_type_id)
+
+
 def turn_subject(cluster_id: UUID) -> TurnSubject:
     """What a turn would decide on now, for looking without acting. One query; a turn's own comes with its claim."""
     tried = OperationStep.objects.filter(operation=OuterRef("open_operation_id"), attempts__gt=0)
@@ -472,7 +512,6 @@ def desired_of(
 def _desired_release(release: Release) -> DesiredRelease:
     return DesiredRelease(
         version=release.version,
-        serves_rest=release.serves_rest,
         rolls_from=tuple(release.rolls_from),
     )
 
@@ -533,6 +572,13 @@ def with_operation(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:
 def phase_of(row: Cluster) -> Phase:
     """The one word for people, for a row that came by `with_operation`. No query."""
     found: Any = row  # the annotations are invisible to the type checker
+    if row.is_left_alone and row.deleted_at is None:
+        # Nothing that the row asks for is in progress, so only the observation counts.
+        if row.is_deletion_paused:
+            return Phase.DELETION_SCHEDULED
+        if row.former_engine_runs is not None:
+            ended = Phase.UNHEALTHY if row.lifecycle == Lifecycle.RUNNING else Phase.SUSPENDED
+            return Phase.HEALTHY if row.former_engine_runs else ended
     return summarize(
         conditions.from_json(row.conditions),
         lifecycle=Lifecycle(row.lifecycle),
@@ -575,7 +621,8 @@ def _viewed(values: Sequence[Any]) -> Cluster:
     row, *related = (cast(Any, statements.instance(model, rest)) for _, model in _VIEWED)
     for (name, _), other in zip(_VIEWED[1:], related, strict=True):
         setattr(row, name, other)
-    row.now, row.open_operation_id, row.open_operation_kind, row.upgrades, row.backed_up_at, *proof = rest
+    row.now, row.open_operation_id, row.open_operation_kind, row.upgrades, *of_backups = rest
+    row.backed_up_at, row.former_backups, *proof = of_backups
     row.proof = Proof(*proof) if proof[0] else None
     return cast(Cluster, row)
 
@@ -639,6 +686,22 @@ def _cluster_view(row: Cluster) -> ClusterView:
         upgrades=sorted(found.upgrades, key=_by_number) if may_upgrade else (),
         backed_up_at=found.backed_up_at,
         proof=found.proof,
+        former_engine=former_engine_of(row, found.former_backups),
+    )
+
+
+def former_engine_of(row: Cluster, backups: int) -> FormerEngineView | None:
+    """The former engine, which has left so many backups. None if the cluster never had one, or has left all behind."""
+    state = FormerState(row.former_engine_state)
+    if is_managed(row.release_id) and not (row.former_engine_places or backups or state is FormerState.STOPPING):
+        return None
+    return FormerEngineView(
+        release=row.former_engine_release or row.release_id,
+        state=state,
+        is_running=row.former_engine_runs,
+        seen_at=row.former_engine_seen_at,
+        places=row.former_engine_places,
+        backups=backups,
     )
 
 
@@ -744,7 +807,7 @@ def can_withdraw(row: Operation) -> bool:
 
 def can_cancel(row: Operation) -> bool:
     """Whether an operation can still be called off: something sensible must be left to go back to."""
-    if not is_managed(row.cluster.release_id):
+    if row.cluster.is_left_alone:
         return False
     state, kind = OperationState(row.state), OperationKind(row.kind)
     is_failed_for_now = state is OperationState.FAILED and kind in (OperationKind.CREATE, *TRIED)
@@ -779,7 +842,7 @@ _POINTS_OF_NO_RETURN: dict[OperationKind, frozenset[StepKind]] = {
 
 def can_force(row: Operation) -> bool:
     """Whether an operation may be ended by force: a deletion that failed, or that the region does not carry out."""
-    is_theirs = row.kind == OperationKind.DELETE and is_managed(row.cluster.release_id)
+    is_theirs = row.kind == OperationKind.DELETE and not row.cluster.is_left_alone
     if not is_theirs or not _is_latest(row) or row.cluster.hold:
         return False
     if row.error_code == InMaintenance.code:
@@ -793,7 +856,7 @@ def can_force(row: Operation) -> bool:
 def can_retry(row: Operation) -> bool:
     """Whether another try makes sense: it failed, or waits for its next try, and no later change took its place."""
     state = OperationState(row.state)
-    if not is_managed(row.cluster.release_id):
+    if row.cluster.is_left_alone:
         return False
     return _is_latest(row) and (state is OperationState.FAILED or (state in OPEN_STATES and bool(row.error_code)))
 

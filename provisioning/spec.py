@@ -55,8 +55,8 @@ MANAGED_RELEASES = "1."
 def is_managed(release: str) -> bool:
     """Return whether Flowplane runs this engine release: its own engine's, which are numbered 1.x.
 
-    Every other release (8.x, or one that is not known) is of an engine that Flowplane ran in the past. A cluster on it
-    is shown, and nothing is ever done to it: it is not observed, changed, stopped, removed or reported as missing.
+    Every other release (8.x, or one that is not known) is of an engine that Flowplane ran in the past: a former engine.
+    Flowplane never starts or changes one. It stops or deletes one only when its owner requests that.
     """
     return release.startswith(MANAGED_RELEASES)
 
@@ -81,7 +81,7 @@ class DesiredSize:
     """Hardware and layout of one engine cluster; sizes in MiB.
 
     `memory_mib` is what admission reserves for each broker, `disk_mib` what must be free before it starts. Our engine
-    has no use for `heap_mib`, but digests and the chart contain it. Partitions and replication are fixed when the
+    has no use for `heap_mib`, but running nodes' digests contain it. Partitions and replication are fixed when the
     cluster is created; the number of brokers may change as long as it does not fall below the replication factor.
     """
 
@@ -121,7 +121,7 @@ class DesiredCluster:
         audience: what an access token must carry for this engine.
         data: which data it works on.
         backup: a backup that is to be taken, None when none is.
-        gateway: who answers clients; a region that has only one way goes that way.
+        gateway: has no effect, but running nodes' digests contain it.
         card: who this is, in words and ids of the account database; kept beside the engine, so that a cluster whose
             row was lost can be found and adopted. Nothing about it restarts an engine.
     """

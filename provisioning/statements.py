@@ -140,10 +140,10 @@ WHERE id = %(id)s AND lease_epoch = %(lease_epoch)s
 
 _WAKE = """
 UPDATE provisioning_cluster SET due_at = LEAST(due_at, statement_timestamp()) {forget}
-WHERE id = %(cluster_id)s AND deleted_at IS NULL AND starts_with(release_id, '{managed}') {unless}
+WHERE id = %(cluster_id)s AND deleted_at IS NULL {unless}
 """
-WAKE = _WAKE.format(forget="", managed=MANAGED_RELEASES, unless=f"AND deaths < {MAX_DEATHS}")
-WAKE_BY_HAND = _WAKE.format(forget=", deaths = 0", managed=MANAGED_RELEASES, unless="")
+WAKE = _WAKE.format(forget="", unless=f"AND deaths < {MAX_DEATHS}")
+WAKE_BY_HAND = _WAKE.format(forget=", deaths = 0", unless="")
 
 # Clusters as people and programs read them: the rows first, then what belongs to them and what is derived from both.
 # Compiling this from a query set costs us 5 ms of CPU at each reading, and planning it the server as much again.
@@ -156,7 +156,11 @@ SELECT {columns}, statement_timestamp(), operation.id, operation.kind,
             AND following.upgrades_from @> ARRAY[cluster.release_id]
     ),
     (SELECT created_at FROM provisioning_backup WHERE cluster_id = cluster.id AND state = 'completed'
-     ORDER BY number DESC LIMIT 1),
+     AND {is_own_backup} = {is_managed} ORDER BY number DESC LIMIT 1),
+    CASE WHEN cluster.former_engine_state = '' AND {is_managed} THEN 0 ELSE (
+        SELECT count(*) FROM provisioning_backup WHERE cluster_id = cluster.id AND state = 'completed'
+            AND NOT {is_own_backup}
+    ) END,
     proof.id, proof.verified_at, proof.recovery_seconds, proof.loss_seconds
 FROM (
     SELECT * FROM provisioning_cluster
@@ -171,18 +175,23 @@ LEFT JOIN LATERAL (
 ) AS operation ON true
 LEFT JOIN LATERAL (
     SELECT id, verified_at, recovery_seconds, loss_seconds FROM provisioning_backup
-    WHERE cluster_id = cluster.id AND state = 'completed' AND verified_at IS NOT NULL
+    WHERE cluster_id = cluster.id AND state = 'completed' AND verified_at IS NOT NULL AND {is_own_backup} = {is_managed}
     ORDER BY verified_at DESC LIMIT 1
 ) AS proof ON true
 ORDER BY cluster.created_at DESC, cluster.id DESC
 """
-_NEWEST_FIRST = "drill_of_id IS NULL {after} ORDER BY created_at DESC, id DESC LIMIT {limit}"
+_IS_MANAGED = f"starts_with(release_id, '{MANAGED_RELEASES}')"
+# The former engine's backups do not protect a cluster that has moved to the new one.
+_ENGINES = {"is_own_backup": _IS_MANAGED, "is_managed": f"starts_with(cluster.release_id, '{MANAGED_RELEASES}')"}
+# A restore test's copy on a former engine is listed, because only its owner can delete it.
+_LISTED = f"(drill_of_id IS NULL OR NOT {_IS_MANAGED})"
+_NEWEST_FIRST = _LISTED + " {after} ORDER BY created_at DESC, id DESC LIMIT {limit}"
 _AFTER = "AND (created_at, id) < (%(created_at)s, %(id)s)"
 
 
 def view_statement(columns: str) -> str:
     """Read one cluster of an organization; see `selectors.cluster`."""
-    return _VIEW.format(columns=columns, which="id = %(cluster_id)s")
+    return _VIEW.format(columns=columns, which="id = %(cluster_id)s", **_ENGINES)
 
 
 def list_statement(columns: str, *, limit: int, is_first: bool) -> str:
@@ -191,7 +200,7 @@ def list_statement(columns: str, *, limit: int, is_first: bool) -> str:
     The limit stands in the text: not knowing it, the server would take it for a tenth of all rows.
     """
     which = _NEWEST_FIRST.format(after="" if is_first else _AFTER, limit=limit)
-    return _VIEW.format(columns=columns, which=which)
+    return _VIEW.format(columns=columns, which=which, **_ENGINES)
 
 
 # One operation as it is read; its steps and the organization's history of steps come beside it.

@@ -98,6 +98,9 @@ class OperationKind(StoredWord):
     UPGRADE = "upgrade"
     BACK_UP = "back_up"
     RESTORE_BACKUP = "restore_backup"
+    START_NEW_ENGINE = "start_new_engine"
+    STOP_FORMER = "stop_former"
+    DELETE_FORMER = "delete_former"
 
 
 class OperationState(StrEnum):
@@ -130,6 +133,8 @@ class StepKind(StoredWord):
     UNDO_WINDOW = "undo_window"
     REMOVE = "remove"
     CLOSE = "close"
+    STOP_FORMER = "stop_former"
+    DELETE_FORMER = "delete_former"
 
 
 class StepState(StrEnum):
@@ -170,6 +175,16 @@ class Hold(StrEnum):
     NONE = ""
     SET_BACK = "set_back"
     UNEXPLAINED = "unexplained"
+
+
+class FormerState(StrEnum):
+    """What the owner has requested for a cluster's former engine, and how far that is. It only moves forward."""
+
+    UNTOUCHED = ""
+    STOPPING = "stopping"
+    STOPPED = "stopped"
+    DELETING = "deleting"
+    DELETED = "deleted"
 
 
 class RegionState(StrEnum):
@@ -217,6 +232,8 @@ STEP_TITLES: dict[StepKind, str] = {
     StepKind.UNDO_WINDOW: "Keep everything until the undo window closes",
     StepKind.REMOVE: "Remove the engine and its data",
     StepKind.CLOSE: "Close the books on this cluster",
+    StepKind.STOP_FORMER: "Stop the former engine for good, keeping its data",
+    StepKind.DELETE_FORMER: "Delete the former engine’s data",
 }
 
 

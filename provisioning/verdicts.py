@@ -43,13 +43,24 @@ PRIORS: dict[StepKind, Pace] = {
     StepKind.LET_GO: Pace(median=0.5, p95=5.0),
     StepKind.REMOVE: Pace(median=2.0, p95=10.0),
     StepKind.CLOSE: Pace(median=0.5, p95=5.0),
+    StepKind.STOP_FORMER: Pace(median=5.0, p95=35.0),
+    StepKind.DELETE_FORMER: Pace(median=2.0, p95=30.0),
 }
 
 # Fewer finished steps than this say less than the priors do.
 MIN_HISTORY = 5
 
 # What goes bit by bit is asked for at every look until nothing of it is left: how often says nothing.
-ASKED_AGAIN = frozenset({StepKind.ROLL_BROKERS, StepKind.RETIRE_BROKERS, StepKind.LET_GO, StepKind.REMOVE})
+ASKED_AGAIN = frozenset(
+    {
+        StepKind.ROLL_BROKERS,
+        StepKind.RETIRE_BROKERS,
+        StepKind.LET_GO,
+        StepKind.REMOVE,
+        StepKind.STOP_FORMER,
+        StepKind.DELETE_FORMER,
+    }
+)
 
 # Past this multiple of its 95th percentile a step is not slow any more but stuck.
 STUCK_FACTOR = 4.0

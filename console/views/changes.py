@@ -12,7 +12,7 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_http_methods, require_POST
 
-from console.forms import ChoiceForm, ConfirmForm, ResizeForm, UpgradeForm, size_label
+from console.forms import ChoiceForm, ConfirmForm, FormerDataForm, ResizeForm, TypedNameForm, UpgradeForm, size_label
 from console.views.doors import attempt, foresee, organization_page, renew_generation, status_of
 from provisioning import selectors, services
 from provisioning.selectors import ClusterView
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A change that is shown as a plan before it is made."""
+    """A change that is shown as a plan before it is made. With a `typed_form`, the cluster's name confirms it."""
 
     title: str
     button: str
@@ -33,6 +33,7 @@ class Change:
     permission: Permission
     act: Callable[..., Operation]
     is_danger: bool = False
+    typed_form: type[TypedNameForm] | None = None
 
 
 CHANGES = {
@@ -58,6 +59,18 @@ CHANGES = {
         "clients with a live one fetch a new token and go on. Disable or delete a credential first to shut it out.",
         Permission.CLUSTERS_WRITE, services.revoke_access, is_danger=True,
     ),
+    "stop-former-engine": Change(
+        "Stop the former engine", "Stop the engine for good",
+        "The former engine stops for good, and its running instances never continue. You can start the cluster on the "
+        "new engine later, empty.",
+        Permission.CLUSTERS_DELETE, services.stop_former_engine, is_danger=True,
+    ),
+    "delete-former-data": Change(
+        "Delete old data", "Delete old data",
+        "The former engine’s processes and instances are deleted. The cluster, its credentials and everything on the "
+        "new engine stay.",
+        Permission.CLUSTERS_DELETE, services.delete_former_data, is_danger=True, typed_form=FormerDataForm,
+    ),
 }  # fmt: skip
 
 
@@ -68,7 +81,8 @@ def cluster_change(request: HttpRequest, actor: Actor, cluster_id: UUID, change_
     change = CHANGES[change_name]
     actor.require(change.permission)
     view = selectors.cluster(actor, cluster_id)
-    form = ConfirmForm(request.POST or None, initial={"generation": view.row.spec_generation})
+    make_form = partial(change.typed_form, expected_name=view.row.name) if change.typed_form else ConfirmForm
+    form = make_form(request.POST or None, initial={"generation": view.row.spec_generation})
     if form.is_valid():
         act = partial(
             change.act, actor=actor, cluster_id=cluster_id, expected_generation=form.cleaned_data["generation"]
@@ -77,7 +91,8 @@ def cluster_change(request: HttpRequest, actor: Actor, cluster_id: UUID, change_
             return redirect("console:cluster", cluster_id)
         renew_generation(form, view.row.spec_generation)
     preview, refusal = foresee(change.act, actor=actor, cluster_id=cluster_id)
-    context = {"cluster": view, "change": change, "form": form, "preview": preview, "refusal": refusal}
+    context = {"cluster": view, "change": change, "name": change_name, "form": form}
+    context |= {"preview": preview, "refusal": refusal}
     return render(request, "console/cluster_change.html", context, status=status_of(form))
 
 
@@ -92,6 +107,11 @@ class Choice(Change):
 
 def _sizes(view: ClusterView) -> Iterable[tuple[str, str]]:
     return [(row.slug, size_label(row)) for row in selectors.sizes_for(view.row)]
+
+
+def _sizes_on_new_engine(view: ClusterView) -> Iterable[tuple[str, str]]:
+    sizes = () if view.is_managed else selectors.sizes_on_new_engine(view.row)
+    return [(row.slug, size_label(row)) for row in sizes]
 
 
 def _releases(view: ClusterView) -> Iterable[tuple[str, str]]:
@@ -112,6 +132,14 @@ CHOICES = {
         Permission.CLUSTERS_WRITE, services.upgrade_cluster,
         form=UpgradeForm, choices=_releases,
         none="No release on this cluster’s channel can follow its own now.",
+    ),
+    "start-on-new-engine": Choice(
+        "Start on the new engine", "Start on the new engine",
+        "The cluster keeps its name, endpoint, credentials and history, so your clients’ env files go on working. It "
+        "begins empty and serves gRPC only. It counts against your plan again.",
+        Permission.CLUSTERS_DELETE, services.start_on_new_engine,
+        form=ResizeForm, choices=_sizes_on_new_engine,
+        none="This cluster is on the new engine already.",
     ),
 }  # fmt: skip
 

@@ -197,9 +197,32 @@ def _is_news(operation: OperationView) -> bool:
 
 def _offers(view: ClusterView, actor: Actor) -> frozenset[str]:
     """The changes that make sense now and that the actor may make. One query."""
+    needs = {name: change.permission for name, change in (CHANGES | CHOICES).items()} | {
+        "settings": Permission.CLUSTERS_WRITE,
+        "delete": Permission.CLUSTERS_DELETE,
+    }
+    sensible = _sensible_on_own_engine(view) if view.is_managed else _sensible_on_former_engine(view)
+    if view.former_engine and view.former_engine.is_data_deletable and view.row.lifecycle != Lifecycle.DELETED:
+        sensible.add("delete-former-data")
+    return frozenset(name for name in sensible if needs[name] in actor.permissions)
+
+
+def _sensible_on_former_engine(view: ClusterView) -> set[str]:
+    row = view.row
+    is_kept = row.lifecycle != Lifecycle.DELETED
+    sensible = {
+        "start-on-new-engine": is_kept and row.drill_of_id is None,
+        "stop-former-engine": is_kept and row.is_left_alone and row.former_engine_runs is not False,
+        "restore": view.phase is Phase.DELETION_SCHEDULED,
+        "delete": is_kept or row.is_deletion_paused,
+    }
+    return {name for name, holds in sensible.items() if holds}
+
+
+def _sensible_on_own_engine(view: ClusterView) -> set[str]:
     row, lifecycle = view.row, Lifecycle(view.row.lifecycle)
-    if row.drill_of_id is not None or not view.is_managed:
-        return frozenset()
+    if row.drill_of_id is not None:
+        return set()
     sensible = {
         Lifecycle.RUNNING: {"suspend", "revoke-access", "resize", "settings", "delete"},
         Lifecycle.SUSPENDED: {"resume", "revoke-access", "resize", "settings", "delete"},
@@ -211,8 +234,4 @@ def _offers(view: ClusterView, actor: Actor) -> frozenset[str]:
         sensible.add("upgrade")
     if "resize" in sensible and not selectors.sizes_for(row):
         sensible.remove("resize")
-    needs = {name: change.permission for name, change in (CHANGES | CHOICES).items()} | {
-        "settings": Permission.CLUSTERS_WRITE,
-        "delete": Permission.CLUSTERS_DELETE,
-    }
-    return frozenset(name for name in sensible if needs[name] in actor.permissions)
+    return sensible

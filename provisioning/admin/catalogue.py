@@ -160,11 +160,9 @@ class RegionAdmin(CatalogueAdmin):
 class PlanTypeAdmin(CatalogueAdmin):
     """Sizes of clusters."""
 
-    list_display = (
-        "name", "slug", "brokers", "partitions", "memory_mib", "disk_mib", "gateway", "is_offered",
-    )  # fmt: skip
-    list_filter = ("is_offered", "gateway")
-    fixed = ("slug", "brokers", "partitions", "replication_factor", "gateway")
+    list_display = ("name", "slug", "brokers", "partitions", "memory_mib", "disk_mib", "is_offered")
+    list_filter = ("is_offered",)
+    fixed = ("slug", "brokers", "partitions", "replication_factor")
 
 
 @admin.register(Release)
@@ -173,7 +171,7 @@ class ReleaseAdmin(CatalogueAdmin):
 
     list_display = ("version", "upgrades_from", "rolls_from", "is_offered")
     list_filter = ("is_offered",)
-    fixed = ("version", "serves_rest")
+    fixed = ("version",)
 
 
 @admin.register(Channel)

@@ -20,10 +20,11 @@ from django.views.decorators.http import require_POST
 from common.errors import Temporary
 from provisioning import conditions, planner, reconciler, selectors, wakeups
 from provisioning.errors import Unmanaged
-from provisioning.models import Backup, Cluster, Operation, OperationStep
+from provisioning.models import IS_MANAGED, Backup, Cluster, Operation, OperationStep
+from provisioning.placement import minute
 from provisioning.services import installation
 from provisioning.spec import DesiredCluster
-from provisioning.states import STEP_TITLES, ConditionType, Hold, Phase, Truth
+from provisioning.states import STEP_TITLES, BackupState, ConditionType, Hold, Phase, Truth
 from tenants import audit
 from tenants.admin import OperatorAdmin, ReadOnlyInline, operator_of
 
@@ -105,6 +106,7 @@ class ClusterAdmin(OperatorAdmin):
         StalledFilter,
         HoldFilter,
         "is_on_trial",
+        "former_engine_runs",
         ("drill_of", admin.EmptyFieldListFilter),
         "region",
         "release",
@@ -114,9 +116,9 @@ class ClusterAdmin(OperatorAdmin):
     search_fields = ("name", "id", "organization__name")
     list_select_related = ("organization", "region", "plan_type", "release")
     ordering = ("-created_at",)
-    readonly_fields = ("id", "created_at", "phase", "condition_table", "generations")
+    readonly_fields = ("id", "created_at", "phase", "condition_table", "former_engine", "generations")
     fieldsets = (
-        (None, {"fields": ("id", "organization", "name", "phase", "condition_table")}),
+        (None, {"fields": ("id", "organization", "name", "phase", "condition_table", "former_engine")}),
         (
             "Wished",
             {"fields": ("lifecycle", "stage", "region", "plan_type", "channel", "release", "partitions")},
@@ -208,6 +210,24 @@ class ClusterAdmin(OperatorAdmin):
         )
         return format_html("<table>{}</table>", lines)
 
+    @admin.display
+    def former_engine(self, row: Cluster) -> str:
+        """What the cluster's owner sees of its former engine."""
+        backups = row.backups.filter(~IS_MANAGED, state=BackupState.COMPLETED).count()
+        former = selectors.former_engine_of(row, backups)
+        if former is None:
+            return "None"
+        facts = {
+            "Release": former.release,
+            "Runs": {True: "yes", False: "no", None: "not checked yet"}[former.is_running],
+            "Checked": minute(former.seen_at) if former.seen_at else "never",
+            "On its owner’s request": former.state or "nothing",
+            "Data": "; ".join(former.places) or "none",
+            "Backups": former.backups,
+            "Its owner reads": former.reason,
+        }
+        return format_html("<table>{}</table>", format_html_join("", "<tr><th>{}</th><td>{}</td></tr>", facts.items()))
+
     def show_plan(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
         """What a turn would do now, without doing it. Calls the region."""
         row = self._row(cluster_id)
@@ -228,9 +248,6 @@ class ClusterAdmin(OperatorAdmin):
     def reconcile_now(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
         """Make the cluster due; the loop does the rest."""
         row = self._row(cluster_id)
-        if not row.release.is_managed:
-            messages.error(request, Unmanaged.of(row.release_id).message)
-            return redirect("admin:provisioning_cluster_change", cluster_id)
         wakeups.wake(cluster_id, is_by_hand=True)
         audit.record(operator_of(request), action="operator.cluster.woken", target=row)
         messages.success(request, f"{row.name} is due now. A worker takes its turn within seconds.")

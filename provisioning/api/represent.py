@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import asdict
 from typing import Any
 
-from provisioning.selectors import BackupView, ClusterView, Offer, OperationView, StepView
+from provisioning.selectors import BackupView, ClusterView, FormerEngineView, Offer, OperationView, StepView
 from provisioning.services import Preview
+from provisioning.spec import Gateway
 from provisioning.states import STEP_TITLES, Stage
 
 
@@ -22,6 +23,7 @@ def cluster(view: ClusterView) -> dict[str, Any]:
         "channel": row.channel_id,
         "release": row.release_id,
         "is_managed": view.is_managed,
+        "former_engine": _former_engine(view.former_engine) if view.former_engine else None,
         "upgrades": list(view.upgrades),
         "partitions": row.partitions,
         "size": {
@@ -34,7 +36,7 @@ def cluster(view: ClusterView) -> dict[str, Any]:
         "lifecycle": row.lifecycle,
         "phase": view.phase,
         "is_protected": row.is_protected,
-        "delete_after": row.delete_after,
+        "delete_after": None if row.is_deletion_paused else row.delete_after,
         "spec_generation": row.spec_generation,
         "observed_generation": row.observed_generation,
         "conditions": [asdict(condition) for condition in view.conditions],
@@ -42,8 +44,8 @@ def cluster(view: ClusterView) -> dict[str, Any]:
         "backup_every_hours": row.backup_every_hours,
         "backups_kept": row.backups_kept,
         "drill_every_days": row.drill_every_days,
-        "next_backup_at": row.backup_due_at,
-        "next_drill_at": row.drill_due_at,
+        "next_backup_at": row.backup_due_at if view.is_managed else None,
+        "next_drill_at": row.drill_due_at if view.is_managed else None,
         "last_backup_at": view.backed_up_at,
         "last_verified_backup": {
             "backup": view.proof.backup_id,
@@ -62,6 +64,17 @@ def cluster(view: ClusterView) -> dict[str, Any]:
     }
 
 
+def _former_engine(view: FormerEngineView) -> dict[str, Any]:
+    return {
+        "release": view.release,
+        "reason": view.reason,
+        "is_running": view.is_running,
+        "seen_at": view.seen_at,
+        "data_locations": list(view.places),
+        "backups": view.backups,
+    }
+
+
 def backup(view: BackupView) -> dict[str, Any]:
     """What is known of a backup; nothing of what it holds."""
     row = view.row
@@ -75,6 +88,7 @@ def backup(view: BackupView) -> dict[str, Any]:
         "reason": row.reason,
         "state": row.state,
         "release": row.release_id,
+        "is_of_former_engine": view.is_of_former_engine,
         "brokers": row.brokers,
         "partitions": row.partitions,
         "replication_factor": row.replication_factor,
@@ -153,7 +167,7 @@ def catalogue(offer: Offer) -> dict[str, Any]:
                 "replication_factor": size.replication_factor,
                 "memory_mib": size.memory_mib,
                 "disk_mib": size.disk_mib,
-                "gateway": size.gateway,
+                "gateway": Gateway.EMBEDDED,
                 "is_available": size in offer.plan_types,
             }
             for size in (*offer.plan_types, *offer.later_plan_types)
@@ -169,7 +183,7 @@ def catalogue(offer: Offer) -> dict[str, Any]:
                         "upgrades_from": release.upgrades_from,
                         "licence": release.licence,
                         "licence_allows": "Any stage and any use.",
-                        "serves_rest": release.serves_rest,
+                        "serves_rest": False,
                     }
                     for release in channel.releases.all()
                 ],

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from drf_spectacular.utils import extend_schema_serializer
 from rest_framework import serializers
 
 from provisioning.spec import Gateway, Lifecycle
@@ -90,6 +91,16 @@ class Upgrade(StrictSerializer):
     )
 
 
+class NewEngineStart(StrictSerializer):
+    """The cluster's size on the new engine."""
+
+    plan_type = serializers.CharField(
+        max_length=_MAX_TEXT,
+        required=False,
+        help_text="Left out: the cluster keeps its size. A cluster of several brokers or partitions has to name one.",
+    )
+
+
 class BackupRestore(StrictSerializer):
     """Which backup."""
 
@@ -129,7 +140,7 @@ class EndpointSchema(serializers.Serializer[Any]):
     """Where clients reach the engine, over TLS."""
 
     grpc = serializers.CharField(help_text="host:port")
-    rest = serializers.CharField(allow_null=True, help_text="A URL; null when the release has no REST interface.")
+    rest = serializers.CharField(allow_null=True, help_text="A URL; only a former engine may have one.")
 
 
 class SizeSchema(serializers.Serializer[Any]):
@@ -158,6 +169,17 @@ class DataSourceSchema(serializers.Serializer[Any]):
     cluster_id = serializers.UUIDField(help_text="The cluster it was taken of.")
 
 
+class FormerEngineSchema(serializers.Serializer[Any]):
+    """What is left of an engine that Flowplane ran before it had its own."""
+
+    release = serializers.CharField()
+    reason = serializers.CharField(help_text="Why Flowplane does not manage it.")
+    is_running = serializers.BooleanField(allow_null=True, help_text="As of `seen_at`; null before the first check.")
+    seen_at = serializers.DateTimeField(allow_null=True)
+    data_locations = serializers.ListField(child=serializers.CharField(), help_text="Its folders or volumes.")
+    backups = serializers.IntegerField(help_text="How many complete backups of it are in the store.")
+
+
 class ClusterSchema(serializers.Serializer[Any]):
     """An engine cluster. All is as wished when `observed_generation` has reached `spec_generation` and both UpToDate
     and Available hold. Available alone says that clients are served, also while brokers are replaced one by one.
@@ -171,8 +193,11 @@ class ClusterSchema(serializers.Serializer[Any]):
     channel = serializers.CharField()
     release = serializers.CharField()
     is_managed = serializers.BooleanField(
-        help_text="False for a cluster on a release that Flowplane does not run any more: it is shown as it was seen "
-        "last, and left alone."
+        help_text="False for a cluster on a release that Flowplane does not run any more; see `former_engine`."
+    )
+    former_engine = FormerEngineSchema(
+        allow_null=True,
+        help_text="null: the cluster is on Flowplane's own engine, and nothing of a former one is left.",
     )
     upgrades = serializers.ListField(
         child=serializers.CharField(), help_text="Releases of its channel that it can be moved to now."
@@ -214,6 +239,7 @@ class BackupSchema(serializers.Serializer[Any]):
     reason = serializers.ChoiceField(choices=[word.value for word in BackupReason])
     state = serializers.ChoiceField(choices=[word.value for word in BackupState])
     release = serializers.CharField(help_text="The release that wrote it: this one, or one that can follow, reads it.")
+    is_of_former_engine = serializers.BooleanField(help_text="true: it can be kept or deleted, but not restored.")
     brokers = serializers.IntegerField()
     partitions = serializers.IntegerField()
     replication_factor = serializers.IntegerField()
@@ -329,6 +355,7 @@ class RegionSchema(serializers.Serializer[Any]):
     )
 
 
+@extend_schema_serializer(deprecate_fields=["gateway"])
 class PlanTypeSchema(serializers.Serializer[Any]):
     """Hardware and layout; sizes in MiB."""
 
@@ -341,11 +368,12 @@ class PlanTypeSchema(serializers.Serializer[Any]):
     disk_mib = serializers.IntegerField()
     gateway = serializers.ChoiceField(
         choices=[word.value for word in Gateway],
-        help_text="standalone: on Kubernetes, clients are answered by pods of their own, and by gRPC only.",
+        help_text="Always embedded: every node answers clients.",
     )
     is_available = serializers.BooleanField(help_text="False for a size that no region can have yet.")
 
 
+@extend_schema_serializer(deprecate_fields=["serves_rest"])
 class ReleaseSchema(serializers.Serializer[Any]):
     """An engine release."""
 
@@ -355,7 +383,7 @@ class ReleaseSchema(serializers.Serializer[Any]):
     upgrades_from = serializers.ListField(
         child=serializers.CharField(), help_text="The releases from which a cluster can be moved to this one."
     )
-    serves_rest = serializers.BooleanField()
+    serves_rest = serializers.BooleanField(help_text="Always false: the engine serves gRPC only.")
 
 
 class ChannelSchema(serializers.Serializer[Any]):

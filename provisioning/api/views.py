@@ -205,6 +205,42 @@ class UpgradeView(ClusterActionView):
     body = shapes.Upgrade
 
 
+@described(
+    "start_on_new_engine",
+    "Start a cluster on the new engine",
+    "For a cluster whose `is_managed` is false. The former engine stops for good, and its data and backups stay. The "
+    "cluster keeps its id, name, endpoint, credentials and history. It begins empty: deploy your processes again.",
+    shapes.NewEngineStart,
+)
+class StartOnNewEngineView(ClusterActionView):
+    """The move from a former engine."""
+
+    service = staticmethod(services.start_on_new_engine)
+    body = shapes.NewEngineStart
+
+
+@described(
+    "stop_former_engine",
+    "Stop a cluster's former engine for good",
+    "Flowplane cannot start it again. Its data and backups stay.",
+)
+class StopFormerEngineView(ClusterActionView):
+    """A former engine's end."""
+
+    service = staticmethod(services.stop_former_engine)
+
+
+@described(
+    "delete_former_data",
+    "Delete the data of a cluster's former engine",
+    "The former engine must not be running. The cluster, the new engine's data and all backups stay.",
+)
+class DeleteFormerDataView(ClusterActionView):
+    """The deletion of a former engine's folder or volumes."""
+
+    service = staticmethod(services.delete_former_data)
+
+
 class ClusterOperationsView(ActorView):
     """One cluster's operations."""
 

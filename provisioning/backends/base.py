@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Any, Protocol
 from uuid import UUID
 
+from provisioning.backends.former import FormerEngines
 from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster
 
 
@@ -37,6 +38,10 @@ class ClusterBackend(Protocol):
     backend has already seen for that cluster raises `Fenced` and does nothing.
     Raises `Temporary` (worth another turn) or `Permanent` (a person must act), both with a public sentence.
     """
+
+    @property
+    def former(self) -> FormerEngines:
+        """The region's former engines."""
 
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
         """The whole state of one cluster, with its age: the watch's last look may answer while it is fresh.

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from provisioning.services.backups import delete_backup
 from provisioning.services.drills import drill_backup
+from provisioning.services.former_engines import leave_alone
 from provisioning.services.installation import note_act
-from provisioning.services.operations import leave_alone
 from provisioning.services.receipts import note_receipt
 from provisioning.services.trials import end_trial
 from provisioning.services.turns import TurnOutcome, record_turn
@@ -14,6 +14,7 @@ from provisioning.services.wishes import (
     back_up_cluster,
     cancel_operation,
     create_cluster,
+    delete_former_data,
     force_operation,
     preview,
     preview_backup_deletion,
@@ -24,6 +25,8 @@ from provisioning.services.wishes import (
     resume_cluster,
     retry_operation,
     revoke_access,
+    start_on_new_engine,
+    stop_former_engine,
     suspend_cluster,
     update_cluster,
     upgrade_cluster,
@@ -36,6 +39,7 @@ __all__ = [
     "cancel_operation",
     "create_cluster",
     "delete_backup",
+    "delete_former_data",
     "drill_backup",
     "end_trial",
     "force_operation",
@@ -52,6 +56,8 @@ __all__ = [
     "resume_cluster",
     "retry_operation",
     "revoke_access",
+    "start_on_new_engine",
+    "stop_former_engine",
     "suspend_cluster",
     "update_cluster",
     "upgrade_cluster",

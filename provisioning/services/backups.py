@@ -12,9 +12,10 @@ from django.db.models.functions import Cast, Now
 
 from common.errors import NotFound
 from provisioning.errors import BackupNotUsable, ChangeUnderWay
-from provisioning.models import Backup, Cluster, Leftover
+from provisioning.models import IS_MANAGED, Backup, Cluster, Leftover
 from provisioning.services import leftovers
 from provisioning.services.rules import next_backup_number
+from provisioning.spec import is_managed
 from provisioning.states import BackupReason, BackupState, LeftoverKind
 from tenants import audit
 from tenants.actor import Actor
@@ -42,10 +43,11 @@ def complete_wanted(row: Cluster) -> None:
     """The engine says that the wanted backup is whole. Those beyond the number that is kept are removed.
 
     The last one that was proven stays: until another is, it is the one that is known to be worth something.
+    A former engine's backups are neither counted nor removed.
     """
     wanted = Backup.objects.filter(cluster=row, state=BackupState.WANTED)
     wanted.update(state=BackupState.COMPLETED, finished_at=Now())
-    whole = Backup.objects.filter(cluster=row, state=BackupState.COMPLETED).order_by("-number")
+    whole = Backup.objects.filter(IS_MANAGED, cluster=row, state=BackupState.COMPLETED).order_by("-number")
     proven = whole.filter(verified_at__isnull=False).order_by("-verified_at").values_list("pk", flat=True)[:1]
     scheduled = whole.filter(reason=BackupReason.SCHEDULED).values_list("pk", flat=True)
     surplus = set(scheduled[row.backups_kept :]) - set(proven)
@@ -57,7 +59,9 @@ def give_up_wanted(row: Cluster, sentence: str) -> None:
     for backup in Backup.objects.filter(cluster=row, state=BackupState.WANTED):
         backup.state, backup.finished_at, backup.error_message = BackupState.FAILED, Now(), sentence
         backup.save(update_fields=["state", "finished_at", "error_message"])
-        leftovers.record_backup(row, backup.number)
+        # A former engine may have completed it, and what that wrote goes only when its owner deletes it.
+        if is_managed(backup.release_id):
+            leftovers.record_backup(row, backup.number)
 
 
 @transaction.atomic
@@ -85,7 +89,7 @@ def delete_backup(*, actor: Actor, backup_id: UUID) -> Backup:
 
 def _readers_of(backup: Any) -> QuerySet[Cluster]:
     """Clusters for which data is still being fetched out of a backup."""
-    return Cluster.objects.live().filter(Q(is_on_trial=True) | Q(was_healthy=False), data_source=backup)
+    return Cluster.objects.managed().filter(Q(is_on_trial=True) | Q(was_healthy=False), data_source=backup)
 
 
 def purge_backups(row: Cluster) -> None:

@@ -77,7 +77,7 @@ def _require_untouched(region: Region) -> None:
 
 def _require_no_other(backup: Backup) -> None:
     """Under the organization's lock."""
-    copies = Cluster.objects.for_organization(backup.organization_id).live().filter(drill_of__isnull=False)
+    copies = Cluster.objects.for_organization(backup.organization_id).managed().filter(drill_of__isnull=False)
     if copies.filter(drill_of=backup).exists():
         raise ChangeUnderWay("This backup is being proven already.")
     if copies.exists():

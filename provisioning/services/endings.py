@@ -19,8 +19,14 @@ from tenants import services as tenancy
 # Changes whose former state is known and still there, so that they can be taken back.
 WITHDRAWABLE = frozenset({OperationKind.RESIZE, OperationKind.UPGRADE, OperationKind.RESTORE_BACKUP})
 
+ABOUT_FORMER_ENGINE = frozenset(
+    {OperationKind.START_NEW_ENGINE, OperationKind.STOP_FORMER, OperationKind.DELETE_FORMER}
+)
+
 # What cannot be undone once it is through.
-_FINAL = frozenset({OperationKind.REVOKE_ACCESS, OperationKind.UPGRADE, OperationKind.RESTORE_BACKUP})
+_FINAL = frozenset(
+    {OperationKind.REVOKE_ACCESS, OperationKind.UPGRADE, OperationKind.RESTORE_BACKUP, *ABOUT_FORMER_ENGINE}
+)
 
 _WAYS_BACK: dict[OperationKind, str] = {
     OperationKind.CREATE: "Delete the cluster again.",
@@ -36,6 +42,14 @@ _WAYS_BACK: dict[OperationKind, str] = {
         "in time, the cluster goes back by itself, and until then you can call the restore off. After that, whatever "
         "happened since the backup is gone for good."
     ),
+    OperationKind.START_NEW_ENGINE: (
+        "Flowplane cannot start the former engine again. The new engine begins empty: running instances do not move, "
+        "and you deploy your processes again. The old data and backups stay until you delete them."
+    ),
+    OperationKind.STOP_FORMER: (
+        "Flowplane cannot start the former engine again. Its data and backups stay until you delete them."
+    ),
+    OperationKind.DELETE_FORMER: "The former engine’s data is gone for good. Its backups stay until you delete them.",
 }
 _WAY_BACK_OF_UPGRADE = (
     "If the engine is not healthy on the new release in time, the cluster goes back by itself to the former release "
@@ -73,12 +87,15 @@ def withdrawal_rule(operation: Operation, begun: Sequence[StepKind]) -> WishRule
 
 def is_reversible(kind: OperationKind, steps: Sequence[StepKind]) -> bool:
     """Whether a change can be undone when it is through."""
-    return kind not in _FINAL and (kind is not OperationKind.DELETE or StepKind.UNDO_WINDOW in steps)
+    is_final = kind in _FINAL or StepKind.STOP_FORMER in steps
+    return not is_final and (kind is not OperationKind.DELETE or StepKind.UNDO_WINDOW in steps)
 
 
 def way_back(kind: OperationKind, steps: Sequence[StepKind]) -> str:
     """How a change can be undone, and until when: one or more sentences."""
     match kind:
+        case OperationKind.DELETE if StepKind.UNDO_WINDOW in steps and StepKind.STOP_FORMER in steps:
+            return "Flowplane cannot start the former engine again. To keep its data, undo the deletion in time."
         case OperationKind.DELETE if StepKind.UNDO_WINDOW in steps:
             return "Restore the cluster while its undo window is open."
         case OperationKind.DELETE:

@@ -130,7 +130,7 @@ def set_back(remembered: Mapping[str, Any] | None = None) -> None:
     row.beat = max(row.beat, int((remembered or {}).get("beat", 0)))
     row.report = _report(remembered or {}, row.report)
     row.save()
-    Cluster.objects.managed().update(
+    Cluster.objects.live().update(
         hold=Hold.SET_BACK.value, due_at=Now(), lease_epoch=_OVERTAKING, lease_expires_at=None
     )
     row.refresh_from_db()

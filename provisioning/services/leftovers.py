@@ -14,7 +14,7 @@ from django.db.models.functions import Now
 from common.errors import Conflict, NotFound
 from provisioning.backends.base import Find
 from provisioning.errors import Unmanaged
-from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Leftover, PlanType, Region, Release
+from provisioning.models import IS_LEFT_ALONE, Backup, Channel, Cluster, Leftover, PlanType, Region, Release
 from provisioning.spec import MANAGED_RELEASES, Lifecycle, is_managed
 from provisioning.states import BackupReason, BackupState, Hold, LeftoverKind, LeftoverState
 from tenants import audit
@@ -204,11 +204,11 @@ def _organization_named(card: Mapping[str, Any]) -> UUID | None:
 def claim_due(limit: int, *, ttl: timedelta, but_not: Collection[str] = ()) -> list[Leftover]:
     """Take removals whose time has come, for `ttl`, in all regions but those named; several clocks may call this.
 
-    An engine that is not managed is left alone, also when its removal was asked for while it was.
+    A former engine is left alone if its removal dates from before Flowplane had its own engine.
     """
     taken = []
     due = Leftover.objects.filter(state=LeftoverState.REMOVING, due_at__lte=Now()).select_related("region")
-    others = Cluster.objects.filter(~IS_MANAGED, pk=OuterRef("cluster_id"))
+    others = Cluster.objects.filter(IS_LEFT_ALONE, pk=OuterRef("cluster_id"))
     names_other = Q(card__has_key="release") & ~Q(card__release__startswith=MANAGED_RELEASES)
     due = due.exclude(Q(Exists(others)) | names_other, kind=LeftoverKind.CLUSTER)
     for entry in due.exclude(region__in=but_not).order_by("due_at")[:limit]:

@@ -5,19 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from django.db import transaction
 from django.db.models import F
 from django.db.models.functions import Now
 
 from provisioning import wakeups
 from provisioning.conditions import from_json, to_json
-from provisioning.errors import Unmanaged
-from provisioning.models import Backup, Cluster, Operation, OperationStep
+from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups
 from provisioning.statements import insert
 from provisioning.states import (
     OPEN_STATES,
-    BackupState,
     ConditionType,
     OperationKind,
     OperationState,
@@ -62,31 +59,13 @@ def _step(operation: Operation, position: int, kind: StepKind) -> OperationStep:
 
 def supersede_operations(row: Cluster, *, error_code: str, sentence: str) -> None:
     """End what is in progress for a cluster; a backup that was to be taken is given up."""
-    _end_operations(row, error_code, sentence)
-    backups.give_up_wanted(row, sentence)
-
-
-@transaction.atomic
-def leave_alone(row: Cluster) -> None:
-    """End the turn of a cluster that is not managed, for good: nothing was looked at, and nothing is in progress.
-
-    What its engine may still write of a backup stays in the store.
-    """
-    if not Cluster.objects.give_back(row, due_in_seconds=None):
-        return
-    sentence = Unmanaged.of(row.release_id).message
-    _end_operations(row, Unmanaged.code, sentence)
-    wanted = Backup.objects.filter(cluster=row, state=BackupState.WANTED)
-    wanted.update(state=BackupState.FAILED, finished_at=Now(), error_message=sentence)
-
-
-def _end_operations(row: Cluster, error_code: str, sentence: str) -> None:
     for operation in Operation.objects.filter(cluster=row, state__in=OPEN_STATES):
         operation.state = OperationState.CANCELLED
         operation.finished_at = Now()
         operation.error_code, operation.error_message = error_code, sentence
         operation.save()
         operation.steps.exclude(state=StepState.DONE).update(state=StepState.SKIPPED, waits_for="")
+    backups.give_up_wanted(row, sentence)
 
 
 def make_due(row: Cluster) -> None:

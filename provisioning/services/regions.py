@@ -13,7 +13,7 @@ from django.db.models.functions import Greatest, Now, Random
 from common.errors import Conflict
 from provisioning import placement
 from provisioning import selectors as read
-from provisioning.models import Backup, Cluster, Region
+from provisioning.models import IS_MANAGED, Backup, Cluster, Region
 from provisioning.services import drills
 from provisioning.services.trials import TRIAL
 from provisioning.spec import Lifecycle, is_managed
@@ -150,7 +150,7 @@ def look_sooner(slug: str) -> None:
 
 def _resume(region: Region) -> None:
     """Have what failed there be tried again soon: one after the other, for the region has to take it all."""
-    waiting = Cluster.objects.managed().filter(region=region, failures__gt=0, hold="", due_at__gt=Now())
+    waiting = Cluster.objects.live().filter(region=region, failures__gt=0, hold="", due_at__gt=Now())
     spread = min(MAX_SPREAD_SECONDS, SPREAD_SECONDS * waiting.count())
     later = ExpressionWrapper(Value(timedelta(seconds=spread)) * Random(), DurationField())
     waiting.update(due_at=Now() + later, failures=0)
@@ -162,7 +162,7 @@ def _locked(slug: str) -> Region:
 
 def departures(region: Region, limit: int) -> list[Departure]:
     """What is still in a region, longest there first, each with its way out. Two queries. For operators."""
-    newest = Backup.objects.filter(cluster=OuterRef("pk"), state=BackupState.COMPLETED).order_by("-number")
+    newest = Backup.objects.filter(IS_MANAGED, cluster=OuterRef("pk"), state=BackupState.COMPLETED).order_by("-number")
     rows = read.with_operation(Cluster.objects.live().filter(region=region)).select_related("organization", "plan_type")
     rows = rows.annotate(backed_up_at=Subquery(newest.values("created_at")[:1])).order_by("created_at")
     others = [one.place for one in read.regions() if one.pk != region.pk]
@@ -177,7 +177,7 @@ def _departure(row: Cluster, region: Region, targets: str) -> Departure:
 
 def _way_out(row: Cluster, region: Region, backed_up_at: datetime | None, targets: str) -> str:
     if not is_managed(row.release_id):
-        return f"An operator ends it by hand: Flowplane does not manage engine release {row.release_id}."
+        return f"Its owner deletes it. Nothing can be moved: Flowplane does not run engine release {row.release_id}."
     if row.drill_of_id is not None:
         return "By itself: it is a copy that proves a backup."
     if row.lifecycle == Lifecycle.DELETED:

@@ -103,7 +103,7 @@ def checked_cluster(actor: Actor, request: ClusterRequest) -> Cluster:
     else:
         features.require(Feature.BACKUPS, region.backend)
         _start_on(row, _usable_backup(actor.organization, request.from_backup), request.release)
-    _require_managed(row.release, row.channel)
+    require_managed_release(row.release, row.channel)
     _require_room(row)
     return row
 
@@ -113,7 +113,7 @@ def _require_size(size: PlanType, region: Region) -> None:
         raise features.refusal(Feature.SEVERAL_NODES)
 
 
-def _require_managed(release: Release, channel: Channel) -> None:
+def require_managed_release(release: Release, channel: Channel) -> None:
     """See that a channel from before there was our own engine leads nobody to another one."""
     if not release.is_managed:
         raise InvalidSpec(
@@ -150,7 +150,8 @@ def require_managed_backup(backup: Backup) -> None:
     """Raise `BackupNotUsable` for what an engine wrote that Flowplane does not run any more."""
     if not is_managed(backup.release_id):
         raise BackupNotUsable(
-            f"The backup was taken with engine release {backup.release_id}, which Flowplane does not run any more."
+            f"The backup was taken with engine release {backup.release_id}, which Flowplane does not run any more. "
+            "The new engine cannot read it. It stays in the store until you delete it."
         )
 
 
@@ -223,7 +224,7 @@ def _require_room(row: Cluster) -> None:
         raise _name_taken(row.name)
 
 
-def _require_free_name(organization_id: UUID, name: str) -> None:
+def require_free_name(organization_id: UUID, name: str) -> None:
     if Cluster.objects.for_organization(organization_id).named().filter(name=name).exists():
         raise _name_taken(name)
 
@@ -259,13 +260,13 @@ def update_rule(
         fields: dict[str, Any] = _schedule_fields(row, schedule)
         if name is not None and (cleaned := clean_name(name)) != row.name:
             lock_organization(row.organization_id)
-            _require_free_name(row.organization_id, cleaned)
+            require_free_name(row.organization_id, cleaned)
             fields["name"] = cleaned
         if stage is not None and _stage(stage) != row.stage:
             fields["stage"] = _stage(stage).value
         if is_protected is not None:
             fields["is_protected"] = is_protected
-        return Wish(OperationKind.UPDATE, fields, _changes(row, fields), steps=())
+        return Wish(OperationKind.UPDATE, fields, describe_changes(row, fields), steps=())
 
     return rule
 
@@ -289,13 +290,13 @@ def _schedule_fields(row: Cluster, schedule: Schedule) -> dict[str, Any]:
 def suspend_rule(row: Cluster) -> Wish:
     trials.refuse_during_trial(row)
     fields = {"lifecycle": Lifecycle.SUSPENDED.value}
-    return Wish(OperationKind.SUSPEND, fields, _changes(row, fields), _foresee(row, Lifecycle.SUSPENDED))
+    return Wish(OperationKind.SUSPEND, fields, describe_changes(row, fields), _foresee(row, Lifecycle.SUSPENDED))
 
 
 def resume_rule(row: Cluster) -> Wish:
     trials.refuse_during_trial(row)
     fields = {"lifecycle": Lifecycle.RUNNING.value, "start_attempts": 0, "start_after": None}
-    return Wish(OperationKind.RESUME, fields, _changes(row, fields), _foresee(row, Lifecycle.RUNNING))
+    return Wish(OperationKind.RESUME, fields, describe_changes(row, fields), _foresee(row, Lifecycle.RUNNING))
 
 
 def revoke_rule(row: Cluster) -> Wish:
@@ -323,7 +324,7 @@ def resize_rule(plan_type: str) -> WishRule:
         steps = planner.foresee(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
         row.plan_type = was
         fields = {"plan_type": size, "start_attempts": 0, "start_after": None}
-        return Wish(OperationKind.RESIZE, fields, _changes(row, fields), steps)
+        return Wish(OperationKind.RESIZE, fields, describe_changes(row, fields), steps)
 
     return rule
 
@@ -361,7 +362,7 @@ def upgrade_rule(version: str, *, without_backup: bool) -> WishRule:
         steps = planner.foresee(read.desired_of(row, lifecycle=Lifecycle.RUNNING), before)
         row.release = was
         fields = {"release": release, "former_release": was, **trials.BEGUN}
-        changes = _changes(row, {"release": release})
+        changes = describe_changes(row, {"release": release})
         if without_backup:
             return Wish(OperationKind.UPGRADE, fields, changes, steps)
         return Wish(OperationKind.UPGRADE, fields, changes, (StepKind.TAKE_BACKUP, *steps), BackupReason.BEFORE_UPGRADE)
@@ -443,22 +444,26 @@ def restore_backup_rule(backup_id: UUID) -> WishRule:
         steps = planner.foresee(
             read.desired_of(row, lifecycle=Lifecycle.RUNNING), replace(before, data=Work.ABSENT, brokers=stale)
         )
-        return Wish(OperationKind.RESTORE_BACKUP, fields, _changes(row, fields), steps)
+        return Wish(OperationKind.RESTORE_BACKUP, fields, describe_changes(row, fields), steps)
 
     return rule
 
 
+def require_unprotected(row: Cluster) -> None:
+    if row.is_protected:
+        raise DeletionProtected("This cluster is protected against deletion. Switch the protection off first.")
+
+
 def deletion_rule(purge: bool) -> WishRule:
     def rule(row: Cluster) -> Wish:
-        if row.is_protected:
-            raise DeletionProtected("This cluster is protected against deletion. Switch the protection off first.")
+        require_unprotected(row)
         window = timedelta(seconds=0 if purge else settings.UNDO_WINDOW_SECONDS)
         deletion = {"lifecycle": Lifecycle.DELETED.value, "delete_after": _now_of(row) + window}
         steps: tuple[StepKind, ...] = (StepKind.REMOVE, StepKind.CLOSE)
         if window:
             steps = (*_foresee(row, Lifecycle.SUSPENDED), StepKind.UNDO_WINDOW, *steps)
         settled = trials.settled_fields(row)
-        changes = dict(_changes(row, deletion))
+        changes = dict(describe_changes(row, deletion))
         if "lifecycle" in settled:
             changes["lifecycle"] = [settled["lifecycle"], Lifecycle.DELETED.value]
         return Wish(OperationKind.DELETE, settled | deletion, changes, steps)
@@ -466,16 +471,21 @@ def deletion_rule(purge: bool) -> WishRule:
     return rule
 
 
-def restore_rule(row: Cluster) -> Wish:
+def require_undo_window(row: Cluster) -> None:
+    """Refuse unless the cluster's deletion can still be undone."""
     if row.lifecycle != Lifecycle.DELETED:
         raise NotCancellable("This cluster is not being deleted, so there is nothing to undo.")
     if row.delete_after is None or row.delete_after <= _now_of(row):
         raise AlreadyDeleting("The undo window of this deletion has closed: its data is being removed.")
+
+
+def restore_rule(row: Cluster) -> Wish:
+    require_undo_window(row)
     lock_organization(row.organization_id)
     _require_room(row)
     before = _lifecycle_before_deletion(row)
     fields = {"lifecycle": before.value, "delete_after": None, "start_attempts": 0, "start_after": None}
-    return Wish(OperationKind.RESTORE, fields, _changes(row, fields), _foresee(row, before))
+    return Wish(OperationKind.RESTORE, fields, describe_changes(row, fields), _foresee(row, before))
 
 
 def _lifecycle_before_deletion(row: Cluster) -> Lifecycle:
@@ -488,7 +498,7 @@ def _foresee(row: Cluster, lifecycle: Lifecycle) -> tuple[StepKind, ...]:
     return planner.foresee(read.desired_of(row, lifecycle=lifecycle), read.last_sight(row))
 
 
-def _changes(row: Cluster, fields: Mapping[str, Any]) -> Changes:
+def describe_changes(row: Cluster, fields: Mapping[str, Any]) -> Changes:
     """Before and after of what a customer may know, JSON-ready; what stays as it is does not count."""
     pairs = {name: [_plain(getattr(row, name)), _plain(value)] for name, value in fields.items()}
     return {name: pair for name, pair in pairs.items() if pair[0] != pair[1] and name not in _INWARD}

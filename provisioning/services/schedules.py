@@ -14,7 +14,7 @@ from django.db.models.functions import Now
 
 from common.errors import ControlPlaneError
 from provisioning.errors import ChangeUnderWay, InMaintenance, NoPlace
-from provisioning.models import Backup, Cluster, Operation
+from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
 from provisioning.services import drills
 from provisioning.services.wishes import back_up_cluster
 from provisioning.spec import Lifecycle
@@ -87,7 +87,8 @@ def _start_drill(row: dict[str, Any]) -> bool:
     """
     following = Now() + timedelta(days=row["drill_every_days"])
     claimed = Cluster.objects.filter(pk=row["pk"], drill_due_at=row["drill_due_at"])
-    newest = Backup.objects.filter(cluster=row["pk"], state=BackupState.COMPLETED).order_by("-number").first()
+    usable = Backup.objects.filter(IS_MANAGED, cluster=row["pk"], state=BackupState.COMPLETED)
+    newest = usable.order_by("-number").first()
     if not claimed.update(drill_due_at=following) or newest is None:
         return False
     try:

@@ -14,10 +14,11 @@ from django.db.models.functions import Now
 
 from provisioning import planner
 from provisioning import selectors as read
+from provisioning.backends.former import FormerEngine
 from provisioning.conditions import derive, from_json, to_json, with_transitions
 from provisioning.errors import Fenced, RemovalsHeld, WorkerKeepsDying
 from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.services import backups, drills, leftovers
+from provisioning.services import backups, drills, former_engines, leftovers
 from provisioning.services.trials import TRIAL, withdrawn_fields
 from provisioning.spec import Lifecycle, ObservedCluster, Work
 from provisioning.states import (
@@ -51,6 +52,7 @@ class TurnOutcome:
         is_withdrawn: the failure ends the change that is in progress, and what was before it is wished again.
         waits_for: sentence for people, "" when nothing is waited for.
         due_in_seconds: when the next turn should be; None: not before something changes.
+        former: what is left of the former engine, if this turn completed its owner's request for it.
     """
 
     observed: ObservedCluster | None
@@ -62,6 +64,7 @@ class TurnOutcome:
     is_withdrawn: bool = False
     waits_for: str = ""
     due_in_seconds: float | None = None
+    former: FormerEngine | None = None
 
     @property
     def is_stall(self) -> bool:
@@ -130,6 +133,8 @@ def _write_sight(subject: read.TurnSubject, outcome: TurnOutcome) -> None:
     """Write what has changed since the claim, and no more: most turns find everything as it was."""
     row = subject.row
     changed = {name: value for name, value in _sight_fields(subject, outcome).items() if value != getattr(row, name)}
+    if outcome.former is not None:
+        changed |= former_engines.completed_fields(subject, outcome.former)
     due = outcome.due_in_seconds
     if not Cluster.objects.give_back(row, due_in_seconds=due, is_closed=outcome.is_closing, **changed):
         raise Fenced("Another turn took over.")

@@ -23,9 +23,10 @@ from provisioning.errors import (
     Unmanaged,
 )
 from provisioning.models import Cluster, Operation
-from provisioning.services import drills, leftovers
+from provisioning.services import drills, former_rules, leftovers
 from provisioning.services.backups import delete_backup, purge_backups, want_backup
 from provisioning.services.endings import (
+    ABOUT_FORMER_ENGINE,
     WAY_OUT_OF_DRILL,
     WITHDRAWABLE,
     close_cluster,
@@ -36,6 +37,7 @@ from provisioning.services.endings import (
 from provisioning.services.operations import Changes, make_due, open_operation, supersede_operations
 from provisioning.services.rules import (
     Schedule,
+    Wish,
     WishRule,
     backup_rule,
     checked_cluster,
@@ -67,7 +69,7 @@ from tenants.actor import Actor
 from tenants.roles import Permission
 
 # Steps during which clients cannot reach the engine.
-INTERRUPTING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.REMOVE})
+INTERRUPTING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.STOP_FORMER, StepKind.REMOVE})
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +93,7 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
     with transaction.atomic():
         operation = change(**arguments)
         steps = [StepKind(step.kind) for step in operation.steps.all()]
-        is_drill = operation.cluster.drill_of_id is not None
+        is_drill = operation.cluster.drill_of_id is not None and is_managed(operation.cluster.release_id)
         transaction.set_rollback(True)
     kind = OperationKind(operation.kind)
     if (stored := Operation.objects.filter(pk=operation.pk).first()) is not None:
@@ -156,7 +158,7 @@ def update_cluster(
     schedule = Schedule(backup_every_hours, backups_kept, drill_every_days)
     rule = update_rule(name, stage, is_protected, schedule)
     needs_engine = bool(backup_every_hours or drill_every_days)
-    return _accept(actor, cluster_id, expected_generation, rule, needs_engine=needs_engine)
+    return _accept(actor, cluster_id, expected_generation, rule, former_rule=None if needs_engine else rule)
 
 
 def suspend_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
@@ -242,12 +244,44 @@ def request_deletion(
         DeletionProtected: the protection must be switched off first.
         AlreadyDeleting: it was asked for before.
     """
-    return _accept(actor, cluster_id, expected_generation, deletion_rule(purge), Permission.CLUSTERS_DELETE)
+    rule, former_rule = deletion_rule(purge), former_rules.deletion_rule(purge)
+    return _accept(actor, cluster_id, expected_generation, rule, Permission.CLUSTERS_DELETE, former_rule=former_rule)
 
 
 def restore_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
     """Undo a deletion while its window is open. The plan's limit is asked again."""
-    return _accept(actor, cluster_id, expected_generation, restore_rule, Permission.CLUSTERS_DELETE)
+    rule, former_rule = restore_rule, former_rules.undo_deletion_rule
+    return _accept(actor, cluster_id, expected_generation, rule, Permission.CLUSTERS_DELETE, former_rule=former_rule)
+
+
+def start_on_new_engine(
+    *, actor: Actor, cluster_id: UUID, plan_type: str = "", expected_generation: int | None = None
+) -> Operation:
+    """Stop the former engine for good, and start Flowplane's own at the same endpoint, empty. The old data stays.
+
+    Raises:
+        NoFormerEngine: the cluster never had one.
+        InvalidSpec: the new engine does not run this size.
+        LimitReached: the plan's clusters are used up.
+    """
+    rule = former_rules.start_new_engine_rule(plan_type)
+    return _accept(actor, cluster_id, expected_generation, rule, Permission.CLUSTERS_DELETE, former_rule=rule)
+
+
+def stop_former_engine(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
+    """Stop the former engine for good; its data stays. Raises `NoFormerEngine` if the cluster never had one."""
+    rule = former_rules.stop_rule
+    return _accept(actor, cluster_id, expected_generation, rule, Permission.CLUSTERS_DELETE, former_rule=rule)
+
+
+def delete_former_data(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
+    """Delete the former engine's folder or volumes. The cluster and its backups stay.
+
+    Raises:
+        NoFormerEngine, FormerEngineRuns, DeletionProtected, ChangeUnderWay: as they say.
+    """
+    rule = former_rules.delete_data_rule
+    return _accept(actor, cluster_id, expected_generation, rule, Permission.CLUSTERS_DELETE, former_rule=rule)
 
 
 @transaction.atomic
@@ -360,7 +394,9 @@ def _require_for(actor: Actor, operation: Operation) -> None:
         actor.require(Permission.CLUSTERS_DELETE)
 
 
-_NEEDS_DELETE = frozenset({OperationKind.DELETE, OperationKind.RESTORE, OperationKind.RESTORE_BACKUP})
+_NEEDS_DELETE = frozenset(
+    {OperationKind.DELETE, OperationKind.RESTORE, OperationKind.RESTORE_BACKUP, *ABOUT_FORMER_ENGINE}
+)
 
 
 def _lacks_backup(operation: Operation) -> bool:
@@ -376,18 +412,15 @@ def _accept(
     rule: WishRule,
     permission: Permission = Permission.CLUSTERS_WRITE,
     *,
-    needs_engine: bool = True,
+    former_rule: WishRule | None = None,
 ) -> Operation:
-    """Check a change under the row's lock and write it; one that changes nothing answers with the latest operation."""
+    """Check a change under the row's lock and write it; one that changes nothing answers with the latest operation.
+
+    For a cluster on a former engine, `former_rule` replaces `rule`. Without one the change is refused.
+    """
     actor.require(permission)
     row = _locked(actor, cluster_id, expected_generation)
-    if needs_engine and not row.release.is_managed:
-        raise Unmanaged.of(row.release_id)
-    if row.drill_of_id is not None:
-        raise ThrowAwayCopy("This is a copy that proves a backup: it is removed by itself. Call its operation off.")
-    if row.lifecycle == Lifecycle.DELETED and rule is not restore_rule:
-        raise AlreadyDeleting("This cluster is being deleted. While its undo window is open you can restore it.")
-    wish = rule(row)
+    wish = _validate(row, rule, former_rule)
     if not wish.changes:
         return _latest(actor, row)
     for name, value in wish.fields.items():
@@ -403,6 +436,26 @@ def _accept(
     if wish.backup is not None:
         want_backup(row, wish.backup)
     return operation
+
+
+def _validate(row: Cluster, rule: WishRule, former_rule: WishRule | None) -> Wish:
+    is_undo = rule is restore_rule
+    if not row.release.is_managed:
+        if former_rule is None:
+            raise Unmanaged.of(row.release_id)
+        rule = former_rule
+    elif row.drill_of_id is not None:
+        raise ThrowAwayCopy("This is a copy that proves a backup: it is removed by itself. Call its operation off.")
+    if row.lifecycle != Lifecycle.DELETED or is_undo:
+        return rule(row)
+    if not row.is_deletion_paused:
+        raise AlreadyDeleting("This cluster is being deleted. While its undo window is open you can restore it.")
+    wish = rule(row)
+    if wish.kind is not OperationKind.DELETE:
+        raise AlreadyDeleting(
+            "This cluster’s deletion is paused. Undo the deletion first, or delete the cluster again."
+        )
+    return wish
 
 
 def _latest(actor: Actor, row: Cluster) -> Operation:
@@ -432,8 +485,9 @@ def _record(actor: Actor, row: Cluster, kind: OperationKind, steps: Sequence[Ste
     """Write the operation that stands for an accepted change, and its audit entry."""
     # An update asks nothing of the region: it is over at once, and what is under way goes on.
     over: dict[str, Any] = {}
-    if kind is OperationKind.UPDATE:
+    if kind is OperationKind.UPDATE or row.is_left_alone:
         over = {"state": OperationState.SUCCEEDED.value, "started_at": Now(), "finished_at": Now()}
+    if kind is OperationKind.UPDATE:
         ongoing = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation - 1)
         ongoing.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).update(spec_generation=row.spec_generation)
     elif kind is not OperationKind.CREATE:  # nothing has been asked of it before
@@ -457,6 +511,6 @@ def _operation_for_update(actor: Actor, operation_id: UUID) -> Operation:
     if not clusters.select_for_update(no_key=True).values_list("pk", flat=True):
         raise NotFound("There is no such operation in this organization.")
     operation = rows.select_for_update(of=("self",), no_key=True).select_related("cluster__audience").get()
-    if not is_managed(operation.cluster.release_id):
+    if operation.cluster.is_left_alone:
         raise Unmanaged.of(operation.cluster.release_id)
     return operation

@@ -20,7 +20,7 @@ from tests.architecture.routes import Route, all_routes
 from tests.architecture.test_permissions import body_of
 from tests.conftest import RestClient, WebClient, set_role
 from tests.factories import Person, make_invitation, make_person
-from tests.provisioning.rows import make_healthy
+from tests.provisioning.rows import make_healthy, put_on_former_engine
 
 pytestmark = pytest.mark.django_db
 
@@ -31,6 +31,7 @@ WITHOUT_EVENT = {
     "/invitations/<str:token>": "shows what is offered",
     "/clusters/new/plan": "shows what would be done",
     "/clusters/<uuid:cluster_id>/resize/plan": "shows what would be done",
+    "/clusters/<uuid:cluster_id>/start-on-new-engine/plan": "shows what would be done",
     "/clusters/<uuid:cluster_id>/upgrade/plan": "shows what would be done",
 }
 # Pages of allauth and of Django's admin: see tests/tenants/test_accounts.py and tests/config/test_operator_site.py.
@@ -58,6 +59,7 @@ FORMS: dict[str, dict[str, Any]] = {
     },
     "/clusters/<uuid:cluster_id>/resize": {"plan_type": "small-plus"},
     "/clusters/<uuid:cluster_id>/settings": {"name": "renamed", "stage": "dev"},
+    "/clusters/<uuid:cluster_id>/start-on-new-engine": {"plan_type": "small"},
     "/clusters/<uuid:cluster_id>/upgrade": {"release": "1.0.1"},
     "/clusters/new": {
         "name": "more",
@@ -100,6 +102,8 @@ def set_the_scene(acorns: Belongings, route: Route) -> dict[str, str]:
         Operation.objects.filter(pk=ids["operation_id"]).update(state=OperationState.FAILED, error_code="internal")
     elif deed == "upgrade":
         Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk="1.0.1"))
+    elif deed in ("start-on-new-engine", "stop-former-engine", "delete-former-data"):
+        put_on_former_engine(Cluster.objects.get(pk=cluster_id), former_engine_runs=False)
     return ids
 
 

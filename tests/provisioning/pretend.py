@@ -11,6 +11,7 @@ from typing import Any
 from uuid import UUID
 
 from provisioning.backends.base import Find
+from provisioning.backends.former import FormerEngine
 from provisioning.errors import Fenced
 from provisioning.spec import (
     BackupRef,
@@ -88,6 +89,11 @@ class PretendRegion:
     register: Mapping[str, Any] = field(default_factory=dict)
     dropped: list[BackupRef] = field(default_factory=list)
     strays: list[Find] = field(default_factory=list)
+    former_engines: dict[UUID, FormerEngine] = field(default_factory=dict)
+
+    @property
+    def former(self) -> PretendFormerEngines:
+        return PretendFormerEngines(self)
 
     @property
     def starts(self) -> int:
@@ -153,6 +159,7 @@ class PretendRegion:
         self._raise("prepare", self.after)
 
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
+        assert not self.former.look(desired.cluster_id).is_running, "the former engine still has the endpoint"
         cluster = self._reach("start", desired.cluster_id, epoch)
         for node in nodes:
             broker = cluster.brokers.setdefault(node, PretendBroker(data_epoch=desired.data.epoch))
@@ -230,12 +237,14 @@ class PretendRegion:
         self._fence(cluster_id, epoch)
         self._enter("delete", epoch)
         self.clusters.pop(cluster_id, None)
+        self.former_engines.pop(cluster_id, None)
         self._raise("delete", self.after)
         return True
 
     def belongings(self, cluster_id: UUID) -> tuple[str, ...]:
         self._raise("belongings", self.faults)
-        return tuple(f"Broker {node}" for node in sorted(self.clusters[cluster_id].brokers))
+        brokers = self.clusters.get(cluster_id, PretendCluster()).brokers
+        return (*(f"Broker {node}" for node in sorted(brokers)), *self.former.look(cluster_id).places)
 
     def drop_backup(self, backup: BackupRef) -> bool:
         self._enter("drop_backup", 0)
@@ -305,3 +314,28 @@ class PretendRegion:
     def _raise(verb: str, planned: dict[str, list[Exception]]) -> None:
         if planned.get(verb):
             raise planned[verb].pop(0)
+
+
+@dataclass
+class PretendFormerEngines:
+    """The region's former engines. In a `slow` region, nothing that is begun here comes to its end."""
+
+    region: PretendRegion
+
+    def look(self, cluster_id: UUID) -> FormerEngine:
+        self.region._raise("look", self.region.faults)
+        return self.region.former_engines.get(cluster_id, FormerEngine())
+
+    def stop(self, cluster_id: UUID, *, epoch: int) -> bool:
+        return self._change("stop_former", cluster_id, epoch, replace(self.look(cluster_id), is_running=False))
+
+    def delete_data(self, cluster_id: UUID, *, epoch: int) -> bool:
+        return self._change("delete_former", cluster_id, epoch, FormerEngine())
+
+    def _change(self, verb: str, cluster_id: UUID, epoch: int, after: FormerEngine) -> bool:
+        self.region._fence(cluster_id, epoch)
+        self.region._enter(verb, epoch)
+        if not self.region.slow:
+            self.region.former_engines[cluster_id] = after
+        self.region._raise(verb, self.region.after)
+        return self.look(cluster_id) == after

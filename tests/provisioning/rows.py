@@ -7,7 +7,7 @@ from typing import Any
 from django.db.models.functions import Now
 
 from provisioning.conditions import to_json
-from provisioning.models import Backup, Cluster, Operation
+from provisioning.models import Backup, Cluster, Operation, Release
 from provisioning.states import (
     OPEN_STATES,
     BackupReason,
@@ -33,6 +33,14 @@ def make_healthy(cluster: Cluster) -> Cluster:
     Operation.objects.filter(cluster=cluster, state__in=OPEN_STATES).update(
         state=OperationState.SUCCEEDED, finished_at=Now()
     )
+    cluster.refresh_from_db()
+    return cluster
+
+
+def put_on_former_engine(cluster: Cluster, /, **fields: Any) -> Cluster:
+    """Have a cluster be one that an earlier Flowplane made."""
+    release, _ = Release.objects.get_or_create(version="8.5.8", licence="zeebe-community-1.1", is_offered=False)
+    Cluster.objects.filter(pk=cluster.pk).update(release=release, **fields)
     cluster.refresh_from_db()
     return cluster
 

@@ -1,10 +1,13 @@
 from __future__ import annotations
 
+from importlib import import_module
+
 import pytest
+from django.apps import apps
 from django.core.management import call_command
 
 from provisioning.catalogue import CHANNELS, PLAN_TYPES, RELEASES
-from provisioning.models import PlanType
+from provisioning.models import Channel, PlanType, Release
 from provisioning.spec import is_managed
 
 VERSIONS = {release.version: release for release in RELEASES}
@@ -32,8 +35,57 @@ def test_sizes_fit_together() -> None:
 @pytest.mark.django_db
 @pytest.mark.usefixtures("nothing_else")
 def test_a_size_that_comes_with_an_upgrade_is_offered_by_an_operator() -> None:
-    was_offered = set(PlanType.objects.filter(is_offered=True).exclude(slug="large").values_list("slug", flat=True))
-    PlanType.objects.filter(slug="large").delete()
+    was_offered = set(PlanType.objects.filter(is_offered=True).exclude(slug="single-4g").values_list("slug", flat=True))
+    PlanType.objects.filter(slug="single-4g").delete()
     call_command("bootstrap")
-    assert not PlanType.objects.get(slug="large").is_offered
+    assert not PlanType.objects.get(slug="single-4g").is_offered
     assert set(PlanType.objects.filter(is_offered=True).values_list("slug", flat=True)) == was_offered
+
+
+def migrate_catalogue() -> None:
+    for step in import_module("provisioning.migrations.0017_catalogue_of_our_own_engine").Migration.operations:
+        step.code(apps, None)
+
+
+def offered_sizes() -> dict[str, tuple[str, int, int]]:
+    return {one.slug: (one.name, one.memory_mib, one.disk_mib) for one in PlanType.objects.filter(is_offered=True)}
+
+
+@pytest.mark.django_db
+def test_a_migrated_catalogue_offers_the_sizes_of_a_new_installation() -> None:
+    PlanType.objects.filter(slug__in=("micro", "single-4g")).delete()
+    migrate_catalogue()
+    assert offered_sizes() == {one.slug: (one.name, one.memory_mib, one.disk_mib) for one in PLAN_TYPES}
+
+
+@pytest.mark.django_db
+def test_the_migration_keeps_what_operators_named_or_added() -> None:
+    former = Release.objects.create(version="8.5.9")
+    Channel.objects.create(slug="frozen", name="Frozen", default_release=former).releases.add(former)
+    PlanType.objects.filter(slug="micro").update(name="Our own", memory_mib=500)
+    PlanType.objects.filter(slug="medium").update(name="Gold")
+    PlanType.objects.filter(slug="small-plus").update(is_offered=False)
+    PlanType.objects.create(
+        slug="xl", name="XL", brokers=5, partitions=5, replication_factor=3, memory_mib=9, disk_mib=9
+    )
+
+    migrate_catalogue()
+
+    sizes = offered_sizes()
+    assert sizes.keys() == {"micro", "small", "single-4g", "medium", "xl"}
+    assert sizes["micro"][:2] == ("Our own", 500)
+    frozen = Channel.objects.get(slug="frozen")
+    assert (frozen.name, frozen.default_release_id) == ("Frozen", "1.0.0")
+    assert dict(frozen.releases.values_list("version", "is_offered")) == {"8.5.9": False, "1.0.0": True}
+    assert Channel.objects.get(slug="next").default_release_id == "1.0.1"
+
+
+@pytest.mark.django_db
+@pytest.mark.usefixtures("nothing_else")
+def test_one_warning_tells_an_older_installation_what_has_no_effect(caplog: pytest.LogCaptureFixture) -> None:
+    call_command("bootstrap")
+    assert "no effect" not in caplog.text
+    Release.objects.create(version="8.6.0", serves_rest=True)
+    call_command("bootstrap")
+    [warning] = [message for message in caplog.messages if "no effect" in message]
+    assert all(name in warning for name in ("heap_mib", "gateway", "serves_rest"))

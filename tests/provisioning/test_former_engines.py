@@ -1,48 +1,106 @@
-"""Clusters of engines that Flowplane ran in the past: they are shown, and otherwise left alone."""
+"""Clusters on engines that Flowplane ran in the past: workers only observe them, until their owners decide."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Any
 
 import pytest
-from django.core.management import call_command
 from django.db.models.functions import Now
 
+from billing.errors import LimitReached
 from billing.plans import FREE
-from provisioning import reconciler, selectors, services, wakeups
+from provisioning import errors, reconciler, selectors, services, sweeper
+from provisioning.backends.former import FormerEngine
 from provisioning.errors import BackupNotUsable, InvalidSpec, Unmanaged
-from provisioning.models import Channel, Cluster, Operation, Release
+from provisioning.models import Backup, Cluster, Leftover, Operation
+from provisioning.services import installation, schedules
+from provisioning.states import BackupReason
 from tenants.paging import parse_page
+from tests.conftest import RestClient, WebClient
 from tests.factories import Person
 from tests.provisioning.conftest import ask
 from tests.provisioning.pretend import PretendRegion
-from tests.provisioning.rows import make_backup, make_healthy
+from tests.provisioning.rows import make_backup, make_healthy, put_on_former_engine
 
 pytestmark = pytest.mark.django_db
 
+PLACE = "Volume data-broker-0"
+RUNNING, STOPPED = FormerEngine(True, (PLACE,)), FormerEngine(False, (PLACE,))
+PAST = Now() - timedelta(days=1)
+
+
+class WorkerDeath(BaseException):
+    """Ends a turn before it records anything."""
+
 
 @pytest.fixture
-def former_release() -> Release:
-    """A release as an earlier Flowplane had it."""
-    return Release.objects.create(version="8.5.8", licence="zeebe-community-1.1")
-
-
-@pytest.fixture
-def old(alice: Person, region: PretendRegion, former_release: Release) -> Cluster:
-    """A cluster that was healthy on it."""
+def healthy(alice: Person, region: PretendRegion) -> Cluster:
+    """A cluster before the upgrade of Flowplane."""
     cluster = make_healthy(services.create_cluster(actor=alice.actor, request=ask(name="old")).cluster)
-    Cluster.objects.filter(pk=cluster.pk).update(release=former_release)
-    cluster.refresh_from_db()
+    region.former_engines[cluster.pk] = RUNNING
     return cluster
 
 
-def test_it_is_shown_as_it_was_with_the_reason(alice: Person, old: Cluster) -> None:
-    view = selectors.cluster(alice.actor, old.pk)
-    assert not view.is_managed
-    assert view.is_available, "what was seen last stays"
-    assert "8.5.8 any more" in view.notice
-    assert [each.row.pk for each in selectors.clusters_of(alice.actor, parse_page("", "")).items] == [old.pk]
+@pytest.fixture
+def old(healthy: Cluster) -> Cluster:
+    """The same after the upgrade."""
+    return put_on_former_engine(healthy)
+
+
+@pytest.fixture
+def owner(alice: Person, healthy: Cluster) -> dict[str, Any]:
+    """Who requests a change, and of which cluster."""
+    return {"actor": alice.actor, "cluster_id": healthy.pk}
+
+
+def settle(cluster: Cluster) -> None:
+    """Take more turns than any change needs."""
+    for _ in range(6):
+        Cluster.objects.filter(pk=cluster.pk).update(due_at=Now(), start_after=None)
+        reconciler.turn(cluster.pk)
+    cluster.refresh_from_db()
+
+
+def completed(operation: Operation) -> list[str]:
+    """Have it carried out, and return the steps that were taken."""
+    settle(operation.cluster)
+    operation.refresh_from_db()
+    assert operation.state == "succeeded", operation.error_message
+    return [step.kind for step in operation.steps.filter(state="done")]
+
+
+def test_rest_shows_what_a_worker_observed(
+    alice: Person, old: Cluster, region: PretendRegion, api: Callable[[Person], RestClient]
+) -> None:
+    client, address = api(alice), f"/api/v1/clusters/{old.pk}"
+    make_backup(old)
+    assert client.get(address).json()["former_engine"]["is_running"] is None
+    settle(old)
+    former = client.get(address).json()["former_engine"]
+    assert (former["is_running"], former["data_locations"], former["backups"]) == (True, [PLACE], 1)
+    assert "no longer runs release 8.5.8" in former["reason"]
+    assert old.due_at is not None
+
+    region.former_engines[old.pk] = STOPPED
+    settle(old)
+    shown = client.get(address).json()
+    assert (shown["former_engine"]["is_running"], shown["phase"]) == (False, "unhealthy")
+    assert not selectors.cluster(alice.actor, old.pk).is_available
+    assert region.calls == []
+
+
+def test_a_region_that_does_not_answer_leaves_the_last_observation(old: Cluster, region: PretendRegion) -> None:
+    settle(old)
+    seen_at = old.former_engine_seen_at
+    region.faults["look"] = [errors.RegionUnreachable("No answer.")]
+    Cluster.objects.filter(pk=old.pk).update(due_at=Now())
+    reconciler.turn(old.pk)
+    old.refresh_from_db()
+    assert (old.former_engine_runs, old.former_engine_seen_at, old.lease_expires_at) == (True, seen_at, None)
+    settle(old)
+    assert old.former_engine_seen_at != seen_at
 
 
 @pytest.mark.parametrize(
@@ -50,7 +108,6 @@ def test_it_is_shown_as_it_was_with_the_reason(alice: Person, old: Cluster) -> N
     [
         (services.suspend_cluster, {}),
         (services.revoke_access, {}),
-        (services.request_deletion, {}),
         (services.back_up_cluster, {}),
         (services.resize_cluster, {"plan_type": "small-plus"}),
         (services.upgrade_cluster, {"release": "1.0.0"}),
@@ -72,43 +129,242 @@ def test_its_name_can_be_changed_so_that_a_new_cluster_can_have_it(alice: Person
     services.create_cluster(actor=alice.actor, request=ask(name="old"))
 
 
-def test_it_takes_no_place_of_the_plan(alice: Person, old: Cluster) -> None:
+def test_it_takes_a_place_of_the_plan_only_on_the_new_engine(alice: Person, old: Cluster) -> None:
     for number in range(FREE.max_clusters):
         services.create_cluster(actor=alice.actor, request=ask(name=f"c{number}"))
-
-
-def test_a_turn_that_comes_to_it_asks_nobody_and_is_the_last(old: Cluster, region: PretendRegion) -> None:
-    Cluster.objects.filter(pk=old.pk).update(due_at=Now())
-    asked = len(region.calls)
-    reconciler.reconcile(old.pk)
-    assert len(region.calls) == asked
-    assert Cluster.objects.get(pk=old.pk).due_at is None
-    wakeups.wake(old.pk, is_by_hand=True)
-    assert Cluster.objects.get(pk=old.pk).due_at is None
-
-
-def test_what_was_in_progress_ends_with_the_reason(
-    alice: Person, region: PretendRegion, former_release: Release
-) -> None:
-    operation = services.create_cluster(actor=alice.actor, request=ask())
-    Cluster.objects.filter(pk=operation.cluster_id).update(release=former_release)
-    reconciler.reconcile(operation.cluster_id)
-    operation.refresh_from_db()
-    assert (operation.state, operation.error_code) == ("cancelled", "unmanaged")
-
-
-def test_no_cluster_is_started_on_its_backup(alice: Person, old: Cluster) -> None:
-    backup = make_backup(old)
-    assert not selectors.backup(alice.actor, backup.pk).is_usable
-    with pytest.raises(BackupNotUsable, match=r"8\.5\.8, which Flowplane does not run any more"):
-        services.create_cluster(actor=alice.actor, request=ask(from_backup=backup.pk))
+    with pytest.raises(LimitReached):
+        services.start_on_new_engine(actor=alice.actor, cluster_id=old.pk)
 
 
 @pytest.mark.usefixtures("nothing_else")
-def test_channels_that_led_to_a_former_release_lead_to_ours(former_release: Release) -> None:
-    Channel.objects.create(slug="frozen", name="Frozen", default_release=former_release).releases.add(former_release)
-    assert "frozen" not in {channel.slug for channel in selectors.catalogue().channels}
-    call_command("bootstrap")
-    offered = {channel.slug: channel for channel in selectors.catalogue().channels}
-    assert offered["frozen"].default_release_id == "1.0.0"
-    assert [release.version for release in offered["frozen"].releases.all()] == ["1.0.0"]
+@pytest.mark.parametrize(
+    ("change", "arguments", "overdue"),
+    [
+        (services.suspend_cluster, {}, {}),
+        (services.revoke_access, {}, {}),
+        (services.back_up_cluster, {}, {}),
+        (services.resize_cluster, {"plan_type": "small-plus"}, {}),
+        (services.upgrade_cluster, {"release": "1.0.1"}, {"trial_ends_at": PAST}),
+        (services.request_deletion, {}, {"delete_after": PAST}),
+        (services.request_deletion, {"purge": True}, {}),
+    ],
+)
+def test_nothing_that_was_pending_at_the_upgrade_reaches_it(
+    healthy: Cluster,
+    owner: dict[str, Any],
+    region: PretendRegion,
+    change: Callable[..., Operation],
+    arguments: dict[str, Any],
+    overdue: dict[str, Any],
+) -> None:
+    Cluster.objects.filter(pk=healthy.pk).update(channel="next")
+    operation = change(**owner, **arguments)
+    schedule = {"backup_every_hours": 1, "backup_due_at": PAST, "drill_every_days": 1, "drill_due_at": PAST}
+    old = put_on_former_engine(healthy, **schedule, **overdue)
+    old.backups.update(release=old.release)
+    make_backup(old)
+
+    settle(old)
+    assert schedules.start_due_backups() == schedules.start_due_drills() == 0
+    sweeper.tidy_stores()
+
+    operation.refresh_from_db()
+    assert (operation.state, operation.error_code) == ("cancelled", "unmanaged")
+    assert (region.calls, old.deleted_at) == ([], None)
+    assert not Leftover.objects.filter(cluster_id=old.pk).exists()
+
+
+def test_a_pending_deletion_can_be_undone_at_any_time(
+    old: Cluster, owner: dict[str, Any], region: PretendRegion
+) -> None:
+    settle(put_on_former_engine(old, lifecycle="deleted", delete_after=PAST))
+    with pytest.raises(errors.AlreadyDeleting, match="paused"):
+        services.stop_former_engine(**owner)
+    completed(services.restore_cluster(**owner))
+    assert (selectors.cluster(**owner).phase, region.calls) == ("healthy", [])
+
+
+def test_a_restore_tests_copy_is_listed_and_its_pending_deletion_can_be_confirmed(
+    alice: Person, old: Cluster, owner: dict[str, Any], region: PretendRegion
+) -> None:
+    put_on_former_engine(old, lifecycle="deleted", delete_after=PAST, drill_of=make_backup(old))
+    assert [view.row for view in selectors.clusters_of(alice.actor, parse_page("", "")).items] == [old]
+    completed(services.request_deletion(**owner, purge=True))
+    assert region.former_engines == {}
+
+
+def test_its_owner_stops_it_then_deletes_its_data_and_can_still_move(
+    old: Cluster, owner: dict[str, Any], region: PretendRegion
+) -> None:
+    with pytest.raises(errors.FormerEngineRuns):
+        services.delete_former_data(**owner)
+    assert completed(services.stop_former_engine(**owner)) == ["stop_former"]
+    assert (region.former_engines[old.pk], selectors.cluster(**owner).phase) == (STOPPED, "suspended")
+    with pytest.raises(Unmanaged):
+        services.resume_cluster(**owner)
+
+    services.update_cluster(**owner, is_protected=True)
+    with pytest.raises(errors.DeletionProtected):
+        services.delete_former_data(**owner)
+    services.update_cluster(**owner, is_protected=False)
+    assert completed(services.delete_former_data(**owner)) == ["delete_former"]
+    assert region.former_engines[old.pk] == FormerEngine()
+
+    completed(services.start_on_new_engine(**owner))
+    view = selectors.cluster(**owner)
+    assert (view.phase, view.former_engine) == ("healthy", None)
+
+
+def test_a_deletion_stops_it_for_good_and_keeps_its_data_through_the_undo_window(
+    old: Cluster, owner: dict[str, Any], region: PretendRegion
+) -> None:
+    backup = make_backup(old)
+    preview = services.preview(services.request_deletion, **owner)
+    assert list(preview.steps) == ["stop_former", "undo_window", "remove", "close"]
+    assert not preview.is_reversible
+    first = services.request_deletion(**owner)
+    settle(old)
+    completed(services.cancel_operation(actor=owner["actor"], operation_id=first.pk))
+    assert (region.former_engines[old.pk], selectors.cluster(**owner).phase) == (STOPPED, "suspended")
+
+    deletion = services.request_deletion(**owner)
+    Cluster.objects.filter(pk=old.pk).update(delete_after=PAST)
+    completed(deletion)
+    assert deletion.receipt is not None
+    assert (deletion.receipt["removed"], region.former_engines) == ([PLACE], {})
+    assert Backup.objects.get(pk=backup.pk).state == "completed"
+
+
+def test_the_move_is_a_change_like_any_other_at_the_rest_door(
+    alice: Person, old: Cluster, region: PretendRegion, api: Callable[[Person], RestClient]
+) -> None:
+    client, address = api(alice), f"/api/v1/clusters/{old.pk}/start-on-new-engine"
+    preview = client.post(f"{address}?dry_run=true").json()
+    assert preview["changes"] == {"release": ["8.5.8", "1.0.0"]}
+    assert (preview["reversible"], preview["interrupts_engine"]) == (False, True)
+    assert client.post(address, headers={"If-Match": '"99"'}).status_code == 412
+    settle(old)
+    assert region.calls == []
+
+    headers = {"If-Match": f'"{old.spec_generation}"', "Idempotency-Key": "move-it-once"}
+    first, again = (client.post(address, headers=headers).json() for _ in range(2))
+    assert first["id"] == again["id"] == client.post(address).json()["id"]
+    completed(Operation.objects.get(pk=first["id"]))
+    assert (region.former_engines[old.pk], region.starts) == (STOPPED, 1)
+
+
+def test_a_cluster_that_was_being_restored_begins_empty(
+    old: Cluster, owner: dict[str, Any], region: PretendRegion
+) -> None:
+    put_on_former_engine(old, data_epoch=3, data_source=make_backup(old), is_on_trial=True, trial_ends_at=PAST)
+    completed(services.start_on_new_engine(**owner))
+    assert region.clusters[old.pk].brokers[0].data_epoch == 0
+    assert not {"restore", "let_go"} & set(region.verbs())
+
+
+def test_a_cluster_of_several_brokers_chooses_a_size_of_one_node(old: Cluster, owner: dict[str, Any]) -> None:
+    put_on_former_engine(old, region="local", plan_type="resilient", partitions=3)
+    with pytest.raises(InvalidSpec, match="Available: micro, small, small-plus, single-4g"):
+        services.start_on_new_engine(**owner)
+    assert services.start_on_new_engine(**owner, plan_type="small").changes["partitions"] == [3, 1]
+
+
+def test_the_former_engine_serves_on_if_the_region_lacks_the_new_release(
+    old: Cluster, owner: dict[str, Any], region: PretendRegion
+) -> None:
+    region.faults["prepare"] = [errors.ReleaseUnavailable("It is not installed.")]
+    operation = services.start_on_new_engine(**owner)
+    settle(old)
+    assert region.former_engines[old.pk] == RUNNING
+    completed(services.retry_operation(actor=owner["actor"], operation_id=operation.pk))
+
+
+@pytest.mark.parametrize("moment", ["faults", "after"])
+@pytest.mark.parametrize("verb", ["prepare", "stop_former", "start"])
+def test_the_move_survives_a_workers_death(
+    old: Cluster, owner: dict[str, Any], region: PretendRegion, verb: str, moment: str
+) -> None:
+    operation = services.start_on_new_engine(**owner)
+    getattr(region, moment)[verb] = [WorkerDeath()]
+    with pytest.raises(WorkerDeath):
+        settle(old)
+    Cluster.objects.filter(pk=old.pk).update(lease_expires_at=Now())
+    completed(operation)
+    assert (region.former_engines[old.pk], region.starts) == (STOPPED, 1)
+
+
+def test_a_request_in_a_restored_database_waits_for_an_operator(
+    old: Cluster, owner: dict[str, Any], region: PretendRegion
+) -> None:
+    services.stop_former_engine(**owner)
+    installation.set_back()
+    settle(old)
+    assert region.calls == []
+
+
+def test_a_slow_deletion_of_old_data_does_not_hold_up_the_new_engine(
+    old: Cluster, owner: dict[str, Any], region: PretendRegion
+) -> None:
+    completed(services.start_on_new_engine(**owner))
+    region.slow = True
+    deletion = services.delete_former_data(**owner)
+    region.kill(old.pk)
+    settle(old)
+    assert region.is_running(old.pk)
+    region.slow = False
+    region.finish()
+    assert completed(deletion) == ["delete_former"]
+
+
+@pytest.mark.usefixtures("nothing_else")
+def test_its_backups_outlast_retention_and_can_only_be_deleted(
+    alice: Person, old: Cluster, owner: dict[str, Any], region: PretendRegion
+) -> None:
+    backup = make_backup(put_on_former_engine(old, backups_kept=1), reason="scheduled")
+    completed(services.start_on_new_engine(**owner))
+    assert selectors.cluster(**owner).backed_up_at is None, "it does not protect the new engine's data"
+    for _ in range(2):
+        completed(services.back_up_cluster(**owner, reason=BackupReason.SCHEDULED))
+    assert [one.state for one in old.backups.order_by("number")] == ["completed", "removing", "completed"]
+
+    refusal = r"8\.5\.8, which Flowplane does not run any more"
+    with pytest.raises(BackupNotUsable, match=refusal):
+        services.create_cluster(actor=alice.actor, request=ask(from_backup=backup.pk))
+    with pytest.raises(BackupNotUsable, match=refusal):
+        services.restore_backup(**owner, backup_id=backup.pk)
+    with pytest.raises(BackupNotUsable, match=refusal):
+        services.drill_backup(actor=alice.actor, backup_id=backup.pk)
+
+    services.delete_backup(actor=alice.actor, backup_id=backup.pk)
+    sweeper.tidy_stores()
+    assert selectors.ref_of(backup) in region.dropped
+
+
+@pytest.mark.parametrize(
+    "change", [services.start_on_new_engine, services.stop_former_engine, services.delete_former_data]
+)
+def test_a_cluster_without_a_former_engine_is_refused(owner: dict[str, Any], change: Callable[..., Operation]) -> None:
+    with pytest.raises(errors.NoFormerEngine):
+        change(**owner)
+
+
+def test_the_console_leads_through_the_move(
+    alice: Person, bob: Person, old: Cluster, browser: Callable[[Person], WebClient]
+) -> None:
+    client, page = browser(alice), f"/clusters/{old.pk}"
+    settle(old)
+    text = client.get(page).text
+    assert all(words in text for words in ("Running", PLACE, "Start on the new engine", "Stop the former engine"))
+    assert "Delete old data" not in text
+    assert "Start on the new engine" not in browser(bob).get(page).text
+    assert "cannot start the former engine again" in client.get(f"{page}/start-on-new-engine").text
+
+    client.post(f"{page}/start-on-new-engine", {"generation": old.spec_generation, "plan_type": "small"})
+    settle(old)
+    assert all(words in client.get(page).text for words in ("Healthy", PLACE, "Delete old data"))
+
+    form = {"generation": old.spec_generation}
+    assert client.post(f"{page}/delete-former-data", form).status_code == 422
+    client.post(f"{page}/delete-former-data", {**form, "typed_name": "old"})
+    settle(old)
+    assert PLACE not in client.get(page).text

@@ -16,7 +16,7 @@ from provisioning.backends.local.layout import PORTS_PER_ENGINE, ClusterFolder, 
 from provisioning.backends.local.process import BYTES_PER_MIB, Identity
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.errors import NoCapacity, PortTaken, RegionUnreachable
-from provisioning.spec import DesiredCluster
+from provisioning.spec import DesiredCluster, is_managed
 
 LOOPBACK = "127.0.0.1"
 MEMINFO = Path("/proc/meminfo")
@@ -118,8 +118,17 @@ def _promises(region: RegionFolder, *, besides: Path) -> Iterator[int]:
     for note in region.notes("ports.json"):
         # One damaged note must not hold up all the other clusters.
         with suppress(RegionUnreachable):
-            if note != besides:
+            if note != besides and not _has_ended_for_good(note.with_name("engine.json")):
                 yield _unused_mib(int(read_json(note).get("disk_mib", 0)), note.parent / "data")
+
+
+def _has_ended_for_good(note: Path) -> bool:
+    """Whether this is the record of a former engine that does not run: its data never grows again."""
+    with suppress(RegionUnreachable):
+        record = read_json(note)
+        identity = Identity.from_record(record)
+        return identity is not None and not is_managed(str(record.get("release", ""))) and not identity.is_alive()
+    return False
 
 
 def _unused_mib(promised_mib: int, data: Path) -> int:

@@ -14,6 +14,7 @@ from provisioning.backends.engine.store import TURN_TIMEOUT, BackupStore, Store
 from provisioning.backends.local import ending, fence
 from provisioning.backends.local.door import node_of
 from provisioning.backends.local.files import on_disk, read_json, write_json, write_whole
+from provisioning.backends.local.former import LocalFormerEngines
 from provisioning.backends.local.inventory import list_belongings, take_inventory
 from provisioning.backends.local.layout import RegionFolder
 from provisioning.backends.local.observing import observe_node
@@ -31,6 +32,7 @@ class LocalBackend:
     def __init__(self, settings: LocalSettings) -> None:
         self._settings = settings
         self._region = RegionFolder(settings.region_home)
+        self.former = LocalFormerEngines(self._region, self._require_region)
 
     @on_disk()
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
@@ -144,8 +146,10 @@ class LocalBackend:
         self._require_region()
         cluster = self._region.cluster(cluster_id)
         with fence.held(cluster, epoch):
-            ending.end_by_force(cluster)
-            ending.remove_cluster(cluster, self._region)
+            self.former.end_helpers(cluster_id)
+            for folder in self._region.folders(cluster_id):
+                ending.end_by_force(folder)
+                ending.remove_cluster(folder, self._region)
         return True
 
     def belongings(self, cluster_id: UUID) -> Sequence[str]:

@@ -45,10 +45,10 @@ def end_by_force(cluster: ClusterFolder) -> None:
         if record is not None:
             _kill(record.identity)
     if cluster.lock.exists():
-        _free(cluster.lock)
+        free_lock(cluster.lock)
 
 
-def _free(lock: Path) -> None:
+def free_lock(lock: Path) -> None:
     """Kill whoever holds a lock, until nobody does."""
     with open_lock(lock) as descriptor:
         for _ in range(MAX_KILLS):

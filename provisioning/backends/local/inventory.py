@@ -49,14 +49,16 @@ def take_inventory(region: RegionFolder, store: Store | None) -> Iterator[Find]:
     for cluster_id, parts in sorted(found.items()):
         cluster = region.cluster(cluster_id)
         since = datetime.fromtimestamp(parts.since, UTC) if parts.since is not None else None
-        yield Find(cluster_id, read_card(cluster), tuple(parts.words), since, fence.highest(cluster))
+        card = read_card(cluster) or read_card(region.original(cluster_id))
+        yield Find(cluster_id, card, tuple(parts.words), since, fence.highest(cluster))
 
 
 def list_belongings(region: RegionFolder, cluster_id: UUID) -> Iterator[str]:
     """Yield what there is of one cluster, as its customer may read it. Looks at every process that we may look at."""
     cluster = region.cluster(cluster_id)
-    if cluster.path.is_dir():
-        yield f"Folder {cluster.path.relative_to(region.path)}, {used_mib(cluster.path)} MiB"
+    for folder in region.folders(cluster_id):
+        if folder.path.is_dir():
+            yield f"Folder {folder.path.relative_to(region.path)}, {used_mib(folder.path)} MiB"
     if (ports := _ports_of(cluster)) is not None:
         yield f"Ports {ports.start} to {ports.stop - 1}"
     yield from sorted(f"Process {pid}, {_name_of(pid)}" for pid in _pids(region)[cluster_id])
@@ -71,7 +73,9 @@ def _ports_of(cluster: ClusterFolder) -> range | None:
 
 def _find_folders(region: RegionFolder, found: defaultdict[UUID, _Parts]) -> None:
     for cluster in region.clusters():
-        _describe_folder(cluster.path, "The folder", found[cluster.cluster_id])
+        for folder in region.folders(cluster.cluster_id):
+            if os.path.lexists(folder.path):
+                _describe_folder(folder.path, "The folder", found[cluster.cluster_id])
         if (ports := _ports_of(cluster)) is not None:
             found[cluster.cluster_id].add(f"The ports {ports.start} to {ports.stop - 1}.")
     for path in region.trash.iterdir():

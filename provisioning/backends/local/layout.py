@@ -11,6 +11,8 @@ from provisioning.backends.engine.names import parse_id
 
 # A node uses one. Clusters of engine releases 8.x hold blocks of this size in the same range.
 PORTS_PER_ENGINE = 5
+# Ends the name of a cluster's folder where the plain name is its former engine's.
+SUCCESSOR_SUFFIX = ".v1"
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,7 +94,7 @@ class ClusterFolder:
     @property
     def lock(self) -> Path:
         """Held by the engine while it lives. It outlives the cluster, as the fence does."""
-        return self.guards / f"{self.cluster_id}.lock"
+        return self.guards / f"{self.path.name}.lock"
 
     @property
     def fence(self) -> Path:
@@ -137,14 +139,26 @@ class RegionFolder:
         return self.guards / "admission.lock"
 
     def cluster(self, cluster_id: uuid.UUID) -> ClusterFolder:
+        """The folder in use. The successor's lock outlives its folder, so nothing falls back to a former engine's."""
+        successor = self.successor(cluster_id)
+        return successor if successor.path.exists() or successor.lock.exists() else self.original(cluster_id)
+
+    def original(self, cluster_id: uuid.UUID) -> ClusterFolder:
+        """The folder that a cluster was created in."""
         return ClusterFolder(cluster_id, self.engines / str(cluster_id), self.guards)
+
+    def successor(self, cluster_id: uuid.UUID) -> ClusterFolder:
+        """The folder of a cluster whose former engine was stopped."""
+        return ClusterFolder(cluster_id, self.engines / f"{cluster_id}{SUCCESSOR_SUFFIX}", self.guards)
+
+    def folders(self, cluster_id: uuid.UUID) -> list[ClusterFolder]:
+        """Both folders that a cluster may have, whether or not they exist."""
+        return [self.original(cluster_id), self.successor(cluster_id)]
 
     def clusters(self) -> Iterator[ClusterFolder]:
         """Every cluster of which a folder is left, managed or not."""
-        for path in sorted(self.engines.iterdir()):
-            cluster_id = parse_id(path.name)
-            if cluster_id is not None:
-                yield self.cluster(cluster_id)
+        ids = {parse_id(path.name.removesuffix(SUCCESSOR_SUFFIX)) for path in self.engines.iterdir()}
+        return map(self.cluster, sorted(cluster_id for cluster_id in ids if cluster_id is not None))
 
     def notes(self, name: str) -> Iterator[Path]:
         """Every process's note of this name. Clusters of earlier releases have several, in folders of their own."""

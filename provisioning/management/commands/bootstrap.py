@@ -1,10 +1,8 @@
-"""Fill an installation's catalogue and make its first token key.
-
-May run again: it overwrites nothing, but for channels whose default release Flowplane does not run any more.
-"""
+"""Fill an installation's catalogue and make its first token key. May run again: it never overwrites what is there."""
 
 from __future__ import annotations
 
+import logging
 from dataclasses import asdict
 from typing import Any
 
@@ -15,12 +13,14 @@ from django.db import transaction
 from billing.models import Plan
 from billing.plans import STARTING_PLANS
 from provisioning.backends.local.layout import create_region
-from provisioning.catalogue import CHANNELS, HOME_REGION, PLAN_TYPES, RELEASES, RegionEntry
+from provisioning.catalogue import CHANNELS, HOME_REGION, PLAN_TYPES, RELEASES, WITHOUT_EFFECT, RegionEntry
 from provisioning.models import Channel, PlanType, Region, Release
 from provisioning.placement import KUBERNETES_CAP
 from provisioning.spec import MANAGED_RELEASES
 from provisioning.sweeper import publish_keys
 from tenants import services as tenancy
+
+logger = logging.getLogger(__name__)
 
 
 class Command(BaseCommand):
@@ -41,6 +41,8 @@ class Command(BaseCommand):
             _fill(region)
             tenancy.ensure_signing_key()
         publish_keys()
+        if Release.objects.exclude(version__startswith=MANAGED_RELEASES).exists():
+            logger.warning(WITHOUT_EFFECT)
 
 
 def _region(slug: str | None, name: str | None, domain: str | None) -> RegionEntry:
@@ -71,16 +73,6 @@ def _fill(region: RegionEntry) -> None:
         if _insert(Channel, "slug", fields):
             offered = Release.objects.filter(version__in=channel.releases)
             Channel.objects.get(slug=channel.slug).releases.set(offered)
-    _lead_channels_to_managed_releases()
-
-
-def _lead_channels_to_managed_releases() -> None:
-    """Give channels from before there was our own engine its first release, or nobody could create a cluster."""
-    first = Release.objects.get(version=RELEASES[0].version)
-    for channel in Channel.objects.exclude(default_release__version__startswith=MANAGED_RELEASES):
-        channel.releases.add(first)
-        channel.default_release = first
-        channel.save(update_fields=["default_release"])
 
 
 def _insert(model: type[Any], key: str, fields: dict[str, Any]) -> bool:

@@ -1,0 +1,140 @@
+"""Former engines on this machine. Nothing here writes into their folders.
+
+An earlier Flowplane left this below `engines/<cluster id>/`:
+
+    engine.json, ports.json, data/    the first broker
+    broker-N/                         the same for each further one
+    entrance/                         the proxy in front of several brokers, which has the clients' port
+
+Each process holds a lock `guards/<cluster id>*.lock`; so does a restore program, which has no record.
+"""
+
+from __future__ import annotations
+
+import signal
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from uuid import UUID
+
+from provisioning.backends.former import FormerEngine
+from provisioning.backends.local import ending, fence
+from provisioning.backends.local.admission import read_ports
+from provisioning.backends.local.files import on_disk, read_json, write_json
+from provisioning.backends.local.layout import ClusterFolder, RegionFolder
+from provisioning.backends.local.process import Identity, find_all_holders
+from provisioning.backends.local.record import is_left_alone
+from provisioning.errors import RegionUnreachable
+from provisioning.spec import STOP_GRACE_SECONDS
+
+
+@dataclass(frozen=True, slots=True)
+class LocalFormerEngines:
+    """A `FormerEngines`. `require_region` raises when the region's disk is missing."""
+
+    region: RegionFolder
+    require_region: Callable[[], None]
+
+    @on_disk()
+    def look(self, cluster_id: UUID) -> FormerEngine:
+        """See `FormerEngines`. Reads a few small files."""
+        self.require_region()
+        folder = self.region.original(cluster_id)
+        if not is_left_alone(folder):
+            return FormerEngine()
+        processes, is_complete = _read_processes(folder)
+        is_running = bool(processes or (not is_complete and self._find_lock_holders(cluster_id)))
+        return FormerEngine(is_running, (f"Folder {folder.path}",))
+
+    @on_disk()
+    def stop(self, cluster_id: UUID, *, epoch: int) -> bool:
+        """See `FormerEngines`. By force from `STOP_GRACE_SECONDS` after the first call on."""
+        self.require_region()
+        folder = self.region.original(cluster_id)
+        with fence.held(folder, epoch):
+            if _is_of_own_engine(folder):
+                return True
+            if processes := self._find_processes(folder):
+                is_overdue = _stopping_seconds(folder) >= STOP_GRACE_SECONDS
+                for process in processes:
+                    process.signal(signal.SIGKILL if is_overdue else signal.SIGTERM)
+                return False
+            self._hand_over_port(folder)
+            _stopping_note(folder).unlink(missing_ok=True)
+        return True
+
+    @on_disk()
+    def delete_data(self, cluster_id: UUID, *, epoch: int) -> bool:
+        """See `FormerEngines`."""
+        self.require_region()
+        folder = self.region.original(cluster_id)
+        with fence.held(folder, epoch):
+            if _is_of_own_engine(folder):
+                return True
+            if self._find_processes(folder):
+                return False
+            ending.remove_cluster(folder, self.region)
+        return True
+
+    def end_helpers(self, cluster_id: UUID) -> None:
+        """Kill further brokers, proxy and restore program. The caller deletes the cluster, under its fence."""
+        folder = self.region.original(cluster_id)
+        for lock in self._locks(cluster_id):
+            if lock != folder.lock:
+                ending.free_lock(lock)
+                lock.unlink()
+        _stopping_note(folder).unlink(missing_ok=True)
+
+    def _hand_over_port(self, folder: ClusterFolder) -> None:
+        """Make the new engine's folder, and reserve in it the port that clients know."""
+        successor = self.region.successor(folder.cluster_id)
+        if successor.lock.exists() or read_ports(successor.ports) is not None:
+            return
+        successor.path.mkdir(mode=0o750, exist_ok=True)
+        # A cluster that was resized to one broker no longer used its proxy.
+        proxy = read_ports(folder.path / "entrance" / folder.ports.name) if any(folder.path.glob("broker-*")) else None
+        if (ports := proxy or read_ports(folder.ports)) is not None:
+            write_json(successor.ports, {"first": ports.first}, is_durable=True)
+
+    def _find_processes(self, folder: ClusterFolder) -> set[Identity]:
+        return _read_processes(folder)[0] | self._find_lock_holders(folder.cluster_id)
+
+    def _find_lock_holders(self, cluster_id: UUID) -> set[Identity]:
+        """This looks at every process of the machine."""
+        return {holder for holders in find_all_holders(self._locks(cluster_id)).values() for holder in holders}
+
+    def _locks(self, cluster_id: UUID) -> set[Path]:
+        return set(self.region.guards.glob(f"{cluster_id}*.lock")) - {self.region.successor(cluster_id).lock}
+
+
+def _is_of_own_engine(folder: ClusterFolder) -> bool:
+    return folder.path.exists() and not is_left_alone(folder)
+
+
+def _read_processes(folder: ClusterFolder) -> tuple[set[Identity], bool]:
+    """Return the living processes on record, and whether every record could be read."""
+    homes = (folder.path, folder.path / "entrance", *folder.path.glob("broker-*"))
+    processes, is_complete = set(), True
+    for home in homes:
+        try:
+            process = Identity.from_record(read_json(home / folder.record.name))
+        except RegionUnreachable:
+            is_complete = False
+            continue
+        if process is not None and process.is_alive():
+            processes.add(process)
+    return processes, is_complete
+
+
+def _stopping_note(folder: ClusterFolder) -> Path:
+    return folder.guards / f"{folder.cluster_id}.stopping"
+
+
+def _stopping_seconds(folder: ClusterFolder) -> float:
+    """Return how long ago the first call asked it to stop."""
+    since = read_json(_stopping_note(folder)).get("at")
+    if since is None:
+        write_json(_stopping_note(folder), {"at": time.monotonic()})
+        return 0.0
+    return time.monotonic() - float(since)

@@ -1,0 +1,142 @@
+"""Former engines on this machine: their processes, folders and ports."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import signal
+import sys
+from functools import partial
+from itertools import count
+
+import pytest
+
+from provisioning.backends.former import FormerEngine
+from provisioning.backends.local import former
+from provisioning.backends.local.stop_all import stop_all
+from provisioning.errors import Fenced, NoCapacity, RegionUnreachable
+from tests.former_engine import former_cluster
+from tests.provisioning.backends.conftest import wait_until
+from tests.provisioning.dying import is_killed_in
+
+
+@pytest.fixture
+def desired(stage):
+    return stage.desired()
+
+
+@pytest.fixture(params=[1, 3], ids=["one broker", "three brokers"])
+def old(request, stage, desired):
+    with former_cluster(stage.region.path, desired.cluster_id, stage.settings.ports[5], brokers=request.param) as one:
+        yield one
+
+
+def stop(stage, desired):
+    return stage.backend.former.stop(desired.cluster_id, epoch=stage.next_epoch())
+
+
+def test_the_new_engine_gets_the_port_and_a_folder_of_its_own(stage, desired, old):
+    before, engines = old.files(), stage.backend.former
+    stop_all(stage.region.path)
+    assert engines.look(desired.cluster_id) == FormerEngine(True, (f"Folder {old.folder}",))
+    assert old.is_untouched()
+
+    assert not stop(stage, desired)
+    old.wait_until_asked_to_stop()
+    old.end()
+    assert stop(stage, desired)
+    assert not stage.backend.observe(desired).brokers
+    new = stage.start(desired)
+    assert new.ports.grpc == old.port
+    assert engines.look(desired.cluster_id) == FormerEngine(False, (f"Folder {old.folder}",))
+    assert old.files() == before
+
+    assert stop(stage, desired)
+    assert engines.delete_data(desired.cluster_id, epoch=stage.next_epoch())
+    assert engines.look(desired.cluster_id) == FormerEngine()
+    assert new.is_running()
+    assert [find.cluster_id for find in stage.backend.inventory()] == [desired.cluster_id]
+
+
+def test_processes_with_damaged_records_are_found_and_ended_by_force(stage, desired, old, monkeypatch):
+    for record in old.folder.rglob("engine.json"):
+        record.write_text("{")
+    assert stage.backend.former.look(desired.cluster_id).is_running
+    monkeypatch.setattr(former, "STOP_GRACE_SECONDS", 0.0)
+    wait_until(lambda: stop(stage, desired))
+    assert {process.wait() for process in old.processes} == {-signal.SIGKILL}
+
+
+def test_data_under_a_running_engine_stays_and_an_overtaken_turn_stops_nothing(stage, desired, old):
+    assert not stage.backend.former.delete_data(desired.cluster_id, epoch=5)
+    with pytest.raises(Fenced):
+        stage.backend.former.stop(desired.cluster_id, epoch=4)
+    assert old.is_untouched()
+    assert old.files()
+
+
+def test_deleting_the_cluster_ends_everything(stage, desired, old):
+    stage.backend.delete(desired.cluster_id, epoch=1)
+    assert {process.wait() for process in old.processes} == {-signal.SIGKILL}
+    assert not stage.backend.belongings(desired.cluster_id)
+
+
+def test_a_lost_new_folder_never_leads_into_the_old_one(stage, desired, old):
+    before = old.files()
+    old.end()
+    stop(stage, desired)
+    stage.start(desired)
+    stop_all(stage.region.path)
+    shutil.rmtree(stage.folder(desired).path)
+    with pytest.raises(RegionUnreachable, match="data is missing"):
+        stage.start(desired)
+    assert old.files() == before
+
+
+def test_no_disk_is_reserved_for_a_former_engine_that_has_ended(stage, old):
+    (old.folder / "ports.json").write_text(json.dumps({"first": old.port, "disk_mib": 2**40}))
+    with pytest.raises(NoCapacity):
+        stage.start(stage.desired())
+    old.end()
+    stage.start(stage.desired())
+
+
+def test_a_cluster_that_was_created_on_our_engine_has_no_former_one(stage, desired):
+    ours = stage.start(desired)
+    assert stage.backend.former.look(desired.cluster_id) == FormerEngine()
+    assert stop(stage, desired)
+    assert stage.backend.former.delete_data(desired.cluster_id, epoch=stage.next_epoch())
+    assert stage.record(desired) == ours
+    assert ours.is_running()
+    assert stage.folder(desired).path.name == str(desired.cluster_id)
+
+
+def retire(stage, desired):
+    assert stage.backend.former.stop(desired.cluster_id, epoch=1)
+    assert stage.backend.former.delete_data(desired.cluster_id, epoch=1)
+
+
+def retire_and_die(stage, desired, point):
+    changes = count()
+
+    def die(event, _arguments):
+        if event in {"os.mkdir", "os.rename", "os.remove", "os.rmdir", "tempfile.mkstemp"} and next(changes) == point:
+            os.kill(os.getpid(), signal.SIGKILL)
+
+    sys.addaudithook(die)
+    retire(stage, desired)
+
+
+def test_the_port_survives_a_kill_before_every_change_on_disk(stage):
+    for point in count():
+        desired = stage.desired()
+        with former_cluster(stage.region.path, desired.cluster_id, stage.settings.ports[5]) as old:
+            old.end()
+        if not is_killed_in(partial(retire_and_die, stage, desired, point)):
+            break
+        retire(stage, desired)
+        assert json.loads(stage.folder(desired).ports.read_text())["first"] == old.port
+        assert not old.folder.exists()
+        assert not stage.region.trash_of(desired.cluster_id)
+    assert point > 5
