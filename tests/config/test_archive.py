@@ -270,7 +270,10 @@ def test_an_identity_file_is_read_as_age_keygen_writes_it(tmp_path: Path) -> Non
     assert [str(found) for found in archive.identities_from(path)] == [str(ME), str(STRANGER)]
 
 
-@pytest.mark.parametrize("content", ["", "# only a comment\n", "AGE-SECRET-KEY-1QQQQ", str(ME.to_public()), "\x00"])
+@pytest.mark.parametrize(
+    "content",
+    ["", "# only a comment\n", "AGE-SECRET-KEY-1QQQQ", pytest.param(str(ME.to_public()), id="public key"), "\x00"],
+)
 def test_a_file_without_an_identity_is_refused_and_not_repeated(tmp_path: Path, content: str) -> None:
     path = tmp_path / "identity"
     path.write_text(content)
@@ -284,7 +287,7 @@ def test_an_absent_identity_is_named(tmp_path: Path) -> None:
         archive.identities_from(tmp_path / "identity")
 
 
-@pytest.mark.parametrize("text", ["", "age1", "bob", str(ME)])
+@pytest.mark.parametrize("text", ["", "age1", "bob", pytest.param(str(ME), id="private key")])
 def test_a_recipient_is_a_public_key(text: str) -> None:
     with pytest.raises(Refusal, match="begins with age1"):
         archive.recipients_from([text])

@@ -232,7 +232,7 @@ def test_a_backup_that_nothing_fits_says_so(browser: Browser, alice: Person, hea
     assert "Nothing on offer fits this backup" in text
 
 
-@pytest.mark.parametrize("named", ["nonsense", str(uuid4())])
+@pytest.mark.parametrize("named", ["nonsense", pytest.param(str(uuid4()), id="unknown")])
 def test_a_new_cluster_from_no_backup_finds_nothing(browser: Browser, alice: Person, named: str) -> None:
     session = browser(alice)
     assert session.get(f"{page('cluster_new')}?from_backup={named}").status_code == 404

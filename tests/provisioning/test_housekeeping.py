@@ -417,7 +417,7 @@ def test_adopting_makes_the_backups_row_again_when_it_was_lost_too(
     [
         ("", "does not name the backup"),
         ("nonsense", "does not name the backup"),
-        (f"{uuid4()}/7", "adopt that one first"),
+        pytest.param(f"{uuid4()}/7", "adopt that one first", id="of an unknown cluster"),
         ("of another organization", "adopt that one first"),
     ],
 )
