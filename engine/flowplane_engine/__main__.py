@@ -5,10 +5,13 @@ from __future__ import annotations
 import errno
 import gc
 import logging
+import os
+import signal
 import sys
 
 from flowplane_engine.log.server import LogServer
 from flowplane_engine.node.folder import DataFolder
+from flowplane_engine.node.opening import open_data
 from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.settings import Settings, read_settings
 
@@ -32,7 +35,9 @@ def main() -> None:
 
 
 def _serve(settings: Settings, folder: DataFolder) -> None:
-    folder.open()
+    # A container's first process ignores a signal that it has no handler for, and a restore may take a while.
+    signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+    open_data(folder, settings)
     server = LogServer(folder.log)
     try:
         server.start()

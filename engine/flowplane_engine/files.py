@@ -18,8 +18,14 @@ def sync(path: Path | str) -> None:
         os.close(descriptor)
 
 
+def sync_tree(folder: Path) -> None:
+    """Return once a folder and all below it is on the disk."""
+    for path in (*folder.rglob("*"), folder):
+        sync(path)
+
+
 def rename_durably(old: Path, new: Path) -> None:
-    """Rename a file or folder within its folder."""
+    """Rename a file or folder."""
     old.replace(new)
     sync(new.parent)
 

@@ -37,14 +37,22 @@ def find_records(folder: Path) -> dict[int, bytes]:
     """Return every whole record in the files below a folder, by its position."""
     records = {}
     for file in folder.rglob("*"):
-        content, start = file.read_bytes() if file.is_file() else b"", 0
-        while (start := content.find(_MARK, start)) >= 0:
-            if found := unwrap(content, start):
-                position, record = found
-                records[position] = record
-                start += _HEADER.size + len(record)
-            else:
-                start += 1
+        if file.is_file():
+            records.update(find_records_in(file))
+    return records
+
+
+def find_records_in(file: Path) -> dict[int, bytes]:
+    """Return every whole record in a file, by its position."""
+    records = {}
+    content, start = file.read_bytes(), 0
+    while (start := content.find(_MARK, start)) >= 0:
+        if found := unwrap(content, start):
+            position, record = found
+            records[position] = record
+            start += _HEADER.size + len(record)
+        else:
+            start += 1
     return records
 
 

@@ -82,14 +82,14 @@ class Log:
         self._server.safety_copy.discard()
 
     async def read(self, after: int) -> AsyncIterator[bytes]:
-        """Yield every record behind this position.
+        """Yield every record behind this position, up to the one that is the last now.
 
         Raises:
             LogDamaged: one of them is missing.
             LogUnavailable: the server went away.
         """
-        position = after
-        while position < self.last_position:
+        position, last_position = after, self.last_position
+        while position < last_position:
             try:
                 records = await (await self._connect()).read(self._name, position + 1, _READ_RECORDS, _READ_BYTES)
             except RequestFailed as error:
@@ -97,7 +97,7 @@ class Log:
                 raise LogUnavailable(f"the log cannot be read: {error}") from error
             if not records:
                 raise LogDamaged(f"record {position + 1} is missing")
-            for frame in records:
+            for frame in records[: last_position - position]:
                 position += 1
                 found = frames.unwrap(frame)
                 if found is None or found[0] != position:

@@ -8,22 +8,34 @@ import mmap
 import os
 import struct
 import time
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.files import write_durably
+from flowplane_engine.files import sync, write_durably
 from flowplane_engine.node.problems import CannotRun, Problem
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from pathlib import Path
 
 # Counts up when an earlier release could no longer read the data.
 FORMAT: Final = 1
+UNPROVEN: Final = "unproven"
 
 # The log server of a node that was killed ends a moment later.
 _LOG_LOCK_SECONDS: Final = 10.0
 _LOCK_PAUSE_SECONDS: Final = 0.01
 _POSITION = struct.Struct("<q")
+
+
+@contextmanager
+def explaining_errors(path: Path) -> Iterator[None]:
+    """Raise `CannotRun` for what goes wrong with the files of a data folder."""
+    try:
+        yield
+    except OSError as error:
+        problem = Problem.DISK_FULL if error.errno == errno.ENOSPC else Problem.FOLDER_NOT_WRITABLE
+        raise CannotRun(problem, f"The folder {path} cannot be used: {error.strerror}.") from error
 
 
 class DataFolder:
@@ -34,26 +46,25 @@ class DataFolder:
     """
 
     def __init__(self, path: Path) -> None:
-        """Name the folder; `open` makes and locks it."""
+        """Name the folder; `lock` makes it."""
         self.path = path
         self.log = path / "log"
         self.snapshots = path / "snapshots"
 
-    def open(self) -> None:
+    def lock(self) -> None:
         """Make the folder if it is missing, and take it.
 
         Raises:
-            CannotRun: it is in use, cannot be written to, or belongs to a later release.
+            CannotRun: it is in use.
         """
-        try:
-            self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
-            self._lock("node.lock", wait_seconds=0)
-            os.set_inheritable(self._lock("log.lock", wait_seconds=_LOG_LOCK_SECONDS), True)
-            self._check_format()
-            self._last_position = self._open_last_position()
-        except OSError as error:
-            problem = Problem.DISK_FULL if error.errno == errno.ENOSPC else Problem.FOLDER_NOT_WRITABLE
-            raise CannotRun(problem, f"The folder {self.path} cannot be used: {error.strerror}.") from error
+        self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self._lock("node.lock", wait_seconds=0)
+        os.set_inheritable(self._lock("log.lock", wait_seconds=_LOG_LOCK_SECONDS), True)
+
+    def open(self) -> None:
+        """Begin to use the data in a folder that is locked. Raises as `check_format`."""
+        self.check_format()
+        self._last_position = self._open_last_position()
 
     def _lock(self, name: str, wait_seconds: float) -> int:
         file = os.open(self.path / name, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -66,22 +77,46 @@ class DataFolder:
                 raise CannotRun(Problem.FOLDER_IN_USE, f"Another node uses the folder {self.path}.")
             time.sleep(_LOCK_PAUSE_SECONDS)
 
-    def _check_format(self) -> None:
+    # Releases ---------------------------------------------------------------------------------------------------------
+
+    def check_format(self) -> None:
+        """Raise `CannotRun` unless this release reads the data."""
+        if self.has_later_format:
+            raise CannotRun(
+                Problem.NEWER_FORMAT,
+                f"A later release of the engine wrote the folder {self.path}: it has format {self._read_format()}, "
+                f"and this release reads up to {FORMAT}.",
+            )
+
+    @property
+    def has_later_format(self) -> bool:
+        """Tell whether a later release has written what this one cannot read."""
+        return self._read_format() > FORMAT
+
+    def _read_format(self) -> int:
         path = self.path / "format"
-        try:
-            found = int(path.read_text())
-        except FileNotFoundError:
+        if not path.exists():
             write_durably(path, b"%d\n" % FORMAT)
-            return
+        try:
+            return int(path.read_text())
         except ValueError:
             message = f"{path} is damaged. Write {FORMAT} into it, unless a later release has used the folder."
             raise CannotRun(Problem.DATA_DAMAGED, message) from None
-        if found > FORMAT:
-            raise CannotRun(
-                Problem.NEWER_FORMAT,
-                f"A later release of the engine wrote the folder {self.path}: it has format {found}, "
-                f"and this release reads up to {FORMAT}.",
-            )
+
+    @property
+    def is_unproven(self) -> bool:
+        """Tell whether no command was taken since the last upgrade, so that the copy from before lacks nothing."""
+        return (self.path / UNPROVEN).exists()
+
+    def mark_unproven(self) -> None:
+        """Note that an upgrade begins."""
+        write_durably(self.path / UNPROVEN, b"")
+
+    def mark_proven(self) -> None:
+        """Note that commands are taken from now on."""
+        if self.is_unproven:
+            (self.path / UNPROVEN).unlink()
+            sync(self.path)
 
     # The last position ------------------------------------------------------------------------------------------------
 

@@ -9,14 +9,15 @@ import asyncio
 import json
 import socket
 import stat
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import chdir, suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, NamedTuple
+from urllib.parse import parse_qsl
 
 from flowplane_engine.node.problems import CannotRun, Problem
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
     from pathlib import Path
 
     from flowplane_engine.node.settings import Address
@@ -38,10 +39,20 @@ def json_answer(content: object, status: HTTPStatus = HTTPStatus.OK) -> Answer:
     return Answer(status, json.dumps(content).encode() + b"\n")
 
 
+NOT_READY: Final = json_answer({"error": "not_ready"}, HTTPStatus.SERVICE_UNAVAILABLE)
+
+Query = Mapping[str, str]
+Routes = Mapping[tuple[str, str], Callable[[Query], Awaitable[Answer]]]
+
+
+class BadRequest(Exception):
+    """A parameter is missing or wrong. The message is its name."""
+
+
 class ManagementServer:
     """Answers one request for each connection."""
 
-    def __init__(self, routes: Mapping[tuple[str, str], Callable[[], Awaitable[Answer]]]) -> None:
+    def __init__(self, routes: Routes) -> None:
         """Serve these methods and paths."""
         self._routes = routes
         self._server: asyncio.Server | None = None
@@ -98,10 +109,13 @@ class ManagementServer:
                 raise ValueError(version)
         except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, ValueError):
             return json_answer({"error": "bad_request"}, HTTPStatus.BAD_REQUEST)
-        path = target.partition("?")[0]
+        path, _, query = target.partition("?")
         route = self._routes.get((method, path))
         if route is not None:
-            return await route()
+            try:
+                return await route(dict(parse_qsl(query)))
+            except BadRequest as error:
+                return json_answer({"error": "bad_request", "parameter": str(error)}, HTTPStatus.BAD_REQUEST)
         if any(path == known for _, known in self._routes):
             return json_answer({"error": "method_not_allowed"}, HTTPStatus.METHOD_NOT_ALLOWED)
         return json_answer({"error": "not_found"}, HTTPStatus.NOT_FOUND)

@@ -10,6 +10,7 @@ import secrets
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.engine import Engine
+from flowplane_engine.log import frames
 from flowplane_engine.log.errors import AnotherWriter, LogDamaged, LogUnavailable
 from flowplane_engine.node.capacity import Capacity, Shortage, return_free_memory
 from flowplane_engine.node.clock import EngineClock
@@ -22,6 +23,8 @@ from flowplane_engine.node.snapshots import SnapshotFolder
 from flowplane_engine.node.snapshotting import Snapshotting
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from flowplane_engine.log.stream import Log
     from flowplane_engine.node.folder import DataFolder
     from flowplane_engine.node.partition import Batch
@@ -93,6 +96,21 @@ class Node:
             await asyncio.wait([wanted], timeout=_RETRY_SECONDS)
         return wanted.result()
 
+    async def export(self, snapshot_file: Path, log_file: Path) -> tuple[int, int]:
+        """Write a new snapshot and the records behind it into two files, and return the positions at which they end.
+
+        Raises:
+            Unavailable, SnapshotFailed, LogUnavailable, LogDamaged: they are not complete.
+        """
+        # A new one comes from memory, so no damage of older files gets into a backup.
+        position = snapshot_position = await self.take_snapshot()
+        self._snapshots.link(snapshot_position, snapshot_file)
+        with log_file.open("wb") as file:
+            async for record in self._log.read(snapshot_position):
+                position += 1
+                file.write(frames.wrap(position, record))
+        return snapshot_position, position
+
     # Its life ---------------------------------------------------------------------------------------------------------
 
     async def run(self) -> None:
@@ -126,6 +144,7 @@ class Node:
             self.problem = None
             if self._is_stopping:
                 return 0
+            self._folder.mark_proven()
             await self.partition.lead(engine, self._write, failed_item)
             await self._snapshotting.take_last(engine)
         except MemoryInvalid as error:

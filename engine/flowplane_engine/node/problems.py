@@ -16,6 +16,9 @@ class Problem(Enum):
     ADDRESS_NOT_AVAILABLE = "address_not_available", 7
     LOG_SERVER_FAILED = "log_server_failed", 8
     DISK_FULL = "disk_full", 9
+    STORE_UNAVAILABLE = "store_unavailable", 10
+    BACKUP_UNUSABLE = "backup_unusable", 11
+    DATA_NOT_KEPT = "data_not_kept", 12
 
     def __init__(self, code: str, exit_code: int) -> None:
         self.code = code

@@ -7,6 +7,7 @@ import logging
 import signal
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.backup.routes import BackupRoutes
 from flowplane_engine.gateway import methods
 from flowplane_engine.log.stream import Log
 from flowplane_engine.node.capacity import Capacity
@@ -15,6 +16,7 @@ from flowplane_engine.node.management import ManagementServer
 from flowplane_engine.node.node import Node
 from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.status import NodeStatus
+from flowplane_engine.node.versions import DataVersions
 from flowplane_engine.rpc import CertificateError, CertificateFiles, RpcServer
 
 if TYPE_CHECKING:
@@ -37,7 +39,9 @@ async def serve(settings: Settings, folder: DataFolder, log_server: LogServer) -
     """
     disk = DataDisk(folder.path, settings.disk_reserve_bytes)
     node = Node(folder, Log(log_server, folder.last_position), Capacity(disk, settings.memory_limit_bytes))
-    management = ManagementServer(NodeStatus(node).routes)
+    versions = DataVersions(folder.path)
+    backups = BackupRoutes(node, versions, settings)
+    management = ManagementServer({**NodeStatus(node, versions).routes, **backups.routes})
     server = RpcServer(methods(node.partition, lambda: _find_address(settings, server), _make_token_check(settings)))
     await management.start(settings.management)
     try:
@@ -58,6 +62,7 @@ async def serve(settings: Settings, folder: DataFolder, log_server: LogServer) -
     await _wait_for_end(running)
     node.partition.jobs.end_waits()
     await server.stop(_GRACE_SECONDS)
+    backups.cancel()
     node.stop()
     await running
     management.stop()

@@ -14,10 +14,12 @@ from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.log.frames import find_records
 from flowplane_engine.log.server import LogServer
 from flowplane_engine.log.stream import Log
+from flowplane_engine.node.new_log import begin_log
 from flowplane_engine.node.problems import CannotRun, Problem
-from flowplane_engine.node.records import RecordWriter, UnknownRecord
+from flowplane_engine.node.records import UnknownRecord
 from flowplane_engine.node.replay import RecordNotApplied, Replay
 from flowplane_engine.node.snapshots import SnapshotFolder
+from flowplane_engine.node.versions import DataVersions
 
 if TYPE_CHECKING:
     from flowplane_engine.node.folder import DataFolder
@@ -37,6 +39,8 @@ async def salvage(folder: DataFolder) -> str:
         # The node could not use files that another user makes, root included.
         if (folder.path / "format").stat().st_uid != os.geteuid():
             raise CannotRun(Problem.FOLDER_NOT_WRITABLE, f"Run this as the user who owns {folder.path}.")
+        folder.lock()
+        DataVersions(folder.path).recover()
         folder.open()
         return await _salvage(folder)
     except (RecordNotApplied, UnknownRecord, LogUnavailable, OSError) as error:
@@ -60,9 +64,7 @@ async def _salvage(folder: DataFolder) -> str:
     snapshots.save(last_position + 1, state)
     kept = folder.path / f"log.damaged-{time.time_ns()}"
     rename_durably(folder.log, kept)
-    folder.last_position = await _begin_log(folder, last_position + 1, replay.engine.state.now)
-    # The snapshots from before are of no use with the new log, and one file alone must not hold everything.
-    snapshots.save(folder.last_position, state)
+    await begin_log(folder, last_position + 1, state, replay.engine.state.now)
     return (
         f"{replay.position} of {last_position} known records were salvaged, {lost} lost. The node can start again. "
         f"The damaged log is kept in {kept}."
@@ -82,14 +84,3 @@ async def _is_whole(folder: DataFolder, replay: Replay) -> bool:
     finally:
         await log.close()
     return True
-
-
-async def _begin_log(folder: DataFolder, after: int, now: int) -> int:
-    """Make a log with one empty batch, and return that batch's position."""
-    log = Log(LogServer(folder.log), after)
-    try:
-        await log.create()
-        await log.append(*RecordWriter(0).split(now, []))
-    finally:
-        await log.close()
-    return log.last_position

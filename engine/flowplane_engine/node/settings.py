@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import argparse
 import os
+import re
 import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from flowplane_engine import __version__
+from flowplane_engine.backup.location import BACKUP_PREFIX, BackupName, StoreSettings
 from flowplane_engine.node.disk import DEFAULT_RESERVE_BYTES
 from flowplane_engine.node.problems import Problem
+from flowplane_engine.node.versions import Origin
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -31,7 +34,7 @@ class Address:
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What a node is told at its start."""
+    """What a node is told at its start. Without an `origin` it works on whatever data it finds."""
 
     data: Path
     listen: Address
@@ -43,6 +46,8 @@ class Settings:
     audience: str
     disk_reserve_bytes: int
     memory_limit_bytes: int
+    store: StoreSettings | None
+    origin: Origin | None
     salvage: bool
 
 
@@ -82,6 +87,14 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         default=str(DEFAULT_RESERVE_BYTES // MEGABYTE),
     )
     add("memory-limit", "MEGABYTES", "near this, nothing new can begin (no limit)", type=_parse_megabytes)
+    keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY"
+    add("backup-endpoint", "URL", f"the S3 store for backups; {keys}", type=_parse_endpoint)
+    add("backup-bucket", "NAME", "the bucket in that store")
+    add("backup-region", "NAME", "the store's region (%(default)s)", default="us-east-1")
+    add("backup-addressing", "path|host", "where requests name the bucket (%(default)s)", default="path")
+    add("backup-prefix", "PREFIX", "the folder of this node's backups in the bucket", type=_parse_prefix)
+    add("restore-from", "PREFIX/NUMBER", "the backup that the data of --data-epoch begins with", type=_parse_backup)
+    add("data-epoch", "NUMBER", "a higher one restores, an earlier one goes back; new data has 0", type=_parse_epoch)
     parser.add_argument(
         "--salvage", action="store_true", help="give up what stands behind the damage in a damaged log, and exit"
     )
@@ -104,8 +117,71 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         audience=given.audience or "",
         disk_reserve_bytes=given.disk_reserve,
         memory_limit_bytes=given.memory_limit or 0,
+        store=_read_store(parser, given, environment),
+        origin=_read_origin(parser, given),
         salvage=given.salvage,
     )
+
+
+def _read_store(parser: _Parser, given: argparse.Namespace, environment: Mapping[str, str]) -> StoreSettings | None:
+    if given.backup_endpoint is None and given.backup_bucket is None:
+        return None
+    # The keys are no options, which a list of processes would show. One from a file often ends with a line break.
+    access_key, secret_key = (
+        environment.get(f"{PREFIX}BACKUP_{name}_KEY", "").strip() for name in ("ACCESS", "SECRET")
+    )
+    needed = {
+        "--backup-endpoint": given.backup_endpoint,
+        "--backup-bucket": given.backup_bucket,
+        "--backup-prefix": given.backup_prefix,
+        f"{PREFIX}BACKUP_ACCESS_KEY": access_key,
+        f"{PREFIX}BACKUP_SECRET_KEY": secret_key,
+    }
+    if missing := [name for name, value in needed.items() if not value]:
+        parser.error(f"backups also need {', '.join(missing)}")
+    if given.backup_addressing not in {"path", "host"}:
+        parser.error("--backup-addressing is path or host")
+    return StoreSettings(
+        endpoint=given.backup_endpoint,
+        region=given.backup_region,
+        bucket=given.backup_bucket,
+        is_path_style=given.backup_addressing == "path",
+        prefix=given.backup_prefix,
+        access_key=access_key,
+        secret_key=secret_key,
+    )
+
+
+def _read_origin(parser: _Parser, given: argparse.Namespace) -> Origin | None:
+    if bool(given.data_epoch) != bool(given.restore_from):
+        parser.error("--restore-from and a --data-epoch above 0 belong together")
+    return None if given.data_epoch is None else Origin(given.data_epoch, given.restore_from or "")
+
+
+def _parse_endpoint(text: str) -> str:
+    # The text is not repeated: it may hold a password.
+    if not re.fullmatch(r"https?://[^/@?#\s]+/?", text):
+        raise argparse.ArgumentTypeError("give http://HOST:PORT or https://HOST, without a path or a user")
+    return text
+
+
+def _parse_prefix(text: str) -> str:
+    if not BACKUP_PREFIX.fullmatch(text.strip("/")):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a folder's name of letters, digits and _ - . /")
+    return text.strip("/")
+
+
+def _parse_backup(text: str) -> str:
+    try:
+        return str(BackupName.parse(text.strip("/")))
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
+
+
+def _parse_epoch(text: str) -> int:
+    if not text.isascii() or not text.isdigit():
+        raise argparse.ArgumentTypeError(f"{text!r} is not a number")
+    return int(text)
 
 
 def _parse_host(text: str) -> Address:

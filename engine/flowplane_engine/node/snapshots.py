@@ -29,8 +29,8 @@ _CHECKSUM_BYTES: Final = 32
 _MAGIC: Final = b"fpsnap\r\n"
 
 
-class _Damaged(Exception):
-    pass
+class SnapshotDamaged(Exception):
+    """A file is not the snapshot that it should be."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,8 +66,8 @@ class SnapshotFolder:
         self._damaged = []
         for position in self.positions:
             try:
-                return Snapshot(position, self._read(position))
-            except (OSError, _Damaged) as error:
+                return read_snapshot(self._file(position), position)
+            except (OSError, SnapshotDamaged) as error:
                 logger.error("snapshot_damaged position=%d reason=%s", position, error)
                 self._damaged.append(position)
         return None
@@ -114,6 +114,10 @@ class SnapshotFolder:
         """Delete a written snapshot that must not count."""
         self._new_file(position).unlink(missing_ok=True)
 
+    def link(self, position: int, target: Path) -> None:
+        """Give a snapshot a second name, under which it stays when newer ones replace it."""
+        target.hardlink_to(self._file(position))
+
     def size(self, position: int) -> int:
         """Return the bytes that a snapshot takes."""
         return self._file(position).stat().st_size
@@ -124,14 +128,21 @@ class SnapshotFolder:
     def _new_file(self, position: int) -> Path:
         return self._path / f"{position:020}.new"
 
-    def _read(self, position: int) -> bytes:
-        whole = memoryview(self._file(position).read_bytes())
-        content, checksum = whole[:-_CHECKSUM_BYTES], whole[-_CHECKSUM_BYTES:]
-        if len(content) < _HEADER.size or hashlib.sha256(content).digest() != checksum:
-            raise _Damaged("checksum differs")
-        magic, written_format, found_position = _HEADER.unpack_from(content)
-        if magic != _MAGIC or found_position != position:
-            raise _Damaged("no snapshot of this position")
-        if written_format > FORMAT:
-            raise CannotRun(Problem.NEWER_FORMAT, f"A later release of the engine wrote {self._file(position)}.")
-        return bytes(content[_HEADER.size :])
+
+def read_snapshot(file: Path, position: int) -> Snapshot:
+    """Read the snapshot of a position.
+
+    Raises:
+        SnapshotDamaged: the file is something else.
+        CannotRun: a later release wrote it.
+    """
+    whole = memoryview(file.read_bytes())
+    content, checksum = whole[:-_CHECKSUM_BYTES], whole[-_CHECKSUM_BYTES:]
+    if len(content) < _HEADER.size or hashlib.sha256(content).digest() != checksum:
+        raise SnapshotDamaged("checksum differs")
+    magic, written_format, found_position = _HEADER.unpack_from(content)
+    if magic != _MAGIC or found_position != position:
+        raise SnapshotDamaged("no snapshot of this position")
+    if written_format > FORMAT:
+        raise CannotRun(Problem.NEWER_FORMAT, f"A later release of the engine wrote {file}.")
+    return Snapshot(position, bytes(content[_HEADER.size :]))

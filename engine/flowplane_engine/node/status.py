@@ -8,26 +8,25 @@ from typing import TYPE_CHECKING, Any
 from flowplane_engine import __version__
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.folder import FORMAT
-from flowplane_engine.node.management import Answer, json_answer
+from flowplane_engine.node.management import NOT_READY, Answer, json_answer
 from flowplane_engine.node.snapshotting import SnapshotFailed
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
+    from flowplane_engine.node.management import Query, Routes
     from flowplane_engine.node.node import Node
-
-_NOT_READY = json_answer({"error": "not_ready"}, HTTPStatus.SERVICE_UNAVAILABLE)
+    from flowplane_engine.node.versions import DataVersions
 
 
 class NodeStatus:
     """Answers the management interface's requests."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Node, versions: DataVersions) -> None:
         """Tell of this node."""
         self._node = node
+        self._versions = versions
 
     @property
-    def routes(self) -> dict[tuple[str, str], Callable[[], Awaitable[Answer]]]:
+    def routes(self) -> Routes:
         """What can be asked, by method and path."""
         return {
             ("GET", "/healthz"): self._tell_alive,
@@ -38,14 +37,14 @@ class NodeStatus:
             ("POST", "/snapshot"): self._take_snapshot,
         }
 
-    async def _tell_alive(self) -> Answer:
+    async def _tell_alive(self, _: Query) -> Answer:
         return json_answer({"alive": True})
 
-    async def _tell_ready(self) -> Answer:
+    async def _tell_ready(self, _: Query) -> Answer:
         is_ready = self._node.state == "serving"
         return json_answer({"ready": is_ready}, HTTPStatus.OK if is_ready else HTTPStatus.SERVICE_UNAVAILABLE)
 
-    async def _tell_status(self) -> Answer:
+    async def _tell_status(self, _: Query) -> Answer:
         return json_answer(self.describe())
 
     def describe(self) -> dict[str, Any]:
@@ -62,13 +61,14 @@ class NodeStatus:
             "disk_free_bytes": node.capacity.disk.free_bytes,
             "memory_bytes": node.capacity.memory_bytes,
             "clock_ahead_ms": node.clock.ahead_ms,
+            "keeps_previous": self._versions.keeps_previous,
         }
 
     def _find_reason(self) -> str:
         problem, shortage = self._node.problem, self._node.capacity.shortage
         return problem.code if problem else shortage or ""
 
-    async def _tell_usage(self) -> Answer:
+    async def _tell_usage(self, _: Query) -> Answer:
         partition = self._node.partition
         try:
             partition.check_leading()
@@ -76,19 +76,19 @@ class NodeStatus:
             # A count that was told is billed, so no kill may take it back.
             await partition.wait_for_disk()
         except Unavailable:
-            return _NOT_READY
+            return NOT_READY
         return json_answer({"instances_started": counts})
 
-    async def _tell_metrics(self) -> Answer:
+    async def _tell_metrics(self, _: Query) -> Answer:
         # Only nodes that are scraped pay for the library.
         from flowplane_engine.node.metrics import CONTENT_TYPE, render  # noqa: PLC0415
 
         return Answer(HTTPStatus.OK, render(self._node, self.describe()), CONTENT_TYPE)
 
-    async def _take_snapshot(self) -> Answer:
+    async def _take_snapshot(self, _: Query) -> Answer:
         try:
             return json_answer({"position": await self._node.take_snapshot()})
         except Unavailable:
-            return _NOT_READY
+            return NOT_READY
         except SnapshotFailed:
             return json_answer({"error": "snapshot_failed"}, HTTPStatus.INTERNAL_SERVER_ERROR)

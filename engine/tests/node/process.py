@@ -46,7 +46,7 @@ class NodeProcess:
         self._beside = tempfile.TemporaryDirectory(prefix="node")
         self.socket = Path(self._beside.name) / "management.sock"
         self._errors = Path(self._beside.name) / "errors"
-        self._options = options
+        self.options = options
         self._program = program
         self._wrapper = wrapper
         # Bound and not listening: the node can listen there, and the system gives the port to nobody else meanwhile.
@@ -72,7 +72,7 @@ class NodeProcess:
         """Start the process without waiting for it."""
         address = f"127.0.0.1:{self.port}"
         command = [sys.executable, *(program or self._program), "--data", str(self.folder), "--listen", address]
-        command += ["--management", f"unix:{self.socket}", *self._options]
+        command += ["--management", f"unix:{self.socket}", *self.options]
         with self._errors.open("ab") as errors:
             self.process = subprocess.Popen([*self._wrapper, *command], cwd=ROOT, stderr=errors)
         self.channel = self.connect()

@@ -1,0 +1,71 @@
+"""Kills a start at each of its changes to the folder, and starts again: `cutting.py RELEASE FOLDER OPTIONS...`.
+
+Each time on a copy of the folder. It prints a line for each: how many instances the present data and each previous
+version have then.
+"""
+
+import asyncio
+import json
+import os
+import shutil
+import signal
+import sys
+from itertools import count
+from multiprocessing import get_context
+from pathlib import Path
+
+import flowplane_engine
+
+flowplane_engine.__version__ = sys.argv[1]
+
+# ruff: noqa: E402 - they read the version
+import flowplane_engine.backup.restoring
+from flowplane_engine.log.server import LogServer
+from flowplane_engine.log.stream import Log
+from flowplane_engine.node.folder import DataFolder
+from flowplane_engine.node.opening import open_data
+from flowplane_engine.node.replay import Replay
+from flowplane_engine.node.settings import read_settings
+from flowplane_engine.node.snapshots import SnapshotFolder
+
+
+def start(path, fatal_change):
+    """Open the data in a process of its own, and return its exit code."""
+    changes = count(1)
+
+    def hear(event, arguments):
+        is_change = event in {"os.rename", "shutil.rmtree"} or (event == "os.remove" and "moves" in str(arguments[0]))
+        if is_change and next(changes) == fatal_change:
+            os.kill(os.getpid(), signal.SIGKILL)
+
+    def run():
+        sys.addaudithook(hear)
+        open_data(DataFolder(path), read_settings(["--data", str(path), *sys.argv[3:]]))
+
+    process = get_context("fork").Process(target=run)
+    process.start()
+    process.join()
+    return process.exitcode
+
+
+async def count_instances(path):
+    replay, log = Replay(SnapshotFolder(path / "snapshots").load_newest()), Log(LogServer(path / "log"), 1)
+    try:
+        await log.open()
+        await replay.read(log)
+    finally:
+        await log.close()
+    return sum(replay.engine.state.started_by_hour.values())
+
+
+for change in count(1):
+    copy = Path(shutil.copytree(sys.argv[2], f"{sys.argv[2]}-{change}"))
+    first = start(copy, change)
+    assert first in {0, -signal.SIGKILL}
+    assert start(copy, None) == 0
+    present, *previous = (asyncio.run(count_instances(path)) for path in (copy, *copy.glob("previous/*")))
+    sys.stdout.write(json.dumps([present, sorted(set(previous))]) + "\n")
+    sys.stdout.flush()
+    shutil.rmtree(copy)
+    if first == 0:
+        break

@@ -1,0 +1,86 @@
+"""A real S3 server on a folder, and what tests ask a node about backups."""
+
+import json
+import re
+import subprocess
+import sys
+import time
+import uuid
+from contextlib import contextmanager
+from pathlib import Path
+from typing import NamedTuple
+
+import psutil
+
+ACCESS_KEY, SECRET_KEY, BUCKET = "tests", "secret-of-the-tests", "backups"
+
+
+class Store(NamedTuple):
+    endpoint: str
+    folder: Path
+    process: psutil.Process
+
+    @contextmanager
+    def frozen(self):
+        """It takes connections, and answers nothing."""
+        self.process.suspend()
+        try:
+            yield
+        finally:
+            self.process.resume()
+
+
+@contextmanager
+def serving(folder):
+    (folder / BUCKET).mkdir()
+    command = [Path(sys.executable).with_name("rclone"), "serve", "s3", "--config", "/dev/null", folder]
+    command += ["--addr", "127.0.0.1:0", "--dir-cache-time", "0s", "--auth-key", f"{ACCESS_KEY},{SECRET_KEY}"]
+    log = folder / "log"
+    with log.open("wb") as errors, subprocess.Popen(command, stderr=errors) as server:
+        try:
+            while not (found := re.search(r"(http://127\.0\.0\.1:\d+)/", log.read_text())):
+                assert server.poll() is None, log.read_text()
+                time.sleep(0.02)
+            yield Store(found[1], folder / BUCKET, psutil.Process(server.pid))
+        finally:
+            server.kill()
+
+
+class Prefix:
+    """The part of the store that belongs to one test."""
+
+    def __init__(self, store):
+        self.name = uuid.uuid4().hex
+        self.options = ("--backup-endpoint", store.endpoint, "--backup-bucket", BUCKET, "--backup-prefix", self.name)
+        self._folder = store.folder / self.name
+
+    def restoring(self, number, epoch=1):
+        return (*self.options, "--data-epoch", str(epoch), "--restore-from", f"{self.name}/{number}")
+
+    def file(self, number, name):
+        return self._folder / "1" / str(number) / name
+
+    def fetch(self, node, number, epoch=1):
+        return finish(node, f"/restore?epoch={epoch}&from={self.name}/{number}")
+
+
+def progress(node, path):
+    answer = json.loads(node.ask(path)[1])
+    return answer["reason"] or answer["state"]
+
+
+def finish(node, path):
+    """Begin something, and return "done" or the reason why not."""
+    assert node.ask(path, "POST")[0] == 200
+    node.wait_until(lambda: progress(node, path) != "running")
+    return progress(node, path)
+
+
+def back_up(node, number=1):
+    return finish(node, f"/backup?number={number}")
+
+
+def restart(node, *options):
+    node.stop()
+    node.options = options
+    node.start()

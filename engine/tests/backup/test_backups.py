@@ -1,0 +1,228 @@
+"""Backups of a real node in a real S3 server, and restores of them."""
+
+import json
+import os
+import socket
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import grpc
+import psutil
+import pytest
+from flowplane_engine.node.settings import read_settings
+from pyzeebe.proto import gateway_pb2 as pb
+from tests.backup.store import SECRET_KEY, back_up, finish, progress, restart
+from tests.node.process import NodeProcess
+
+
+def test_a_backup_under_load_has_all_that_was_acknowledged_before_it_and_no_gap(node, prefix, tmp_path):
+    created = [node.create() for _ in range(20)]
+    with ThreadPoolExecutor(1) as pool:
+        # Whether a record falls between the snapshot and the backup's end is up to the machine.
+        for number in range(1, 20):
+            before = len(created)
+            outcome = pool.submit(back_up, node, number)
+            while not outcome.done():
+                created.append(node.create())
+            assert outcome.result() == "done"
+            if prefix.file(number, "log").stat().st_size:
+                break
+    manifest = json.loads(prefix.file(number, "manifest.json").read_text())
+    assert manifest["position"] > manifest["snapshot_position"]
+
+    with NodeProcess(tmp_path / "copy", *prefix.restoring(number)) as copy:
+        # The deployment is the first record, and each instance a further one.
+        assert sorted(copy.waiting_instances()) == created[: manifest["position"] - 1]
+        assert copy.instances_started() >= before
+        assert not copy.status()["keeps_previous"]
+
+
+def test_a_backup_of_several_parts_and_one_of_nothing_come_back(prefix, tmp_path):
+    with NodeProcess(tmp_path / "data", *prefix.options) as node:
+        assert back_up(node, 1) == "done"
+        restart(node, *prefix.restoring(1))
+        node.deploy()
+        texts = [os.urandom(1_000_000).hex() for _ in range(4)]
+        for text in texts:
+            node.create({"text": text})
+        assert back_up(node, 2) == "done"
+
+        restart(node, *prefix.restoring(2, epoch=2))
+
+        assert [json.loads(job.variables)["text"] for job in node.take_jobs()] == texts
+
+
+def test_a_restore_happens_once_and_can_be_taken_back_until_the_previous_data_is_deleted(node, prefix, store):
+    early = node.create()
+    back_up(node)
+    assert prefix.fetch(node, 1) == "done"
+    late = node.create()
+
+    with store.frozen():
+        restart(node, *prefix.restoring(1))
+        restored = node.create()
+        node.kill()
+        node.start()
+        assert node.waiting_instances() == {early, restored}
+
+        restart(node, "--data-epoch", "0")
+        assert node.waiting_instances() == {early, late}
+
+        restart(node, *prefix.restoring(1))
+    assert node.status()["keeps_previous"]
+    assert node.ask("/previous/delete", "POST")[0] == 200
+    assert not node.status()["keeps_previous"]
+    assert finish(node, "/restore?epoch=0") == "data_not_kept"
+    node.stop()
+    node.options = ("--data-epoch", "0")
+    assert node.fail_to_start()[0] == 12
+
+
+def test_a_key_from_the_time_that_was_undone_names_no_other_job(node, prefix):
+    back_up(node)
+    keys = []
+    for epoch in (1, 2):
+        node.create()
+        keys += [job.key for job in node.take_jobs()]
+        restart(node, *prefix.restoring(1, epoch))
+
+    assert node.create() > keys[1] > keys[0]
+    with pytest.raises(grpc.RpcError) as refusal:
+        node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=keys[0]))
+    assert refusal.value.code() == grpc.StatusCode.NOT_FOUND
+
+
+def test_a_restore_mends_damaged_data_and_keeps_its_files(node, prefix):
+    waiting = node.create()
+    back_up(node)
+    node.stop()
+    for file in node.folder.rglob("*"):
+        if file.is_file():
+            file.write_bytes(b"damaged")
+    assert node.fail_to_start()[0] == 6
+
+    node.options = prefix.restoring(1)
+    node.start()
+
+    assert node.waiting_instances() == {waiting}
+    assert (node.folder / "previous" / "1" / "format").read_bytes() == b"damaged"
+
+
+def test_a_backup_that_cannot_be_used_is_refused_and_changes_nothing(node, prefix):
+    waiting = node.create()
+    back_up(node)
+    snapshot, manifest = prefix.file(1, "snapshot"), prefix.file(1, "manifest.json")
+
+    assert prefix.fetch(node, 2) == "backup_missing"
+    snapshot.write_bytes(snapshot.read_bytes()[::-1])
+    assert prefix.fetch(node, 1) == "backup_damaged"
+    told = json.loads(manifest.read_text())
+    manifest.write_text(json.dumps({**told, "files": {"snapshot": {"size": 10**18, "sha256": ""}}}))
+    assert prefix.fetch(node, 1) == "disk_full"
+    manifest.write_text(json.dumps({"format": 2}))
+    assert prefix.fetch(node, 1) == "newer_format"
+
+    assert not node.status()["keeps_previous"]
+    node.stop()
+    node.options = prefix.restoring(2)
+    status, line = node.fail_to_start()
+    assert (status, "the store has no such backup" in line) == (11, True)
+    node.options = ()
+    node.start()
+    assert node.waiting_instances() == {waiting}
+
+
+def test_a_silent_store_holds_up_no_client_and_a_backup_that_was_killed_is_taken_anew(node, prefix, store):
+    with store.frozen():
+        node.ask("/backup?number=1", "POST")
+        uploader = wait_for_transfer(node)
+        waiting = node.create()
+        assert progress(node, "/backup?number=1") == "running"
+        assert SECRET_KEY not in " ".join(uploader.cmdline())
+        node.kill()
+        node.start()
+    assert not uploader.is_running() or uploader.status() == psutil.STATUS_ZOMBIE
+    assert progress(node, "/backup?number=1") == "absent"
+    assert back_up(node) == "done"
+
+    with store.frozen():
+        path = f"/restore?epoch=1&from={prefix.name}/1"
+        node.ask(path, "POST")
+        wait_for_transfer(node).kill()
+        node.wait_until(lambda: progress(node, path) == "node_failed")
+        node.ask(path, "POST")
+        wait_for_transfer(node)
+        assert node.stop() == 0
+    restart(node, *prefix.restoring(1))
+    assert node.waiting_instances() == {waiting}
+
+
+def wait_for_transfer(node):
+    found = []
+
+    def look():
+        for child in psutil.Process(node.process.pid).children():
+            with suppress(psutil.Error):
+                if "flowplane_engine.backup.s3" in child.cmdline():
+                    found.append(child)
+        return found
+
+    node.wait_until(look)
+    return found[0]
+
+
+def test_a_complete_backup_is_never_written_over(node, prefix):
+    back_up(node)
+    before = prefix.file(1, "snapshot").read_bytes()
+    node.create()
+
+    assert back_up(node) == "done"
+    assert prefix.file(1, "snapshot").read_bytes() == before
+
+
+def test_a_store_that_is_missing_away_or_refusing_is_told_apart(node, prefix, monkeypatch):
+    restart(node)
+    assert back_up(node) == "no_store"
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        restart(node, *prefix.options, "--backup-endpoint", f"http://127.0.0.1:{closed.getsockname()[1]}")
+        assert back_up(node) == "store_unreachable"
+    monkeypatch.setenv("FLOWPLANE_ENGINE_BACKUP_SECRET_KEY", "another-secret")
+    restart(node, *prefix.options)
+    assert back_up(node) == "store_refused"
+
+    node.stop()
+    node.options = prefix.restoring(1)
+    assert node.fail_to_start()[0] == 10
+    assert "another-secret" not in node.errors
+
+
+def test_a_wrong_request_names_its_parameter(node):
+    wrong = {
+        "/backup": "number",
+        "/backup?number=-1": "number",
+        "/restore?epoch=1": "from",
+        "/restore?epoch=1&from=../1": "from",
+        "/restore?epoch=0&from=orders/1": "epoch",
+    }
+    for path, name in wrong.items():
+        status, body = node.ask(path, "POST")
+        assert (status, json.loads(body)["parameter"]) == (400, name)
+
+
+@pytest.mark.parametrize(
+    ("options", "words"),
+    [
+        ("--backup-bucket b", "also need --backup-endpoint, --backup-prefix, FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY"),
+        ("--backup-endpoint https://me:password@s3.example", "without a path or a user"),
+        ("--restore-from orders/1", "belong together"),
+        ("--data-epoch 1", "belong together"),
+        ("--data-epoch 1 --restore-from orders", "is not PREFIX/NUMBER"),
+    ],
+)
+def test_a_wrong_setting_is_named(options, words, capsys):
+    with pytest.raises(SystemExit, match="2"):
+        read_settings(["--data", "data", *options.split()], {})
+    said = capsys.readouterr().err
+    assert words in said
+    assert "password" not in said

@@ -1,0 +1,88 @@
+"""Upgrades with their way back, and kills while one version of the data takes another's place."""
+
+import shutil
+import subprocess
+import sys
+
+from tests.backup.store import back_up, restart
+from tests.node.process import ROOT
+
+
+def later_release(change="pass"):
+    """Return the program of a release 1.0.1: this code, but for a change."""
+    lines = ["import flowplane_engine as engine", "engine.__version__ = '1.0.1'"]
+    lines += ["from flowplane_engine import __main__ as command", change, "command.main()"]
+    return "-c", "\n".join(lines)
+
+
+def upgrade(node):
+    node.stop()
+    node.start(*later_release())
+
+
+def test_going_back_keeps_what_the_later_release_has_acknowledged(node):
+    before = node.create()
+    upgrade(node)
+    assert (node.status()["version"], node.status()["keeps_previous"]) == ("1.0.1", True)
+    after = node.create()
+
+    restart(node)
+
+    assert node.waiting_instances() == {before, after}
+
+
+def test_a_release_that_damages_the_data_and_never_serves_is_left_for_the_copy(node):
+    before = node.create()
+    node.kill()
+    for _ in range(2):
+        node.launch(*later_release("command.LogServer = None"))
+        assert node.wait() == 1
+        shutil.rmtree(node.folder / "log", ignore_errors=True)
+
+    node.start()
+
+    assert node.waiting_instances() == {before}
+
+
+def test_data_of_a_later_format_is_left_for_the_copy_and_without_one_refused(node):
+    before = node.create()
+    upgrade(node)
+    (node.folder / "format").write_text("2")
+    restart(node)
+    assert node.waiting_instances() == {before}
+
+    upgrade(node)
+    node.ask("/previous/delete", "POST")
+    node.stop()
+    (node.folder / "format").write_text("2")
+    assert node.fail_to_start()[0] == 5
+    assert "1.0.1" in (node.folder / "origin.json").read_text()
+
+
+def outcomes_of_kills(node, release, *options):
+    node.stop()
+    command = [sys.executable, "-m", "tests.backup.cutting", release, node.folder, *options]
+    lines = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
+    assert len(lines) > 4
+    return set(lines)
+
+
+def test_a_kill_anywhere_in_a_restore_or_its_way_back_changes_nothing(node, prefix):
+    node.create()
+    back_up(node)
+    node.create()
+    prefix.fetch(node, 1)
+
+    assert outcomes_of_kills(node, "1.0.0", *prefix.restoring(1)) == {"[1, [2]]"}
+    restart(node, *prefix.restoring(1))
+    assert outcomes_of_kills(node, "1.0.0", "--data-epoch", "0") == {"[2, [1]]"}
+
+
+def test_a_kill_anywhere_in_an_upgrade_or_its_way_back_changes_nothing(node):
+    node.create()
+
+    assert outcomes_of_kills(node, "1.0.1") == {"[1, [1]]"}
+    upgrade(node)
+    node.create()
+    (node.folder / "format").write_text("2")
+    assert outcomes_of_kills(node, "1.0.0") == {"[1, [2]]"}
