@@ -1,13 +1,10 @@
-"""The warning about settings without effect, which every process logs once as it starts."""
+"""Runs the checks that every process makes once as it starts."""
 
 from __future__ import annotations
 
-import logging
-
 from django.apps import AppConfig
-from django.conf import settings
 
-logger = logging.getLogger(__name__)
+from config import startup
 
 
 class ConfigurationConfig(AppConfig):
@@ -16,9 +13,6 @@ class ConfigurationConfig(AppConfig):
     name = "config"
 
     def ready(self) -> None:
-        """Name settings that do nothing, so that they can be removed."""
-        if settings.SETTINGS_WITHOUT_EFFECT:
-            logger.warning(
-                "These settings have no effect any more and can be removed from the environment: %s.",
-                ", ".join(settings.SETTINGS_WITHOUT_EFFECT),
-            )
+        """Check the settings."""
+        startup.check_engine_image()
+        startup.warn_of_settings_without_effect()

@@ -217,9 +217,9 @@ SPECTACULAR_SETTINGS = {
     "TITLE": "Flowplane",
     "DESCRIPTION": (
         "Workflow engines as a service: organizations, clusters, credentials and operations.\n\n"
-        "Not available yet: backups with their schedules and drills, upgrades, sizes with several nodes or partitions, "
-        "and new clusters on Kubernetes. These requests get 409 with the code `not_available_yet`. A change to the "
-        "engine of a cluster whose `is_managed` is false gets 409 with the code `unmanaged`."
+        "Not available yet: sizes with several nodes or partitions. Such a request gets 409 with the code "
+        "`not_available_yet`. A change to the engine of a cluster whose `is_managed` is false gets 409 with the code "
+        "`unmanaged`."
     ),
     "VERSION": "1",
     "SERVE_INCLUDE_SCHEMA": False,
@@ -251,7 +251,7 @@ DATA_UPLOAD_MAX_MEMORY_SIZE = 1_000_000
 # --- Engines ---------------------------------------------------------------------------------------------------------
 HOME_DIR = Path(env.text("HOME"))
 # Earlier releases needed these for the engine that they ran.
-SETTINGS_WITHOUT_EFFECT = env.accept_without_effect("OFFERING", "CAMUNDA_LICENSE_KEY", "JAVA_HOME")
+SETTINGS_WITHOUT_EFFECT = env.accept_without_effect("OFFERING", "CAMUNDA_LICENSE_KEY", "JAVA_HOME", "EDGE_REST_PORT")
 # The local region's engine releases: folders, separated by commas, whose names begin with the release's version.
 # A bare name is one below the cache, where `make engine-release` installs them.
 _RELEASES_DIR = Path(env.text("CACHE")) / "engine"
@@ -270,10 +270,12 @@ KUBECONFIG_DIR = Path(folder) if (folder := env.text("KUBECONFIG_DIR", "")) else
 REGION_VALUES_DIR = Path(folder) if (folder := env.text("REGION_VALUES_DIR", "")) else None
 CHART = Path(env.text("CHART", str(Path(__file__).resolve().parent.parent / "charts" / "engine-cluster")))
 HELM = env.text("HELM", "helm")
-ENGINE_IMAGE = env.text("ENGINE_IMAGE", "")
-# Under which ports the regions' edges lead clients to engines; REST only where one does.
+# The former engine's image was the default, and counts as unset, also in a mirror (config/startup.py).
+_image = env.text("ENGINE_IMAGE", "")
+FORMER_ENGINE_IMAGE = _image if f"/{_image}".endswith("/camunda/zeebe") else ""
+ENGINE_IMAGE = "" if FORMER_ENGINE_IMAGE else _image
+# Under which port the regions' edges lead clients to engines.
 EDGE_PORT = env.number("EDGE_PORT", 443)
-EDGE_REST_PORT = env.optional_number("EDGE_REST_PORT")
 # What one process of ours may ask of a region's API server; what came in a burst may be twice that.
 REGION_REQUESTS_PER_SECOND = env.number("REGION_REQUESTS_PER_SECOND", 50)
 # Where engines put backups: an S3 interface, or nowhere.

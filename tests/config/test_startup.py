@@ -1,0 +1,61 @@
+"""What a process says at its start about the engine's image, and about settings of the release before."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from config import startup
+from embedded.setup import CHECKOUT
+
+START = "import django; django.setup(); from django.conf import settings; print(f'image=[{settings.ENGINE_IMAGE}]')"
+
+
+def start(**variables: object) -> subprocess.CompletedProcess[str]:
+    given = {f"FLOWPLANE_{name}": str(value) for name, value in variables.items()}
+    return subprocess.run(
+        [sys.executable, "-c", START],
+        cwd=CHECKOUT,
+        env={**os.environ, **given},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        check=False,
+    )
+
+
+def test_the_former_image_is_refused_by_name_with_a_region_on_kubernetes(tmp_path: Path) -> None:
+    (tmp_path / "north.yaml").touch()
+    done = start(ENGINE_IMAGE="mirror.example/camunda/zeebe", KUBECONFIG_DIR=tmp_path)
+    assert done.returncode != 0
+    assert "FLOWPLANE_ENGINE_IMAGE names mirror.example/camunda/zeebe, the former engine's image" in done.stdout
+
+
+def test_with_local_regions_only_it_counts_as_unset_and_one_warning_names_everything() -> None:
+    done = start(ENGINE_IMAGE="camunda/zeebe", EDGE_REST_PORT=8443, CAMUNDA_LICENSE_KEY="not-for-logs")
+    assert done.returncode == 0, done.stdout
+    assert "image=[]" in done.stdout
+    (warning,) = (line for line in done.stdout.splitlines() if "FLOWPLANE_" in line)
+    assert "FLOWPLANE_CAMUNDA_LICENSE_KEY, FLOWPLANE_EDGE_REST_PORT, FLOWPLANE_ENGINE_IMAGE=camunda/zeebe" in warning
+    assert "not-for-logs" not in done.stdout
+
+
+@pytest.mark.parametrize("image", ["", "registry.example/engine"])
+def test_a_missing_image_is_named(settings, caplog, tmp_path: Path, image: str) -> None:
+    (tmp_path / "north.yaml").touch()
+    settings.REGION_VALUES_DIR, settings.ENGINE_IMAGE = tmp_path, image
+    startup.check_engine_image()
+    assert ("FLOWPLANE_ENGINE_IMAGE is not set" in caplog.text) == (not image)
+
+
+def test_region_values_without_effect_are_in_the_same_warning(settings, caplog, tmp_path: Path) -> None:
+    (tmp_path / "broken.yaml").write_text("{")
+    (tmp_path / "north.yaml").write_text("{license: {key: secret}, size: {heapMiB: 200, cpuMillis: 50}, edge: null}")
+    settings.REGION_VALUES_DIR, settings.SETTINGS_WITHOUT_EFFECT = tmp_path, ["FLOWPLANE_OFFERING"]
+    startup.warn_of_settings_without_effect()
+    (warning,) = caplog.messages
+    assert warning.endswith(": FLOWPLANE_OFFERING, license in north.yaml, size.heapMiB in north.yaml.")
