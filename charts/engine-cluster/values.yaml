@@ -1,26 +1,20 @@
-# One engine cluster, alone in its namespace. Every value, with what it means; values.schema.json refuses others. What has
-# to be set: cluster, release.version, image.repository, tls, tokenKeys, networkPolicy.clientsFrom.
+# One engine, alone in its namespace. Required: cluster, release.version, image.repository, tls, tokenKeys and
+# networkPolicy.clientsFrom. The chart refuses values that stand neither here nor in without-effect.yaml.
 
 cluster:
-  # Identity, for ever: the engine's cluster name, the label flowplane.dev/cluster, and the folder of its backups.
+  # Identity, for ever: the label flowplane.dev/cluster, and the folder of its backups.
   id: ""
   # Name that clients call it by; the certificate must hold it. An edge that routes by SNI looks for it.
   hostName: ""
-  # What an access token must carry in "aud". The engine checks nothing else that tells clusters apart (not "iss"), so
-  # no two clusters that trust the same keys may share one.
+  # What an access token must carry in "aud". Clusters that trust the same keys must not share one.
   audience: ""
 
 release:
-  # Release of the engine, such as "1.0.0". Noted on the volume: data of a newer release is never opened by an older one.
+  # Release of the engine, such as "1.0.0". A later release copies the data before it opens it, for a rollback.
   version: ""
-  # true where the release has the REST interface under /v2. Without it, and with gateway.mode standalone, port
-  # 8080 is open to nobody.
-  servesRest: false
-  # Without effect; still accepted.
-  mainClass: ""
 
 image:
-  # Without a tag, and without a default: README.md says what the chart expects of an image.
+  # Without a tag, and without a default: README.md says how to build it.
   repository: ""
   # Empty: release.version.
   tag: ""
@@ -31,59 +25,40 @@ image:
   pullSecrets: []
 
 size:
-  # Brokers that the engine counts on. Partitions and replication are fixed when the cluster first starts.
+  # Each must be 1: several nodes or partitions are not available yet.
   brokers: 1
   partitions: 1
   replicationFactor: 1
-  # Each broker's memory (request and limit) and the part of it that is Java heap; 320 MiB at least must be left.
+  # The pod's memory, as request and limit. The node may use (memoryMiB - 64) / 2; log server and snapshots need the rest.
   memoryMiB: 640
-  heapMiB: 160
-  # What a broker's own data may take. The volume is made for two of it (a copy is kept for going back) and the 512 MiB
-  # that the engine never uses: 2 x diskMiB + 512. Kubernetes does not let a StatefulSet change it later.
+  # What the data may take. The volume has 2 x diskMiB + 512, for rollback data and a reserve. Kubernetes does not let a
+  # StatefulSet change it later.
   diskMiB: 1024
-  # Share of a core, in thousandths, that a broker gets when all want some. There is no upper limit: a starting engine
-  # needs five times what it needs later.
+  # Thousandths of a core that the pod gets on a busy machine. There is no upper limit.
   cpuMillis: 200
 
-# Pods to run; null: size.brokers. 0 suspends the cluster and keeps its volumes. More than size.brokers while brokers
-# leave: first the engine lets them go, then they end.
+# Pods to run; null: size.brokers. 0 suspends the cluster and keeps its volume.
 replicas: null
 
-gateway:
-  # embedded: every broker answers clients. standalone: pods of their own do, with gRPC only.
-  mode: embedded
-  # Number, memory (request and limit), heap and share of a core of those pods.
-  replicas: 2
-  memoryMiB: 512
-  heapMiB: 128
-  cpuMillis: 100
-
-# Which data the brokers are to work on: 0 is what the cluster has made itself, every restore adds one. A string.
+# Which data the engine works on, as a string: "0" is the cluster's own, and every restore adds one.
 dataEpoch: "0"
-# A broker with at least this number may begin with nothing although dataEpoch is not 0: the others give it its
-# replicas. null: none may, for it would be an empty engine in place of a restored one.
-mayBeginEmptyFrom: null
-# Fingerprint of what a broker was started with; a changed one restarts brokers as updateStrategy says. By hand: change
-# it after you replaced a Secret, which engines read at their start only.
+# The backup that a dataEpoch above 0 begins with: "FOLDER/NUMBER" in the bucket of backupStore.
+restoreFrom: ""
+# Any text. A change restarts the pod as updateStrategy says, which the engine needs to read new keys of backupStore.
 digest: ""
 
 tls:
-  # Secret with tls.crt (chain, PEM) and tls.key (PKCS #8, PEM), or the two of them here, and the chart makes one.
+  # Secret with tls.crt (chain, PEM) and tls.key (PEM), or the two of them here. A new pair needs no restart.
   existingSecret: ""
   certificate: ""
   key: ""
 
 tokenKeys:
-  # JWKS document (RSA, RS256) of whoever signs access tokens. The engine reads it from a file, at any time: a key that
-  # is added works within minutes and without a restart. Public keys only, and ours alone.
+  # Public keys of access tokens: a JSON Web Key Set (RS256 or ES256), optionally with the accepted "issuers" beside the
+  # "keys". A change works within minutes and needs no restart.
   jwks: ""
   # ConfigMap that holds it under "certs", in place of jwks.
   existingConfigMap: ""
-
-license:
-  # Without effect; still accepted.
-  existingSecret: ""
-  key: ""
 
 backupStore:
   # An S3 store for the engine's backups.
@@ -99,58 +74,29 @@ backupStore:
   accessKey: ""
   secretKey: ""
   network:
-    # Where the store is: brokers may speak to these addresses and this port, besides each other and DNS.
+    # Where the store is: the engine may connect to these addresses and this port, and otherwise only to DNS.
     cidr: ""
     port: 443
 
-restore:
-  # A Job for each broker named here that lays a backup's data beside what the broker works on; releases 1.x only. The
-  # brokers take it in when they next start with dataEpoch as it is then; so install this with the next dataEpoch and
-  # let the brokers run.
-  enabled: false
-  # Data epoch it is for: one more than what the brokers work on.
-  dataEpoch: "1"
-  brokers: [0]
-  # Number of the backup, and the folder of the cluster that took it (empty: this cluster's own).
-  backup: 0
-  basePath: ""
-  # Release that took it; an older one than release.version is fine, a newer one is refused. Empty: release.version.
-  release: ""
-  # Size of it, for seeing beforehand whether it fits; 0: not known.
-  mebibytes: 0
-  # Without effect; still accepted.
-  checkpoints: {}
-  memoryMiB: 512
-  heapMiB: 128
-  cpuMillis: 100
-
-letGo:
-  # A Job for each broker named here that removes what is kept for going back.
-  enabled: false
-  brokers: [0]
-
-beginAnew:
-  # A Job for each broker named here (which must not run) that lets it begin with nothing at its next start with
-  # release.version and dataEpoch. Only for a cluster whose other brokers hold everything.
-  enabled: false
-  brokers: [0]
-
 scheduling:
+  # As in a pod's spec.
   nodeSelector: {}
   tolerations: []
-  # Brokers of one cluster on different nodes: required, preferred (one node will do), none.
-  antiAffinity: preferred
   priorityClassName: ""
 
 storage:
   # StorageClass of the volumes; empty: the cluster's default. Take one that encrypts, whose volumes can be found again
   # (reclaimPolicy Retain outlives a deleted namespace), and that puts them beside the pod (WaitForFirstConsumer).
   className: ""
+  # Number and total size of other claims in the namespace, such as the former engine's. They are added to the quota.
+  retained:
+    claims: 0
+    mebibytes: 0
 
 networkPolicy:
   # Refuse everything but what a policy of this chart allows. Needs a network that knows NetworkPolicy.
   enabled: true
-  # Who may reach the clients' ports: a list of NetworkPolicyPeer. Empty: nobody.
+  # Who may reach the clients' port: a list of NetworkPolicyPeer. Empty: nobody.
   clientsFrom: []
   # Where names are resolved: a list of NetworkPolicyPeer, port 53.
   dns:
@@ -161,7 +107,7 @@ networkPolicy:
         matchLabels:
           k8s-app: kube-dns
   # Who may reach the management port: a list of NetworkPolicyPeer. Leave it empty: that port asks nobody for a token,
-  # and whoever reaches it can delete backups. Some networks count the API server on another node (pods/proxy) or a
+  # and a caller can delete rollback data. Some networks count the API server on another node (pods/proxy) or a
   # Prometheus as such; then name exactly that address.
   managementFrom: []
 
@@ -173,17 +119,14 @@ edge:
     apiVersion: gateway.networking.k8s.io/v1
     gateway: ""
     gatewayNamespace: ""
-    # Names of its listeners for gRPC and REST; a name that is empty gets no route.
+    # Name of its listener.
     grpcListener: ""
-    restListener: ""
   ingress:
     className: nginx
     # What makes the controller pass TLS on by SNI; these are of ingress-nginx, started with --enable-ssl-passthrough.
     annotations:
       nginx.ingress.kubernetes.io/ssl-passthrough: "true"
       nginx.ingress.kubernetes.io/backend-protocol: GRPCS
-    # Passing on knows one port for each name: a second name for REST, which the certificate must hold. Empty: no REST.
-    restHostName: ""
   loadBalancer:
     # May name the values: {"external-dns.alpha.kubernetes.io/hostname": "{{ .Values.cluster.hostName }}"}.
     annotations: {}
@@ -194,7 +137,6 @@ edge:
   nodePort:
     # 0: the cluster chooses.
     grpc: 0
-    rest: 0
 
 monitoring:
   serviceMonitor:
@@ -203,17 +145,8 @@ monitoring:
     interval: 30s
     labels: {}
 
-# RollingUpdate: Kubernetes replaces brokers one by one, each once the one before is ready. OnDelete: whoever runs this
-# does it, for the engine knows better than the kubelet when it is whole.
+# RollingUpdate: Kubernetes replaces the pod after a change. OnDelete: a change waits until the pod is deleted.
 updateStrategy: RollingUpdate
-
-exporters:
-  # Variables of the engine for exporters: {"ZEEBE_BROKER_EXPORTERS_OWN_JARPATH": "/exporters/own.jar"}.
-  environment: {}
-  # Source of a volume with their jars (a Kubernetes volume without its name), mounted read-only at /exporters.
-  volume: {}
-  # Where they may connect to: a list of NetworkPolicyEgressRule, each port with its protocol.
-  egress: []
 
 namespace:
   # Make the Namespace as well, with Pod Security "restricted". Not for `helm install`, which needs the namespace first:

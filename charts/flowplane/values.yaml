@@ -66,14 +66,14 @@ region:
   # The first region: by default the Kubernetes cluster that we run in. More are added on the operator site.
   slug: ""
   name: ""
-  # Its engines are <cluster id>.<domain>; those names have to lead to its edge, on these ports.
+  # Its engines are <cluster id>.<domain>; those names have to lead to its edge, on this port.
   domain: ""
   edgePort: 443
-  # null: the edge does not lead to engines' REST.
+  # Without effect; still accepted.
   edgeRestPort: null
   # What one pod of ours asks of a region's API server within a second, at most.
   requestsPerSecond: 50
-  # Image of the engines, without a tag. It has no default, and without one no engine is started here.
+  # Repository of the engine's image (engine/Containerfile), for all regions. Its tags are the releases.
   engineImage: ""
   # Values of charts/engine-cluster for this region: scheduling, storage, edge, networkPolicy.
   values: {}

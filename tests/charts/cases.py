@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import difflib
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -18,13 +19,12 @@ from provisioning.backends.kubernetes.charts import Charts, Wish
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.catalogue import CHANNELS, PLAN_TYPES, PlanTypeEntry
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
-from tests.charts.volumes import CHART, SCRIPTS
 
+CHART = Path(__file__).parents[2] / "charts" / "engine-cluster"
 GOLDEN = Path(__file__).with_name("golden")
 PLANS = GOLDEN / "plans"
 CLUSTER_ID = "0c0ffee0-0000-4000-8000-000000000001"
 NAMESPACE = f"fp-{CLUSTER_ID}"
-# Whatever engine it may be one day.
 IMAGE = "registry.example/engine"
 Object = dict[str, Any]
 Values = dict[str, Any]
@@ -34,9 +34,9 @@ TRIAL: Values = {
     "cluster": {
         "id": CLUSTER_ID,
         "hostName": f"{CLUSTER_ID}.region.example",
-        "audience": "0c0ffee0.zeebe",
+        "audience": "0c0ffee0/1",
     },
-    "release": {"version": "1.0.0", "servesRest": False},
+    "release": {"version": "1.0.0"},
     "image": {"repository": IMAGE},
     "tls": {
         "certificate": "-----BEGIN CERTIFICATE-----\nc2VlbQ==\n-----END CERTIFICATE-----\n",
@@ -69,21 +69,11 @@ STORE = {
     "secretKey": "secret",
     "network": {"cidr": "198.51.100.7/32", "port": 9000},
 }
-SIZE_OF_THREE = {
-    "brokers": 3,
-    "partitions": 3,
-    "replicationFactor": 3,
-    "memoryMiB": 1024,
-    "heapMiB": 320,
-    "diskMiB": 2048,
-    "cpuMillis": 1000,
-}
-TRIO = trial(
-    release={"version": "1.0.1", "servesRest": True},
-    size=SIZE_OF_THREE,
+MANAGED = trial(
+    release={"version": "1.0.1"},
+    size={"memoryMiB": 1024, "diskMiB": 2048, "cpuMillis": 1000},
     backupStore=STORE,
     scheduling={
-        "antiAffinity": "required",
         "nodeSelector": {"flowplane.dev/engines": "true"},
         "tolerations": [{"key": "flowplane.dev/engines", "operator": "Exists", "effect": "NoSchedule"}],
         "priorityClassName": "engines",
@@ -92,7 +82,7 @@ TRIO = trial(
     updateStrategy="OnDelete",
     digest="0123456789abcdef",
     dataEpoch="2",
-    mayBeginEmptyFrom=2,
+    restoreFrom="another-cluster/1790000000",
     managedBy="flowplane",
     namespace={
         "create": True,
@@ -101,110 +91,36 @@ TRIO = trial(
     },
     card={"organization": "org", "cluster_name": 'Orders: "north" & <south>'},
 )
-GATEWAYS = merged(TRIO, {"gateway": {"mode": "standalone"}, "scheduling": {"antiAffinity": "preferred"}})
+ROUTE = {"gateway": "edge", "gatewayNamespace": "flowplane-edge", "grpcListener": "grpc"}
+BALANCER = {
+    "annotations": {"balancer.example/host": "{{ .Values.cluster.hostName }}"},
+    "className": "example.org/balancer",
+    "sourceRanges": ["203.0.113.0/24"],
+    "trafficPolicy": "Local",
+}
+SCRAPER = [{"namespaceSelector": {}, "podSelector": {"matchLabels": {"app": "prometheus"}}}]
 
-# Kept whole.
-WHOLE = {"three-brokers": TRIO}
-# Of these, only the lines that are not as without (the first of each pair) are kept.
-CLOSE: dict[str, tuple[Values, Values]] = {"standalone-gateway": (TRIO, GATEWAYS)}
-# Of these, only the objects that are not as without (the first of each pair) are kept.
-REST = trial(release={"version": "1.0.1", "servesRest": True})
-PARTS: dict[str, tuple[Values, Values]] = {
-    "suspended": (TRIO, merged(TRIO, {"replicas": 0})),
-    "shrinking": (TRIO, merged(TRIO, {"replicas": 4})),
-    "edge-tls-route": (
-        REST,
-        merged(
-            REST,
-            {
-                "edge": {
-                    "kind": "tlsRoute",
-                    "tlsRoute": {
-                        "gateway": "edge",
-                        "gatewayNamespace": "flowplane-edge",
-                        "grpcListener": "grpc",
-                        "restListener": "rest",
-                    },
-                }
-            },
-        ),
+# Of these, only the lines that differ from TRIAL's output are kept.
+VARIANTS: dict[str, Values] = {
+    "suspended": trial(replicas=0),
+    "retained": trial(storage={"retained": {"claims": 3, "mebibytes": 13824}}),
+    "edge-tls-route": trial(edge={"kind": "tlsRoute", "tlsRoute": ROUTE}),
+    "edge-ingress": trial(edge={"kind": "ingress"}),
+    "edge-load-balancer": trial(edge={"kind": "loadBalancer", "loadBalancer": BALANCER}),
+    "edge-node-port": trial(edge={"kind": "nodePort", "nodePort": {"grpc": 30500}}),
+    "observed": trial(
+        networkPolicy={"managementFrom": SCRAPER},
+        monitoring={"serviceMonitor": {"enabled": True, "labels": {"release": "monitoring"}}},
+        image={"digest": "sha256:" + "ab" * 32, "pullSecrets": ["registry"], "pullPolicy": "Always"},
     ),
-    "edge-ingress": (
-        REST,
-        merged(REST, {"edge": {"kind": "ingress", "ingress": {"restHostName": "rest.region.example"}}}),
-    ),
-    "edge-load-balancer": (
-        REST,
-        merged(
-            REST,
-            {
-                "edge": {
-                    "kind": "loadBalancer",
-                    "loadBalancer": {
-                        "annotations": {"balancer.example/host": "{{ .Values.cluster.hostName }}"},
-                        "className": "example.org/balancer",
-                        "sourceRanges": ["203.0.113.0/24"],
-                        "trafficPolicy": "Local",
-                    },
-                }
-            },
-        ),
-    ),
-    "edge-node-port": (REST, merged(REST, {"edge": {"kind": "nodePort", "nodePort": {"grpc": 30500}}})),
-    "jobs": (
-        TRIO,
-        merged(
-            TRIO,
-            {
-                "restore": {
-                    "enabled": True,
-                    "dataEpoch": "3",
-                    "brokers": [0, 2],
-                    "backup": 1790000000,
-                    "basePath": "another-cluster",
-                    "release": "1.0.0",
-                    "mebibytes": 120,
-                },
-                "letGo": {"enabled": True, "brokers": [1]},
-                "beginAnew": {"enabled": True, "brokers": [1]},
-            },
-        ),
-    ),
-    "observed": (
-        TRIO,
-        merged(
-            TRIO,
-            {
-                "networkPolicy": {
-                    "managementFrom": [{"namespaceSelector": {}, "podSelector": {"matchLabels": {"app": "prometheus"}}}]
-                },
-                "monitoring": {"serviceMonitor": {"enabled": True, "labels": {"release": "monitoring"}}},
-                "exporters": {
-                    "environment": {"ZEEBE_BROKER_EXPORTERS_OWN_JARPATH": "/exporters/own.jar"},
-                    "volume": {"configMap": {"name": "own-exporter"}},
-                    "egress": [
-                        {
-                            "to": [{"ipBlock": {"cidr": "198.51.100.8/32"}}],
-                            "ports": [{"port": 5432, "protocol": "TCP"}],
-                        }
-                    ],
-                },
-                "image": {"digest": "sha256:" + "ab" * 32, "pullSecrets": ["registry"], "pullPolicy": "Always"},
-            },
-        ),
-    ),
-    "by-hand": (
-        TRIAL,
-        trial(
-            tls={"existingSecret": "my-tls", "certificate": "", "key": ""},
-            tokenKeys={"existingConfigMap": "my-keys", "jwks": ""},
-            backupStore={**STORE, "existingSecret": "my-store", "accessKey": "", "secretKey": ""},
-            networkPolicy={"enabled": False},
-            scheduling={"antiAffinity": "none"},
-        ),
+    "by-hand": trial(
+        tls={"existingSecret": "my-tls", "certificate": "", "key": ""},
+        tokenKeys={"existingConfigMap": "my-keys", "jwks": ""},
+        backupStore={**STORE, "existingSecret": "my-store", "basePath": "mine", "pathStyle": False},
+        networkPolicy={"enabled": False},
     ),
 }
-ALL: dict[str, Values] = {"trial": TRIAL} | WHOLE | {name: values for name, (_, values) in (CLOSE | PARTS).items()}
+ALL: dict[str, Values] = {"trial": TRIAL, "managed": MANAGED} | VARIANTS
 
 
 def run_helm(helm: str, *arguments: str, values: Values | None = None) -> subprocess.CompletedProcess[str]:
@@ -222,6 +138,14 @@ def render(
     done = run_helm(helm, "template", release, str(chart), "--namespace", namespace, values=values)
     assert done.returncode == 0, done.stderr
     return [found for found in yaml.safe_load_all(done.stdout) if found]
+
+
+def find_warned(helm: str, chart: Path, values: Values) -> list[str]:
+    """Return the values that Helm's notes name as without effect."""
+    done = run_helm(helm, "install", "--dry-run=client", "notes", str(chart), values=values)
+    assert done.returncode == 0, done.stderr
+    warning = re.search(r"^WARNING: without effect.*: (.*)\.$", done.stdout, re.MULTILINE)
+    return warning[1].split(", ") if warning else []
 
 
 def one(objects: list[Object], kind: str, name: str) -> Object:
@@ -247,7 +171,6 @@ def of_plan(helm: str, entry: PlanTypeEntry) -> list[Object]:
         ),
         audience="",
         host_name="",
-        gateway=entry.gateway,
     )
     region = KubernetesSettings("north", None, CHART, Path("ca.pem"), Path("ca.key"), helm, IMAGE)
     return [dict(found) for found in Charts(region).kinds(Wish(desired, entry.brokers))]
@@ -264,27 +187,18 @@ def require_kept(texts: Iterable[tuple[Path, str]], writer: str) -> None:
 
 def golden_texts(helm: str) -> Iterator[tuple[Path, str]]:
     """Yield each kept output: its file and what belongs into it."""
-    for name, values in WHOLE.items():
-        yield GOLDEN / f"{name}.yaml", to_text(render(helm, values))
-    for name, (without, values) in CLOSE.items():
-        yield GOLDEN / f"{name}.diff", to_difference(render(helm, without), render(helm, values))
-    for name, (without, values) in PARTS.items():
-        plain = render(helm, without)
-        changed = [found for found in render(helm, values) if found not in plain]
-        yield GOLDEN / f"{name}.yaml", to_text(changed)
-    first, *others = PLAN_TYPES
+    yield GOLDEN / "managed.yaml", to_text(render(helm, MANAGED))
+    plain = render(helm, TRIAL)
+    for name, values in VARIANTS.items():
+        yield GOLDEN / f"{name}.diff", to_difference(plain, render(helm, values))
+    first, *others = (entry for entry in PLAN_TYPES if entry.brokers == entry.partitions == 1)
     for entry in others:
         yield PLANS / f"{entry.slug}.diff", to_difference(of_plan(helm, first), of_plan(helm, entry))
     yield PLANS / f"{first.slug}.yaml", to_text(of_plan(helm, first))
 
 
 def to_text(objects: list[Object]) -> str:
-    """Return objects as text for people. The scripts stand elsewhere already."""
-    for found in objects:
-        if found["kind"] == "ConfigMap" and found["metadata"]["name"] == "engine-files":
-            for name in found["data"]:
-                assert found["data"][name] == (SCRIPTS / name).read_text()
-                found["data"][name] = f"(files/{name})"
+    """Return objects as text for people."""
     return yaml.safe_dump_all(objects, sort_keys=False, width=120, allow_unicode=True)
 
 

@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 import shutil
-from pathlib import Path
+from collections.abc import Iterator
 
 import pytest
 
-from tests.charts.volumes import Volume
-
-
-@pytest.fixture
-def volume(tmp_path: Path) -> Volume:
-    """An empty volume of a broker."""
-    return Volume(tmp_path)
+from tests.charts.installations import Installation, prepared
+from tests.kubernetes import Kubernetes
+from tests.provisioning.backends.tokens import Issuer
 
 
 @pytest.fixture(scope="session")
@@ -23,3 +19,12 @@ def helm() -> str:
     if path is None:
         pytest.fail("There is no helm on PATH. `make test-kubernetes` brings one, for these tests too.", pytrace=False)
     return path
+
+
+@pytest.fixture(scope="package")
+def tenant(kubernetes: Kubernetes, helm: str) -> Iterator[Installation]:
+    """An engine that Helm installed on the real node. Tests share it, and leave it serving."""
+    with prepared(kubernetes, helm, Issuer()) as installation:
+        installation.set()
+        installation.wait()
+        yield installation

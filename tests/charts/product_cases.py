@@ -26,7 +26,7 @@ COMMON: Values = {
     "image": {"repository": "localhost/flowplane", "tag": "dev"},
     "addresses": {"public": "https://flowplane.example", "api": "https://api.flowplane.example:8443"},
     "mail": {"from": "flowplane@flowplane.example"},
-    "region": {"slug": "north", "name": "North", "domain": "north.example"},
+    "region": {"slug": "north", "name": "North", "domain": "north.example", "engineImage": cases.IMAGE},
     "networkPolicy": {
         "webFrom": INGRESS,
         "mail": {"peers": host("198.51.100.25")},

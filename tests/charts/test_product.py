@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.charts.cases import Object, Values, one, require_kept, run_helm
+from tests.charts.cases import Object, Values, find_warned, one, require_kept, run_helm
 from tests.charts.product_cases import (
     ALL,
     CHART,
@@ -301,11 +301,12 @@ def test_selectors_find_their_pods(objects: list[Object]) -> None:
 
 # What the Kubernetes backend asks for, by hand from its calls: a right that it gets and does not use shows up here.
 READ_BY_WATCH = {
-    "namespaces", "pods", "persistentvolumeclaims", "jobs", "serviceaccounts", "resourcequotas", "limitranges",
-    "networkpolicies", "secrets", "configmaps", "services", "poddisruptionbudgets", "statefulsets", "deployments",
+    "namespaces", "pods", "persistentvolumeclaims", "serviceaccounts", "resourcequotas", "limitranges",
+    "networkpolicies", "secrets", "configmaps", "services", "statefulsets",
 }  # fmt: skip
-APPLIED = READ_BY_WATCH - {"namespaces", "pods", "persistentvolumeclaims", "jobs"}
-REPLACED = {"resourcequotas", "limitranges", "networkpolicies", "poddisruptionbudgets"}
+APPLIED = READ_BY_WATCH - {"namespaces", "pods", "persistentvolumeclaims"}
+REPLACED = {"resourcequotas", "limitranges", "networkpolicies"}
+OF_FORMER_ENGINES = {"deployments", "jobs", "poddisruptionbudgets"}
 USED = {
     **{key: {"list", "create", "patch", "delete"} for key in APPLIED},
     **{key: {"list", "create", "patch", "update", "delete"} for key in REPLACED},
@@ -313,11 +314,11 @@ USED = {
     "configmaps": {"get", "list", "create", "patch", "delete"},
     "secrets": {"get", "list", "create", "patch", "delete"},
     "statefulsets": {"get", "list", "create", "patch", "delete"},
-    "persistentvolumeclaims": {"list", "create", "patch", "delete"},
+    "persistentvolumeclaims": {"list", "delete"},
     "pods": {"list", "delete"},
     "pods/proxy": {"get", "create"},
     "events": {"list"},
-    "jobs": {"list", "create", "delete"},
+    **{key: {"list", "delete"} for key in OF_FORMER_ENGINES},
 }
 
 
@@ -444,6 +445,8 @@ REFUSED: list[tuple[Values, str]] = [
     ({"region": {"slug": ""}}, "region.slug: has to be set."),
     ({"region": {"slug": "North Pole"}}, "/region/slug"),
     ({"region": {"domain": ""}}, "region.domain: has to be set."),
+    ({"region": {"engineImage": ""}}, "region.engineImage: has to be set"),
+    ({"region": {"engineImage": "camunda/zeebe"}}, "the former default camunda/zeebe does not count"),
     ({"web": {"replicas": 0}}, "/web/replicas"),
     ({"watch": {"replicas": 2}}, "replicas"),
     ({"worker": {"memoryMiB": 16}}, "/worker/memoryMiB"),
@@ -490,5 +493,7 @@ def test_values_files_are_yaml_that_says_everything() -> None:
 
 def test_values_without_effect_are_accepted(helm: str) -> None:
     """Guarantee: whoever has given them to an earlier chart need not change anything."""
-    idle = {"offering": "commercial", "secrets": {"withLicense": True}}
+    idle = {"offering": "commercial", "secrets": {"withLicense": True}, "region": {"edgeRestPort": 8443}}
     assert render(helm, external(**idle)) == render(helm, EXTERNAL)
+    assert find_warned(helm, CHART, external(**idle)) == ["offering", "secrets.withLicense", "region.edgeRestPort"]
+    assert find_warned(helm, CHART, EXTERNAL) == []

@@ -167,10 +167,10 @@ def test_others_may_nothing(installed: Kubernetes, name: str) -> None:
 
 
 def test_an_engine_is_applied_changed_and_removed(engine: Account, helm: str) -> None:
-    objects = [found for found in cases.render(helm, cases.TRIO) if found["kind"] != "Namespace"]
+    objects = [found for found in cases.render(helm, cases.MANAGED) if found["kind"] != "Namespace"]
     for _ in range(2):
         engine.apply(ENGINE, *objects)
-    engine.kubectl("patch", "statefulset", "broker", "-n", ENGINE, "--type=merge", "-p", '{"spec":{"replicas":0}}')
+    engine.kubectl("patch", "statefulset", "engine", "-n", ENGINE, "--type=merge", "-p", '{"spec":{"replicas":0}}')
     raised = '{"metadata":{"annotations":{"flowplane.dev/epoch":"7"}}}'
     engine.kubectl("patch", "namespace", ENGINE, "--type=merge", "-p", raised)
     for kind in ("pods", "persistentvolumeclaims", "jobs", "events", "secrets"):

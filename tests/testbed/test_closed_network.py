@@ -21,8 +21,8 @@ ELSEWHERE = (
 )
 
 
-def way_to(address: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(["ip", "route", "get", address], check=False, capture_output=True, text=True)
+def way_to(address: str, *origin: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(["ip", "route", "get", address, *origin], check=False, capture_output=True, text=True)
 
 
 @pytest.mark.parametrize("address", ELSEWHERE)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import socket
 import urllib.request
 from collections.abc import Iterator
 
@@ -9,9 +11,9 @@ import pytest
 
 from tests.kubernetes import Kubernetes, Namespace, Refused, eventually
 from tests.testbed import objects
+from tests.testbed.test_closed_network import ELSEWHERE, way_to
 
-# Wants the tier `node`: `make test-kubernetes-long` brings it.
-pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos]
+pytestmark = pytest.mark.kubernetes
 NAME = "testbed-site"
 FETCH = ("curl", "--silent", "--fail", "--max-time", "2")
 
@@ -62,6 +64,17 @@ def test_a_program_in_the_testbed_reaches_services_by_name(site: Namespace) -> N
             return False
 
     assert eventually(answer)
+
+
+def test_no_packet_of_a_pod_leaves_it(site: Namespace) -> None:
+    """A pod's only link ends at the node, whose kernel is asked where it would forward a packet. None is sent."""
+    client, server = (site.get("pod", name)["status"]["podIP"] for name in ("client", "web-0"))
+    links = json.loads(site.in_pod("client", "ip", "-json", "link", "show", "up"))
+    (peer,) = (link["link_index"] for link in links if link.get("ifname", "lo") != "lo")
+    from_pod = ("from", client, "iif", socket.if_indextoname(peer))
+    assert way_to(server, *from_pod).returncode == 0
+    for address in ELSEWHERE:
+        assert "Network is unreachable" in way_to(address, *from_pod).stderr, address
 
 
 def test_a_volume_is_kept_when_its_pod_is_replaced(site: Namespace) -> None:

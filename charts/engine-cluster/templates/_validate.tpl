@@ -1,23 +1,16 @@
 {{/* What a schema cannot say: how values fit each other. Each refusal is a sentence that names what would help. */}}
 {{- define "engine-cluster.validate" -}}
+{{- include "engine-cluster.protectFormerEngine" . -}}
 {{- if not .Values.image.repository -}}
-{{- fail "image.repository: is needed, and has no default. For a cluster that runs already, give the repository that its pods name now." -}}
+{{- fail "image.repository: is needed, and has no default. The chart's README.md says how to build the engine's image." -}}
 {{- end -}}
-{{- if and .Values.restore.enabled (not (hasPrefix "1." .Values.release.version)) -}}
-{{- fail (printf "restore: this chart restores releases 1.x only, and release.version is %s. What the cluster's volumes hold stays as it is." .Values.release.version) -}}
+{{- range $name := list "brokers" "partitions" "replicationFactor" -}}
+{{- if gt (int (get $.Values.size $name)) 1 -}}
+{{- fail (printf "size.%s: must be 1. Several nodes or partitions are not available yet." $name) -}}
 {{- end -}}
-{{- $size := .Values.size -}}
-{{- if gt (int $size.replicationFactor) (int $size.brokers) -}}
-{{- fail (printf "size.replicationFactor is %d, and size.brokers only %d: each copy of a partition needs a broker of its own." (int $size.replicationFactor) (int $size.brokers)) -}}
 {{- end -}}
-{{- if gt (add (int64 $size.heapMiB) 320) (int64 $size.memoryMiB) -}}
-{{- fail (printf "size.memoryMiB is %d: the engine needs 320 MiB besides its heap of %d." (int64 $size.memoryMiB) (int64 $size.heapMiB)) -}}
-{{- end -}}
-{{- if gt (add (int64 .Values.gateway.heapMiB) 256) (int64 .Values.gateway.memoryMiB) -}}
-{{- fail (printf "gateway.memoryMiB is %d: a gateway needs 256 MiB besides its heap of %d." (int64 .Values.gateway.memoryMiB) (int64 .Values.gateway.heapMiB)) -}}
-{{- end -}}
-{{- if gt (add (int64 .Values.restore.heapMiB) 256) (int64 .Values.restore.memoryMiB) -}}
-{{- fail (printf "restore.memoryMiB is %d: the restore program needs 256 MiB besides its heap of %d." (int64 .Values.restore.memoryMiB) (int64 .Values.restore.heapMiB)) -}}
+{{- if gt (int .Values.replicas) 1 -}}
+{{- fail "replicas: must be 0 or 1. A second pod would be a separate engine behind the same address." -}}
 {{- end -}}
 {{- if not (or .Values.tls.existingSecret (and .Values.tls.certificate .Values.tls.key)) -}}
 {{- fail "tls: give existingSecret, or certificate and key. Tokens must not travel in clear." -}}
@@ -43,16 +36,11 @@
 {{- fail "backupStore: give existingSecret, or accessKey and secretKey." -}}
 {{- end -}}
 {{- if and .Values.networkPolicy.enabled (not .Values.backupStore.network.cidr) -}}
-{{- fail "backupStore.network.cidr: is needed, or no broker can reach the store (such as 198.51.100.7/32)." -}}
+{{- fail "backupStore.network.cidr: is needed, or the engine cannot reach the store (such as 198.51.100.7/32)." -}}
 {{- end -}}
 {{- end -}}
-{{- if .Values.restore.enabled -}}
-{{- if not .Values.backupStore.enabled -}}
-{{- fail "restore: needs backupStore, where the backup is." -}}
-{{- end -}}
-{{- if lt (int64 .Values.restore.backup) 1 -}}
-{{- fail "restore.backup: name the backup's number." -}}
-{{- end -}}
+{{- if and .Values.restoreFrom (eq .Values.dataEpoch "0") -}}
+{{- fail "restoreFrom: raise dataEpoch with it. Epoch 0 is the cluster's own data, so nothing would be restored." -}}
 {{- end -}}
 {{- if eq .Values.edge.kind "tlsRoute" -}}
 {{- if not (and .Values.edge.tlsRoute.gateway .Values.edge.tlsRoute.grpcListener) -}}
@@ -60,6 +48,6 @@
 {{- end -}}
 {{- end -}}
 {{- if and .Values.monitoring.serviceMonitor.enabled .Values.networkPolicy.enabled (not .Values.networkPolicy.managementFrom) -}}
-{{- fail "monitoring.serviceMonitor: nobody may reach the management port. Name the scraper's pods in networkPolicy.managementFrom, or leave this off; whoever reaches that port can also delete backups." -}}
+{{- fail "monitoring.serviceMonitor: nobody may reach the management port. Name the scraper's pods in networkPolicy.managementFrom, or leave this off; that port has no authentication." -}}
 {{- end -}}
 {{- end }}

@@ -1,17 +1,12 @@
-{{- $root := . -}}
 {{- if eq .Values.edge.kind "tlsRoute" }}
-{{- $route := .Values.edge.tlsRoute -}}
-{{- range $name, $port := dict "grpc" 26500 "rest" 8080 }}
-{{- $listener := ternary $route.grpcListener $route.restListener (eq $name "grpc") }}
-{{- if and $listener (or (eq $name "grpc") (include "engine-cluster.offersRest" $root)) }}
----
+{{- $route := .Values.edge.tlsRoute }}
 apiVersion: {{ $route.apiVersion }}
 kind: TLSRoute
 metadata:
-  name: {{ $name }}
-  namespace: {{ $root.Release.Namespace }}
+  name: grpc
+  namespace: {{ .Release.Namespace }}
   labels:
-    {{- include "engine-cluster.labels" (dict "root" $root "component" "edge") | nindent 4 }}
+    {{- include "engine-cluster.labels" (dict "root" . "component" "edge") | nindent 4 }}
 spec:
   parentRefs:
     - group: gateway.networking.k8s.io
@@ -20,39 +15,34 @@ spec:
       {{- with $route.gatewayNamespace }}
       namespace: {{ . | quote }}
       {{- end }}
-      sectionName: {{ $listener | quote }}
+      sectionName: {{ $route.grpcListener | quote }}
   hostnames:
-    - {{ $root.Values.cluster.hostName | quote }}
+    - {{ .Values.cluster.hostName | quote }}
   rules:
     - backendRefs:
         - group: ""
           kind: Service
           name: gateway
-          port: {{ $port }}
+          port: 26500
           weight: 1
-{{- end }}
-{{- end }}
 {{- else if eq .Values.edge.kind "ingress" }}
-{{- $ingress := .Values.edge.ingress -}}
-{{- range $name, $host := dict "grpc" .Values.cluster.hostName "rest" $ingress.restHostName }}
-{{- if and $host (or (eq $name "grpc") (include "engine-cluster.offersRest" $root)) }}
----
+{{- $ingress := .Values.edge.ingress }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
-  name: {{ $name }}
-  namespace: {{ $root.Release.Namespace }}
+  name: grpc
+  namespace: {{ .Release.Namespace }}
   labels:
-    {{- include "engine-cluster.labels" (dict "root" $root "component" "edge") | nindent 4 }}
+    {{- include "engine-cluster.labels" (dict "root" . "component" "edge") | nindent 4 }}
   annotations:
     {{- toYaml $ingress.annotations | nindent 4 }}
 spec:
   ingressClassName: {{ $ingress.className | quote }}
   tls:
     - hosts:
-        - {{ $host | quote }}
+        - {{ .Values.cluster.hostName | quote }}
   rules:
-    - host: {{ $host | quote }}
+    - host: {{ .Values.cluster.hostName | quote }}
       http:
         paths:
           - path: /
@@ -61,7 +51,5 @@ spec:
               service:
                 name: gateway
                 port:
-                  name: {{ $name }}
-{{- end }}
-{{- end }}
+                  name: grpc
 {{- end }}

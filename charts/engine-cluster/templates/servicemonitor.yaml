@@ -2,7 +2,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: brokers
+  name: engines
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "engine-cluster.labels" (dict "root" . "component" "monitoring") | nindent 4 }}
@@ -12,9 +12,9 @@ metadata:
 spec:
   selector:
     matchLabels:
-      {{- include "engine-cluster.selector" (dict "root" . "component" "broker") | nindent 6 }}
+      {{- include "engine-cluster.selector" . | nindent 6 }}
   endpoints:
     - port: management
-      path: /actuator/prometheus
+      path: /metrics
       interval: {{ .Values.monitoring.serviceMonitor.interval }}
 {{- end }}

@@ -1,37 +1,25 @@
 {{- $edge := .Values.edge -}}
-# Brokers call each other by the names this gives them, before they are ready: they get ready by finding each other.
+# The pod's own name, and where metrics are scraped: also while the engine is not ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: brokers
+  name: engines
   namespace: {{ .Release.Namespace }}
   labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "broker") | nindent 4 }}
+    {{- include "engine-cluster.labels" (dict "root" . "component" "engine") | nindent 4 }}
 spec:
   type: ClusterIP
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    {{- include "engine-cluster.selector" (dict "root" . "component" "broker") | nindent 4 }}
+    {{- include "engine-cluster.selector" . | nindent 4 }}
   ports:
-    - name: command
-      port: 26501
-      protocol: TCP
-      targetPort: command
-    - name: internal
-      port: 26502
-      protocol: TCP
-      targetPort: internal
-    - name: membership
-      port: 26502
-      protocol: UDP
-      targetPort: membership
     - name: management
       port: 9600
       protocol: TCP
       targetPort: management
 ---
-# Where clients go: whichever pods are ready.
+# Clients connect here.
 apiVersion: v1
 kind: Service
 metadata:
@@ -64,7 +52,7 @@ spec:
   type: ClusterIP
   {{- end }}
   selector:
-    {{- include "engine-cluster.selector" (dict "root" . "component" (include "engine-cluster.entrance" .)) | nindent 4 }}
+    {{- include "engine-cluster.selector" . | nindent 4 }}
   ports:
     - name: grpc
       port: 26500
@@ -73,12 +61,3 @@ spec:
       {{- if and (eq $edge.kind "nodePort") $edge.nodePort.grpc }}
       nodePort: {{ int $edge.nodePort.grpc }}
       {{- end }}
-    {{- if include "engine-cluster.offersRest" . }}
-    - name: rest
-      port: 8080
-      protocol: TCP
-      targetPort: rest
-      {{- if and (eq $edge.kind "nodePort") $edge.nodePort.rest }}
-      nodePort: {{ int $edge.nodePort.rest }}
-      {{- end }}
-    {{- end }}

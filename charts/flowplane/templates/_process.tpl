@@ -49,13 +49,8 @@ env:
   {{- end }}
   - {name: FLOWPLANE_CA_CERT_FILE, value: {{ $folder }}/authority.crt}
   - {name: FLOWPLANE_CA_KEY_FILE, value: {{ $folder }}/authority.key}
-  {{- with $values.region.engineImage }}
-  - {name: FLOWPLANE_ENGINE_IMAGE, value: {{ quote . }}}
-  {{- end }}
+  - {name: FLOWPLANE_ENGINE_IMAGE, value: {{ $values.region.engineImage | quote }}}
   - {name: FLOWPLANE_EDGE_PORT, value: {{ int $values.region.edgePort | quote }}}
-  {{- if not (kindIs "invalid" $values.region.edgeRestPort) }}
-  - {name: FLOWPLANE_EDGE_REST_PORT, value: {{ int $values.region.edgeRestPort | quote }}}
-  {{- end }}
   {{- if or $isEngineer (eq .component "watch") }}
   - {name: FLOWPLANE_REGION_VALUES_DIR, value: {{ $folder }}/regions}
   {{- end }}

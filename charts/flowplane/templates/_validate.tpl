@@ -11,6 +11,9 @@
 {{- fail (printf "%s: has to be set." $name) -}}
 {{- end -}}
 {{- end -}}
+{{- if regexMatch "^$|(^|/)camunda/zeebe$" .Values.region.engineImage -}}
+{{- fail "region.engineImage: has to be set, and the former default camunda/zeebe does not count. Build engine/Containerfile and name its repository; see docs/kubernetes.md." -}}
+{{- end -}}
 {{- if .Values.backupStore.enabled -}}
 {{- range $name := list "endpoint" "bucket" -}}
 {{- if not (get $.Values.backupStore $name) -}}

@@ -85,7 +85,6 @@ rules:
 - apiGroups:
   - ''
   resources:
-  - persistentvolumeclaims
   - serviceaccounts
   - services
   verbs:
@@ -108,6 +107,7 @@ rules:
   - ''
   resources:
   - pods
+  - persistentvolumeclaims
   verbs:
   - list
   - delete
@@ -135,33 +135,6 @@ rules:
   - patch
   - delete
 - apiGroups:
-  - apps
-  resources:
-  - deployments
-  verbs:
-  - list
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - batch
-  resources:
-  - jobs
-  verbs:
-  - list
-  - create
-  - delete
-- apiGroups:
-  - policy
-  resources:
-  - poddisruptionbudgets
-  verbs:
-  - list
-  - create
-  - patch
-  - update
-  - delete
-- apiGroups:
   - networking.k8s.io
   resources:
   - networkpolicies
@@ -170,6 +143,27 @@ rules:
   - create
   - patch
   - update
+  - delete
+- apiGroups:
+  - apps
+  resources:
+  - deployments
+  verbs:
+  - list
+  - delete
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - list
+  - delete
+- apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
+  verbs:
+  - list
   - delete
 - apiGroups:
   - networking.k8s.io
@@ -210,21 +204,6 @@ rules:
   - apps
   resources:
   - statefulsets
-  - deployments
-  verbs:
-  - list
-  - watch
-- apiGroups:
-  - batch
-  resources:
-  - jobs
-  verbs:
-  - list
-  - watch
-- apiGroups:
-  - policy
-  resources:
-  - poddisruptionbudgets
   verbs:
   - list
   - watch
@@ -363,10 +342,10 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
-        - name: FLOWPLANE_EDGE_REST_PORT
-          value: '8443'
         - name: FLOWPLANE_REGION_VALUES_DIR
           value: /etc/flowplane/regions
         - name: FLOWPLANE_BACKUP_S3_ENDPOINT
@@ -478,10 +457,10 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
-        - name: FLOWPLANE_EDGE_REST_PORT
-          value: '8443'
         - name: FLOWPLANE_REGION_VALUES_DIR
           value: /etc/flowplane/regions
         - name: FLOWPLANE_BACKUP_S3_ENDPOINT
@@ -716,10 +695,10 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
-        - name: FLOWPLANE_EDGE_REST_PORT
-          value: '8443'
         - name: FLOWPLANE_REGION_VALUES_DIR
           value: /etc/flowplane/regions
         - name: FLOWPLANE_BACKUP_S3_ENDPOINT
@@ -819,10 +798,10 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
-        - name: FLOWPLANE_EDGE_REST_PORT
-          value: '8443'
         - name: FLOWPLANE_REGION_VALUES_DIR
           value: /etc/flowplane/regions
         - name: FLOWPLANE_BACKUP_S3_ENDPOINT
@@ -1054,10 +1033,10 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
-        - name: FLOWPLANE_EDGE_REST_PORT
-          value: '8443'
         - name: FLOWPLANE_REGION_VALUES_DIR
           value: /etc/flowplane/regions
         - name: FLOWPLANE_PULSE_FILE
@@ -1145,10 +1124,10 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
-        - name: FLOWPLANE_EDGE_REST_PORT
-          value: '8443'
         - name: FLOWPLANE_REGION_VALUES_DIR
           value: /etc/flowplane/regions
         - name: FLOWPLANE_PULSE_FILE
@@ -1361,10 +1340,10 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
-        - name: FLOWPLANE_EDGE_REST_PORT
-          value: '8443'
         volumeMounts:
         - name: settings
           mountPath: /etc/flowplane
@@ -1457,10 +1436,10 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
-        - name: FLOWPLANE_EDGE_REST_PORT
-          value: '8443'
         ports:
         - name: http
           containerPort: 8000
@@ -1545,7 +1524,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: migration-419f443128
+  name: migration-80ee160a95
   namespace: flowplane
   labels:
     app.kubernetes.io/name: flowplane
@@ -1645,10 +1624,10 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
-        - name: FLOWPLANE_EDGE_REST_PORT
-          value: '8443'
         volumeMounts:
         - name: settings-owner
           mountPath: /etc/flowplane
@@ -1736,10 +1715,10 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
-        - name: FLOWPLANE_EDGE_REST_PORT
-          value: '8443'
         volumeMounts:
         - name: settings-system
           mountPath: /etc/flowplane

@@ -447,6 +447,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -546,6 +548,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -751,6 +755,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -838,6 +844,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -1040,6 +1048,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -1127,6 +1137,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -1325,6 +1337,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         volumeMounts:
@@ -1413,6 +1427,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         ports:
@@ -1497,7 +1513,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: migration-93f06c7af4
+  name: migration-bfb3e58632
   namespace: flowplane
   labels:
     app.kubernetes.io/name: flowplane
@@ -1587,6 +1603,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         volumeMounts:
@@ -1674,6 +1692,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         volumeMounts:

@@ -108,6 +108,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -212,6 +214,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -426,6 +430,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -518,6 +524,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -729,6 +737,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR
@@ -821,6 +831,8 @@ spec:
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
           value: /etc/flowplane/authority.key
+        - name: FLOWPLANE_ENGINE_IMAGE
+          value: registry.example/engine
         - name: FLOWPLANE_EDGE_PORT
           value: '443'
         - name: FLOWPLANE_REGION_VALUES_DIR

@@ -23,7 +23,6 @@ rules:
 - apiGroups:
   - ''
   resources:
-  - persistentvolumeclaims
   - serviceaccounts
   - services
   verbs:
@@ -46,6 +45,7 @@ rules:
   - ''
   resources:
   - pods
+  - persistentvolumeclaims
   verbs:
   - list
   - delete
@@ -73,33 +73,6 @@ rules:
   - patch
   - delete
 - apiGroups:
-  - apps
-  resources:
-  - deployments
-  verbs:
-  - list
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - batch
-  resources:
-  - jobs
-  verbs:
-  - list
-  - create
-  - delete
-- apiGroups:
-  - policy
-  resources:
-  - poddisruptionbudgets
-  verbs:
-  - list
-  - create
-  - patch
-  - update
-  - delete
-- apiGroups:
   - networking.k8s.io
   resources:
   - networkpolicies
@@ -108,6 +81,27 @@ rules:
   - create
   - patch
   - update
+  - delete
+- apiGroups:
+  - apps
+  resources:
+  - deployments
+  verbs:
+  - list
+  - delete
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - list
+  - delete
+- apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
+  verbs:
+  - list
   - delete
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -139,21 +133,6 @@ rules:
   - apps
   resources:
   - statefulsets
-  - deployments
-  verbs:
-  - list
-  - watch
-- apiGroups:
-  - batch
-  resources:
-  - jobs
-  verbs:
-  - list
-  - watch
-- apiGroups:
-  - policy
-  resources:
-  - poddisruptionbudgets
   verbs:
   - list
   - watch

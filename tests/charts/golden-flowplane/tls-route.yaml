@@ -36,7 +36,6 @@ rules:
 - apiGroups:
   - ''
   resources:
-  - persistentvolumeclaims
   - serviceaccounts
   - services
   verbs:
@@ -59,6 +58,7 @@ rules:
   - ''
   resources:
   - pods
+  - persistentvolumeclaims
   verbs:
   - list
   - delete
@@ -86,33 +86,6 @@ rules:
   - patch
   - delete
 - apiGroups:
-  - apps
-  resources:
-  - deployments
-  verbs:
-  - list
-  - create
-  - patch
-  - delete
-- apiGroups:
-  - batch
-  resources:
-  - jobs
-  verbs:
-  - list
-  - create
-  - delete
-- apiGroups:
-  - policy
-  resources:
-  - poddisruptionbudgets
-  verbs:
-  - list
-  - create
-  - patch
-  - update
-  - delete
-- apiGroups:
   - networking.k8s.io
   resources:
   - networkpolicies
@@ -121,6 +94,27 @@ rules:
   - create
   - patch
   - update
+  - delete
+- apiGroups:
+  - apps
+  resources:
+  - deployments
+  verbs:
+  - list
+  - delete
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - list
+  - delete
+- apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
+  verbs:
+  - list
   - delete
 - apiGroups:
   - gateway.networking.k8s.io
@@ -170,21 +164,6 @@ rules:
   - apps
   resources:
   - statefulsets
-  - deployments
-  verbs:
-  - list
-  - watch
-- apiGroups:
-  - batch
-  resources:
-  - jobs
-  verbs:
-  - list
-  - watch
-- apiGroups:
-  - policy
-  resources:
-  - poddisruptionbudgets
   verbs:
   - list
   - watch

@@ -37,67 +37,6 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: members
-  namespace: fp-0c0ffee0-0000-4000-8000-000000000001
-  labels:
-    app.kubernetes.io/name: engine-cluster
-    app.kubernetes.io/instance: orders
-    app.kubernetes.io/component: network
-    app.kubernetes.io/managed-by: flowplane
-    flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
-spec:
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: engine-cluster
-      flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
-    matchExpressions:
-    - key: app.kubernetes.io/component
-      operator: In
-      values:
-      - broker
-  policyTypes:
-  - Ingress
-  - Egress
-  ingress:
-  - from:
-    - podSelector:
-        matchLabels:
-          app.kubernetes.io/name: engine-cluster
-          flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
-        matchExpressions:
-        - key: app.kubernetes.io/component
-          operator: In
-          values:
-          - broker
-    ports:
-    - port: 26501
-      protocol: TCP
-    - port: 26502
-      protocol: TCP
-    - port: 26502
-      protocol: UDP
-  egress:
-  - to:
-    - podSelector:
-        matchLabels:
-          app.kubernetes.io/name: engine-cluster
-          flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
-        matchExpressions:
-        - key: app.kubernetes.io/component
-          operator: In
-          values:
-          - broker
-    ports:
-    - port: 26501
-      protocol: TCP
-    - port: 26502
-      protocol: TCP
-    - port: 26502
-      protocol: UDP
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
   name: clients
   namespace: fp-0c0ffee0-0000-4000-8000-000000000001
   labels:
@@ -110,7 +49,7 @@ spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: engine-cluster
-      app.kubernetes.io/component: broker
+      app.kubernetes.io/component: engine
       flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
   policyTypes:
   - Ingress
@@ -121,8 +60,6 @@ spec:
           kubernetes.io/metadata.name: flowplane-edge
     ports:
     - port: 26500
-      protocol: TCP
-    - port: 8080
       protocol: TCP
 ---
 apiVersion: networking.k8s.io/v1
@@ -169,13 +106,8 @@ spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: engine-cluster
+      app.kubernetes.io/component: engine
       flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
-    matchExpressions:
-    - key: app.kubernetes.io/component
-      operator: In
-      values:
-      - broker
-      - restore
   policyTypes:
   - Egress
   egress:
@@ -199,12 +131,12 @@ metadata:
     flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
 spec:
   hard:
-    pods: '6'
-    requests.cpu: 3300m
-    requests.memory: 4608Mi
-    limits.memory: 4608Mi
-    persistentvolumeclaims: '3'
-    requests.storage: 13824Mi
+    pods: '1'
+    requests.cpu: '1'
+    requests.memory: 1Gi
+    limits.memory: 1Gi
+    persistentvolumeclaims: '1'
+    requests.storage: 4608Mi
     services.loadbalancers: '0'
     services.nodeports: '0'
 ---
@@ -232,25 +164,6 @@ spec:
   - type: PersistentVolumeClaim
     max:
       storage: 4608Mi
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: broker
-  namespace: fp-0c0ffee0-0000-4000-8000-000000000001
-  labels:
-    app.kubernetes.io/name: engine-cluster
-    app.kubernetes.io/instance: orders
-    app.kubernetes.io/component: broker
-    app.kubernetes.io/managed-by: flowplane
-    flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: engine-cluster
-      app.kubernetes.io/component: broker
-      flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -300,24 +213,6 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: engine-files
-  namespace: fp-0c0ffee0-0000-4000-8000-000000000001
-  labels:
-    app.kubernetes.io/name: engine-cluster
-    app.kubernetes.io/instance: orders
-    app.kubernetes.io/component: files
-    app.kubernetes.io/managed-by: flowplane
-    flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
-data:
-  begin-anew.sh: (files/begin-anew.sh)
-  let-go.sh: (files/let-go.sh)
-  prepare-data.sh: (files/prepare-data.sh)
-  restore-data.sh: (files/restore-data.sh)
-  volume.sh: (files/volume.sh)
----
-apiVersion: v1
-kind: ConfigMap
-metadata:
   name: token-keys
   namespace: fp-0c0ffee0-0000-4000-8000-000000000001
   labels:
@@ -332,12 +227,12 @@ data:
 apiVersion: v1
 kind: Service
 metadata:
-  name: brokers
+  name: engines
   namespace: fp-0c0ffee0-0000-4000-8000-000000000001
   labels:
     app.kubernetes.io/name: engine-cluster
     app.kubernetes.io/instance: orders
-    app.kubernetes.io/component: broker
+    app.kubernetes.io/component: engine
     app.kubernetes.io/managed-by: flowplane
     flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
 spec:
@@ -346,21 +241,9 @@ spec:
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: engine-cluster
-    app.kubernetes.io/component: broker
+    app.kubernetes.io/component: engine
     flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
   ports:
-  - name: command
-    port: 26501
-    protocol: TCP
-    targetPort: command
-  - name: internal
-    port: 26502
-    protocol: TCP
-    targetPort: internal
-  - name: membership
-    port: 26502
-    protocol: UDP
-    targetPort: membership
   - name: management
     port: 9600
     protocol: TCP
@@ -383,32 +266,28 @@ spec:
   type: ClusterIP
   selector:
     app.kubernetes.io/name: engine-cluster
-    app.kubernetes.io/component: broker
+    app.kubernetes.io/component: engine
     flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
   ports:
   - name: grpc
     port: 26500
     protocol: TCP
     targetPort: grpc
-  - name: rest
-    port: 8080
-    protocol: TCP
-    targetPort: rest
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: broker
+  name: engine
   namespace: fp-0c0ffee0-0000-4000-8000-000000000001
   labels:
     app.kubernetes.io/name: engine-cluster
     app.kubernetes.io/instance: orders
-    app.kubernetes.io/component: broker
+    app.kubernetes.io/component: engine
     app.kubernetes.io/managed-by: flowplane
     flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
 spec:
-  serviceName: brokers
-  replicas: 3
+  serviceName: engines
+  replicas: 1
   podManagementPolicy: Parallel
   revisionHistoryLimit: 3
   updateStrategy:
@@ -419,24 +298,27 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: engine-cluster
-      app.kubernetes.io/component: broker
+      app.kubernetes.io/component: engine
       flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
   template:
     metadata:
       labels:
         app.kubernetes.io/name: engine-cluster
         app.kubernetes.io/instance: orders
-        app.kubernetes.io/component: broker
+        app.kubernetes.io/component: engine
         app.kubernetes.io/managed-by: flowplane
         flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
       annotations:
         flowplane.dev/digest: 0123456789abcdef
         flowplane.dev/release: 1.0.1
         flowplane.dev/data-epoch: '2'
+        flowplane.dev/restore-from: another-cluster/1790000000
     spec:
       serviceAccountName: engine
       automountServiceAccountToken: false
       enableServiceLinks: false
+      shareProcessNamespace: true
+      terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
         runAsUser: 1001
@@ -452,181 +334,49 @@ spec:
         key: flowplane.dev/engines
         operator: Exists
       priorityClassName: engines
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-          - labelSelector:
-              matchLabels:
-                app.kubernetes.io/component: broker
-                app.kubernetes.io/name: engine-cluster
-                flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
-            topologyKey: kubernetes.io/hostname
-      terminationGracePeriodSeconds: 30
-      initContainers:
-      - name: prepare-data
-        image: registry.example/engine:1.0.1
-        imagePullPolicy: IfNotPresent
-        command:
-        - bash
-        - /engine-files/prepare-data.sh
-        env:
-        - name: VOLUME
-          value: /volume
-        - name: TERMINATION_LOG
-          value: /dev/termination-log
-        - name: RELEASE
-          value: 1.0.1
-        - name: DATA_EPOCH
-          value: '2'
-        - name: MAY_BEGIN_EMPTY_FROM
-          value: '2'
-        - name: ZEEBE_BROKER_CLUSTER_NODEID
-          valueFrom:
-            fieldRef:
-              apiVersion: v1
-              fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
-        resources:
-          requests:
-            cpu: '1'
-            memory: 1Gi
-          limits:
-            memory: 1Gi
-        securityContext:
-          allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
-          runAsNonRoot: true
-          capabilities:
-            drop:
-            - ALL
-        terminationMessagePath: /dev/termination-log
-        terminationMessagePolicy: File
-        volumeMounts:
-        - name: data
-          mountPath: /volume
-        - name: engine-files
-          mountPath: /engine-files
-          readOnly: true
-        - name: tmp
-          mountPath: /tmp
       containers:
-      - name: broker
+      - name: engine
         image: registry.example/engine:1.0.1
         imagePullPolicy: IfNotPresent
-        command:
-        - /usr/local/zeebe/bin/broker
         env:
-        - name: JAVA_TOOL_OPTIONS
-          value: -Xmx320m -Xss512k -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -XX:+ExitOnOutOfMemoryError -XX:+ErrorFileToStdout
-        - name: LANG
-          value: C.UTF-8
-        - name: HOME
-          value: /tmp
-        - name: MALLOC_ARENA_MAX
-          value: '2'
-        - name: POD_NAME
-          valueFrom:
-            fieldRef:
-              apiVersion: v1
-              fieldPath: metadata.name
-        - name: ZEEBE_BROKER_CLUSTER_NODEID
-          valueFrom:
-            fieldRef:
-              apiVersion: v1
-              fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
-        - name: ZEEBE_BROKER_NETWORK_HOST
-          value: 0.0.0.0
-        - name: ZEEBE_BROKER_NETWORK_ADVERTISEDHOST
-          value: $(POD_NAME).brokers.fp-0c0ffee0-0000-4000-8000-000000000001.svc
-        - name: ZEEBE_BROKER_NETWORK_COMMANDAPI_PORT
-          value: '26501'
-        - name: ZEEBE_BROKER_NETWORK_INTERNALAPI_PORT
-          value: '26502'
-        - name: ZEEBE_BROKER_GATEWAY_ENABLE
-          value: 'true'
-        - name: ZEEBE_BROKER_GATEWAY_NETWORK_HOST
-          value: 0.0.0.0
-        - name: ZEEBE_BROKER_GATEWAY_NETWORK_PORT
-          value: '26500'
-        - name: ZEEBE_BROKER_GATEWAY_SECURITY_ENABLED
-          value: 'true'
-        - name: ZEEBE_BROKER_GATEWAY_SECURITY_CERTIFICATECHAINPATH
-          value: /tls/tls.crt
-        - name: ZEEBE_BROKER_GATEWAY_SECURITY_PRIVATEKEYPATH
-          value: /tls/tls.key
-        - name: ZEEBE_BROKER_GATEWAY_SECURITY_AUTHENTICATION_MODE
-          value: identity
-        - name: ZEEBE_BROKER_CLUSTER_CLUSTERNAME
-          value: 0c0ffee0-0000-4000-8000-000000000001
-        - name: ZEEBE_BROKER_CLUSTER_CLUSTERSIZE
-          value: '3'
-        - name: ZEEBE_BROKER_CLUSTER_PARTITIONSCOUNT
-          value: '3'
-        - name: ZEEBE_BROKER_CLUSTER_REPLICATIONFACTOR
-          value: '3'
-        - name: ZEEBE_BROKER_CLUSTER_INITIALCONTACTPOINTS
-          value: broker-0.brokers.fp-0c0ffee0-0000-4000-8000-000000000001.svc:26502,broker-1.brokers.fp-0c0ffee0-0000-4000-8000-000000000001.svc:26502,broker-2.brokers.fp-0c0ffee0-0000-4000-8000-000000000001.svc:26502
-        - name: ZEEBE_BROKER_DATA_DIRECTORY
-          value: /volume/data/engine
-        - name: ZEEBE_BROKER_DATA_LOGSEGMENTSIZE
-          value: 16MB
-        - name: ZEEBE_BROKER_DATA_SNAPSHOTPERIOD
-          value: 15m
-        - name: ZEEBE_BROKER_DATA_DISK_FREESPACE_PROCESSING
-          value: 512MB
-        - name: ZEEBE_BROKER_DATA_DISK_FREESPACE_REPLICATION
-          value: 256MB
-        - name: ZEEBE_BROKER_EXPERIMENTAL_ROCKSDB_MEMORYLIMIT
-          value: 32MB
-        - name: ZEEBE_BROKER_THREADS_CPUTHREADCOUNT
-          value: '1'
-        - name: ZEEBE_BROKER_THREADS_IOTHREADCOUNT
-          value: '1'
-        - name: SERVER_ADDRESS
-          value: 0.0.0.0
-        - name: SERVER_PORT
-          value: '8080'
-        - name: SERVER_SHUTDOWN
-          value: immediate
-        - name: SERVER_SSL_ENABLED
-          value: 'true'
-        - name: SERVER_SSL_CERTIFICATE
-          value: /tls/tls.crt
-        - name: SERVER_SSL_CERTIFICATE_PRIVATE_KEY
-          value: /tls/tls.key
-        - name: MANAGEMENT_SERVER_ADDRESS
-          value: 0.0.0.0
-        - name: MANAGEMENT_SERVER_PORT
-          value: '9600'
-        - name: MANAGEMENT_SERVER_SSL_ENABLED
-          value: 'false'
-        - name: SPRING_PROFILES_ACTIVE
-          value: broker,identity-auth
-        - name: CAMUNDA_IDENTITY_TYPE
-          value: KEYCLOAK
-        - name: CAMUNDA_IDENTITY_ISSUER
-          value: file:///keys
-        - name: CAMUNDA_IDENTITY_ISSUERBACKENDURL
-          value: file:///keys
-        - name: CAMUNDA_IDENTITY_AUDIENCE
-          value: 0c0ffee0.zeebe
-        - name: ZEEBE_BROKER_DATA_BACKUP_STORE
-          value: S3
-        - name: ZEEBE_BROKER_DATA_BACKUP_S3_ENDPOINT
-          value: https://store.example:9000
-        - name: ZEEBE_BROKER_DATA_BACKUP_S3_REGION
-          value: us-east-1
-        - name: ZEEBE_BROKER_DATA_BACKUP_S3_BUCKETNAME
+        - name: FLOWPLANE_ENGINE_ADVERTISE
+          value: gateway.fp-0c0ffee0-0000-4000-8000-000000000001.svc:26500
+        - name: FLOWPLANE_ENGINE_AUDIENCE
+          value: 0c0ffee0/1
+        - name: FLOWPLANE_ENGINE_BACKUP_ADDRESSING
+          value: path
+        - name: FLOWPLANE_ENGINE_BACKUP_BUCKET
           value: engine-backups
-        - name: ZEEBE_BROKER_DATA_BACKUP_S3_BASEPATH
+        - name: FLOWPLANE_ENGINE_BACKUP_ENDPOINT
+          value: https://store.example:9000
+        - name: FLOWPLANE_ENGINE_BACKUP_PREFIX
           value: 0c0ffee0-0000-4000-8000-000000000001
-        - name: ZEEBE_BROKER_DATA_BACKUP_S3_FORCEPATHSTYLEACCESS
-          value: 'true'
-        - name: ZEEBE_BROKER_DATA_BACKUP_S3_ACCESSKEY
+        - name: FLOWPLANE_ENGINE_BACKUP_REGION
+          value: us-east-1
+        - name: FLOWPLANE_ENGINE_DATA
+          value: /volume/data
+        - name: FLOWPLANE_ENGINE_DATA_EPOCH
+          value: '2'
+        - name: FLOWPLANE_ENGINE_LISTEN
+          value: 0.0.0.0:26500
+        - name: FLOWPLANE_ENGINE_MANAGEMENT
+          value: 0.0.0.0:9600
+        - name: FLOWPLANE_ENGINE_MEMORY_LIMIT
+          value: '480'
+        - name: FLOWPLANE_ENGINE_RESTORE_FROM
+          value: another-cluster/1790000000
+        - name: FLOWPLANE_ENGINE_TLS_CERTIFICATE
+          value: /tls/tls.crt
+        - name: FLOWPLANE_ENGINE_TLS_KEY
+          value: /tls/tls.key
+        - name: FLOWPLANE_ENGINE_TOKEN_KEYS
+          value: /token-keys/certs
+        - name: FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY
           valueFrom:
             secretKeyRef:
               name: backup-store
               key: access-key
-        - name: ZEEBE_BROKER_DATA_BACKUP_S3_SECRETKEY
+        - name: FLOWPLANE_ENGINE_BACKUP_SECRET_KEY
           valueFrom:
             secretKeyRef:
               name: backup-store
@@ -635,24 +385,12 @@ spec:
         - name: grpc
           containerPort: 26500
           protocol: TCP
-        - name: command
-          containerPort: 26501
-          protocol: TCP
-        - name: internal
-          containerPort: 26502
-          protocol: TCP
-        - name: membership
-          containerPort: 26502
-          protocol: UDP
-        - name: rest
-          containerPort: 8080
-          protocol: TCP
         - name: management
           containerPort: 9600
           protocol: TCP
         readinessProbe:
           httpGet:
-            path: /actuator/health/readiness
+            path: /readyz
             port: management
             scheme: HTTP
           periodSeconds: 2
@@ -672,35 +410,16 @@ spec:
           capabilities:
             drop:
             - ALL
-        terminationMessagePath: /dev/termination-log
-        terminationMessagePolicy: File
         volumeMounts:
         - name: data
           mountPath: /volume
-        - name: engine-files
-          mountPath: /engine-files
-          readOnly: true
         - name: tls
           mountPath: /tls
           readOnly: true
         - name: token-keys
-          mountPath: /keys/protocol/openid-connect
+          mountPath: /token-keys
           readOnly: true
-        - name: tmp
-          mountPath: /tmp
-        - name: logs
-          mountPath: /usr/local/zeebe/logs
       volumes:
-      - name: engine-files
-        configMap:
-          name: engine-files
-          defaultMode: 292
-      - name: tmp
-        emptyDir:
-          sizeLimit: 256Mi
-      - name: logs
-        emptyDir:
-          sizeLimit: 64Mi
       - name: tls
         secret:
           secretName: engine-tls
@@ -717,7 +436,7 @@ spec:
       labels:
         app.kubernetes.io/name: engine-cluster
         app.kubernetes.io/instance: orders
-        app.kubernetes.io/component: broker
+        app.kubernetes.io/component: engine
         app.kubernetes.io/managed-by: flowplane
         flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
     spec:

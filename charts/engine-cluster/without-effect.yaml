@@ -1,0 +1,15 @@
+# Values of chart 0.1.0 that are still accepted and do nothing. Helm's notes and Flowplane's log name those that are set.
+- beginAnew
+- edge.ingress.restHostName
+- edge.nodePort.rest
+- edge.tlsRoute.restListener
+- exporters
+- gateway
+- letGo
+- license
+- mayBeginEmptyFrom
+- release.mainClass
+- release.servesRest
+- restore
+- scheduling.antiAffinity
+- size.heapMiB

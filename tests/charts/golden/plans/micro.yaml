@@ -1,0 +1,329 @@
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: engine
+  namespace: fp-5eed0f1a-0000-4000-8000-c1a57e21d000
+  labels:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+    app.kubernetes.io/component: account
+    app.kubernetes.io/managed-by: flowplane
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+automountServiceAccountToken: false
+---
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  name: engine
+  namespace: fp-5eed0f1a-0000-4000-8000-c1a57e21d000
+  labels:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+    app.kubernetes.io/component: limits
+    app.kubernetes.io/managed-by: flowplane
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+spec:
+  hard:
+    pods: '1'
+    requests.cpu: 200m
+    requests.memory: 384Mi
+    limits.memory: 384Mi
+    persistentvolumeclaims: '1'
+    requests.storage: 2560Mi
+    services.loadbalancers: '0'
+    services.nodeports: '0'
+---
+apiVersion: v1
+kind: LimitRange
+metadata:
+  name: engine
+  namespace: fp-5eed0f1a-0000-4000-8000-c1a57e21d000
+  labels:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+    app.kubernetes.io/component: limits
+    app.kubernetes.io/managed-by: flowplane
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+spec:
+  limits:
+  - type: Container
+    default:
+      memory: 64Mi
+    defaultRequest:
+      cpu: 10m
+      memory: 64Mi
+    max:
+      memory: 384Mi
+  - type: PersistentVolumeClaim
+    max:
+      storage: 2560Mi
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: default-deny
+  namespace: fp-5eed0f1a-0000-4000-8000-c1a57e21d000
+  labels:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+    app.kubernetes.io/component: network
+    app.kubernetes.io/managed-by: flowplane
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+spec:
+  podSelector: {}
+  policyTypes:
+  - Ingress
+  - Egress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: names
+  namespace: fp-5eed0f1a-0000-4000-8000-c1a57e21d000
+  labels:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+    app.kubernetes.io/component: network
+    app.kubernetes.io/managed-by: flowplane
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+spec:
+  podSelector: {}
+  policyTypes:
+  - Egress
+  egress:
+  - to:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: kube-system
+      podSelector:
+        matchLabels:
+          k8s-app: kube-dns
+    ports:
+    - port: 53
+      protocol: UDP
+    - port: 53
+      protocol: TCP
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: engine-tls
+  namespace: fp-5eed0f1a-0000-4000-8000-c1a57e21d000
+  labels:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+    app.kubernetes.io/component: tls
+    app.kubernetes.io/managed-by: flowplane
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+type: kubernetes.io/tls
+data:
+  tls.crt: LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0tCnBsYWNlaG9sZGVy
+  tls.key: LS0tLS1CRUdJTiBQUklWQVRFIEtFWS0tLS0tCnBsYWNlaG9sZGVy
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: token-keys
+  namespace: fp-5eed0f1a-0000-4000-8000-c1a57e21d000
+  labels:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+    app.kubernetes.io/component: token-keys
+    app.kubernetes.io/managed-by: flowplane
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+data:
+  certs: '{"keys": [], "of": "placeholder"}'
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: engines
+  namespace: fp-5eed0f1a-0000-4000-8000-c1a57e21d000
+  labels:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+    app.kubernetes.io/component: engine
+    app.kubernetes.io/managed-by: flowplane
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+spec:
+  type: ClusterIP
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/component: engine
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+  ports:
+  - name: management
+    port: 9600
+    protocol: TCP
+    targetPort: management
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: gateway
+  namespace: fp-5eed0f1a-0000-4000-8000-c1a57e21d000
+  labels:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+    app.kubernetes.io/component: gateway
+    app.kubernetes.io/managed-by: flowplane
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+  annotations:
+    flowplane.dev/options: edge=none,serviceMonitor=false
+spec:
+  type: ClusterIP
+  selector:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/component: engine
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+  ports:
+  - name: grpc
+    port: 26500
+    protocol: TCP
+    targetPort: grpc
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: engine
+  namespace: fp-5eed0f1a-0000-4000-8000-c1a57e21d000
+  labels:
+    app.kubernetes.io/name: engine-cluster
+    app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+    app.kubernetes.io/component: engine
+    app.kubernetes.io/managed-by: flowplane
+    flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+spec:
+  serviceName: engines
+  replicas: 1
+  podManagementPolicy: Parallel
+  revisionHistoryLimit: 3
+  updateStrategy:
+    type: OnDelete
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: engine-cluster
+      app.kubernetes.io/component: engine
+      flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: engine-cluster
+        app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+        app.kubernetes.io/component: engine
+        app.kubernetes.io/managed-by: flowplane
+        flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+      annotations:
+        flowplane.dev/digest: placeholder-digest
+        flowplane.dev/release: 1.0.0
+        flowplane.dev/data-epoch: '0'
+        flowplane.dev/restore-from: ''
+    spec:
+      serviceAccountName: engine
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      shareProcessNamespace: true
+      terminationGracePeriodSeconds: 30
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1001
+        runAsGroup: 1001
+        fsGroup: 1001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+      - name: engine
+        image: registry.example/engine:1.0.0
+        imagePullPolicy: IfNotPresent
+        env:
+        - name: FLOWPLANE_ENGINE_ADVERTISE
+          value: gateway.fp-5eed0f1a-0000-4000-8000-c1a57e21d000.svc:26500
+        - name: FLOWPLANE_ENGINE_AUDIENCE
+          value: placeholder-audience
+        - name: FLOWPLANE_ENGINE_DATA
+          value: /volume/data
+        - name: FLOWPLANE_ENGINE_DATA_EPOCH
+          value: '0'
+        - name: FLOWPLANE_ENGINE_LISTEN
+          value: 0.0.0.0:26500
+        - name: FLOWPLANE_ENGINE_MANAGEMENT
+          value: 0.0.0.0:9600
+        - name: FLOWPLANE_ENGINE_MEMORY_LIMIT
+          value: '160'
+        - name: FLOWPLANE_ENGINE_TLS_CERTIFICATE
+          value: /tls/tls.crt
+        - name: FLOWPLANE_ENGINE_TLS_KEY
+          value: /tls/tls.key
+        - name: FLOWPLANE_ENGINE_TOKEN_KEYS
+          value: /token-keys/certs
+        ports:
+        - name: grpc
+          containerPort: 26500
+          protocol: TCP
+        - name: management
+          containerPort: 9600
+          protocol: TCP
+        readinessProbe:
+          httpGet:
+            path: /readyz
+            port: management
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 2
+          failureThreshold: 3
+          successThreshold: 1
+        resources:
+          requests:
+            cpu: 200m
+            memory: 384Mi
+          limits:
+            memory: 384Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          runAsNonRoot: true
+          capabilities:
+            drop:
+            - ALL
+        volumeMounts:
+        - name: data
+          mountPath: /volume
+        - name: tls
+          mountPath: /tls
+          readOnly: true
+        - name: token-keys
+          mountPath: /token-keys
+          readOnly: true
+      volumes:
+      - name: tls
+        secret:
+          secretName: engine-tls
+          defaultMode: 288
+      - name: token-keys
+        configMap:
+          name: token-keys
+          defaultMode: 292
+  volumeClaimTemplates:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata:
+      name: data
+      labels:
+        app.kubernetes.io/name: engine-cluster
+        app.kubernetes.io/instance: 5eed0f1a-0000-4000-8000-c1a57e21d000
+        app.kubernetes.io/component: engine
+        app.kubernetes.io/managed-by: flowplane
+        flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
+    spec:
+      accessModes:
+      - ReadWriteOnce
+      volumeMode: Filesystem
+      resources:
+        requests:
+          storage: 2560Mi

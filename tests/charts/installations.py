@@ -1,0 +1,113 @@
+"""Engine clusters that Helm installs on a real node, as a person does it by hand."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+import uuid
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from django.conf import settings
+
+from embedded.setup import CHECKOUT
+from provisioning.backends.engine.tls import KeyPair, load_authority, provide_certificate
+from testbed.engine_image import RELEASES, REPOSITORY
+from tests.charts.cases import CHART, EDGE, Values, merged, one, render, run_helm
+from tests.kubernetes import Kubernetes, Namespace, Refused, eventually
+from tests.provisioning.backends.tokens import EngineClient, Issuer
+
+OLD, NEW = RELEASES
+POD = "engine-0"
+
+
+@dataclass(frozen=True)
+class Installation:
+    """One release of Helm's."""
+
+    helm: str
+    namespace: Namespace
+    values: Values
+    issuer: Issuer
+
+    @property
+    def token(self) -> str:
+        return self.issuer.token(self.values["cluster"]["audience"])
+
+    @property
+    def address(self) -> str:
+        """Where a client reaches it through the edge."""
+        return f"{self.values['cluster']['hostName']}:443"
+
+    def set(self, chart: Path = CHART, **values: object) -> None:
+        """Install or upgrade it, with other values. Raises Refused."""
+        place = ("--kubeconfig", str(self.namespace.cluster.kubeconfig), "--namespace", self.namespace.name)
+        given = merged(self.values, values)
+        done = run_helm(self.helm, "upgrade", "--install", "engine", str(chart), *place, values=given)
+        if done.returncode != 0:
+            raise Refused(done.stderr)
+
+    def wait(self) -> None:
+        """Wait until the engine, as it was last set, answers through the edge."""
+        self.namespace.kubectl("rollout", "status", "statefulset/engine", "--timeout=240s")
+        assert eventually(lambda: self.ask(self.token) == "OK"), self.namespace.kubectl("logs", POD)
+
+    def client(self) -> EngineClient:
+        return EngineClient(self.address, settings.CA_CERT_FILE, self.token)
+
+    def ask(self, token: str | None) -> str:
+        """The status that a call with this token gets."""
+        with self.client() as client:
+            return client.ask(token)
+
+    def manage(self, path: str, *, post: bool = False) -> Any:
+        """Call the management interface through the API server, as the chart's README does."""
+        url = f"/api/v1/namespaces/{self.namespace.name}/pods/{POD}:9600/proxy{path}"
+        verb = ("create", "-f", "/dev/null") if post else ("get",)
+        return json.loads(self.namespace.cluster.kubectl(*verb, "--raw", url))
+
+    def container_status(self) -> dict[str, Any]:
+        return self.namespace.get(f"pod/{POD}")["status"].get("containerStatuses", [{}])[0]
+
+
+@contextmanager
+def prepared(kubernetes: Kubernetes, helm: str, issuer: Issuer) -> Iterator[Installation]:
+    """Make a namespace, as the chart has it, and the values for one cluster; nothing is installed yet."""
+    cluster_id = str(uuid.uuid4())
+    host, namespace = f"{cluster_id}.{kubernetes.domain}", kubernetes.inside(f"fp-{cluster_id}")
+    pair = provide_certificate(KeyPair(b"", b""), load_authority(settings.CA_CERT_FILE, settings.CA_KEY_FILE), [host])
+    values: Values = {
+        "cluster": {"id": cluster_id, "hostName": host, "audience": f"{cluster_id}/1"},
+        "release": {"version": OLD},
+        "image": {"repository": REPOSITORY, "pullPolicy": "Never"},
+        "size": {"cpuMillis": 50},
+        "tls": {"certificate": pair.chain.decode(), "key": pair.key.decode()},
+        "tokenKeys": {"jwks": json.dumps(issuer.jwks())},
+        "networkPolicy": {"clientsFrom": EDGE},
+    }
+    objects = render(helm, values | {"namespace": {"create": True}}, namespace=namespace.name)
+    kubernetes.apply(json.dumps(one(objects, "Namespace", namespace.name)))
+    try:
+        yield Installation(helm, namespace, values, issuer)
+    finally:
+        kubernetes.kubectl("delete", "namespace", namespace.name, "--wait=false")
+
+
+def fulfil_orders(variables: Mapping[str, str], ledger: Path) -> None:
+    """Run the example, a stock client, with the variables of an env file."""
+    done = subprocess.run(
+        [sys.executable, "-m", "examples.order_fulfilment", "--folder", str(ledger), "run", "--count", "3"],
+        cwd=CHECKOUT,
+        # No Ingress ends TLS in front of the token endpoint here.
+        env={"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8", "OAUTHLIB_INSECURE_TRANSPORT": "1", **variables},
+        capture_output=True,
+        text=True,
+        timeout=240,
+        check=False,
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert json.loads(done.stdout.splitlines()[-1])["event"] == "summary"

@@ -1,0 +1,136 @@
+"""What a person does with the chart, as its README says, on a real node with a real engine and without Flowplane."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+
+from testbed.images import TOOLS
+from tests.charts.cases import Values, one, render
+from tests.charts.installations import NEW, OLD, POD, Installation, prepared
+from tests.kubernetes import Kubernetes, Refused, eventually
+from tests.provisioning.backends.conftest import served_store
+from tests.provisioning.backends.kubernetes_stage import node_address
+from tests.provisioning.backends.tokens import Issuer
+
+pytestmark = [pytest.mark.kubernetes, pytest.mark.timeout(600)]
+
+BACKUP_UNUSABLE = 11
+
+
+@pytest.fixture
+def installation(kubernetes: Kubernetes, helm: str) -> Iterator[Installation]:
+    """A namespace and the values for one cluster; nothing is installed yet."""
+    with prepared(kubernetes, helm, Issuer()) as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def store(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Values]:
+    """The chart's values for a store that runs."""
+    with served_store(tmp_path_factory.mktemp("backups"), node_address(kubernetes)) as served:
+        address = urlsplit(served.endpoint)
+        yield {
+            "enabled": True,
+            "endpoint": served.endpoint,
+            "region": served.region,
+            "bucket": served.bucket,
+            "accessKey": served.access_key,
+            "secretKey": served.secret_key,
+            "network": {"cidr": f"{address.hostname}/32", "port": address.port},
+        }
+
+
+def start_instance(installation: Installation, number: int) -> None:
+    with installation.client() as client:
+        client.await_answer()
+        client.deploy()
+        client.create(number)
+
+
+def require_waiting(installation: Installation, numbers: set[int]) -> None:
+    """Complete the instances that wait, which must be exactly these."""
+    with installation.client() as client:
+        assert client.complete_waiting() == numbers
+
+
+def test_an_engine_comes_back_alone_with_its_data_and_a_held_token_goes_on(tenant: Installation) -> None:
+    token, restarts = tenant.token, tenant.container_status()["restartCount"]
+    start_instance(tenant, 1)
+    # The shell may end with the container, so its status says nothing.
+    tenant.namespace.can(POD, "bash", "-c", "kill -KILL $(grep -l 'flowplane_engin[e]' /proc/*/cmdline | cut -d/ -f3)")
+    assert eventually(lambda: tenant.container_status()["restartCount"] > restarts)
+    start_instance(tenant, 2)
+    tenant.namespace.kubectl("delete", "pod", POD)
+    assert eventually(lambda: tenant.ask(token) == "OK")
+    require_waiting(tenant, {1, 2})
+    for name, bad in tenant.issuer.bad_tokens(tenant.values["cluster"]["audience"]).items():
+        assert tenant.ask(bad) == "UNAUTHENTICATED", name
+
+
+def test_an_engine_is_upgraded_restored_and_rolled_back(installation: Installation, store: Values) -> None:
+    def change(release: str, **values: str) -> None:
+        installation.set(backupStore=store, release={"version": release}, **values)
+        installation.wait()
+        assert installation.manage("/status")["version"] == release
+
+    change(OLD)
+    start_instance(installation, 1)
+    installation.manage("/backup?number=7", post=True)
+    assert eventually(lambda: installation.manage("/backup?number=7")["state"] == "done")
+
+    change(NEW)
+    assert installation.manage("/status")["keeps_previous"]
+    start_instance(installation, 2)
+
+    change(OLD, dataEpoch="1", restoreFrom=f"{installation.values['cluster']['id']}/7")
+    require_waiting(installation, {1})
+
+    change(OLD)
+    require_waiting(installation, {1, 2})
+
+
+def test_what_cannot_start_says_why_and_does_not_begin_empty(installation: Installation, store: Values) -> None:
+    def exit_code() -> int | None:
+        return installation.container_status().get("lastState", {}).get("terminated", {}).get("exitCode")
+
+    installation.set(backupStore=store, dataEpoch="1", restoreFrom="missing/7")
+    assert eventually(lambda: exit_code() == BACKUP_UNUSABLE)
+    assert eventually(lambda: "[backup_unusable]" in installation.namespace.kubectl("logs", POD))
+
+
+def write_former_chart(installation: Installation, folder: Path) -> Path:
+    """A chart with the former engine's StatefulSet and claim by name; its pod only sleeps."""
+    objects = render(installation.helm, installation.values, namespace=installation.namespace.name)
+    broker = json.loads(json.dumps(one(objects, "StatefulSet", "engine")).replace('"engine"', '"broker"'))
+    pod = broker["spec"]["template"]["spec"]
+    (container,) = pod["containers"]
+    del pod["serviceAccountName"], pod["volumes"], container["readinessProbe"], container["volumeMounts"][1:]
+    container.update(image=TOOLS, command=["sleep", "infinity"])
+    (folder / "templates").mkdir()
+    (folder / "templates" / "broker.yaml").write_text(json.dumps(broker))
+    (folder / "Chart.yaml").write_text("{apiVersion: v2, name: engine-cluster, version: 0.1.0}")
+    return folder
+
+
+def test_an_upgrade_does_not_remove_a_former_engine(installation: Installation, tmp_path: Path) -> None:
+    namespace = installation.namespace
+    installation.set(write_former_chart(installation, tmp_path))
+    namespace.kubectl("rollout", "status", "statefulset/broker", "--timeout=240s")
+    pod, claim = namespace.get("pod/broker-0"), namespace.get("pvc/data-broker-0")
+
+    with pytest.raises(Refused, match=r"The StatefulSet broker in \S+ is the former engine"):
+        installation.set()
+    assert namespace.get("pod/broker-0")["metadata"] == pod["metadata"]
+
+    namespace.kubectl("delete", "statefulset", "broker", "--cascade=foreground")
+    with pytest.raises(Refused, match=r"storage\.retained: count the former engine's claims"):
+        installation.set()
+    installation.set(storage={"retained": {"claims": 1, "mebibytes": 2560}})
+    installation.wait()
+    kept = namespace.get("pvc/data-broker-0")
+    assert (kept["spec"], kept["metadata"].get("deletionTimestamp")) == (claim["spec"], None)
