@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from embedded.supervision import Program
 
 # Django's start takes 2 s here; a machine that is busy with other things needs more.
-WEB_SECONDS = 60.0
+WEB_SECONDS = 180.0
 # Everything that a demo stops on its way out, engines included.
 HOLDER_SECONDS = 150.0
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import shutil
 import socket
 import tempfile
 import threading
@@ -13,7 +14,9 @@ from typing import TYPE_CHECKING
 from embedded.accounts import service_account
 from embedded.environment import Ports
 from embedded.errors import SetupError
+from embedded.files import alone, make_open_folder
 from embedded.home import Home, locate
+from embedded.processes import Process, processes, runs_inside, stop
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -21,6 +24,7 @@ if TYPE_CHECKING:
 # Above the testbed's ports, and below the demo's and those that Linux gives to outgoing connections. A port that was
 # found by binding to 0 is one of the latter, and anybody may get it while its server starts or restarts.
 BLOCKS = range(18000, 26400, 100)
+PREFIX = "flowplane-test-"
 
 
 def reserve_ports() -> range:
@@ -64,15 +68,47 @@ def engine_ports() -> str:
 
 @contextlib.contextmanager
 def temporary_folder() -> Iterator[Path]:
-    """Yield a folder with a short path that the service user can reach, which TMPDIR need not be."""
-    with tempfile.TemporaryDirectory(prefix="flowplane-scratch-", dir="/tmp") as name:
-        folder = Path(name).resolve()
-        folder.chmod(0o755)
-        yield folder
+    """Yield a folder with a short path that the service user can reach, which TMPDIR need not be.
+
+    Afterwards it is removed with all that runs there; by the next `sweep`, if this process is killed.
+    """
+    unnamed = Path(tempfile.mkdtemp(prefix=f"new-{PREFIX}", dir="/tmp")).resolve()
+    with alone(unnamed):
+        unnamed.chmod(0o755)
+        # It gets the name that is swept only when it is locked: the lock belongs to the folder, not to its name.
+        locked = unnamed.rename(unnamed.with_name(unnamed.name.removeprefix("new-")))
+        try:
+            # The caller may want to lock its folder too.
+            make_open_folder(locked / "files")
+            yield locked / "files"
+        finally:
+            _remove(locked)
 
 
 @contextlib.contextmanager
 def temporary_home() -> Iterator[Home]:
-    """Yield a home that is not prepared yet and uses the usual cache. The caller stops what it starts there."""
+    """Yield a home that is not prepared yet and uses the usual cache."""
     with temporary_folder() as folder:
         yield Home(folder / "home", locate().cache, service_account())
+
+
+def sweep() -> None:
+    """Remove temporary folders whose owner was killed: the kernel has dropped their locks."""
+    for folder in Path("/tmp").glob(f"{PREFIX}*"):
+        # Held by a living owner, gone already, or another user's: none of our business.
+        with contextlib.suppress(OSError, SetupError), alone(folder, "in use"):
+            _remove(folder)
+
+
+def _remove(folder: Path) -> None:
+    """End what has its home there, then what runs there (which the former would start again), and delete the folder."""
+
+    def is_at_home(process: Process) -> bool:
+        return Path(process.environment.get("FLOWPLANE_HOME", "")).is_relative_to(folder)
+
+    def is_inside(process: Process) -> bool:
+        return runs_inside(process, folder)
+
+    for belongs in (is_at_home, is_inside):
+        stop(filter(belongs, processes()), belongs, grace_seconds=5)
+    shutil.rmtree(folder, ignore_errors=True)

@@ -6,7 +6,6 @@ import contextlib
 import os
 import shutil
 import subprocess
-import tempfile
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -23,17 +22,15 @@ from embedded.environment import (
     environment,
 )
 from embedded.errors import SetupError
-from embedded.files import alone
 from embedded.home import Home, locate, prepare
 from embedded.processes import end_session, identity, passed_on, processes_inside, run, runs_inside, stop, uninterrupted
-from embedded.scratch import engine_ports, free_port
+from embedded.scratch import engine_ports, free_port, sweep, temporary_folder
 from embedded.setup import CHECKOUT, VENV
 from embedded.supervision import SKIP_CHECKS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-PREFIX = "flowplane-test-"
 # Names the copies of the database and of the regions' folder that `reset` goes back to.
 PRISTINE = "pristine"
 
@@ -46,14 +43,9 @@ class Testbench:
     def __init__(self, *, cache: Path | None = None) -> None:
         """Take the folders; the programs come from the same cache as the demo's unless told otherwise."""
         sweep()
-        # The system's folder, not TMPDIR: a private one would be closed to the service user.
-        unnamed = Path(tempfile.mkdtemp(prefix=f"new-{PREFIX}", dir="/tmp")).resolve()
         self._hold = contextlib.ExitStack()
-        self._hold.enter_context(alone(unnamed, "in use"))
-        unnamed.chmod(0o755)
-        # It gets the name that is swept only when it is locked: the lock belongs to the folder, not to its name.
-        self._folder = unnamed.rename(unnamed.with_name(unnamed.name.removeprefix("new-")))
-        self.home = Home(self._folder / "home", cache or locate().cache, service_account())
+        folder = self._hold.enter_context(temporary_folder())
+        self.home = Home(folder / "home", cache or locate().cache, service_account())
         self.store_port = free_port()
         self._children: list[subprocess.Popen[bytes]] = []
 
@@ -127,7 +119,6 @@ class Testbench:
             store.stop_strays(self.home)
         while self._children:
             end_session(self._children.pop())
-        _remove(self._folder)
         self._hold.close()
 
     def _spawn(self, name: str, command: Sequence[str]) -> None:
@@ -159,7 +150,8 @@ def reset(home: Home) -> None:
         # A copy has all rights of config/sql/roles.sql but those on the database itself.
         connection.execute("REVOKE ALL ON DATABASE flowplane FROM PUBLIC")
         connection.execute("GRANT CONNECT ON DATABASE flowplane TO flowplane_app, flowplane_system")
-    _remove(home.region)
+    stop(processes_inside(home.region), lambda process: runs_inside(process, home.region))
+    shutil.rmtree(home.region)
     shutil.copytree(home.root / PRISTINE, home.region)
 
 
@@ -175,17 +167,5 @@ def run_on_bench(command: Sequence[str]) -> int:
     finally:
         with uninterrupted():
             bench.stop()
-
-
-def sweep() -> None:
-    """Remove benches whose owner was killed: the kernel has dropped their locks."""
-    for folder in Path("/tmp").glob(f"{PREFIX}*"):
-        # Held by a living owner, gone already, or another user's: none of our business.
-        with contextlib.suppress(OSError, SetupError), alone(folder, "in use"):
-            _remove(folder)
-
-
-def _remove(folder: Path) -> None:
-    """End what runs inside, engines too, and delete the folder."""
-    stop(processes_inside(folder), lambda process: runs_inside(process, folder), grace_seconds=5)
-    shutil.rmtree(folder, ignore_errors=True)
+            # An interrupted pytest kills workers that take long to stop their stacks.
+            sweep()

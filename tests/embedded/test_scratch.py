@@ -4,8 +4,10 @@ import socket
 import subprocess
 import sys
 
-from embedded.scratch import free_port, reserve_ports
+from embedded.processes import Process
+from embedded.scratch import free_port, reserve_ports, temporary_home
 from embedded.setup import CHECKOUT
+from tests.embedded.conftest import wait_until
 
 
 def port_of_another_process() -> int:
@@ -16,6 +18,20 @@ def port_of_another_process() -> int:
 def test_nobody_else_gets_a_reserved_port_though_nothing_listens_on_it() -> None:
     ports = [*reserve_ports(), free_port(), free_port(), port_of_another_process()]
     assert len(set(ports)) == len(ports)
+
+
+def test_a_temporary_home_goes_with_its_processes_and_no_others() -> None:
+    def start(home) -> subprocess.Popen[bytes]:
+        return subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE, env={"FLOWPLANE_HOME": str(home.root)})
+
+    with temporary_home() as other, start(other) as neighbour:
+        with temporary_home() as home:
+            runner = start(home)
+            wait_until(lambda: Process(runner.pid).environment)
+        with runner:
+            assert runner.poll() is not None
+        assert neighbour.poll() is None
+        assert not home.root.parent.exists()
 
 
 def test_a_block_in_which_something_listens_is_passed_over(monkeypatch) -> None:

@@ -11,8 +11,9 @@ import pytest
 from embedded.errors import SetupError
 from embedded.home import Home, prepare
 from embedded.processes import processes_inside, runs_inside
+from embedded.scratch import sweep
 from embedded.setup import CHECKOUT
-from embedded.testbench import reset, sweep
+from embedded.testbench import reset
 from tests.embedded.conftest import wait_until
 
 OWNER = (
