@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import grpc
 import pytest
 
 from testbed.images import TOOLS
@@ -101,6 +102,27 @@ def test_what_cannot_start_says_why_and_does_not_begin_empty(installation: Insta
     installation.set(backupStore=store, dataEpoch="1", restoreFrom="missing/7")
     assert eventually(lambda: exit_code() == BACKUP_UNUSABLE)
     assert eventually(lambda: "[backup_unusable]" in installation.namespace.kubectl("logs", POD))
+
+
+@pytest.mark.chaos
+def test_a_full_engine_refuses_work_and_its_pod_is_not_killed(installation: Installation) -> None:
+    def fill() -> None:
+        with installation.client() as client:
+            client.deploy()
+            for number in range(4000):
+                variables = json.dumps({"number": number, "load": "x" * 100_000})
+                client._call("CreateProcessInstance", bpmnProcessId="waiting", version=-1, variables=variables)
+
+    installation.set(size={"memoryMiB": 384})
+    installation.wait()
+    with pytest.raises(grpc.RpcError, match="memory is nearly full"):
+        fill()
+    assert installation.manage("/snapshot", post=True)["position"]
+    assert installation.container_status()["restartCount"] == 0
+
+    installation.set(size={"memoryMiB": 384}, digest="restarted")
+    installation.wait()
+    assert installation.container_status()["restartCount"] == 0
 
 
 def write_former_chart(installation: Installation, folder: Path) -> Path:
