@@ -49,7 +49,7 @@ engine: setup ## A workflow engine by itself, until Ctrl-C (DATA=FOLDER: where i
 	@release=$$($(EMBEDDED) engine-release) && exec "$$release/flowplane-engine" --data "$(or $(DATA),build/engine)" $(ARGS)
 
 engine-release: setup ## Install the engine's release below FLOWPLANE_CACHE, and print its folder
-	@exec $(EMBEDDED) engine-release
+	@exec $(EMBEDDED) engine-release $(ARGS)
 
 shell: setup ## A Django shell in the demo's environment
 	@exec $(EMBEDDED) run --role owner -- $(BIN)/python manage.py shell

@@ -36,7 +36,7 @@ def _act(options: argparse.Namespace) -> int:
     if options.action == "detached":
         return _become(options.command, detached_environment())
     if options.action == "engine-release":
-        return _install_engine()
+        return _install_engine(options.version)
     refuse_foreign_settings(also=(TEST_KUBECONFIG,) if options.action == "bench" else ())
     if options.action == "run":
         return _run(options.role, options.command)
@@ -72,7 +72,8 @@ def _parser() -> argparse.ArgumentParser:
     restore = actions.add_parser("restore", help="bring database and secrets back from such a file")
     restore.add_argument("--from", dest="source", type=Path, required=True, metavar="FILE", help="the backup")
     restore.add_argument("--identity", type=Path, metavar="FILE", help="the key that opens it, if not this home's own")
-    actions.add_parser("engine-release", help="install the engine's release in the cache, and print its folder")
+    release = actions.add_parser("engine-release", help="install the engine's release in the cache; print its folder")
+    release.add_argument("--version", help="give the same code a later number, to try an upgrade")
     run = actions.add_parser("run", help="run a command in the demo's environment")
     run.add_argument("--role", choices=sorted(ROLES), default="app", help="whose rights it has in the database")
     run.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")
@@ -83,10 +84,10 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _install_engine() -> int:
+def _install_engine(version: str | None) -> int:
     home = locate()
     prepare_cache(home)
-    print(provide_engine(home.cache))
+    print(provide_engine(home.cache, version=version))
     return 0
 
 

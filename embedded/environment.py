@@ -40,6 +40,7 @@ CHOOSABLE = tuple(
         "CAMUNDA_LICENSE_KEY",
         "CAMUNDA_LICENSE_KEY_FILE",
         "ENGINE_PORTS",
+        "ENGINE_RELEASES",
         "ENGINE_MEMORY_MB",
         "UNDO_WINDOW_SECONDS",
         "TOKEN_LIFETIME_SECONDS",
@@ -147,7 +148,8 @@ def environment(
         "FLOWPLANE_EMAIL_URL": f"mailbox://{home.mailbox}",
         "FLOWPLANE_HOME": str(home.region),
         "FLOWPLANE_CACHE": str(home.cache),
-        "FLOWPLANE_ENGINE_RELEASES": str(parts.engine),
+        # Of two folders with the same version the last counts: this checkout's.
+        "FLOWPLANE_ENGINE_RELEASES": f"{environ.get('FLOWPLANE_ENGINE_RELEASES', '')},{parts.engine}".lstrip(","),
         "FLOWPLANE_CA_CERT_FILE": str(home.certificate),
         "FLOWPLANE_CA_KEY_FILE": str(certificates.authority_key_file(home)),
         **({"FLOWPLANE_ENGINE_USER": home.account.name} if home.account else {}),

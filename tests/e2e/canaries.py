@@ -113,8 +113,8 @@ def listening(home: Home) -> Iterator[Wiretap]:
 
 
 def our_files(home: Home) -> Iterator[Piece]:
-    """Logs, mails and whatever else we keep: all of the home but the engines' folders and the customer's own."""
-    tenants_own = (home.region, home.demo, home.database_folder)
+    """Logs, mails and whatever else we keep: the home but the engines' folders, backups, and the customer's own."""
+    tenants_own = (home.region, home.store / "data", home.demo, home.database_folder)
     for place in sorted(home.root.iterdir()):
         yield from (piece for piece in files(place, except_below=tenants_own))
 

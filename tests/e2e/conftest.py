@@ -7,8 +7,22 @@ from collections.abc import Iterator
 
 import pytest
 
+from embedded.engine import provide_engine
 from embedded.machine import running
+from embedded.scratch import temporary_folder
 from tests.e2e.stack import Stack, machine_of_its_own
+
+
+@contextlib.contextmanager
+def later_releases(machine):
+    """Install the same engine as 1.0.1, and as 1.0.2 a program that ends at once."""
+    with temporary_folder() as folder, pytest.MonkeyPatch.context() as patch:
+        broken = folder / "1.0.2"
+        broken.mkdir()
+        broken.chmod(0o755)
+        (broken / "flowplane-engine").symlink_to("/bin/false")
+        patch.setenv("FLOWPLANE_ENGINE_RELEASES", f"{provide_engine(machine.home.cache, version='1.0.1')},{broken}")
+        yield
 
 
 @pytest.fixture(scope="package")
@@ -16,6 +30,7 @@ def stack() -> Iterator[Stack]:
     """PostgreSQL, Redis, web, worker, clock and watch under their process runner; stopped afterwards, engines too."""
     with (
         machine_of_its_own() as machine,
+        later_releases(machine),
         running(machine, lambda _title: contextlib.nullcontext()) as supervisor,
     ):
         yield Stack(machine, supervisor)

@@ -25,7 +25,7 @@ def test_an_engine_whose_log_is_lost_says_so_and_is_salvaged(stack):
     failed = customer.finished(customer.api("POST", f"/clusters/{cluster_id}/resume"))
 
     assert (failed["state"], failed["error"]["code"]) == ("failed", "data_damaged")
-    assert "backup" not in failed["error"]["message"]
+    assert "Restore a backup into this cluster" in failed["error"]["message"]
     customer.finished(customer.api("POST", f"/clusters/{cluster_id}/suspend"))
     salvage = [stack.machine.parts.engine / "flowplane-engine", "--data", data, "--salvage"]
     assert "0 lost" in run(salvage, purpose="Salvaging", cwd=data, env={}, account=stack.home.account)

@@ -103,15 +103,19 @@ def test_what_an_engine_works_on_is_nowhere_but_in_the_engine(stack: Stack) -> N
         token = stack.access_token(variables)
         work(variables, token, canaries)
         # Whatever looks at a cluster looks once more, now that there is something to see: a stop and a start,
-        # and every door that tells of it.
-        for change in ("suspend", "resume"):
+        # a backup and its restore, and every door that tells of it.
+        for change in ("suspend", "resume", "backups"):
             operation = customer.api("POST", f"/clusters/{cluster_id}/{change}", {})
             assert customer.finished(operation)["state"] == "succeeded"
+        (backup,) = customer.api("GET", f"/clusters/{cluster_id}/backups")["items"]
+        restore = customer.api("POST", f"/clusters/{cluster_id}/restore-backup", {"backup": backup["id"]})
+        assert customer.finished(restore)["state"] == "succeeded"
         for path in ("", "/operations", "/credentials"):
             customer.api("GET", f"/clusters/{cluster_id}{path}")
         stack.manage("system", "reconcile", cluster_id, "--dry-run")
 
     assert set(hits(canaries, files(stack.home.region))), "the engine has never seen the canaries"
+    assert set(hits(canaries, files(stack.home.store))), "the backup does not hold the canaries"
     # Each search finds what is really there, so its silence means something.
     ours = {"our own cluster's id": cluster_id}
     for name, pieces in {

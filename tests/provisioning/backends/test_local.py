@@ -236,8 +236,8 @@ def test_what_this_machine_cannot_do_is_refused_with_a_sentence(stage, cluster):
     three = replace(cluster, size=TRIO)
     with pytest.raises(Permanent, match="one node and one partition each"):
         stage.backend.start(three, three.nodes, epoch=1)
-    for ask in (stage.backend.rescale, stage.backend.rebalance, stage.backend.back_up, stage.backend.restore):
-        with pytest.raises(Permanent, match="no backups yet"):
+    for ask in (stage.backend.rescale, stage.backend.rebalance):
+        with pytest.raises(Permanent, match="one node"):
             ask(cluster, epoch=1)
 
 

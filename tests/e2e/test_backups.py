@@ -1,0 +1,195 @@
+"""Backups, restores, drills and upgrades of real engines, through the REST interface."""
+
+import os
+import signal
+from contextlib import contextmanager
+from pathlib import Path
+
+import psutil
+import pytest
+
+from embedded.doors import wait_for
+from embedded.processes import processes_inside
+from embedded.store import BUCKET
+from tests.provisioning.backends.tokens import EngineClient
+
+pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+
+
+class Cluster:
+    """A customer's cluster, with a stock client that keeps its address and token throughout."""
+
+    def __init__(self, stack, customer, cluster_id, client):
+        self.customer, self.id, self._client = customer, cluster_id, client
+        self.path = f"/clusters/{cluster_id}"
+        self.data = stack.home.region / "local/engines" / cluster_id / "data"
+        self.stored = stack.home.store / "data" / BUCKET / cluster_id
+
+    @property
+    def client(self):
+        self._client.await_answer()
+        return self._client
+
+    def begin(self, change, **body):
+        return self.customer.api("POST", f"{self.path}/{change}", body)
+
+    def change(self, change, **body):
+        operation = self.customer.finished(self.begin(change, **body))
+        assert operation["state"] == "succeeded", operation
+        return operation
+
+    def fail(self, change, **body):
+        error = self.customer.finished(self.begin(change, **body))["error"]
+        return f"{error['code']}: {error['message']}"
+
+    def healthy(self):
+        """Wait for the end of what followed a failure, and return the cluster."""
+        for operation in self.customer.api("GET", f"{self.path}/operations")["items"]:
+            self.customer.finished(operation)
+        return self.customer.until(self.id, "healthy")
+
+    def backups(self):
+        return self.customer.api("GET", f"{self.path}/backups")["items"]
+
+    def back_up(self):
+        self.change("backups")
+        return self.backups()[0]["id"]
+
+
+@contextmanager
+def living(stack, customer, **wish):
+    made = customer.create_cluster(channel="next", **wish)
+    cluster_id = made["cluster"]["id"]
+    try:
+        assert customer.finished(made["operation"])["state"] == "succeeded"
+        variables = customer.credential(cluster_id)
+        roots = Path(variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"])
+        with EngineClient(variables["ZEEBE_ADDRESS"], roots, stack.access_token(variables)) as client:
+            yield Cluster(stack, customer, cluster_id, client)
+    finally:
+        customer.finished(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
+
+
+@pytest.fixture(scope="module")
+def customer(stack):
+    offer = (
+        "from provisioning.models import Channel\n"
+        "for version in ('1.0.1', '1.0.2'):\n"
+        "    Channel.objects.get(pk='next').releases.create(version=version, upgrades_from=['1.0.0'])"
+    )
+    stack.manage("owner", "shell", "-c", offer)
+    return stack.customer()
+
+
+@pytest.fixture
+def cluster(stack, customer):
+    """Two instances wait in it."""
+    with living(stack, customer) as cluster:
+        cluster.client.deploy()
+        cluster.client.create(1, 2)
+        yield cluster
+
+
+def steps_of(operation):
+    return [step["kind"] for step in operation["steps"]]
+
+
+def test_a_backup_starts_a_new_cluster_passes_a_drill_and_is_restored_in_place(stack, customer, cluster):
+    backup = cluster.back_up()
+    cluster.client.create(3)
+
+    with living(stack, customer, from_backup=backup) as copy:
+        assert copy.client.complete_waiting() == {1, 2}
+    assert cluster.client.list_waiting() == {1, 2, 3}
+
+    drill = customer.finished(customer.api("POST", f"/backups/{backup}/drill"))
+    proven = customer.api("GET", f"/backups/{backup}")
+    assert proven["verified_at"] is not None
+    assert min(proven["recovery_seconds"], proven["loss_seconds"]) > 0
+    wait_for(lambda: None if stack.engines(drill["cluster_id"]) else True, seconds=120, what="The copy's end")
+
+    foreseen = cluster.begin("restore-backup?dry_run=true", backup=backup)
+    assert steps_of(cluster.change("restore-backup", backup=backup)) == steps_of(foreseen)
+    assert not (cluster.data / "previous").exists()
+    cluster.client.create(4)
+    cluster.change("suspend")
+    cluster.change("resume")
+    assert cluster.client.complete_waiting() == {1, 2, 4}
+
+
+def test_an_upgrade_that_fails_goes_back_and_one_that_works_leaves_a_backup_from_before(stack, customer, cluster):
+    assert "goes back to 1.0.0" in cluster.fail("upgrade", release="1.0.2", without_backup=True)
+    assert cluster.healthy()["release"] == "1.0.0"
+    assert cluster.client.list_waiting() == {1, 2}
+
+    foreseen = cluster.begin("upgrade?dry_run=true", release="1.0.1")
+    assert steps_of(cluster.change("upgrade", release="1.0.1")) == steps_of(foreseen)
+    assert '"1.0.1"' in (cluster.data / "origin.json").read_text()
+    assert cluster.client.complete_waiting() == {1, 2}
+
+    (before,) = cluster.backups()
+    assert (before["reason"], before["state"], before["release"]) == ("before_upgrade", "completed", "1.0.0")
+    with living(stack, customer, from_backup=before["id"], release="1.0.0") as copy:
+        assert copy.client.complete_waiting() == {1, 2}
+    cluster.change("restore-backup", backup=before["id"])
+    assert cluster.client.complete_waiting() == {1, 2}
+
+
+def test_damaged_files_are_mended_by_a_restore_and_a_damaged_backup_changes_nothing(stack, customer, cluster):
+    backup = cluster.back_up()
+    cluster.change("suspend")
+    (cluster.data / "format").write_text("?")
+    assert cluster.fail("resume").startswith("data_damaged")
+
+    cluster.change("restore-backup", backup=backup)
+    cluster.client.create(3)
+
+    (snapshot,) = cluster.stored.rglob("snapshot")
+    snapshot.write_bytes(snapshot.read_bytes()[::-1])
+    serving = stack.engines(cluster.id)
+    assert cluster.fail("restore-backup", backup=backup).startswith("restore_failed: The backup is damaged")
+    cluster.healthy()
+    assert stack.engines(cluster.id) == serving
+    assert cluster.client.list_waiting() == {1, 2, 3}
+
+    drill = customer.finished(customer.api("POST", f"/backups/{backup}/drill"))
+    assert "could not restore the backup" in drill["error"]["message"]
+    assert customer.api("GET", f"/backups/{backup}")["verified_at"] is None
+
+
+def test_a_restore_outlasts_a_silent_store_and_the_death_of_its_engine(stack, cluster):
+    backup = cluster.back_up()
+    (engine,) = stack.engines(cluster.id)
+    (store,) = (psutil.Process(process.pid) for process in processes_inside(stack.home.store))
+    store.suspend()
+    try:
+        restore = cluster.begin("restore-backup", backup=backup)
+        wait_for(lambda: stack.engines(cluster.id)[1:] or None, seconds=120, what="The process that fetches")
+        cluster.client.create(3)
+        os.kill(engine, signal.SIGKILL)
+    finally:
+        store.resume()
+
+    assert cluster.customer.finished(restore)["state"] == "succeeded"
+    assert cluster.client.complete_waiting() == {1, 2}
+
+
+def test_a_schedule_takes_backups_and_the_store_keeps_only_the_newest(stack, customer, cluster):
+    def await_stored(holds):
+        def look():
+            found = {file.parent for file in cluster.stored.glob("1/*/manifest.json")}
+            return found if holds(found) else None
+
+        # A clock that starts does all of its duties at once.
+        stack.supervisor.stop(("clock",))
+        stack.supervisor.start(("clock",))
+        return wait_for(look, seconds=120, what="The backups in the store")
+
+    customer.api("PATCH", cluster.path, {"backup_every_hours": 24, "backups_kept": 1})
+    (first,) = await_stored(bool)
+    cluster.healthy()
+    with stack.superuser() as admin:
+        admin.execute("UPDATE provisioning_cluster SET backup_due_at = now() WHERE id = %s", [cluster.id])
+
+    assert len(await_stored(lambda found: first not in found)) == 1
+    assert [backup["reason"] for backup in cluster.backups() if backup["state"] == "completed"] == ["scheduled"]
