@@ -67,12 +67,10 @@ class DesiredRelease:
 
     Attributes:
         version: such as "1.0.0"; `is_managed` holds for it.
-        serves_rest: True when the release has the REST interface under /v2.
         rolls_from: releases whose brokers this one's work beside while they are replaced one by one.
     """
 
     version: str
-    serves_rest: bool = False
     rolls_from: tuple[str, ...] = ()
 
 

@@ -34,6 +34,7 @@ from tenants.roles import Role
 from tenants.scoping import leave_scope
 from tests.factories import Person, make_credential, make_organization, make_person
 from tests.kubernetes import Kubernetes, marked_cluster
+from tests.provisioning.sizes import offer_larger_sizes
 
 pytest_plugins = ["tests.parallel"]
 
@@ -67,12 +68,13 @@ def django_db_setup(django_db_blocker: DjangoDbBlocker) -> None:
     with django_db_blocker.unblock(), transaction.atomic():
         set_role("flowplane_system")
         offer_later_release()
+        offer_larger_sizes()
     connection.close()
 
 
 def offer_later_release() -> None:
     """Have release 1.0.1 follow 1.0.0 on the channel `next`, node by node where there are several."""
-    paths = {"upgrades_from": ["1.0.0"], "rolls_from": ["1.0.0"], "serves_rest": True}
+    paths = {"upgrades_from": ["1.0.0"], "rolls_from": ["1.0.0"]}
     later, _ = Release.objects.get_or_create(version="1.0.1", defaults=paths)
     channel = Channel.objects.get(pk="next")
     channel.releases.add(later)

@@ -36,7 +36,7 @@ from tests.conftest import WebClient
 from tests.factories import Person, make_invitation, make_user
 from tests.provisioning.conftest import ask
 from tests.provisioning.pretend import PretendRegion
-from tests.provisioning.rows import make_backup
+from tests.provisioning.rows import make_backup, put_on_former_engine
 
 pytestmark = pytest.mark.django_db
 
@@ -467,3 +467,10 @@ def test_a_cluster_that_is_missing_is_shown_with_its_age_and_nothing_to_decide(
     assert "nothing of it was found" in shown
     assert "Adopt it" not in shown
     assert "Remove it" not in shown
+
+
+def test_a_clusters_page_shows_its_former_engine(site: WebClient, cluster: Cluster) -> None:
+    put_on_former_engine(cluster, former_engine_runs=True, former_engine_places=["Volume data-broker-0"])
+    text = site.get(reverse("admin:provisioning_cluster_change", args=[cluster.pk])).text
+    assert "<th>Runs</th><td>yes</td>" in text
+    assert "Volume data-broker-0" in text

@@ -214,7 +214,7 @@ def test_a_new_cluster_from_a_backup_is_filled_in(browser: Browser, alice: Perso
     assert f'name="from_backup" value="{backup.pk}"' in text
     assert "Medium" not in text
     form = answer.context["form"]
-    assert [choice for choice, _ in form.fields["plan_type"].choices] == ["small", "small-plus"]
+    assert [choice for choice, _ in form.fields["plan_type"].choices] == ["micro", "small", "small-plus", "single-4g"]
     assert ("next/1.0.1", "Next: 1.0.1 (default)") in form.fields["release"].choices
     assert form.initial["release"] == "stable/1.0.0"
     wish = {"name": "copy", "stage": "dev", "region": "nowhere", "plan_type": "small", "release": "stable/1.0.0"}

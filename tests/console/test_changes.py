@@ -39,7 +39,7 @@ def test_the_page_offers_what_is_possible(browser: Browser, alice: Person, healt
     assert page("cluster_resize", healthy.pk) in text
     assert page("cluster_upgrade", healthy.pk) in text
     Release.objects.filter(pk="1.0.1").update(is_offered=False)
-    PlanType.objects.filter(pk="small-plus").update(is_offered=False)
+    PlanType.objects.filter(partitions=1).update(is_offered=False)
     text = text_of(session, address)
     assert page("cluster_resize", healthy.pk) not in text
     assert page("cluster_upgrade", healthy.pk) not in text

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from typing import Any
 
@@ -149,7 +150,12 @@ def test_what_this_machine_cannot_do_yet_is_said_and_not_offered(
     Cluster.objects.filter(pk=orders.row.pk).update(channel="next")
     session = browser(alice)
     form = session.get(page("cluster_new"))
-    assert [size for size, _ in form.context["form"].fields["plan_type"].choices] == ["small", "small-plus"]
+    assert [size for size, _ in form.context["form"].fields["plan_type"].choices] == [
+        "micro",
+        "small",
+        "small-plus",
+        "single-4g",
+    ]
     assert "not available yet: Resilient" in form.content.decode()
     backups = session.get(page("cluster_backups", orders.row.pk)).content.decode()
     assert "Backups are not available yet." in backups
@@ -167,15 +173,15 @@ def test_without_a_region_for_new_clusters_the_form_says_so_and_blames_no_size(b
     assert "Small" not in answer.context["form"].fields["plan_type"].help_text
 
 
-def test_a_cluster_of_a_former_engine_is_shown_with_the_reason_and_without_buttons(
+def test_a_cluster_of_a_former_engine_is_shown_with_the_reason_and_without_the_usual_changes(
     browser: Browser, alice: Person, orders: ClusterView
 ) -> None:
     Release.objects.create(version="8.5.8")
     Cluster.objects.filter(pk=orders.row.pk).update(release="8.5.8")
     text = browser(alice).get(page("cluster", orders.row.pk)).content.decode()
-    assert "Flowplane does not manage clusters on engine release 8.5.8 any more." in text
-    assert 'id="act-' not in text
-    assert b"not managed" in browser(alice).get(page("clusters")).content
+    assert "no longer runs release 8.5.8" in text
+    assert re.findall(r'id="act-([\w-]+)"', text) == ["new-engine", "delete", "stop-former"]
+    assert b"(former engine)" in browser(alice).get(page("clusters")).content
 
 
 def test_the_page_asks_every_second_while_something_moves_and_rarely_after(
