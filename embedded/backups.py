@@ -16,6 +16,8 @@ from embedded.machine import database_up, furnish, wait_for_web
 from embedded.processes import run
 from embedded.setup import CHECKOUT, VENV
 from embedded.supervision import PRODUCT
+from provisioning.backends.local.layout import create_region
+from provisioning.catalogue import HOME_REGION
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -57,11 +59,15 @@ def restore(home: Home, ports: Ports, source: Path, identity: Path | None) -> st
     if not key.exists():
         raise SetupError(f"{key} is not there: name the private key that opens the backup with IDENTITY=FILE.")
     words = ["--from", str(source.absolute()), "--identity", str(key.absolute())]
+    is_fresh = not home.database_folder.exists()
     _bring_secrets(home, words)
     machine = furnish(home, ports)
     with database_up(machine) as supervisor, _product_stopped(machine, supervisor):
         database.provide_roles(home, machine.parts)
         said = machine.manage("owner", "installation_restore", *words)
+    if is_fresh:
+        # `bootstrap` makes a region's folder only with its row, and that row has come from the backup.
+        create_region(home.region / HOME_REGION.slug)
     return said.strip()
 
 

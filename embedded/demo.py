@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import secrets
 import sys
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from embedded import keyring
@@ -35,9 +37,9 @@ def run(home: Home, ports: Ports, *, once: bool) -> int:
 
 def _demonstrate(machine: Machine, terminal: Terminal, *, once: bool) -> int:
     done = False
+    login = choose_login(machine.home, terminal)
     try:
         with running(machine, terminal.step) as supervisor:
-            login = keyring.load_login(machine.home) or keyring.make_login()
             journey = Journey(machine.home, terminal, Visitor(machine.ports.public_url), login)
             counts = journey.travel()
             _require_whole(counts)
@@ -50,6 +52,18 @@ def _demonstrate(machine: Machine, terminal: Terminal, *, once: bool) -> int:
         terminal.say("\nStopped; the state is kept, and `make demo` goes on with it.")
         return 0 if done else INTERRUPTED
     return 0
+
+
+def choose_login(home: Home, terminal: Terminal) -> keyring.Login:
+    """Return an earlier demo's login, or a new one."""
+    if (earlier := keyring.load_login(home)) is not None:
+        return earlier
+    login = keyring.make_login()
+    if not home.database_folder.exists():
+        return login
+    # A restored database may hold the usual address, and no backup holds its password.
+    terminal.say("This home has a database but no demo login. The demo makes an account and a cluster of its own.")
+    return replace(login, email=login.email.replace("@", f"-{secrets.token_hex(3)}@"))
 
 
 def _require_whole(counts: dict[str, Any]) -> None:

@@ -10,6 +10,8 @@ from itertools import chain, count
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
+from rich.markup import escape
+
 from embedded import keyring
 from embedded.doors import Visitor, confirmation_path, is_served, pause, wait_for
 from embedded.errors import SetupError
@@ -109,6 +111,7 @@ class Journey:
         """Order an engine cluster, or wait for the one we have to come back."""
         known = self._known_cluster()
         if known is None:
+            self._mention_former_engines()
             with self.terminal.step("Create an engine cluster") as step:
                 self._create_cluster(step)
         elif known["lifecycle"] == "suspended":
@@ -117,6 +120,14 @@ class Journey:
             "Wait until the engine is healthy" if known is None else "Bring the engine back"
         ) as step:
             self._wait_until_healthy(step)
+
+    def _mention_former_engines(self) -> None:
+        for cluster in self._clusters():
+            if not cluster["is_managed"]:
+                self.terminal.say(
+                    f"The cluster “{escape(cluster['name'])}” is on the former engine {cluster['release']} and stays "
+                    "as it is. The demo makes a cluster of its own beside it."
+                )
 
     def _known_cluster(self) -> dict[str, Any] | None:
         """Return the cluster of an earlier demo, under whatever name it has now, unless it cannot run any more."""
@@ -134,13 +145,19 @@ class Journey:
 
     def _create_cluster(self, step: Step) -> None:
         catalogue = self.visitor.api("GET", "/catalogue")
+        region = catalogue["regions"][0]
+        if region["maintenance_since"]:
+            self.terminal.say(
+                f"The region “{escape(region['name'])}” is in maintenance. The cluster waits until an operator ends "
+                f"that at {self.visitor.public_url}/operator/."
+            )
         sizes = [size for size in catalogue["plan_types"] if size["is_available"]]
         taken = {cluster["name"] for cluster in self._clusters()}
         names = chain([CLUSTER], (f"{CLUSTER} {number}" for number in count(2)))
         wish = {
             "name": next(name for name in names if name not in taken),
             "stage": "dev",
-            "region": catalogue["regions"][0]["slug"],
+            "region": region["slug"],
             "plan_type": min(sizes, key=lambda size: size["memory_mib"])["slug"],
             "channel": CHANNEL,
         }

@@ -1,0 +1,165 @@
+"""The account data that commit 8a40925 wrote, under today's product: restored, in the demo, and on the new engine.
+
+The tests share one home, and the last one changes it. Listeners stand in for the former engine.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import nullcontext
+from dataclasses import replace
+from pathlib import Path
+
+import psycopg
+import pytest
+from django.contrib.auth.hashers import make_password
+
+from config import archive
+from embedded import backups, demo, keyring
+from embedded.database import superuser_address
+from embedded.doors import Visitor, wait_for
+from embedded.journey import Journey
+from embedded.machine import Machine, database_up, furnish, running
+from embedded.scratch import engine_ports, free_ports, reserve_ports, temporary_home
+from embedded.terminal import Terminal
+from provisioning.catalogue import PLAN_TYPES
+from tests.e2e.stack import Customer, Stack
+from tests.former_engine import FormerCluster, former_cluster
+from tests.released import key
+
+pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(600)]
+
+ARCHIVE = Path(__file__).with_name("8a40925.account-data")
+# The demo's cluster in the archive, and its owner.
+ORDERS = "9f22dd5e-bdb9-4131-89c3-496219b2b4bc"
+ADA = replace(keyring.make_login(), cluster_id=ORDERS)
+
+
+@pytest.fixture(scope="module")
+def identity(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    path = tmp_path_factory.mktemp("released") / "identity"
+    path.write_text(key.identity())
+    return path
+
+
+@pytest.fixture(scope="module")
+def machine(identity: Path) -> Iterator[Machine]:
+    """A fresh home after `make restore`."""
+    with temporary_home() as home, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("FLOWPLANE_ENGINE_PORTS", engine_ports())
+        ports = free_ports()
+        backups.restore(home, ports, ARCHIVE, identity)
+        yield furnish(home, ports)
+
+
+@pytest.fixture(scope="module")
+def old(machine: Machine) -> Iterator[FormerCluster]:
+    """Three brokers behind their entrance, which run before today's product starts."""
+    with former_cluster(machine.home.region / "local", ORDERS, reserve_ports()[0], brokers=3) as cluster:
+        yield cluster
+
+
+@pytest.fixture(scope="module")
+def restored_rows(machine: Machine) -> dict[str, int]:
+    """Count each table's rows. Then make the cluster's row that of three brokers which were restored once."""
+    address = superuser_address(machine.home)
+    with database_up(machine), psycopg.connect(address, dbname="flowplane") as database:
+        tables = database.execute("SELECT tablename FROM pg_tables WHERE schemaname = 'public'").fetchall()
+        rows = {table: database.execute(f"SELECT 1 FROM {table}").rowcount for (table,) in tables}
+        password = make_password(ADA.password)
+        database.execute("UPDATE tenants_user SET password = %s WHERE email = %s", [password, ADA.email])
+        database.execute(
+            "UPDATE provisioning_cluster SET plan_type_id = 'resilient', partitions = 3, data_epoch = 2 WHERE id = %s",
+            [ORDERS],
+        )
+        # The archive was written during a maintenance. Neither that nor the restore's hold is to protect the engines.
+        database.execute("UPDATE provisioning_region SET maintenance_since = NULL")
+        database.execute("UPDATE provisioning_cluster SET hold = ''")
+    return rows
+
+
+@pytest.fixture(scope="module")
+def stack(machine: Machine, restored_rows: dict[str, int], old: FormerCluster) -> Iterator[Stack]:
+    """Today's product."""
+    with running(machine, lambda _title: nullcontext()) as supervisor:
+        stack = Stack(machine, supervisor)
+        with stack.superuser() as database:
+            endpoint = f"localhost:{old.port}"
+            database.execute("UPDATE provisioning_cluster SET endpoint_grpc = %s WHERE id = %s", [endpoint, ORDERS])
+        yield stack
+
+
+@pytest.fixture(scope="module")
+def ada(stack: Stack) -> Customer:
+    customer = Customer(stack.public_url)
+    assert customer.submit("/accounts/login/", login=ADA.email, password=ADA.password)
+    return customer
+
+
+def test_the_archive_opens_whole_with_todays_catalogue(
+    restored_rows: dict[str, int], ada: Customer, identity: Path
+) -> None:
+    with archive.opened(ARCHIVE, archive.identities_from(identity)) as source:
+        counted = dict(source.manifest.rows)
+        list(source.dump())
+    assert [table for table in counted if restored_rows[table] < counted[table]] == []
+
+    catalogue = ada.api("GET", "/catalogue")
+    assert [size["slug"] for size in catalogue["plan_types"]] == [size.slug for size in PLAN_TYPES]
+    releases = {one["slug"]: [each["version"] for each in one["releases"]] for one in catalogue["channels"]}
+    assert releases == {"stable": ["1.0.0"], "next": ["1.0.0"]}
+
+
+def test_the_deletions_that_were_pending_are_not_carried_out(stack: Stack) -> None:
+    pending = "SELECT FROM provisioning_cluster WHERE lifecycle = 'deleted' AND deleted_at IS NULL"
+    with stack.superuser() as database:
+        unseen = f"{pending} AND former_engine_seen_at IS NULL"
+        wait_for(lambda: not database.execute(unseen).rowcount or None, seconds=120, what="A worker's check")
+        assert database.execute(pending).rowcount == 4
+
+
+def test_the_demo_gets_an_account_although_the_backup_has_its_usual_address(stack: Stack) -> None:
+    terminal, visitor = Terminal(), Visitor(stack.public_url)
+    Journey(stack.home, terminal, visitor, demo.choose_login(stack.home, terminal)).enter()
+    assert visitor.is_signed_in
+
+
+def test_the_demo_makes_a_cluster_beside_its_old_one_and_says_so(
+    stack: Stack, ada: Customer, old: FormerCluster, capsys: pytest.CaptureFixture[str]
+) -> None:
+    Journey(stack.home, Terminal(), ada, ADA).get_cluster()
+    assert "“orders” is on the former engine 8.5.8 and stays as it is" in " ".join(capsys.readouterr().out.split())
+    assert ada.api("GET", "/clusters")["items"][0]["name"] == "orders 2"
+    assert old.is_untouched()
+
+
+def test_a_stock_client_goes_on_with_its_env_file_on_the_new_engine(
+    stack: Stack, ada: Customer, old: FormerCluster
+) -> None:
+    address, files = f"/clusters/{ORDERS}", old.files()
+    wait_for(lambda: ada.api("GET", address)["former_engine"]["is_running"], seconds=120, what="A worker's check")
+    env_file, before = ada.credential(ORDERS), ada.api("GET", address)
+    history = ada.api("GET", f"{address}/operations")["items"]
+    assert ada.request("POST", f"{address}/start-on-new-engine").json()["code"] == "invalid_spec"
+    assert old.is_untouched()
+
+    move = ada.api("POST", f"{address}/start-on-new-engine", {"plan_type": "small"})
+    old.wait_until_asked_to_stop()
+    old.end()
+    assert ada.finished(move)["state"] == "succeeded"
+
+    after = ada.until(ORDERS, "healthy")
+    assert (after["name"], after["endpoint"], after["release"]) == (before["name"], before["endpoint"], "1.0.0")
+    assert [one["id"] for one in ada.api("GET", f"{address}/operations")["items"][1:]] == [one["id"] for one in history]
+    waiting = stack.run_example(env_file, "leave-waiting")
+    assert waiting.returncode == 0, waiting.stdout + waiting.stderr
+    assert f"Folder {old.folder}<" in ada.page(address)
+    assert old.files() == files
+
+    assert ada.finished(ada.api("POST", f"{address}/delete-former-data"))["state"] == "succeeded"
+    assert not old.folder.exists()
+    shipped = stack.run_example(env_file, "ship")
+    assert shipped.returncode == 0, shipped.stdout + shipped.stderr
+
+    assert ada.finished(ada.api("DELETE", f"{address}?purge=true"))["state"] == "succeeded"
+    assert not list(old.folder.parent.glob(f"{ORDERS}*"))
