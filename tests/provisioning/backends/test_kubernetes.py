@@ -11,10 +11,10 @@ import pytest
 from common.errors import Permanent, Temporary
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.errors import Fenced
-from provisioning.spec import DesiredCluster, Lifecycle
+from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes, eventually
-from tests.provisioning.backends.contract import PATIENCE_SECONDS, await_sight, is_well, persist
-from tests.provisioning.backends.kubernetes_stage import NEXT, KubernetesStage, make_settings
+from tests.provisioning.backends.contract import PATIENCE_SECONDS, await_sight, persist
+from tests.provisioning.backends.kubernetes_stage import KubernetesStage, make_settings
 
 pytestmark = [pytest.mark.kubernetes]
 
@@ -33,43 +33,6 @@ def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
 
 
 # --- a cluster's life -------------------------------------------------------------------------------------------------
-
-
-def test_starting_what_runs_changes_nothing_and_an_older_turn_is_refused(
-    stage: KubernetesStage, cluster: DesiredCluster
-) -> None:
-    first = stage.start(cluster)
-    before = stage.pod_uids(cluster)
-    old, new = stage.next_epoch(), stage.next_epoch()
-    persist(stage.another_backend().start, cluster, cluster.nodes, epoch=new)
-    for call in (
-        lambda: persist(stage.another_backend().start, cluster, cluster.nodes, epoch=old),
-        lambda: persist(stage.another_backend().stop, cluster, cluster.nodes, epoch=old),
-        lambda: persist(stage.another_backend().delete, cluster.cluster_id, epoch=old),
-    ):
-        with pytest.raises(Fenced):
-            call()
-
-    again = await_sight(stage.backend, cluster, is_well(cluster))
-    assert stage.pod_uids(cluster) == before
-    assert (first.restarts, again.restarts, again.broker(0).digest) == (1, 1, cluster.digest)
-
-
-def test_a_suspended_cluster_keeps_its_volume_and_its_address(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    later = replace(cluster, audience=f"{cluster.cluster_id}/2", release=NEXT)
-    before = stage.start(cluster)
-    claim = stage.place(cluster).get("pvc/data-engine-0")["metadata"]["uid"]
-    suspended = replace(cluster, lifecycle=Lifecycle.SUSPENDED)
-    persist(stage.backend.stop, suspended, cluster.nodes, epoch=stage.next_epoch())
-    stopped = await_sight(stage.backend, suspended, lambda sight: not sight.running)
-    after = stage.start(later)
-
-    assert (stopped.exists, stopped.last_exit) == (True, "")
-    assert stage.place(cluster).get("pvc/data-engine-0")["metadata"]["uid"] == claim
-    assert before.endpoint is not None
-    assert after.endpoint is not None
-    assert after.endpoint.grpc == before.endpoint.grpc
-    assert (after.broker(0).digest, after.broker(0).release) == (later.digest, NEXT.version)
 
 
 def test_a_removal_leaves_nothing_and_is_told_before(stage: KubernetesStage, cluster: DesiredCluster) -> None:

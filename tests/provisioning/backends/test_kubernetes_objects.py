@@ -29,7 +29,8 @@ NOTICE_SECONDS = 20.0
 
 @pytest.fixture(autouse=True)
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Compare a cluster that does not come up without waiting half a minute first."""
+    """Compare a cluster that does not come up without waiting half a minute first, and repair any number of times."""
+    monkeypatch.setattr("provisioning.backends.kubernetes.healing.MAX_HEALS", 1000)
     monkeypatch.setattr("provisioning.backends.kubernetes.observe.LATE_SECONDS", 0.0)
     monkeypatch.setattr("provisioning.backends.kubernetes.look.COMPARE_LATE_SECONDS", 0.0)
 
@@ -99,7 +100,7 @@ EDITS: dict[str, Callable[[Any], None]] = {
 
 
 @pytest.mark.parametrize("name", EDITS)
-@pytest.mark.parametrize("deed", ["edited", "deleted"])
+@pytest.mark.parametrize("deed", ["edited", pytest.param("deleted", marks=pytest.mark.chaos)])
 def test_whatever_somebody_does_to_an_object_is_undone(
     stage: KubernetesStage, cluster: DesiredCluster, name: str, deed: str
 ) -> None:
@@ -115,8 +116,7 @@ def test_whatever_somebody_does_to_an_object_is_undone(
     sight = await_sight(stage.backend, cluster, lambda sight: plan(cluster, sight) == StartEngine(()))
 
     assert sight.entrance is False
-    # A process puts things right only so often; this is another one.
-    persist(stage.another_backend().start, cluster, (), epoch=stage.next_epoch())
+    persist(stage.backend.start, cluster, (), epoch=stage.next_epoch())
     await_sight(stage.backend, cluster, lambda sight: is_well(cluster)(sight) and plan(cluster, sight) is None)
     if name != "secret/engine-tls":
         assert place.get(name).get("spec") == before.get("spec") or deed == "deleted"

@@ -39,7 +39,7 @@ def writes(asked: Asked) -> bool:
     return asked.is_write
 
 
-# --- F15: done, and the answer lost -----------------------------------------------------------------------------------
+# --- done, and the answer lost ----------------------------------------------------------------------------------------
 
 
 @pytest.mark.chaos
@@ -92,7 +92,7 @@ def test_a_removal_whose_answer_was_lost_removes_once(region: Region) -> None:
     region.remove(other)
 
 
-# --- F16: late and refused --------------------------------------------------------------------------------------------
+# --- late and refused -------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.chaos
@@ -172,7 +172,7 @@ def test_a_server_that_never_answers_opens_the_breaker_of_its_region_alone(
     region.settle(healthy)
 
 
-# --- F22: old answers -------------------------------------------------------------------------------------------------
+# --- old answers ------------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.chaos

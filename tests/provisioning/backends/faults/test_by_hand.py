@@ -67,7 +67,7 @@ def test_each_kind_is_put_right_in_place_with_what_others_wrote_on_it(region: Re
 
 @pytest.mark.chaos
 def test_all_that_was_deleted_is_made_again_by_the_loop_itself(customers: Customers) -> None:
-    """Guarantee (F24): nobody asks for it: the watch tells, a turn finds it out, and no pod is restarted."""
+    """Guarantee: nobody asks for it: the watch tells, a turn finds it out, and no pod is restarted."""
     row, region = customers.new().healthy(), customers.region
     desired = desired_of(row.pk)
     before = region.uids(desired)
@@ -90,7 +90,7 @@ def test_all_that_was_deleted_is_made_again_by_the_loop_itself(customers: Custom
 
 @pytest.mark.chaos
 def test_two_writers_do_not_flip_a_field_for_ever(region: Region) -> None:
-    """Guarantee (F20): after a few times it is left as it is, and somebody is told."""
+    """Guarantee: after a few times it is left as it is, and somebody is told."""
     desired = region.healthy()
     edits = {"spec": {"publishNotReadyAddresses": False}}
     for _ in range(MAX_HEALS):

@@ -105,7 +105,7 @@ def test_an_api_server_that_is_away(region: Region, customers: Customers, reques
           "requests within a second")  # fmt: skip
 
 
-# --- F30: one of two --------------------------------------------------------------------------------------------------
+# --- one of two -------------------------------------------------------------------------------------------------------
 
 
 @pytest.fixture

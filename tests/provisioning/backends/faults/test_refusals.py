@@ -36,7 +36,7 @@ pytestmark = [pytest.mark.kubernetes]
 SHORT_ROUNDS = 3
 
 
-# --- F25: somebody else's ---------------------------------------------------------------------------------------------
+# --- somebody else's --------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -176,7 +176,7 @@ def test_where_no_removals_are_remembered_a_place_is_made_for_them(
         region.cluster.kubectl("-n", "flowplane-system", "delete", "configmap/fences-of-a-test")
 
 
-# --- F26: what does not go --------------------------------------------------------------------------------------------
+# --- what does not go -------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.chaos
@@ -275,7 +275,7 @@ def test_a_broken_extension_of_the_region_blocks_removals_alone(region: Region) 
     region.remove(other)
 
 
-# --- F27: gone and made again -----------------------------------------------------------------------------------------
+# --- gone and made again ----------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -306,7 +306,7 @@ def test_a_name_that_is_taken_again_at_once_never_meets_what_is_still_going(
         assert customers.region.cluster.get("namespaces", "-l", f"flowplane.dev/cluster={cluster.pk}")["items"] == []
 
 
-# --- F28: no room -----------------------------------------------------------------------------------------------------
+# --- no room ----------------------------------------------------------------------------------------------------------
 
 
 def without_room(customers: Customers) -> None:
@@ -375,7 +375,7 @@ def test_a_quota_of_the_region_is_told_and_gone_round_when_it_is_raised(region: 
     region.remove(desired)
 
 
-# --- F32: a wish that is not one --------------------------------------------------------------------------------------
+# --- a wish that is not one -------------------------------------------------------------------------------------------
 
 
 @pytest.mark.chaos

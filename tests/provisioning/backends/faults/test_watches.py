@@ -109,7 +109,7 @@ def touch(region: Region, desired: DesiredCluster, name: str, value: str) -> Non
     region.patch(desired, name, {"metadata": {"annotations": {"somebody.example/note": value}}})
 
 
-# --- F17: silence -----------------------------------------------------------------------------------------------------
+# --- silence ----------------------------------------------------------------------------------------------------------
 
 
 def test_a_watch_that_falls_silent_is_opened_again_and_what_it_missed_is_told(
@@ -164,7 +164,7 @@ def test_a_watch_whose_server_is_gone_goes_on_when_it_is_back(
         assert lists(region, "services") == 1
 
 
-# --- F18: a history that is gone --------------------------------------------------------------------------------------
+# --- a history that is gone -------------------------------------------------------------------------------------------
 
 
 def test_a_history_that_is_gone_is_listed_once_and_nothing_is_missed(region: Region) -> None:
@@ -197,7 +197,7 @@ def test_a_history_that_is_gone_is_listed_once_and_nothing_is_missed(region: Reg
         region.remove(one)
 
 
-# --- F21: what was seen is not what happened --------------------------------------------------------------------------
+# --- what was seen is not what happened -------------------------------------------------------------------------------
 
 
 def every_second(events: Iterable[Event]) -> Iterator[Event]:

@@ -1,0 +1,98 @@
+"""Regions with real engines, one of each kind, and what tests do in either."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import psutil
+from django.conf import settings
+
+from embedded.engine import provide_engine
+from embedded.home import locate
+from provisioning.backends.local import LocalBackend
+from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster, Work
+from tests.provisioning.backends.conftest import LocalStage
+from tests.provisioning.backends.contract import converge, persist
+from tests.provisioning.backends.kubernetes_stage import KubernetesStage
+from tests.provisioning.backends.tokens import EngineClient, Issuer
+
+# It never comes up: its program ends at once, and it has no image.
+BROKEN = DesiredRelease("1.0.2")
+
+
+@dataclass
+class LocalEngines(LocalStage):
+    """A region on this machine with what `KubernetesStage` has."""
+
+    issuer: Issuer = field(default_factory=Issuer)
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        self.backend.publish_keys(self.issuer.jwks())
+
+    def another_backend(self) -> LocalBackend:
+        return LocalBackend(self.settings)
+
+    def data_folder(self, desired: DesiredCluster) -> Path:
+        return self.folder(desired).data
+
+
+Stage = LocalEngines | KubernetesStage
+
+
+def install_releases(folder: Path) -> dict[str, Path]:
+    """Return the local programs of 1.0.0, of the same code as 1.0.1, and of `BROKEN`."""
+    later, broken = provide_engine(locate().cache, version="1.0.1"), folder / "broken"
+    broken.write_text("#!/bin/sh\nexit 1\n")
+    broken.chmod(0o755)
+    return {**settings.ENGINE_RELEASES, "1.0.1": later / "flowplane-engine", BROKEN.version: broken}
+
+
+@contextmanager
+def new_cluster(stage: Stage, **overrides: object) -> Iterator[DesiredCluster]:
+    """A cluster that is not started yet, and is removed afterwards."""
+    desired = stage.desired(**overrides)
+    try:
+        yield desired
+    finally:
+        persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
+
+
+def settle(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
+    """Do what the planner says until nothing is left to do."""
+    return converge(stage.backend, desired, stage.next_epoch)
+
+
+def suspend(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
+    return settle(stage, replace(desired, lifecycle=Lifecycle.SUSPENDED))
+
+
+def back_up(stage: Stage, desired: DesiredCluster, number: int) -> BackupRef:
+    backup = BackupRef(desired.cluster_id, number)
+    wish = replace(desired, backup=backup)
+    observed = converge(stage.backend, wish, stage.next_epoch, lambda seen: seen.backup in {Work.DONE, Work.FAILED})
+    assert observed.backup is Work.DONE, observed.backup_detail
+    return backup
+
+
+@contextmanager
+def client(stage: Stage, desired: DesiredCluster) -> Iterator[EngineClient]:
+    """A client with a good token at the cluster's endpoint, once the way there is open."""
+    endpoint = persist(stage.backend.observe, desired).endpoint
+    assert endpoint is not None
+    with EngineClient(endpoint.grpc, stage.settings.ca_cert, stage.issuer.token(desired.audience)) as engine:
+        engine.await_answer()
+        yield engine
+
+
+def find_nodes(desired: DesiredCluster) -> list[psutil.Process]:
+    """Return the processes of a cluster's nodes, without their children."""
+    found = {
+        one.pid: one
+        for one in psutil.process_iter(["environ", "ppid"])
+        if (one.info["environ"] or {}).get("FLOWPLANE_ENGINE_AUDIENCE") == desired.audience
+    }
+    return [one for one in found.values() if one.info["ppid"] not in found]

@@ -1,0 +1,352 @@
+"""What every backend must do, with real engines and a stock client. Each test runs in both kinds of region."""
+
+from __future__ import annotations
+
+import pickle
+import signal
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+
+import pytest
+
+from common.errors import Permanent
+from provisioning.backends.base import Find
+from provisioning.backends.engine.node import DAMAGE
+from provisioning.errors import Fenced
+from provisioning.planner import LetGo, plan
+from provisioning.spec import BackupRef, DesiredCluster, DesiredData, ObservedCluster, ReleaseState, Work
+from tests.provisioning.backends.conftest import TRIO, local_region
+from tests.provisioning.backends.contract import await_change, await_sight, converge, follow, persist
+from tests.provisioning.backends.contract_stages import (
+    BROKEN,
+    LocalEngines,
+    Stage,
+    back_up,
+    client,
+    find_nodes,
+    install_releases,
+    new_cluster,
+    settle,
+    suspend,
+)
+from tests.provisioning.backends.kubernetes_stage import NEXT, KubernetesStage, real_region
+from tests.provisioning.backends.tokens import make_key
+
+pytestmark = [pytest.mark.engine, pytest.mark.timeout(600)]
+
+START_AND_DIE = """
+import os, pickle, signal, sys
+backend, settings, desired, epoch = pickle.load(sys.stdin.buffer)
+backend(settings).start(desired, desired.nodes, epoch=epoch)
+os.kill(os.getpid(), signal.SIGKILL)
+"""
+
+
+@pytest.fixture(scope="module", params=["local", pytest.param("kubernetes", marks=pytest.mark.kubernetes)])
+def stage(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
+    if request.param == "kubernetes":
+        kubernetes = request.getfixturevalue("kubernetes")
+        with real_region(kubernetes, tmp_path_factory.mktemp("region")) as region:
+            yield KubernetesStage(region, kubernetes)
+        return
+    with local_region(request.getfixturevalue("open_folder"), request.getfixturevalue("region_ports")) as local:
+        releases = install_releases(local.region_home)
+        yield LocalEngines(replace(local, releases=releases, store=request.getfixturevalue("backup_store")))
+
+
+@pytest.fixture(scope="module")
+def shared(stage: Stage) -> Iterator[DesiredCluster]:
+    """A healthy cluster in which instances 1 and 2 wait. Each test leaves it so."""
+    with new_cluster(stage) as desired:
+        fill(stage, desired)
+        yield desired
+
+
+@pytest.fixture
+def cluster(stage: Stage) -> Iterator[DesiredCluster]:
+    with new_cluster(stage) as desired:
+        yield desired
+
+
+def fill(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
+    """Start a cluster, and instances 1 and 2 in it."""
+    observed = settle(stage, desired)
+    with client(stage, desired) as engine:
+        engine.deploy()
+        engine.create(1, 2)
+    return observed
+
+
+def waiting(stage: Stage, desired: DesiredCluster) -> set[int]:
+    with client(stage, desired) as engine:
+        return engine.list_waiting()
+
+
+def reach(stage: Stage, desired: DesiredCluster, is_so: Callable[[ObservedCluster], bool]) -> ObservedCluster:
+    return converge(stage.backend, desired, stage.next_epoch, is_so)
+
+
+def roll_out(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
+    """Make a change up to the point where the rollback data would be deleted."""
+    return reach(stage, desired, lambda observed: plan(desired, observed) == LetGo())
+
+
+def find(stage: Stage, desired: DesiredCluster) -> Find | None:
+    found = persist(lambda: list(stage.backend.inventory()))
+    return next((one for one in found if one.cluster_id == desired.cluster_id), None)
+
+
+# --- life cycle ---
+
+
+def test_stopping_or_deleting_what_is_not_there_is_success(stage: Stage) -> None:
+    desired = stage.desired()
+    for _ in range(2):
+        observed = persist(stage.backend.observe, desired)
+        assert (observed.exists, observed.running, observed.endpoint) == (False, False, None)
+        assert observed.release is ReleaseState.READY
+        persist(stage.backend.stop, desired, desired.nodes, epoch=stage.next_epoch())
+        assert persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
+
+
+def test_several_nodes_are_refused_before_anything_is_made(stage: Stage) -> None:
+    desired = stage.desired(size=TRIO)
+    with pytest.raises(Permanent, match="one node and one partition"):
+        persist(stage.backend.start, desired, desired.nodes, epoch=stage.next_epoch())
+    assert not persist(stage.backend.observe, desired).exists
+
+
+def test_an_engine_outlives_its_starter_is_listed_and_leaves_nothing(stage: Stage, cluster: DesiredCluster) -> None:
+    card = {"name": "orders", "organization": "acorn", "release": cluster.release.version}
+    order = pickle.dumps((type(stage.backend), stage.settings, replace(cluster, card=card), stage.next_epoch()))
+    assert subprocess.run([sys.executable, "-c", START_AND_DIE], input=order, check=False).returncode == -signal.SIGKILL
+
+    observed = await_sight(stage.backend, cluster, lambda observed: observed.available)
+    assert (observed.waits_for, observed.last_exit, observed.restarts, observed.healthy_partitions) == ("", "", 1, 1)
+    assert observed.broker(0).digest == cluster.digest
+    found = find(stage, cluster)
+    assert found is not None
+    assert {**card, "audience": cluster.audience}.items() <= found.card.items()
+    assert int(found.card["spec_generation"]) == cluster.spec_generation
+    assert found.epoch > 0
+    assert found.since is not None
+    assert found.since.tzinfo is not None
+    assert all(part.endswith(".") for part in found.parts)
+    assert any(str(cluster.cluster_id) in one for one in persist(stage.backend.belongings, cluster.cluster_id))
+
+    persist(stage.backend.delete, cluster.cluster_id, epoch=stage.next_epoch())
+    gone = await_sight(stage.backend, cluster, lambda observed: not observed.exists)
+    assert (gone.brokers, gone.endpoint, find(stage, cluster), find_nodes(cluster)) == ((), None, None, [])
+    assert not persist(stage.backend.belongings, cluster.cluster_id)
+
+
+@pytest.mark.smoke
+def test_only_the_clusters_own_tokens_are_taken(stage: Stage, shared: DesiredCluster) -> None:
+    with client(stage, shared) as engine:
+        answers = {name: engine.ask(token) for name, token in stage.issuer.bad_tokens(shared.audience).items()}
+    assert answers == dict.fromkeys(answers, "UNAUTHENTICATED")
+
+
+def test_a_running_engine_takes_a_published_key_beside_the_old_one(stage: Stage, shared: DesiredCluster) -> None:
+    with client(stage, shared) as engine:
+        stage.issuer.keys.append(make_key("second"))
+        token = stage.issuer.token(shared.audience)
+        assert engine.ask(token) == "UNAUTHENTICATED"
+        persist(stage.backend.publish_keys, stage.issuer.jwks())
+        engine.await_answer(token)
+        assert engine.list_waiting() == {1, 2}
+
+
+def test_a_restart_keeps_data_and_address_and_a_new_audience_ends_old_tokens(
+    stage: Stage, cluster: DesiredCluster
+) -> None:
+    before = fill(stage, cluster)
+    stopped = suspend(stage, cluster)
+    assert (stopped.exists, stopped.last_exit, find_nodes(cluster)) == (True, "", [])
+    # A watch that begins tells of everything there is.
+    with follow(stage.another_backend()) as changes:
+        await_change(changes, cluster.cluster_id, lambda: True)
+
+    changed = replace(cluster, audience=f"{cluster.cluster_id}/2")
+    after = settle(stage, changed)
+
+    assert (after.endpoint, after.restarts, after.broker(0).digest) == (before.endpoint, 2, changed.digest)
+    with client(stage, changed) as engine:
+        assert engine.ask(stage.issuer.token(cluster.audience)) == "UNAUTHENTICATED"
+        assert engine.complete_waiting() == {1, 2}
+
+
+def test_a_killed_engine_is_noticed_and_comes_back_with_its_instances(stage: Stage, shared: DesiredCluster) -> None:
+    before = persist(stage.backend.observe, shared)
+    (node,) = find_nodes(shared)
+    with follow(stage.backend, shared.cluster_id, node.kill) as changes:
+        await_change(changes, shared.cluster_id, lambda: bool(persist(stage.backend.observe, shared).last_exit))
+    again = settle(stage, shared)
+
+    assert again.restarts == before.restarts + 1
+    assert again.last_exit.startswith("The engine ended without being told to: its process was killed")
+    assert waiting(stage, shared) == {1, 2}
+
+
+def test_the_register_is_what_was_written_last(stage: Stage) -> None:
+    for content in ({"written": 1}, {"written": 2, "clusters": ["a", "b"]}):
+        persist(stage.backend.write_register, content)
+        assert persist(stage.another_backend().read_register) == content
+
+
+# --- fences ---
+
+
+def test_a_second_start_changes_nothing_and_an_older_worker_is_refused(stage: Stage, shared: DesiredCluster) -> None:
+    nodes, before = find_nodes(shared), persist(stage.backend.observe, shared)
+    old, other, backup = stage.next_epoch(), stage.another_backend(), BackupRef(shared.cluster_id, 99)
+    persist(stage.another_backend().start, shared, shared.nodes, epoch=stage.next_epoch())
+    for call in (
+        lambda: other.start(shared, shared.nodes, epoch=old),
+        lambda: other.stop(shared, shared.nodes, epoch=old),
+        lambda: other.back_up(replace(shared, backup=backup), epoch=old),
+        lambda: other.restore(replace(shared, data=DesiredData(1, backup)), epoch=old),
+        lambda: other.let_go(shared, epoch=old),
+        lambda: other.delete(shared.cluster_id, epoch=old),
+    ):
+        with pytest.raises(Fenced):
+            persist(call)
+
+    assert settle(stage, shared).restarts == before.restarts
+    assert find_nodes(shared) == nodes != []
+
+
+def test_a_worker_that_overslept_a_deletion_cannot_bring_the_cluster_back(stage: Stage) -> None:
+    desired, old = stage.desired(), stage.next_epoch()
+    persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
+
+    with pytest.raises(Fenced):
+        persist(stage.another_backend().start, desired, desired.nodes, epoch=old)
+    # It has to take back what it had begun: nothing reconciles the cluster any more.
+    await_sight(stage.backend, desired, lambda observed: not observed.exists)
+    assert find_nodes(desired) == []
+
+
+# --- backups ---
+
+
+def back_up_under_load(stage: Stage, desired: DesiredCluster) -> BackupRef:
+    """Take a backup while instances 3, 4, 5 and so on are created."""
+    is_over = threading.Event()
+    with client(stage, desired) as engine, ThreadPoolExecutor(1) as beside:
+
+        def create() -> None:
+            for number in range(3, 500):
+                engine.create(number)
+                if is_over.wait(0.01):
+                    return
+
+        load = beside.submit(create)
+        try:
+            return back_up(stage, desired, 1)
+        finally:
+            is_over.set()
+            load.result()
+
+
+def test_a_backup_is_restored_in_place_and_rolled_back(stage: Stage, cluster: DesiredCluster) -> None:
+    before = fill(stage, cluster)
+    restored = replace(cluster, data=DesiredData(1, back_up_under_load(stage, cluster)))
+    with client(stage, cluster) as engine:
+        engine.create(1000)
+        latest = engine.list_waiting()
+
+    fetched = reach(stage, restored, lambda observed: observed.data is Work.DONE)
+    assert (fetched.restarts, fetched.broker(0).has_wished_data) == (before.restarts, False)
+    assert waiting(stage, cluster) == latest
+
+    assert roll_out(stage, restored).endpoint == before.endpoint
+    with client(stage, restored) as engine:
+        numbers = engine.complete_waiting()
+    assert {1, 2} <= numbers == set(range(1, len(numbers) + 1)), "one moment of the cluster, without gaps"
+
+    assert not settle(stage, cluster).keeps_former
+    assert waiting(stage, cluster) == latest
+
+
+def test_a_failed_restore_leaves_the_engine_serving(stage: Stage, shared: DesiredCluster) -> None:
+    nodes = find_nodes(shared)
+    wrong = replace(shared, data=DesiredData(1, BackupRef(shared.cluster_id, 404)))
+    failed = reach(stage, wrong, lambda observed: observed.data is Work.FAILED)
+
+    assert "does not have this backup" in failed.data_detail
+    assert not failed.broker(0).has_wished_data
+    assert settle(stage, shared).available
+    assert (find_nodes(shared), waiting(stage, shared)) == (nodes, {1, 2})
+
+
+@pytest.mark.smoke
+def test_a_new_cluster_begins_with_a_backup_and_never_empty(stage: Stage, shared: DesiredCluster) -> None:
+    with new_cluster(stage, data=DesiredData(1, BackupRef(shared.cluster_id, 1))) as clone:
+        failed = reach(stage, clone, lambda observed: observed.data is Work.FAILED)
+        assert "the backup is missing" in failed.data_detail
+        assert not failed.available
+
+        back_up(stage, shared, 1)
+        settle(stage, clone)
+        with client(stage, clone) as engine:
+            engine.create(3)
+            assert engine.complete_waiting() == {1, 2, 3}
+    assert waiting(stage, shared) == {1, 2}
+
+
+def test_a_dropped_backup_is_gone_and_another_one_stays(stage: Stage, shared: DesiredCluster) -> None:
+    dropped, kept = back_up(stage, shared, 2), back_up(stage, shared, 20)
+    while not persist(stage.backend.drop_backup, dropped):
+        pass
+
+    for backup, outcome in ((dropped, Work.FAILED), (kept, Work.DONE)):
+        restored = replace(shared, data=DesiredData(backup.number, backup))
+        assert reach(stage, restored, lambda observed: observed.data in {Work.DONE, Work.FAILED}).data is outcome
+
+
+def test_damaged_data_is_reported_and_replaced_by_a_backup(stage: Stage, cluster: DesiredCluster) -> None:
+    fill(stage, cluster)
+    restored = replace(cluster, data=DesiredData(1, back_up(stage, cluster, 1)))
+    suspend(stage, cluster)
+    (stage.data_folder(cluster) / "format").write_text("?")
+
+    damaged = reach(stage, cluster, lambda observed: bool(observed.damage))
+    assert damaged.damage == DAMAGE
+    assert damaged.last_exit.endswith("its data is damaged.")
+
+    assert settle(stage, restored).damage == ""
+    assert waiting(stage, restored) == {1, 2}
+
+
+# --- upgrades ---
+
+
+def test_instances_survive_an_upgrade_and_the_way_back(stage: Stage, cluster: DesiredCluster) -> None:
+    fill(stage, cluster)
+    upgraded = replace(cluster, release=NEXT)
+    assert roll_out(stage, upgraded).broker(0).release == "1.0.1"
+    with client(stage, upgraded) as engine:
+        engine.create(3)
+
+    assert settle(stage, cluster).broker(0).release == "1.0.0"
+    assert waiting(stage, cluster) == {1, 2, 3}
+
+    roll_out(stage, upgraded)
+    assert not settle(stage, upgraded).keeps_former
+    with client(stage, upgraded) as engine:
+        assert engine.complete_waiting() == {1, 2, 3}
+
+
+def test_a_release_that_never_comes_up_is_rolled_back(stage: Stage, cluster: DesiredCluster) -> None:
+    fill(stage, cluster)
+    broken = replace(cluster, release=BROKEN)
+    failed = reach(stage, broken, lambda observed: bool(observed.last_exit) or "its image" in observed.waits_for)
+    assert (failed.available, failed.broker(0).release) == (False, BROKEN.version)
+
+    assert settle(stage, cluster).broker(0).release == "1.0.0"
+    assert waiting(stage, cluster) == {1, 2}

@@ -1,0 +1,82 @@
+"""The Kubernetes backend with real engines in pods: what the contract leaves out because only this backend has it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from provisioning.backends.engine.node import NodeStatus
+from provisioning.spec import DesiredCluster
+from tests.kubernetes import Kubernetes, eventually
+from tests.provisioning.backends.contract import await_sight, persist
+from tests.provisioning.backends.contract_stages import BROKEN, client, new_cluster, settle
+from tests.provisioning.backends.kubernetes_stage import KubernetesStage, real_region
+from tests.provisioning.backends.tokens import EngineClient
+
+pytestmark = [pytest.mark.kubernetes, pytest.mark.engine, pytest.mark.timeout(600)]
+
+
+@pytest.fixture(scope="module")
+def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubernetesStage]:
+    with real_region(kubernetes, tmp_path_factory.mktemp("region")) as region:
+        yield KubernetesStage(region, kubernetes)
+
+
+@pytest.fixture(scope="module")
+def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
+    """A cluster that takes calls, in which instance 1 waits."""
+    with new_cluster(stage) as desired:
+        settle(stage, desired)
+        with client(stage, desired) as engine:
+            engine.deploy()
+            engine.create(1)
+        yield desired
+
+
+def test_a_missing_image_is_named(stage: KubernetesStage) -> None:
+    with new_cluster(stage, release=BROKEN) as desired:
+        persist(stage.backend.start, desired, desired.nodes, epoch=stage.next_epoch())
+        observed = await_sight(stage.backend, desired, lambda observed: "waits for its image" in observed.waits_for)
+
+    assert f"{stage.settings.image}:{BROKEN.version}" in observed.waits_for
+    assert not observed.available
+
+
+def test_clients_come_through_again_once_drift_is_repaired(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+    def is_reached() -> bool:
+        token = stage.issuer.token(cluster.audience)
+        with EngineClient(f"{cluster.host_name}:443", stage.settings.ca_cert, token) as engine:
+            return engine.ask(token, seconds=2) == "OK"
+
+    before = stage.pod_uids(cluster)
+    assert eventually(is_reached)
+    stage.place(cluster).edit("service/gateway", lambda one: one["spec"]["selector"].update(nobody="here"))
+    assert eventually(lambda: not is_reached())
+
+    repair(stage, cluster)
+
+    assert eventually(is_reached)
+    assert stage.pod_uids(cluster) == before
+
+
+@pytest.mark.parametrize(
+    ("setting", "status"), [(f"DISK_RESERVE={2**40}", NodeStatus.DISK_LOW), ("MEMORY_LIMIT=10", NodeStatus.MEMORY_FULL)]
+)
+def test_a_shortage_is_described_and_workers_still_reach_the_engine(
+    stage: KubernetesStage, cluster: DesiredCluster, setting: str, status: NodeStatus
+) -> None:
+    place = stage.place(cluster)
+    place.kubectl("set", "env", "statefulset/engine", f"FLOWPLANE_ENGINE_{setting}")
+    place.kubectl("delete", "pod/engine-0")
+    observed = await_sight(stage.backend, cluster, lambda observed: observed.waits_for == status.sentence)
+    repair(stage, cluster)
+
+    assert not observed.available
+    with client(stage, cluster) as engine:
+        assert engine.list_waiting() == {1}
+
+
+def repair(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+    await_sight(stage.backend, cluster, lambda observed: observed.entrance is False)
+    persist(stage.backend.start, cluster, (), epoch=stage.next_epoch())

@@ -1,0 +1,146 @@
+"""A former engine on Kubernetes: untouched until its owner stops it, and its data kept until the owner deletes it."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from dataclasses import replace
+
+import pytest
+
+from common.errors import Permanent, Temporary
+from provisioning.backends.former import FormerEngine
+from provisioning.backends.kubernetes.charts import Charts, Wish
+from provisioning.backends.kubernetes.kinds import OWNED
+from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.errors import Fenced
+from provisioning.spec import DesiredCluster, Endpoint
+from tests.kubernetes import Kubernetes, Namespace, eventually
+from tests.provisioning.backends.contract import persist
+from tests.provisioning.backends.contract_stages import settle
+from tests.provisioning.backends.kubernetes_former import lay_out
+from tests.provisioning.backends.kubernetes_stage import KubernetesStage, node_address, real_region
+from tests.provisioning.backends.tokens import EngineClient
+
+pytestmark = [pytest.mark.kubernetes, pytest.mark.timeout(600)]
+KINDS = ",".join(("pods", "pvc", "deployments", "jobs", "pdb", *(kind.plural for kind in OWNED)))
+
+
+@pytest.fixture(scope="module")
+def region(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubernetesSettings]:
+    with real_region(kubernetes, tmp_path_factory.mktemp("region")) as settings:
+        yield settings
+
+
+def versions(place: Namespace, kinds: str = KINDS) -> dict[str, str]:
+    """Return what changes with any write to each of the cluster's objects."""
+    return {
+        # Kubernetes itself goes on counting in the status of these two.
+        f"{one['kind']}/{one['metadata']['name']}": json.dumps([one["metadata"]["uid"], one["spec"]])
+        if one["kind"] in {"ResourceQuota", "PodDisruptionBudget"}
+        else one["metadata"]["resourceVersion"]
+        for one in place.get(kinds, "-l", f"flowplane.dev/cluster={place.name.removeprefix('fp-')}")["items"]
+    }
+
+
+def read_claims(place: Namespace) -> dict[str, object]:
+    """Return the claims without their status, which Kubernetes changes when their pods go."""
+    return {
+        f"{one['kind']}/{one['metadata']['name']}": (one["metadata"] | {"resourceVersion": ""}, one["spec"])
+        for one in place.get("pvc")["items"]
+    }
+
+
+@pytest.mark.engine
+@pytest.mark.parametrize(
+    ("brokers", "gateways", "edge"), [pytest.param(1, 0, "none", marks=pytest.mark.chaos), (3, 2, "nodePort")]
+)
+def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
+    kubernetes: Kubernetes, region: KubernetesSettings, brokers: int, gateways: int, edge: str
+) -> None:
+    stage = KubernetesStage(replace(region, values={**region.values, "edge": {"kind": edge}}), kubernetes)
+    desired = stage.desired(card={"release": "1.0.0"})
+    place, former, cluster_id = stage.place(desired), stage.backend.former, desired.cluster_id
+    lay_out(place, desired, brokers=brokers, gateways=gateways, service_type="NodePort" if gateways else "ClusterIP")
+    try:
+        port, claims = place.get("service/gateway")["spec"]["ports"][0].get("nodePort", 443), read_claims(place)
+        check_untouched(stage, desired)
+        places = persist(former.look, cluster_id).places
+        assert [one.split()[1] for one in places] == [f"data-broker-{number}" for number in range(brokers)]
+
+        assert eventually(lambda: persist(former.stop, cluster_id, epoch=stage.next_epoch()))
+        assert place.get("pods")["items"] == []
+        check_new_engine(stage, desired, port)
+        rendered = {f"{one['kind']}/{one['metadata']['name']}" for one in Charts(stage.settings).kinds(Wish(desired))}
+        assert set(versions(place)) == {*rendered, *claims, "Pod/engine-0", "PersistentVolumeClaim/data-engine-0"}
+
+        pods = stage.pod_uids(desired)
+        persist(stage.backend.start, desired, (), epoch=stage.next_epoch())
+        assert persist(former.stop, cluster_id, epoch=stage.next_epoch())
+        with pytest.raises(Fenced):
+            persist(former.delete_data, cluster_id, epoch=1)
+        assert claims.items() <= read_claims(place).items()
+        assert persist(former.look, cluster_id) == FormerEngine(is_running=False, places=places)
+
+        assert eventually(lambda: persist(former.delete_data, cluster_id, epoch=stage.next_epoch()))
+        settle(stage, desired)
+        assert persist(former.look, cluster_id) == FormerEngine()
+        assert list(read_claims(place)) == ["PersistentVolumeClaim/data-engine-0"]
+        assert place.get("quota/engine")["spec"]["hard"]["persistentvolumeclaims"] == "1"
+        assert stage.pod_uids(desired) == pods
+    finally:
+        kubernetes.kubectl("delete", "namespace", place.name, "--wait=false")
+
+
+def check_untouched(stage: KubernetesStage, desired: DesiredCluster) -> None:
+    """Only token keys reach it: without them it would refuse every client after the next rotation."""
+    place, backend, epoch = stage.place(desired), stage.another_backend(), stage.next_epoch()
+    before = versions(place, f"namespaces,{KINDS}")
+    for call in (
+        lambda: backend.observe(desired),
+        lambda: backend.start(desired, desired.nodes, epoch=epoch),
+        lambda: backend.start(desired, (), epoch=epoch),
+        lambda: backend.stop(desired, desired.nodes, epoch=epoch),
+        lambda: backend.let_go(desired, epoch=epoch),
+        lambda: backend.delete(desired.cluster_id, epoch=epoch),
+    ):
+        with pytest.raises(Permanent, match="it is left as it is"):
+            persist(call)
+    with pytest.raises(Temporary, match="has to be stopped"):
+        backend.former.delete_data(desired.cluster_id, epoch=epoch)
+    with pytest.raises(Fenced):
+        persist(backend.former.stop, desired.cluster_id, epoch=0)
+    assert persist(backend.former.look, desired.cluster_id).is_running
+    assert desired.cluster_id not in [one.cluster_id for one in persist(lambda: list(backend.inventory()))]
+    persist(backend.publish_keys, stage.issuer.jwks())
+
+    changed = {name for name, _ in before.items() ^ versions(place, f"namespaces,{KINDS}").items()}
+    assert changed == {"ConfigMap/token-keys"}
+    assert json.loads(place.get("configmap/token-keys")["data"]["certs"]) == stage.issuer.jwks()
+
+
+def check_new_engine(stage: KubernetesStage, desired: DesiredCluster, port: int) -> None:
+    """The new engine serves at the port that the former one had."""
+    assert settle(stage, desired).endpoint == Endpoint(f"{desired.host_name}:{port}")
+    host = node_address(stage.cluster) if stage.settings.edge == "nodePort" else desired.host_name
+    token = stage.issuer.token(desired.audience)
+    with EngineClient(f"{host}:{port}", stage.settings.ca_cert, token, name=desired.host_name) as engine:
+        engine.await_answer()
+        engine.deploy()
+        engine.create(1)
+        assert engine.complete_waiting() == {1}
+
+
+def test_a_stopped_former_cluster_is_deleted_like_any_other(kubernetes: Kubernetes, region: KubernetesSettings) -> None:
+    stage = KubernetesStage(region, kubernetes)
+    desired, former = stage.desired(), stage.backend.former
+    cluster_id = desired.cluster_id
+    lay_out(stage.place(desired), desired, brokers=1, gateways=0, service_type="ClusterIP")
+
+    assert eventually(lambda: persist(former.stop, cluster_id, epoch=stage.next_epoch()))
+    assert any("data-broker-0" in one for one in persist(stage.backend.belongings, cluster_id))
+    assert eventually(lambda: persist(stage.backend.delete, cluster_id, epoch=stage.next_epoch()))
+
+    assert persist(former.look, cluster_id) == FormerEngine()
+    assert persist(former.stop, cluster_id, epoch=stage.next_epoch())
+    assert persist(former.delete_data, cluster_id, epoch=stage.next_epoch())
