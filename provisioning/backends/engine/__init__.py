@@ -1,5 +1,4 @@
-"""What every backend does with a real engine, wherever it runs: what it is asked, how its answers are judged, its
-certificate, its backups, and which data a broker may work on.
+"""What every backend does with an engine: what its node is asked, its certificate, and its backups in the store.
 
-The way to a broker's management interface is a `Door`: a port of this machine, or the API server's proxy.
+The way to a node's management interface is a `Door`: a socket on this machine, or the API server's proxy.
 """
