@@ -1,10 +1,10 @@
 """`make bench-k8s`: what our engine clusters cost on Kubernetes, beside Helm, a bare client and an operator on kopf.
 
-    python -m bench.k8s [--figure one|burst|fleet|fair ...] [--tenants 300] [--pairs 9] [--minutes 2]
+    python -m bench.k8s [--figure one|healthy|burst|fleet|fair ...] [--tenants 300] [--pairs 9] [--minutes 2]
                         [--steps 10 100] [--regions 1]
 
-As root. Each figure has a testbed of its own, fresh, with simulated nodes, and a PostgreSQL that waits for the disk.
-Requests are counted by the API server's own log; CPU by the kernel. Prints Markdown.
+As root. Each figure has a testbed of its own, fresh, with simulated nodes (`healthy`: a real one), and a PostgreSQL
+that waits for the disk. Requests are counted by the API server's own log; CPU by the kernel. Prints Markdown.
 """
 
 from __future__ import annotations
@@ -27,19 +27,19 @@ from embedded.processes import end_session, interruptible, passed_on, uninterrup
 from embedded.setup import CHECKOUT
 from embedded.testbench import Testbench
 from testbed.bed import Bed, ourselves
+from testbed.engine_image import REPOSITORY
 from testbed.simulated import SCHEDULING
 from tests.kubernetes import Kubernetes
 
-FIGURES = ("one", "burst", "fleet", "fair")
-# Accepted, and left out: it waited for a real engine in a pod, of which there is no image yet.
-WITHOUT_ENGINE = "healthy"
+FIGURES = ("one", "healthy", "burst", "fleet", "fair")
+# Here real engines run, on the one real node.
+REAL = "healthy"
 NODES = 5
 # A node has room for three hundred.
 TENANTS_OF_A_NODE = 200
-# What a region would say of itself. Simulated pods go only where they ask to.
+# What a region would say of itself.
 VALUES = {
     "image": {"pullPolicy": "IfNotPresent"},
-    "scheduling": SCHEDULING,
     "networkPolicy": {
         "clientsFrom": [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "flowplane-edge"}}}]
     },
@@ -55,11 +55,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         return _inside(options, given)
     if "burst" in options.figure and importlib.util.find_spec("kopf") is None:
         raise SetupError("kopf is missing: `python -m embedded.setup bench` brings it.")
-    if WITHOUT_ENGINE in options.figure:
-        print(
-            f"{WITHOUT_ENGINE}: left out, because there is no image of the engine for Kubernetes yet.", file=sys.stderr
-        )
-    for figure in (one for one in options.figure if one != WITHOUT_ENGINE):
+    for figure in options.figure:
         status = _in_a_testbed(figure, options, given)
         if status:
             return status
@@ -69,9 +65,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 def options_parser() -> argparse.ArgumentParser:
     """Return what reads the options, here and in the process that measures."""
     parser = argparse.ArgumentParser(prog="bench.k8s", description=__doc__)
-    parser.add_argument(
-        "--figure", nargs="+", choices=(*FIGURES, WITHOUT_ENGINE), default=["one"], help="which ones (one)"
-    )
+    parser.add_argument("--figure", nargs="+", choices=FIGURES, default=["one"], help="which ones (one)")
     parser.add_argument("--tenants", type=int, default=300, help="of a burst, and of the largest fleet (300)")
     parser.add_argument("--pairs", type=int, default=9, help="rounds of what is measured side by side (9)")
     parser.add_argument("--block", type=int, default=30, help="tenants of a burst in each such round (30)")
@@ -94,8 +88,9 @@ def _in_a_testbed(figure: str, options: argparse.Namespace, given: Sequence[str]
     place = ["--home", str(home)]
     try:
         nodes = max(NODES, math.ceil(options.tenants / options.regions / TENANTS_OF_A_NODE))
+        tier = ["node"] if figure == REAL else ["simulated", "--nodes", str(nodes)]
         for name in PLANES[: options.regions]:
-            up = ["up", "simulated", "--nodes", str(nodes), "--name", name, "--audited", GROUP]
+            up = ["up", *tier, "--name", name, "--audited", GROUP]
             subprocess.run(ourselves([*place, *up]), check=True, stdout=subprocess.DEVNULL)
         words = [sys.executable, "-m", "bench.k8s", *given, "--figure", figure, *place]
         with subprocess.Popen(ourselves([*place, "run", "--", *words])) as child, passed_on(child):
@@ -115,11 +110,13 @@ def _inside(options: argparse.Namespace, given: Sequence[str]) -> int:
         folder, values = bench.home.root / "kubeconfigs", bench.home.root / "values"
         folder.mkdir()
         values.mkdir()
+        # Simulated pods go only where they ask to.
+        told = VALUES if options.figure == [REAL] else {**VALUES, "scheduling": SCHEDULING}
         # The first region's last: the sides that are compared find its accounts under their own names.
         for region, plane in reversed(list(zip(REGIONS, planes(options.home), strict=False))):
             make_accounts(Kubernetes(plane / "admin.kubeconfig"), folder)
             shutil.copy(folder / f"{OURS}.yaml", folder / f"{region}.yaml")
-            (values / f"{region}.yaml").write_text(yaml.safe_dump(VALUES), encoding="utf-8")
+            (values / f"{region}.yaml").write_text(yaml.safe_dump(told), encoding="utf-8")
         return _measure(bench, folder, values, options, given)
     finally:
         with uninterrupted():
@@ -138,7 +135,7 @@ def _measure(
         "FLOWPLANE_KUBECONFIG_DIR": str(kubeconfigs),
         "FLOWPLANE_REGION_VALUES_DIR": str(values),
         "FLOWPLANE_HELM": helm,
-        "FLOWPLANE_ENGINE_IMAGE": "registry.invalid/engine",  # nothing runs on a simulated node
+        "FLOWPLANE_ENGINE_IMAGE": REPOSITORY,
         "BENCH_POSTGRES": str(bench.home.postgres),
         "BENCH_LOGS": str(bench.home.logs),
     }
