@@ -62,7 +62,13 @@ def start_new_engine_rule(plan_type: str) -> WishRule:
             "partitions": size.partitions,
             "lifecycle": Lifecycle.RUNNING.value,
         }
-        empty = {"data_epoch": 0, "data_source": None, "was_healthy": False, "conditions": [], "endpoint_rest": ""}
+        empty: dict[str, Any] = {
+            "data_epoch": 0,
+            "data_source": None,
+            "was_healthy": False,
+            "conditions": [],
+            "endpoint_rest": "",
+        }
         fields = _stop_fields(row) | shown | empty | {"former_engine_release": row.release_id}
         steps = (*_stop_steps(row), *rules.foresee_creation(_changed(row, fields)))
         return Wish(OperationKind.START_NEW_ENGINE, fields, rules.describe_changes(row, shown), steps)
