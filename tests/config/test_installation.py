@@ -327,7 +327,7 @@ def test_it_is_one_moment_while_others_write(installation: Installation, tidy: N
 
     def write() -> None:
         with installation.connect("flowplane_system") as connection:
-            while not is_over.is_set():
+            while not is_over.wait(0.005):
                 connection.execute(EVENT, ["meanwhile"])
 
     writer = threading.Thread(target=write)
@@ -878,7 +878,7 @@ def test_what_after_restore_refuses_is_not_restored(installation: Installation, 
 def until(holds: Callable[[], bool], running: subprocess.Popen[str]) -> None:
     """Wait for a moment of a command's life; it may be over before we see it."""
     while not holds() and running.poll() is None:
-        time.sleep(0.001)
+        time.sleep(0.01)
 
 
 def kill(running: subprocess.Popen[str]) -> None:
@@ -948,6 +948,8 @@ def test_a_killed_restore_leaves_the_old_database_or_the_new_one(
     old = installation.imprint()
     with installation.connect(database="postgres") as watch:
         with installation.start(*installation.restoring(saved)) as running:
+            # Some later moments are seen only through a new connection at each look, which is costly.
+            until(moments(installation, watch)["made"], running)
             until(moments(installation, watch)[moment], running)
             kill(running)
         until_it_has_left(watch)

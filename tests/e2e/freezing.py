@@ -86,8 +86,9 @@ def _slow_claims(admin: psycopg.Connection, cluster_id: str) -> Iterator[None]:
 
 
 def soon(look: Callable[[], Found | None]) -> Found:
-    """The first answer, asked for without a pause: what is looked for is short."""
+    """The first answer, asked for often: what is looked for is short."""
     deadline = time.monotonic() + 60
     while (found := look()) is None:
         assert time.monotonic() < deadline, "it did not come"
+        time.sleep(SLOW_SECONDS / 50)
     return found

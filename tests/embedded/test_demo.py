@@ -142,7 +142,7 @@ def test_the_demo_resumes_its_cluster_and_leaves_an_engine_of_a_former_release_r
         assert former.poll() is not None
 
 
-def test_an_interrupted_demo_leaves_no_process_and_the_next_one_goes_on(laptop: Laptop) -> None:
+def test_an_interrupted_demo_leaves_no_process_and_the_next_one_goes_on_until_it_is_taken_down(laptop: Laptop) -> None:
     with laptop.command("demo", "--once") as demo:
         read_until(demo, "Found an organization")
         time.sleep(0.3)  # in the middle of making the engine
@@ -150,9 +150,16 @@ def test_an_interrupted_demo_leaves_no_process_and_the_next_one_goes_on(laptop: 
         demo.communicate()
     assert demo.returncode == 130
     assert laptop.leftovers() == []
-    status, said = laptop.finish("demo", "--once")
+
+    with laptop.command("demo") as demo:
+        journey = read_until(demo, "Serving until")
+        status, said = laptop.finish("down")
+        demo.communicate()
+    assert "Sign up" not in journey
     assert status == 0, said
-    assert "Sign up" not in said
+    assert "is stopped; its state is kept" in said
+    assert demo.returncode == 0
+    assert laptop.leftovers() == []
 
 
 def test_a_second_demo_is_refused_and_a_killed_one_is_taken_down(laptop: Laptop) -> None:
@@ -171,17 +178,6 @@ def test_a_second_demo_is_refused_and_a_killed_one_is_taken_down(laptop: Laptop)
     assert status == 0, said
     assert laptop.leftovers() == []
     assert (laptop.folder / "home").exists()
-
-
-def test_taking_down_ends_a_demo_that_runs_elsewhere(laptop: Laptop) -> None:
-    with laptop.command("demo") as demo:
-        read_until(demo, "Serving until")
-        status, said = laptop.finish("down")
-        demo.communicate()
-    assert status == 0, said
-    assert "is stopped; its state is kept" in said
-    assert demo.returncode == 0
-    assert laptop.leftovers() == []
 
 
 def test_a_taken_port_stops_the_start_with_a_sentence_and_leaves_nothing(laptop: Laptop) -> None:
