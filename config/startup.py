@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 import yaml
 from django.conf import settings
@@ -21,14 +22,23 @@ def check_engine_image() -> None:
     Raises:
         ImproperlyConfigured: the former engine's image is named.
     """
-    is_needed = _list_regions(settings.KUBECONFIG_DIR) or _list_regions(settings.REGION_VALUES_DIR)
-    if settings.ENGINE_IMAGE or not is_needed:
-        return
-    if settings.FORMER_ENGINE_IMAGE:
-        raise ImproperlyConfigured(
-            f"FLOWPLANE_ENGINE_IMAGE names {settings.FORMER_ENGINE_IMAGE}, the former engine's image. {_IMAGE_ADVICE}"
-        )
-    logger.warning("FLOWPLANE_ENGINE_IMAGE is not set, so no engine can start on Kubernetes. %s", _IMAGE_ADVICE)
+    regions: dict[str, Any] = {
+        file.name: None for file in _list_regions(settings.KUBECONFIG_DIR)
+    } | _read_region_values()
+    for file, values in regions.items():
+        own = values["image"] if _is_set(values, "image") and isinstance(values["image"], dict) else {}
+        source = f"image.repository in {file}" if "repository" in own else "FLOWPLANE_ENGINE_IMAGE"
+        image = own.get("repository", settings.ENGINE_IMAGE or settings.FORMER_ENGINE_IMAGE)
+        if f"/{image}".endswith("/camunda/zeebe"):
+            raise ImproperlyConfigured(f"{source} names {image}, the former engine's image. {_IMAGE_ADVICE}")
+        if not image:
+            logger.warning("%s is not set, so no engine can start in %s. %s", source, Path(file).stem, _IMAGE_ADVICE)
+        if own.get("tag") or own.get("digest"):
+            logger.warning(
+                "image.tag or image.digest in %s pins one image for all releases. Remove it if it is the former "
+                "engine's, and before clusters are upgraded.",
+                file,
+            )
 
 
 def warn_of_settings_without_effect() -> None:
@@ -36,14 +46,22 @@ def warn_of_settings_without_effect() -> None:
     names = list(settings.SETTINGS_WITHOUT_EFFECT)
     if settings.FORMER_ENGINE_IMAGE:
         names.append(f"FLOWPLANE_ENGINE_IMAGE={settings.FORMER_ENGINE_IMAGE}")
-    for file in _list_regions(settings.REGION_VALUES_DIR):
-        # The region reports an unreadable file itself, and the other regions must keep working.
-        with suppress(OSError, ValueError, yaml.YAMLError):
-            values = yaml.safe_load(file.read_bytes())
-            paths = yaml.safe_load((settings.CHART / "without-effect.yaml").read_bytes()) or ()
-            names += [f"{path} in {file.name}" for path in paths if _is_set(values, path)]
+    for file, values in _read_region_values().items():
+        paths = _read_yaml(settings.CHART / "without-effect.yaml") or ()
+        names += [f"{path} in {file}" for path in paths if _is_set(values, path)]
     if names:
         logger.warning("These settings have no effect any more and can be removed: %s.", ", ".join(names))
+
+
+def _read_region_values() -> dict[str, Any]:
+    return {file.name: _read_yaml(file) for file in _list_regions(settings.REGION_VALUES_DIR)}
+
+
+def _read_yaml(file: Path) -> Any:
+    # A region reports an unreadable file itself, and the other regions must keep working.
+    with suppress(OSError, ValueError, yaml.YAMLError):
+        return yaml.safe_load(file.read_bytes())
+    return None
 
 
 def _list_regions(folder: Path | None) -> list[Path]:

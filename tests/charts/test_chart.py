@@ -302,6 +302,7 @@ REFUSED: list[tuple[Values, str]] = [
     ({"size": {"brokers": 3}}, "size.brokers: must be 1"),
     ({"size": {"partitions": 3}}, "size.partitions: must be 1"),
     ({"size": {"replicationFactor": 3}}, "size.replicationFactor: must be 1"),
+    ({"image": {"tag": "8.5.8"}}, "image.tag: 8.5.8 is a release of the former engine"),
     ({"replicas": 2}, "replicas: must be 0 or 1"),
     ({"release": {"version": "8.6.0"}}, "release.version: 8.6.0 is a release of the former engine"),
     ({"image": {"repository": "camunda/zeebe"}}, "image.repository: camunda/zeebe is the former engine's image"),

@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from django.core.exceptions import ImproperlyConfigured
 
 from config import startup
 from embedded.setup import CHECKOUT
@@ -59,3 +60,23 @@ def test_region_values_without_effect_are_in_the_same_warning(settings, caplog, 
     startup.warn_of_settings_without_effect()
     (warning,) = caplog.messages
     assert warning.endswith(": FLOWPLANE_OFFERING, license in north.yaml, size.heapMiB in north.yaml.")
+
+
+def test_a_regions_own_image_wins_over_the_setting(settings, caplog, tmp_path: Path) -> None:
+    settings.REGION_VALUES_DIR, settings.ENGINE_IMAGE = tmp_path, ""
+    (tmp_path / "north.yaml").write_text("image: {repository: registry.example/engine}")
+    startup.check_engine_image()
+    assert caplog.messages == []
+
+    settings.ENGINE_IMAGE = "registry.example/engine"
+    (tmp_path / "south.yaml").write_text("image: {repository: camunda/zeebe}")
+    with pytest.raises(ImproperlyConfigured, match=r"image\.repository in south\.yaml names camunda/zeebe"):
+        startup.check_engine_image()
+
+
+@pytest.mark.parametrize("pin", ["tag", "digest"])
+def test_a_region_that_pins_one_image_is_warned(settings, caplog, tmp_path: Path, pin: str) -> None:
+    settings.REGION_VALUES_DIR = tmp_path
+    (tmp_path / "north.yaml").write_text(f"image: {{{pin}: any}}")
+    startup.check_engine_image()
+    assert "in north.yaml pins one image" in caplog.text

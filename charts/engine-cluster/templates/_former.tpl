@@ -7,8 +7,10 @@ would stop that engine and put an empty one behind its address. `lookup` finds n
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "broker" -}}
 {{- fail (printf "The StatefulSet broker in %s is the former engine, and this chart would replace it with an empty one. Nothing was changed. %s" .Release.Namespace $help) -}}
 {{- end -}}
-{{- if hasPrefix "8." .Values.release.version -}}
-{{- fail (printf "release.version: %s is a release of the former engine, which this chart does not run. %s" .Values.release.version $help) -}}
+{{- range $name, $version := dict "release.version" .Values.release.version "image.tag" .Values.image.tag -}}
+{{- if hasPrefix "8." $version -}}
+{{- fail (printf "%s: %s is a release of the former engine, which this chart does not run. %s" $name $version $help) -}}
+{{- end -}}
 {{- end -}}
 {{- if regexMatch "(^|/)camunda/zeebe$" .Values.image.repository -}}
 {{- fail (printf "image.repository: %s is the former engine's image, which this chart does not run. %s" .Values.image.repository $help) -}}
