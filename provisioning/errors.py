@@ -176,6 +176,12 @@ class HeldBack(Temporary):
     code = "held_back"
 
 
+class FormerEngineIsBack(Permanent):
+    """A former engine runs again whose data was to be deleted, as when Kubernetes has replaced its pod."""
+
+    code = "former_engine_is_back"
+
+
 class DataGone(Permanent):
     """What ran in the region is not there any more, and it was not we who removed it."""
 

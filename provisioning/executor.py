@@ -140,8 +140,8 @@ def _retire_former(
         # An engine that ended by itself was never stopped, and only the stop keeps the endpoint for the new engine.
         return former.stop(cluster_id, epoch=epoch) and former.delete_data(cluster_id, epoch=epoch)
     if desired.lifecycle is Lifecycle.RUNNING:
-        # This raises if the region lacks the new engine's release. The former engine then goes on serving.
-        backend.prepare(desired.release)
+        # If this raises, the former engine goes on serving.
+        backend.check_move(desired)
     return former.stop(cluster_id, epoch=epoch)
 
 

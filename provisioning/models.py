@@ -178,8 +178,6 @@ class Channel(models.Model):
 
 # `spec.is_managed`, asked of rows of clusters or backups.
 IS_MANAGED = Q(release__version__startswith=MANAGED_RELEASES)
-# `Cluster.is_left_alone`, asked of rows.
-IS_LEFT_ALONE = ~IS_MANAGED & Q(former_engine_state=FormerState.UNTOUCHED.value)
 
 
 class ClusterQuerySet(OrganizationQuerySet["Cluster"]):

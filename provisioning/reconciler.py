@@ -25,6 +25,7 @@ from provisioning.errors import (
     DataGone,
     EngineKeepsEnding,
     Fenced,
+    FormerEngineIsBack,
     HeldBack,
     InMaintenance,
     RegionUnreachable,
@@ -338,6 +339,7 @@ def _outcome(subject: read.TurnSubject, turn_id: str) -> TurnOutcome:
             return _stalled(subject, backend, observed, action)
         _refuse_in_maintenance(subject)
         _refuse_hopeless(subject, observed, action)
+        _refuse_deleting_served_data(subject.row, backend, action)
         if isinstance(action, LetGo):
             services.end_trial(subject.row)
         if isinstance(action, RemoveCluster) and action.step not in subject.tried_steps:
@@ -376,6 +378,14 @@ def _outcome(subject: read.TurnSubject, turn_id: str) -> TurnOutcome:
     executed = effect is not Effect.NONE
     due = _due_after(action, effect, subject) if executed else WAITING_SECONDS
     return TurnOutcome(observed, action, executed=executed, waits_for=waits_for, due_in_seconds=due, former=former)
+
+
+def _refuse_deleting_served_data(row: Cluster, backend: ClusterBackend, action: Action) -> None:
+    """The owner requested the deletion because the engine was seen stopped. That was no request to stop it."""
+    if not isinstance(action, DeleteFormerData) or row.release.is_managed or row.lifecycle == Lifecycle.DELETED:
+        return
+    if backend.former.look(row.pk).is_running:
+        raise FormerEngineIsBack("The former engine is running again, so nothing was deleted. Stop it first.")
 
 
 def _act(action: Action, backend: ClusterBackend, subject: read.TurnSubject) -> Effect:
@@ -496,6 +506,8 @@ def _due_after_failure(action: Action | None, observed: ObservedCluster | None) 
     """A failure waits for a person, who may come any time; but what runs is still looked after."""
     if isinstance(action, TakeBackup | Wait) and action.step is StepKind.TAKE_BACKUP:
         return 0.0  # the failure is on record, and the engine as it was
+    if isinstance(action, DeleteFormerData):
+        return FORMER_SECONDS
     return RESYNC_SECONDS if observed is not None and observed.running else None
 
 

@@ -178,7 +178,7 @@ class Hold(StrEnum):
 
 
 class FormerState(StrEnum):
-    """What the owner has requested for a cluster's former engine, and how far that is. It only moves forward."""
+    """What the owner has requested for a cluster's former engine, and how far that is."""
 
     UNTOUCHED = ""
     STOPPING = "stopping"

@@ -154,9 +154,13 @@ def _remove_backup(backup: Backup, silent: set[str]) -> None:
 
 
 def _remove_leftover(entry: Leftover, silent: set[str]) -> None:
+    has_former_engine = entry.kind == LeftoverKind.CLUSTER and leftovers.has_former_engine(entry)
+
     def remove(backend: ClusterBackend) -> bool:
         if entry.kind == LeftoverKind.BACKUP:
             return backend.drop_backup(BackupRef(entry.cluster_id, int(entry.reference)))
+        if has_former_engine and not backend.former.stop(entry.cluster_id, epoch=LAST_EPOCH):
+            return False
         return backend.delete(entry.cluster_id, epoch=LAST_EPOCH)
 
     is_gone, refusal = _try(entry.region, remove, silent)

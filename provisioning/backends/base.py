@@ -52,6 +52,9 @@ class ClusterBackend(Protocol):
     def prepare(self, release: DesiredRelease) -> None:
         """Begin to make a release runnable in this region (fetch, verify, unpack); `observe` reports its progress."""
 
+    def check_move(self, desired: DesiredCluster) -> None:
+        """Raise what `start` is known to raise once the cluster's former engine is stopped. Changes nothing."""
+
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
         """Lay down the configuration of these brokers and start those that do not run, all or none.
 

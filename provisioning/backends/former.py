@@ -14,10 +14,12 @@ class FormerEngine:
     Attributes:
         is_running: a process or pod of it is alive.
         places: the folders or volumes that hold its data, in words for its owner; () when there are none.
+        has_successor: the new engine has been started for this cluster.
     """
 
     is_running: bool = False
     places: tuple[str, ...] = ()
+    has_successor: bool = False
 
 
 class FormerEngines(Protocol):

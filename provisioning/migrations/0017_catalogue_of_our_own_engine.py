@@ -4,6 +4,7 @@ No row is deleted or renamed. `small` and `small-plus` fit both engines and stay
 """
 
 from django.db import migrations
+from django.db.models import Q
 from django.db.models.functions import Now
 
 OWN = "1."
@@ -48,10 +49,19 @@ def enqueue_former_clusters(apps, schema_editor):
     Cluster.objects.filter(deleted_at=None).exclude(release__version__startswith=OWN).update(due_at=Now())
 
 
+def pause_removals(apps, schema_editor):
+    """What may be a former engine, and was still to be removed, waits until an operator requests that again."""
+    Cluster = apps.get_model("provisioning", "Cluster")
+    Leftover = apps.get_model("provisioning", "Leftover")
+    own = Cluster.objects.filter(release__version__startswith=OWN).values("pk")
+    is_own = Q(cluster_id__in=own) | Q(card__has_key="release", card__release__startswith=OWN)
+    Leftover.objects.filter(kind="cluster", state="removing").exclude(is_own).update(state="found", due_at=None)
+
+
 class Migration(migrations.Migration):
     dependencies = [("provisioning", "0016_former_engines")]
 
     operations = [
         migrations.RunPython(step, migrations.RunPython.noop)
-        for step in (move_channels, replace_sizes, enqueue_former_clusters)
+        for step in (move_channels, replace_sizes, enqueue_former_clusters, pause_removals)
     ]

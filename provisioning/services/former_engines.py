@@ -14,8 +14,14 @@ from provisioning.conditions import from_json, to_json, with_transitions
 from provisioning.errors import Unmanaged
 from provisioning.models import Cluster
 from provisioning.services.operations import supersede_operations
+from provisioning.spec import Lifecycle
 from provisioning.states import ConditionType, FormerState, Hold, Truth
 
+RUNNING_AGAIN = {
+    "former_engine_state": FormerState.UNTOUCHED.value,
+    "former_engine_runs": True,
+    "lifecycle": Lifecycle.RUNNING.value,
+}
 _COMPLETED = {FormerState.STOPPING: FormerState.STOPPED, FormerState.DELETING: FormerState.DELETED}
 
 
@@ -23,12 +29,15 @@ _COMPLETED = {FormerState.STOPPING: FormerState.STOPPED, FormerState.DELETING: F
 def leave_alone(subject: read.TurnSubject, seen: FormerEngine | None, *, due_in_seconds: float) -> None:
     """End a turn that only observed a former engine; `seen` is None if the region did not answer.
 
-    An operation that an earlier Flowplane left open is cancelled. A hold ends, because nothing is pending.
+    An operation that an earlier Flowplane left open is cancelled.
     """
     row = subject.row
-    fields: dict[str, Any] = {"hold": Hold.NONE.value, "deaths": 0, "failures": 0}
+    fields: dict[str, Any] = {"deaths": 0, "failures": 0}
     if seen is not None:
         fields |= _observed_fields(seen, subject.now) | {"conditions": _conditions(row, seen, subject.now)}
+        # A database from before the cluster's move knows nothing of the new engine's data, so its hold stays.
+        if not seen.has_successor:
+            fields["hold"] = Hold.NONE.value
     is_newest = Cluster.objects.give_back(row, due_in_seconds=due_in_seconds, **fields)
     if is_newest and (subject.open_operation_id or subject.desired.backup):
         supersede_operations(row, error_code=Unmanaged.code, sentence=Unmanaged.of(row.release_id).message)

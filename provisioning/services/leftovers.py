@@ -8,14 +8,14 @@ from typing import Any
 from uuid import UUID
 
 from django.db import transaction
-from django.db.models import Exists, F, OuterRef, Q
+from django.db.models import F, Q
 from django.db.models.functions import Now
 
 from common.errors import Conflict, NotFound
 from provisioning.backends.base import Find
 from provisioning.errors import Unmanaged
-from provisioning.models import IS_LEFT_ALONE, Backup, Channel, Cluster, Leftover, PlanType, Region, Release
-from provisioning.spec import MANAGED_RELEASES, Lifecycle, is_managed
+from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Leftover, PlanType, Region, Release
+from provisioning.spec import Lifecycle, is_managed
 from provisioning.states import BackupReason, BackupState, Hold, LeftoverKind, LeftoverState
 from tenants import audit
 from tenants import services as tenancy
@@ -136,11 +136,8 @@ def note_missing(region: Region, finds: Iterable[Find]) -> int:
 
 
 def note_finds(region: Region, finds: Iterable[Find]) -> int:
-    """Bring a region's ledger up to date with what was found there. Returns how many entries are new.
-
-    What was left behind by clusters that are not managed is nobody's business here.
-    """
-    found = {find.cluster_id: find for find in finds if not _is_left_alone(find.card)}
+    """Bring a region's ledger up to date with what was found there. Returns how many entries are new."""
+    found = {find.cluster_id: find for find in finds}
     wished = set(Cluster.objects.live().filter(pk__in=found).values_list("pk", flat=True))
     stored = _with_known_backups(cluster_id for cluster_id, find in found.items() if set(find.parts) == {IN_STORE})
     found = {cluster_id: find for cluster_id, find in found.items() if cluster_id not in wished | stored}
@@ -176,6 +173,12 @@ def _is_left_alone(card: Mapping[str, Any]) -> bool:
     return "release" in card and not is_managed(str(card["release"]))
 
 
+def has_former_engine(entry: Leftover) -> bool:
+    """Whether a former engine may be among what is left of a cluster. It has to be stopped before the rest goes."""
+    rows = Cluster.objects.filter(~IS_MANAGED | ~Q(former_engine_release=""), pk=entry.cluster_id)
+    return _is_left_alone(entry.card) or rows.exists()
+
+
 def _with_known_backups(cluster_ids: Iterable[UUID]) -> set[UUID]:
     """Those of which a backup is kept, or is being removed. Two queries."""
     asked = list(cluster_ids)
@@ -202,15 +205,9 @@ def _organization_named(card: Mapping[str, Any]) -> UUID | None:
 
 
 def claim_due(limit: int, *, ttl: timedelta, but_not: Collection[str] = ()) -> list[Leftover]:
-    """Take removals whose time has come, for `ttl`, in all regions but those named; several clocks may call this.
-
-    A former engine is left alone if its removal dates from before Flowplane had its own engine.
-    """
+    """Take removals whose time has come, for `ttl`, in all regions but those named; several clocks may call this."""
     taken = []
     due = Leftover.objects.filter(state=LeftoverState.REMOVING, due_at__lte=Now()).select_related("region")
-    others = Cluster.objects.filter(IS_LEFT_ALONE, pk=OuterRef("cluster_id"))
-    names_other = Q(card__has_key="release") & ~Q(card__release__startswith=MANAGED_RELEASES)
-    due = due.exclude(Q(Exists(others)) | names_other, kind=LeftoverKind.CLUSTER)
     for entry in due.exclude(region__in=but_not).order_by("due_at")[:limit]:
         if Leftover.objects.filter(pk=entry.pk, due_at=entry.due_at).update(due_at=Now() + ttl):
             taken.append(entry)
@@ -299,8 +296,6 @@ def _found(leftover_id: UUID) -> Leftover:
         raise Conflict("Nothing of this cluster is in the region, so there is nothing to adopt or to remove.")
     if entry.state != LeftoverState.FOUND:
         raise Conflict("This entry does not wait for anybody any more: it is being removed, or it is gone.")
-    if _is_left_alone(entry.card):
-        raise Unmanaged.of(entry.card["release"])
     return entry
 
 

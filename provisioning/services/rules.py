@@ -35,6 +35,7 @@ from provisioning.states import (
     BackupReason,
     BackupState,
     ConditionType,
+    FormerState,
     OperationKind,
     Stage,
     StepKind,
@@ -288,6 +289,8 @@ def _schedule_fields(row: Cluster, schedule: Schedule) -> dict[str, Any]:
 
 
 def suspend_rule(row: Cluster) -> Wish:
+    if row.former_engine_state == FormerState.STOPPING:
+        raise ChangeUnderWay("The former engine may still be serving. Complete the start on the new engine first.")
     trials.refuse_during_trial(row)
     fields = {"lifecycle": Lifecycle.SUSPENDED.value}
     return Wish(OperationKind.SUSPEND, fields, describe_changes(row, fields), _foresee(row, Lifecycle.SUSPENDED))
@@ -462,6 +465,8 @@ def deletion_rule(purge: bool) -> WishRule:
         steps: tuple[StepKind, ...] = (StepKind.REMOVE, StepKind.CLOSE)
         if window:
             steps = (*_foresee(row, Lifecycle.SUSPENDED), StepKind.UNDO_WINDOW, *steps)
+        if row.release.is_managed and row.former_engine_state == FormerState.STOPPING:
+            steps = (StepKind.STOP_FORMER, *steps)
         settled = trials.settled_fields(row)
         changes = dict(describe_changes(row, deletion))
         if "lifecycle" in settled:

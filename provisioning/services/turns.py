@@ -16,7 +16,7 @@ from provisioning import planner
 from provisioning import selectors as read
 from provisioning.backends.former import FormerEngine
 from provisioning.conditions import derive, from_json, to_json, with_transitions
-from provisioning.errors import Fenced, RemovalsHeld, WorkerKeepsDying
+from provisioning.errors import Fenced, FormerEngineIsBack, RemovalsHeld, WorkerKeepsDying
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups, drills, former_engines, leftovers
 from provisioning.services.trials import TRIAL, withdrawn_fields
@@ -68,6 +68,8 @@ class TurnOutcome:
 
     @property
     def is_stall(self) -> bool:
+        if self.error_code == FormerEngineIsBack.code:
+            return False
         # A backup that failed leaves the engine as it is, and as well as it was.
         return self.is_permanent and (self.action is None or self.action.step is not StepKind.TAKE_BACKUP)
 
@@ -135,6 +137,8 @@ def _write_sight(subject: read.TurnSubject, outcome: TurnOutcome) -> None:
     changed = {name: value for name, value in _sight_fields(subject, outcome).items() if value != getattr(row, name)}
     if outcome.former is not None:
         changed |= former_engines.completed_fields(subject, outcome.former)
+    elif outcome.error_code == FormerEngineIsBack.code:
+        changed |= former_engines.RUNNING_AGAIN
     due = outcome.due_in_seconds
     if not Cluster.objects.give_back(row, due_in_seconds=due, is_closed=outcome.is_closing, **changed):
         raise Fenced("Another turn took over.")

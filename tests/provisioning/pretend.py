@@ -158,6 +158,9 @@ class PretendRegion:
         self.release = ReleaseState.PREPARING if self.slow else ReleaseState.READY
         self._raise("prepare", self.after)
 
+    def check_move(self, desired: DesiredCluster) -> None:
+        self.prepare(desired.release)
+
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
         assert not self.former.look(desired.cluster_id).is_running, "the former engine still has the endpoint"
         cluster = self._reach("start", desired.cluster_id, epoch)

@@ -12,10 +12,11 @@ from django.db.models.functions import Now
 from billing.errors import LimitReached
 from billing.plans import FREE
 from provisioning import errors, reconciler, selectors, services, sweeper
+from provisioning.backends.base import Find
 from provisioning.backends.former import FormerEngine
 from provisioning.errors import BackupNotUsable, InvalidSpec, Unmanaged
 from provisioning.models import Backup, Cluster, Leftover, Operation
-from provisioning.services import installation, schedules
+from provisioning.services import installation, leftovers, schedules
 from provisioning.states import BackupReason
 from tenants.paging import parse_page
 from tests.conftest import RestClient, WebClient
@@ -23,6 +24,7 @@ from tests.factories import Person
 from tests.provisioning.conftest import ask
 from tests.provisioning.pretend import PretendRegion
 from tests.provisioning.rows import make_backup, make_healthy, put_on_former_engine
+from tests.provisioning.test_catalogue import migrate_catalogue
 
 pytestmark = pytest.mark.django_db
 
@@ -276,6 +278,9 @@ def test_the_former_engine_serves_on_if_the_region_lacks_the_new_release(
     operation = services.start_on_new_engine(**owner)
     settle(old)
     assert region.former_engines[old.pk] == RUNNING
+    with pytest.raises(errors.ChangeUnderWay):
+        services.suspend_cluster(**owner)
+    assert not services.preview(services.request_deletion, **owner).is_reversible
     completed(services.retry_operation(actor=owner["actor"], operation_id=operation.pk))
 
 
@@ -368,3 +373,40 @@ def test_the_console_leads_through_the_move(
     client.post(f"{page}/delete-former-data", {**form, "typed_name": "old"})
     settle(old)
     assert PLACE not in client.get(page).text
+
+
+def test_deleting_old_data_never_stops_an_engine_that_has_come_back(
+    old: Cluster, owner: dict[str, Any], region: PretendRegion
+) -> None:
+    put_on_former_engine(old, former_engine_runs=False)
+    deletion = services.delete_former_data(**owner)
+    settle(old)
+    deletion.refresh_from_db()
+    assert (deletion.state, deletion.error_code) == ("failed", "former_engine_is_back")
+    assert (old.is_left_alone, selectors.cluster(**owner).phase, region.calls) == (True, "healthy", [])
+
+
+def test_a_database_from_before_the_move_deletes_nothing(
+    old: Cluster, owner: dict[str, Any], region: PretendRegion
+) -> None:
+    region.former_engines[old.pk] = FormerEngine(has_successor=True)
+    installation.set_back()
+    settle(old)
+    services.request_deletion(**owner, purge=True)
+    settle(old)
+    assert (old.hold, region.calls) == ("set_back", [])
+
+
+@pytest.mark.usefixtures("nothing_else")
+def test_a_forced_deletion_from_before_the_upgrade_waits_for_an_operator(
+    alice: Person, old: Cluster, region: PretendRegion
+) -> None:
+    leftovers.record_forced(put_on_former_engine(old, deleted_at=Now()), by="Alice")
+    migrate_catalogue()
+    leftovers.note_finds(old.region, [Find(old.pk, {"release": "8.5.8"}, (PLACE,))])
+    sweeper.tidy_stores()
+    assert region.calls == []
+
+    leftovers.remove(actor=alice.actor, leftover_id=Leftover.objects.get(cluster_id=old.pk).pk)
+    sweeper.tidy_stores()
+    assert region.verbs() == ["stop_former", "delete"]

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
+from uuid import UUID
 
 from provisioning.backends.local.files import read_json
 from provisioning.backends.local.layout import PORTS_PER_ENGINE, ClusterFolder, Ports, RegionFolder
@@ -44,18 +45,27 @@ def admit(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolder,
     return own
 
 
+def require_room_for_move(desired: DesiredCluster, region: RegionFolder, settings: LocalSettings) -> None:
+    """Raise `NoCapacity` unless the new engine fits once the cluster's former engine has given up its reservations."""
+    former = region.original(desired.cluster_id).path
+    freed_mib = sum(mib for mib, _ in _reservations(region, within=former))
+    _require_memory(desired.size.memory_mib, region, settings.memory_budget_mib, freed_mib=freed_mib)
+    _require_disk(desired.size.disk_mib, region.successor(desired.cluster_id), region)
+
+
 def read_ports(note: Path) -> Ports | None:
     """Return the block a cluster keeps for its life, None before it has one."""
     first = read_json(note).get("first")
     return None if first is None else Ports(int(first))
 
 
-def _require_memory(needed_mib: int, region: RegionFolder, budget_mib: int | None) -> None:
+def _require_memory(needed_mib: int, region: RegionFolder, budget_mib: int | None, *, freed_mib: int = 0) -> None:
     reserved = list(_reservations(region))
     if budget_mib is None:
         free_mib = _available_mib() - sum(max(0, mib - used.resident_mib()) for mib, used in reserved)
     else:
         free_mib = budget_mib - sum(mib for mib, _ in reserved)
+    free_mib += freed_mib
     if free_mib < needed_mib:
         raise NoCapacity(
             f"Memory is short: this engine needs {needed_mib} MiB and the region has {max(0, free_mib)} MiB free. "
@@ -66,14 +76,14 @@ def _require_memory(needed_mib: int, region: RegionFolder, budget_mib: int | Non
         )
 
 
-def _reservations(region: RegionFolder) -> Iterator[tuple[int, Identity]]:
-    """Yield what each running process was promised."""
+def _reservations(region: RegionFolder, *, within: Path | None = None) -> Iterator[tuple[int, Identity]]:
+    """Yield what each running process was promised, of the whole region or `within` one folder."""
     for note in region.notes("engine.json"):
         # One damaged record must not hold up all the other clusters.
         with suppress(RegionUnreachable):
             record = read_json(note)
             identity = Identity.from_record(record)
-            if identity is not None and identity.is_alive():
+            if identity is not None and identity.is_alive() and note.is_relative_to(within or region.path):
                 yield int(record["memory_mib"]), identity
 
 
@@ -99,7 +109,7 @@ def _control_group_mib() -> int | None:
 
 def _require_disk(disk_mib: int, cluster: ClusterFolder, region: RegionFolder) -> None:
     needed_mib = _unused_mib(disk_mib, cluster.data) + DISK_WATERMARK_MIB
-    promised_mib = sum(_promises(region, besides=cluster.ports))
+    promised_mib = sum(_promises(region, besides=cluster.cluster_id))
     free_mib = shutil.disk_usage(region.engines).free // BYTES_PER_MIB
     if free_mib < needed_mib + promised_mib:
         raise NoCapacity(
@@ -113,12 +123,13 @@ def _require_disk(disk_mib: int, cluster: ClusterFolder, region: RegionFolder) -
         )
 
 
-def _promises(region: RegionFolder, *, besides: Path) -> Iterator[int]:
+def _promises(region: RegionFolder, *, besides: UUID) -> Iterator[int]:
     """Yield what each other engine, running or not, was promised and does not use yet."""
+    own = {folder.path for folder in region.folders(besides)}
     for note in region.notes("ports.json"):
         # One damaged note must not hold up all the other clusters.
         with suppress(RegionUnreachable):
-            if note != besides and not _has_ended_for_good(note.with_name("engine.json")):
+            if own.isdisjoint(note.parents) and not _has_ended_for_good(note.with_name("engine.json")):
                 yield _unused_mib(int(read_json(note).get("disk_mib", 0)), note.parent / "data")
 
 

@@ -11,7 +11,7 @@ from uuid import UUID
 from common.errors import Permanent
 from provisioning.backends.base import Find
 from provisioning.backends.engine.store import TURN_TIMEOUT, BackupStore, Store
-from provisioning.backends.local import ending, fence
+from provisioning.backends.local import admission, ending, fence
 from provisioning.backends.local.door import node_of
 from provisioning.backends.local.files import on_disk, read_json, write_json, write_whole
 from provisioning.backends.local.former import LocalFormerEngines
@@ -59,6 +59,13 @@ class LocalBackend:
         """
         if missing := self._explain_missing(release):
             raise ReleaseUnavailable(missing)
+
+    @on_disk()
+    def check_move(self, desired: DesiredCluster) -> None:
+        """See `ClusterBackend`. Raises `ReleaseUnavailable` or `NoCapacity`."""
+        self._require_region()
+        self.prepare(desired.release)
+        admission.require_room_for_move(desired, self._region, self._settings)
 
     @on_disk()
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:

@@ -41,11 +41,12 @@ class LocalFormerEngines:
         """See `FormerEngines`. Reads a few small files."""
         self.require_region()
         folder = self.region.original(cluster_id)
+        has_successor = self.region.successor(cluster_id).data_marker.exists()
         if not is_left_alone(folder):
-            return FormerEngine()
+            return FormerEngine(has_successor=has_successor)
         processes, is_complete = _read_processes(folder)
         is_running = bool(processes or (not is_complete and self._find_lock_holders(cluster_id)))
-        return FormerEngine(is_running, (f"Folder {folder.path}",))
+        return FormerEngine(is_running, (f"Folder {folder.path}",), has_successor)
 
     @on_disk()
     def stop(self, cluster_id: UUID, *, epoch: int) -> bool:

@@ -49,12 +49,12 @@ def test_the_new_engine_gets_the_port_and_a_folder_of_its_own(stage, desired, ol
     assert not stage.backend.observe(desired).brokers
     new = stage.start(desired)
     assert new.ports.grpc == old.port
-    assert engines.look(desired.cluster_id) == FormerEngine(False, (f"Folder {old.folder}",))
+    assert engines.look(desired.cluster_id) == FormerEngine(False, (f"Folder {old.folder}",), has_successor=True)
     assert old.files() == before
 
     assert stop(stage, desired)
     assert engines.delete_data(desired.cluster_id, epoch=stage.next_epoch())
-    assert engines.look(desired.cluster_id) == FormerEngine()
+    assert engines.look(desired.cluster_id) == FormerEngine(has_successor=True)
     assert new.is_running()
     assert [find.cluster_id for find in stage.backend.inventory()] == [desired.cluster_id]
 
@@ -110,6 +110,13 @@ def test_a_cluster_that_was_created_on_our_engine_has_no_former_one(stage, desir
     assert stage.record(desired) == ours
     assert ours.is_running()
     assert stage.folder(desired).path.name == str(desired.cluster_id)
+
+
+def test_room_is_checked_before_the_stop_and_counts_what_that_frees(stage, desired, old):
+    stage.with_settings(memory_budget_mib=desired.size.memory_mib).check_move(desired)
+    with pytest.raises(NoCapacity):
+        stage.with_settings(memory_budget_mib=desired.size.memory_mib - 1).check_move(desired)
+    assert old.is_untouched()
 
 
 def retire(stage, desired):
