@@ -106,12 +106,14 @@ def drilling(owner: Owner) -> Operation:
 
 def facts_of(region: SharedRegion, cluster_id: UUID) -> dict[str, Any]:
     """What is there of a cluster in the end, without how often it was tried."""
-    cluster = region.read().clusters.get(cluster_id)
+    state = region.read()
+    former = {"former": state.former_engines[cluster_id]} if cluster_id in state.former_engines else {}
+    cluster = state.clusters.get(cluster_id)
     if cluster is None:
-        return {}
+        return former
     kept = {one.name: getattr(cluster, one.name) for one in fields(cluster) if one.name not in _HISTORY}
     brokers = {node: (one.running, one.release, one.former) for node, one in cluster.brokers.items()}
-    return {**kept, "brokers": brokers, "endpoint": bool(cluster.endpoint), "restored": len(cluster.restored)}
+    return {**kept, **former, "brokers": brokers, "endpoint": bool(cluster.endpoint), "restored": len(cluster.restored)}
 
 
 _HISTORY = ("starts", "last_exit", "backups", "card")

@@ -19,7 +19,9 @@ import time
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, cast
 from uuid import UUID
 
@@ -98,6 +100,16 @@ class SharedRegion:
                 return list(answer) if isinstance(answer, Generator) else answer
 
         return call
+
+    @property
+    def former(self) -> SimpleNamespace:
+        """Its former engines, in the same way."""
+
+        def call(verb: str, *arguments: Any, **named: Any) -> Any:
+            with self.opened() as region:
+                return getattr(region.former, verb)(*arguments, **named)
+
+        return SimpleNamespace(**{verb: partial(call, verb) for verb in ("look", "stop", "delete_data")})
 
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
         time.sleep(self.plan.slow_seconds)

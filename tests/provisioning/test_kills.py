@@ -20,6 +20,7 @@ from common.errors import Permanent
 from provisioning import executor, planner, services
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
+from provisioning.backends.former import FormerEngine
 from provisioning.models import Backup, Cluster, Leftover, Operation, Region
 from provisioning.planner import Wait
 from provisioning.services import TurnOutcome
@@ -42,9 +43,12 @@ from tests.provisioning.kills import (
     shrinking,
     take_turn,
 )
+from tests.provisioning.rows import put_on_former_engine
 from tests.provisioning.shared_region import SharedRegion
 
 MOST_TURNS = 60
+# Enough for an action to fail, for the way back, and to see that nothing else follows.
+FAILING_TURNS = 10
 
 
 @dataclass
@@ -110,6 +114,21 @@ def calling_off(stage: Stage) -> Operation:
     return services.cancel_operation(actor=stage.person.actor, operation_id=operation.pk)
 
 
+def from_former(service: Callable[..., Operation], *, is_stopped: bool = False) -> Callable[[Stage], Operation]:
+    def wish(stage: Stage) -> Operation:
+        cluster = put_on_former_engine(stage.healthy())
+        with stage.region.opened() as region:
+            del region.clusters[cluster.pk]
+            region.former_engines[cluster.pk] = FormerEngine(True, ("Volume data-broker-0",))
+        stage.run(cluster)
+        if is_stopped:
+            stage.ask(services.stop_former_engine, cluster)
+            stage.run(cluster)
+        return stage.ask(service, cluster)
+
+    return wish
+
+
 SCENARIOS = [
     Scenario("create", lambda stage: stage.create()),
     Scenario("create three brokers", lambda stage: stage.create(plan_type="resilient")),
@@ -132,6 +151,9 @@ SCENARIOS = [
     Scenario("delete", deletion_after_window),
     Scenario("delete at once", from_healthy(services.request_deletion, purge=True)),
     Scenario("undelete", undeletion),
+    Scenario("stop a former engine", from_former(services.stop_former_engine)),
+    Scenario("start on the new engine", from_former(services.start_on_new_engine)),
+    Scenario("delete a former engine's data", from_former(services.delete_former_data, is_stopped=True)),
 ]
 
 
@@ -275,6 +297,8 @@ VERBS = {
     planner.Rebalance: "rebalance",
     planner.LetGo: "let_go",
     planner.RemoveCluster: "delete",
+    planner.StopFormerEngine: "stop_former",
+    planner.DeleteFormerData: "delete_former",
 }
 
 
@@ -291,20 +315,21 @@ TAKEN_BACK = {
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.name)
 def test_an_action_that_fails_for_good_is_shown_and_comes_right_when_its_cause_is_mended(
-    stage: Callable[[], Stage], scenario: Scenario
+    stage: Callable[[], Stage], scenario: Scenario, request: pytest.FixtureRequest
 ) -> None:
     assert set(VERBS) == set(get_args(planner.Action)) - {planner.Wait, planner.CloseCluster}
     way = undisturbed(stage, scenario)
     taken_back = TAKEN_BACK.get(scenario.name, set())
     verbs = {VERBS[type(turn.action)] for turn in way.turns if type(turn.action) in VERBS}
     assert taken_back <= verbs
+    turns = MOST_TURNS if request.config.getoption("every_kill") else len(way.turns) + FAILING_TURNS
     for verb in sorted(verbs):
         there = stage()
         wished = scenario.wish(there)
         cluster = wished.cluster
         with there.region.opened() as region:
             region.faults[verb] = [Permanent("It cannot be done.") for _ in range(99)]
-        for _ in range(MOST_TURNS):
+        for _ in range(turns):
             take_turn(cluster.pk)
         # A drill has come out by the time its copy is removed, which is an operation of its own.
         failed = Operation.objects.filter(cluster=cluster).latest("created_at") if verb == "delete" else wished
