@@ -14,7 +14,7 @@ from django.db.models.functions import Now
 from django.utils import timezone
 
 from common.errors import ControlPlaneError, NotFound, Temporary
-from provisioning import reconciler, selectors, services, wakeups
+from provisioning import reconciler, selectors, services, verdicts, wakeups
 from provisioning.errors import NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Backup, Channel, Cluster, Leftover, Operation, Region, Release
 from provisioning.services import leftovers, schedules
@@ -118,6 +118,8 @@ def test_what_goes_bit_by_bit_is_not_stuck_for_being_asked_for_again(
         alice, ask(plan_type="resilient-4" if verb == "retire" else "small", channel="next", release="1.0.0")
     )
     monkeypatch.setattr(region, verb, lambda *_, **__: False)
+    # Only the attempts are judged: on a busy machine these turns take long enough to be slow.
+    monkeypatch.setattr(verdicts, "PRIORS", dict.fromkeys(verdicts.PRIORS, verdicts.Pace(median=600.0, p95=600.0)))
     change(actor=alice.actor, cluster_id=cluster.pk, **wish)
     turn_until_rest(cluster)
     operation = latest(cluster, alice)

@@ -207,6 +207,9 @@ def test_what_never_goes_holds_up_nothing_and_is_tried_ever_more_rarely(
         return True
 
     monkeypatch.setattr(region, "drop_backup", drop)
+    # On a busy machine the first pause would be over before the second pass.
+    backoff = leftovers._backoff
+    monkeypatch.setattr(leftovers, "_backoff", lambda attempts: 1000 * backoff(attempts))
     for _ in range(2):
         sweeper.tidy_stores()
     assert went == [last.number]
