@@ -21,6 +21,7 @@ from django.db import connection, transaction
 from django.test import Client
 from pytest_django.plugin import DjangoDbBlocker
 from rest_framework.test import APIClient
+from whitenoise.middleware import WhiteNoiseMiddleware
 
 from billing.models import Plan
 from billing.plans import STARTING_PLANS
@@ -102,6 +103,20 @@ def hurry() -> None:
 def cheap_passwords() -> None:
     """Hash passwords in one round here. The product's own processes in tests/e2e take the full million."""
     PBKDF2PasswordHasher.iterations = 1
+
+
+@pytest.fixture(scope="session", autouse=True)
+def static_files_listed_once() -> None:
+    """List the thousand static files once, as a web process does, and not again for every client of every test."""
+    list_files, listed = WhiteNoiseMiddleware.add_files_from_finders, {}
+
+    def add_files(middleware: WhiteNoiseMiddleware) -> None:
+        if not listed:
+            list_files(middleware)
+            listed.update(middleware.files)
+        middleware.files.update(listed)
+
+    WhiteNoiseMiddleware.add_files_from_finders = add_files
 
 
 @pytest.fixture(autouse=True)

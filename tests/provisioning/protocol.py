@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from enum import IntEnum
+from functools import cache
 from typing import NamedTuple
 
 
@@ -318,28 +319,27 @@ def _record(state: State, place: int, worker: Worker, rules: Rules) -> State:
 
 def _with(state: State, place: int, worker: Worker) -> State:
     workers = (*state.workers[:place], worker, *state.workers[place + 1 :])
-    return _canonical(state._replace(workers=workers))
+    return _canonical(state, workers)
 
 
-def _canonical(state: State) -> State:
-    """The same state with the smallest numbers, and the workers in one order: neither says anything."""
-    workers = state.workers
-    epochs = _ranks({0, state.epoch, state.fence, *(worker.epoch for worker in workers)})
-    turns = _ranks({0, state.turns, state.acted, state.recorded, *(worker.turn for worker in workers)})
-    if epochs:
-        workers = tuple(worker._replace(epoch=epochs[worker.epoch]) for worker in workers)
-        state = state._replace(epoch=epochs[state.epoch], fence=epochs[state.fence])
-    if turns:
-        workers = tuple(worker._replace(turn=turns[worker.turn]) for worker in workers)
-        state = state._replace(turns=turns[state.turns], acted=turns[state.acted], recorded=turns[state.recorded])
-    return state._replace(workers=tuple(sorted(workers)))
+def _canonical(state: State, workers: tuple[Worker, ...]) -> State:
+    """The state with these workers in one order, and with the smallest numbers: neither says anything."""
+    return state._replace(**_renumbered(workers, state.epoch, state.fence, state.turns, state.acted, state.recorded))
 
 
-def _ranks(numbers: set[int]) -> dict[int, int] | None:
-    """Each number's rank; None when they are ranks already."""
-    if max(numbers) == len(numbers) - 1:
-        return None
-    return {number: rank for rank, number in enumerate(sorted(numbers))}
+@cache  # millions of steps have few of these among them
+def _renumbered(workers: tuple[Worker, ...], epoch: int, fence: int, turns: int, acted: int, recorded: int) -> dict:
+    epoch_rank = sorted({0, epoch, fence, *(worker.epoch for worker in workers)}).index
+    turn_rank = sorted({0, turns, acted, recorded, *(worker.turn for worker in workers)}).index
+    ranked = (worker._replace(epoch=epoch_rank(worker.epoch), turn=turn_rank(worker.turn)) for worker in workers)
+    return {
+        "workers": tuple(sorted(ranked)),
+        "epoch": epoch_rank(epoch),
+        "fence": epoch_rank(fence),
+        "turns": turn_rank(turns),
+        "acted": turn_rank(acted),
+        "recorded": turn_rank(recorded),
+    }
 
 
 # --- Exploring ---
@@ -373,17 +373,21 @@ def explore(
     start: State, rules: Rules, *, allows: Callable[[Step], bool] = lambda _: True, is_patient: bool = True
 ) -> Explored:
     """Visit every state in order of its distance, by the steps that are allowed; impatient: until one is broken."""
-    start = _canonical(start)
+    start = _canonical(start, start.workers)
     found = Explored({}, {start: None})
+    # One object for each state, not for each step that leads there: less memory, and quicker to compare.
+    known = {start: start}
     ring = [start]
     while ring and (is_patient or not any(state.broken for state in ring)):
         further: list[State] = []
         for state in ring:
-            found.steps[state] = [] if state.broken else [step for step in steps(state, rules) if allows(step)]
-            for step in found.steps[state]:
-                if step.after not in found.came_from:
-                    found.came_from[step.after] = state
-                    further.append(step.after)
+            found.steps[state] = possible = []
+            for step in () if state.broken else filter(allows, steps(state, rules)):
+                if (after := known.get(step.after)) is None:
+                    known[step.after] = after = step.after
+                    found.came_from[after] = state
+                    further.append(after)
+                possible.append(Step(step.actor, step.is_fault, after))
         ring = further
     return found
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 from dataclasses import replace
 
 import pytest
@@ -23,6 +24,14 @@ THREE = (Worker(),) * 3
 # A wish has just been accepted and has rung; from here on nothing is lost, and no clock comes to help.
 DOORBELL = Rules(has_broker=True)
 RUNG = State(messages=1, is_ringing=True)
+
+
+@pytest.fixture(autouse=True)
+def without_garbage_collection():
+    """States form no cycles of references, and the collector would walk millions of them again and again."""
+    gc.disable()
+    yield
+    gc.enable()
 
 
 def goes_well(step: Step) -> bool:
