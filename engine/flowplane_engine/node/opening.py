@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import shutil
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -29,10 +28,13 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
     with explaining_errors(folder.path):
         folder.lock()
         versions.recover()
+        if settings.requires_data and versions.is_empty:
+            message = f"The folder {folder.path} is empty, and had data. Bring its volume back, or restore a backup."
+            raise CannotRun(Problem.DATA_DAMAGED, message)
         if settings.origin is not None and not versions.present.is_same_data(settings.origin):
             _change_data(versions, settings, settings.origin)
         if versions.present.release != __version__:
-            _change_release(folder, versions)
+            _change_release(folder, versions, settings)
         folder.open()
 
 
@@ -56,7 +58,7 @@ def _change_data(versions: DataVersions, settings: Settings, wanted: Origin) -> 
         uvloop.run(restore(versions, settings, wanted))
 
 
-def _change_release(folder: DataFolder, versions: DataVersions) -> None:
+def _change_release(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
     present = versions.present
     if present.is_of_later_release:
         # Once the later release has served, only its data has all that clients were told. The copy is the last resort.
@@ -66,16 +68,7 @@ def _change_release(folder: DataFolder, versions: DataVersions) -> None:
             logger.info("copy_from_before_taken release=%s", present.release)
         folder.check_format()
     elif not versions.is_empty:
-        _keep_copy(versions)
+        versions.keep_copy(settings.disk_reserve_bytes)
         folder.mark_unproven()
         logger.info("copy_kept release=%s", present.release)
     replace(present, release=__version__).write(folder.path)
-
-
-def _keep_copy(versions: DataVersions) -> None:
-    try:
-        versions.keep_copy()
-    except shutil.Error as error:
-        versions.recover()
-        message = f"No copy of the data can be kept for going back: {error.args[0][0][2]}."
-        raise CannotRun(Problem.DISK_FULL, message) from None

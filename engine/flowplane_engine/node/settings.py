@@ -48,6 +48,7 @@ class Settings:
     memory_limit_bytes: int
     store: StoreSettings | None
     origin: Origin | None
+    requires_data: bool
     salvage: bool
 
 
@@ -95,6 +96,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
     add("backup-prefix", "PREFIX", "the folder of this node's backups in the bucket", type=_parse_prefix)
     add("restore-from", "PREFIX/NUMBER", "the backup that the data of --data-epoch begins with", type=_parse_backup)
     add("data-epoch", "NUMBER", "a higher one restores, an earlier one goes back; new data has 0", type=_parse_epoch)
+    add("require-data", "yes|no", "refuse an empty folder, as a lost volume leaves", type=_parse_yes, default="no")
     parser.add_argument(
         "--salvage", action="store_true", help="give up what stands behind the damage in a damaged log, and exit"
     )
@@ -119,6 +121,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         memory_limit_bytes=given.memory_limit or 0,
         store=_read_store(parser, given, environment),
         origin=_read_origin(parser, given),
+        requires_data=given.require_data,
         salvage=given.salvage,
     )
 
@@ -176,6 +179,12 @@ def _parse_backup(text: str) -> str:
         return str(BackupName.parse(text.strip("/")))
     except ValueError as error:
         raise argparse.ArgumentTypeError(str(error)) from None
+
+
+def _parse_yes(text: str) -> bool:
+    if text not in {"yes", "no"}:
+        raise argparse.ArgumentTypeError(f"{text!r} is neither yes nor no")
+    return text == "yes"
 
 
 def _parse_epoch(text: str) -> int:

@@ -131,14 +131,26 @@ class DataVersions:
         self._scratch.mkdir(mode=0o700, exist_ok=True)
         return Path(tempfile.mkdtemp(dir=self._scratch))
 
-    def keep_copy(self) -> None:
-        """Copy the present data into a previous version."""
+    def keep_copy(self, spare_bytes: int) -> None:
+        """Copy the present data into a previous version.
+
+        Raises:
+            CannotRun: the node would be short of space afterwards, and never well enough to delete the copy.
+        """
+        entries = [path for name in _ENTRIES if (path := self._path / name).exists()]
+        originals = sorted(path for entry in entries for path in (entry, *entry.rglob("*")))
+        # Once for the copy, and once for the next snapshot.
+        needed_bytes = 2 * sum(path.stat().st_size for path in originals) + spare_bytes
+        if shutil.disk_usage(self._path).free < needed_bytes:
+            message = f"An upgrade keeps a copy of the data, and needs {needed_bytes >> 20} MB free in {self._path}."
+            raise CannotRun(Problem.DISK_FULL, message)
         copy = self.make_scratch_folder()
-        for original in (self._path / name for name in _ENTRIES):
+        for original in originals:
+            target = copy / original.relative_to(self._path)
             if original.is_dir():
-                shutil.copytree(original, copy / original.name)
-            elif original.exists():
-                shutil.copy(original, copy)
+                target.mkdir(mode=0o700)
+            else:
+                shutil.copy(original, target)
         sync_tree(copy)
         rename_durably(copy, self._next_previous())
 

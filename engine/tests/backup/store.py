@@ -1,5 +1,6 @@
 """A real S3 server on a folder, and what tests ask a node about backups."""
 
+import io
 import json
 import re
 import subprocess
@@ -11,6 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import psutil
+from minio import Minio
 
 ACCESS_KEY, SECRET_KEY, BUCKET = "tests", "secret-of-the-tests", "backups"
 
@@ -34,7 +36,7 @@ class Store(NamedTuple):
 def serving(folder):
     (folder / BUCKET).mkdir()
     command = [Path(sys.executable).with_name("rclone"), "serve", "s3", "--config", "/dev/null", folder]
-    command += ["--addr", "127.0.0.1:0", "--dir-cache-time", "0s", "--auth-key", f"{ACCESS_KEY},{SECRET_KEY}"]
+    command += ["--addr", "127.0.0.1:0", "--auth-key", f"{ACCESS_KEY},{SECRET_KEY}"]
     log = folder / "log"
     with log.open("wb") as errors, subprocess.Popen(command, stderr=errors) as server:
         try:
@@ -52,6 +54,7 @@ class Prefix:
     def __init__(self, store):
         self.name = uuid.uuid4().hex
         self.options = ("--backup-endpoint", store.endpoint, "--backup-bucket", BUCKET, "--backup-prefix", self.name)
+        self._address = store.endpoint.removeprefix("http://")
         self._folder = store.folder / self.name
 
     def restoring(self, number, epoch=1):
@@ -59,6 +62,11 @@ class Prefix:
 
     def file(self, number, name):
         return self._folder / "1" / str(number) / name
+
+    def overwrite(self, number, name, content):
+        """Through the server, which remembers the sizes of its files."""
+        client = Minio(self._address, ACCESS_KEY, SECRET_KEY, secure=False, region="local")
+        client.put_object(BUCKET, f"{self.name}/1/{number}/{name}", io.BytesIO(content), len(content))
 
     def fetch(self, node, number, epoch=1):
         return finish(node, f"/restore?epoch={epoch}&from={self.name}/{number}")

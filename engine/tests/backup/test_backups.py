@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import socket
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -108,18 +109,29 @@ def test_a_restore_mends_damaged_data_and_keeps_its_files(node, prefix):
     assert (node.folder / "previous" / "1" / "format").read_bytes() == b"damaged"
 
 
+def test_a_node_that_must_find_data_does_not_take_an_old_backup_for_a_lost_volume(node, prefix):
+    back_up(node)
+    restart(node, *prefix.restoring(1), "--require-data", "yes")
+    node.stop()
+    shutil.rmtree(node.folder)
+
+    for _ in range(2):
+        status, line = node.fail_to_start()
+        assert (status, "is empty" in line) == (6, True)
+
+
 def test_a_backup_that_cannot_be_used_is_refused_and_changes_nothing(node, prefix):
     waiting = node.create()
     back_up(node)
-    snapshot, manifest = prefix.file(1, "snapshot"), prefix.file(1, "manifest.json")
 
     assert prefix.fetch(node, 2) == "backup_missing"
-    snapshot.write_bytes(snapshot.read_bytes()[::-1])
+    prefix.overwrite(1, "snapshot", prefix.file(1, "snapshot").read_bytes()[::-1])
     assert prefix.fetch(node, 1) == "backup_damaged"
-    told = json.loads(manifest.read_text())
-    manifest.write_text(json.dumps({**told, "files": {"snapshot": {"size": 10**18, "sha256": ""}}}))
+    manifest = json.loads(prefix.file(1, "manifest.json").read_text())
+    manifest["files"]["snapshot"]["size"] = 10**18
+    prefix.overwrite(1, "manifest.json", json.dumps(manifest).encode())
     assert prefix.fetch(node, 1) == "disk_full"
-    manifest.write_text(json.dumps({"format": 2}))
+    prefix.overwrite(1, "manifest.json", b'{"format": 2}')
     assert prefix.fetch(node, 1) == "newer_format"
 
     assert not node.status()["keeps_previous"]

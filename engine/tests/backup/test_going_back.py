@@ -59,6 +59,15 @@ def test_data_of_a_later_format_is_left_for_the_copy_and_without_one_refused(nod
     assert "1.0.1" in (node.folder / "origin.json").read_text()
 
 
+def test_without_room_for_the_copy_the_later_release_leaves_the_data_alone(node):
+    node.stop()
+    node.options = ("--disk-reserve", str(2**40))
+    node.launch(*later_release())
+
+    assert node.wait() == 9
+    assert not {"previous", "origin.json"} & {path.name for path in node.folder.iterdir()}
+
+
 def outcomes_of_kills(node, release, *options):
     node.stop()
     command = [sys.executable, "-m", "tests.backup.cutting", release, node.folder, *options]

@@ -139,12 +139,13 @@ class Node:
         """Have it fetch a backup beside the data that it serves."""
         self._command(_restore_path(data))
 
-    def restore_state(self, data: DesiredData) -> tuple[Work, str]:
+    def restore_state(self, data: DesiredData, *, is_serving: bool = False) -> tuple[Work, str]:
         """Return whether the node can be restarted on this data (DONE), or how far fetching it is.
 
-        One that does not answer serves nobody. It may be restarted, and then fetches the data before it starts.
+        One that neither answers nor serves may be restarted, and then fetches the data before it starts.
         """
-        return self._progress(_restore_path(data), "The engine fetches the backup.") or (Work.DONE, "")
+        unanswered = (Work.RUNNING, "The engine is slow to answer.") if is_serving else (Work.DONE, "")
+        return self._progress(_restore_path(data), "The engine fetches the backup.") or unanswered
 
     def delete_previous(self) -> None:
         """Have it delete what it keeps for going back."""

@@ -54,6 +54,10 @@ class BackupStore:
     secret_key: str = field(repr=False)
     path_style: bool = True
 
+    def __post_init__(self) -> None:
+        # The setting accepts a path. S3 has no use for one, and an engine would refuse to start with it.
+        object.__setattr__(self, "endpoint", urlsplit(self.endpoint)._replace(path="").geturl())
+
 
 class Store:
     """One S3 bucket. Every method raises `Temporary`, with a sentence, when the store does not do its part."""

@@ -56,7 +56,7 @@ def _add_transfers(known: ObservedCluster, desired: DesiredCluster, cluster: Clu
     if known.broker(0).stopping:
         return known
     if not known.broker(0).has_wished_data:
-        work, detail = node_of(cluster).restore_state(desired.data)
+        work, detail = node_of(cluster).restore_state(desired.data, is_serving=known.broker(0).answers)
         return replace(known, data=work, data_detail=detail)
     if desired.backup is not None:
         work, detail = node_of(cluster).backup_state(desired.backup)

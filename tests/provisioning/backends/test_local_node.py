@@ -9,6 +9,7 @@ from django.conf import settings
 from joserfc.jwk import ECKey
 
 from provisioning.backends.local import status
+from provisioning.spec import BackupRef, DesiredData, Work
 from tests.e2e.stack import is_alive
 from tests.provisioning.backends.conftest import LocalStage
 from tests.provisioning.backends.contract import await_change, await_sight, follow
@@ -53,6 +54,9 @@ def test_observing_beside_a_running_watch_asks_the_engine_nothing(stage, cluster
     folder.management_socket.unlink()
 
     assert stage.backend.observe(cluster).available
+    # One lost answer does not get it stopped for a backup that nobody has checked.
+    restored = replace(cluster, data=DesiredData(1, BackupRef(cluster.cluster_id, 1)))
+    assert stage.backend.observe(restored).data is Work.RUNNING
     monkeypatch.setattr(status, "FRESH_SECONDS", 0)
     assert not stage.backend.observe(cluster).available
 

@@ -96,6 +96,10 @@ def test_backups_of_which_nothing_else_is_left_are_in_the_inventory_and_a_silent
     assert without == {cluster.cluster_id}
 
 
+def test_engines_get_the_stores_address_without_a_path(backup_store: BackupStore) -> None:
+    assert replace(backup_store, endpoint="https://s3.example:9000/backups/").endpoint == "https://s3.example:9000"
+
+
 def test_the_stores_keys_are_in_no_representation(stage: LocalStage, backup_store: BackupStore) -> None:
     settings = replace(stage.settings, store=backup_store)
     assert backup_store.secret_key not in repr(settings)
