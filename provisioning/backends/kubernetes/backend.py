@@ -66,6 +66,17 @@ class KubernetesBackend:
         """See `ClusterBackend`. The kubelet fetches the image when a pod needs it. Raises as `require_image`."""
         self.require_image()
 
+    def check_move(self, desired: DesiredCluster) -> None:
+        """See `ClusterBackend`. Makes no request.
+
+        Raises:
+            Permanent: the region has no image, or the size or the region's values are refused.
+        """
+        self.require_image()
+        if desired.size.brokers > 1 or desired.size.partitions > 1:
+            _refuse_several()
+        self._charts.kinds(Wish(desired))
+
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
         """See `ClusterBackend`. Applies everything; a pod that runs is left alone, whatever it was started with.
 
@@ -76,14 +87,11 @@ class KubernetesBackend:
             Fenced: a newer turn has taken over.
             Permanent: something that only a person can mend.
         """
-        self.require_image()
-        if desired.size.brokers > 1 or desired.size.partitions > 1:
-            _refuse_several()
+        # Before anything is made: a refusal must not leave an empty namespace behind.
+        self.check_move(desired)
         is_repair = not tuple(nodes)
         if is_repair:
             self._healing.begin(desired.cluster_id)
-        # Before anything is made: what the chart refuses must not leave an empty namespace behind.
-        self._charts.kinds(Wish(desired))
         ground = self._enter_or_found(desired, epoch)
         if ground.is_new:
             self._lay_down(desired, ground, Holdings(), starts=1)

@@ -25,6 +25,7 @@ from provisioning.backends.kubernetes.kinds import (
 from provisioning.backends.kubernetes.names import (
     COMPONENT,
     ENGINE,
+    ENGINE_CLAIM,
     FORMER_STOPPED,
     MANAGED_BY,
     MANAGER,
@@ -45,10 +46,13 @@ class KubernetesFormerEngines:
     api: Api
 
     def look(self, cluster_id: UUID) -> FormerEngine:
-        """See `FormerEngines`. Two requests."""
+        """See `FormerEngines`. An engine whose pod Kubernetes is about to replace counts as running."""
+        is_wanted = any(one["spec"]["replicas"] for one in self._find(STATEFUL_SET, cluster_id))
+        claims = self.api.find(CLAIM, namespace_of(cluster_id), selector=selector_of(cluster_id)).items
         return FormerEngine(
-            is_running=any(not Pod(one).is_finished for one in self._find(POD, cluster_id)),
-            places=tuple(_describe(one) for one in self._find_claims(cluster_id)),
+            is_running=is_wanted or any(not Pod(one).is_finished for one in self._find(POD, cluster_id)),
+            places=tuple(_describe(one) for one in claims if is_former_claim(one)),
+            has_successor=any(name_in(one) == ENGINE_CLAIM for one in claims),
         )
 
     def stop(self, cluster_id: UUID, *, epoch: int) -> bool:
@@ -74,16 +78,13 @@ class KubernetesFormerEngines:
             raise Temporary("The former engine has to be stopped before its data is deleted.")
         if fence.enter(self.api, cluster_id, epoch, may_be_former=True) is None:
             return True
-        claims = self._find_claims(cluster_id)
+        claims = [one for one in self._find(CLAIM, cluster_id) if is_former_claim(one)]
         self._delete(CLAIM, claims)
         return not claims
 
     def _find(self, kind: Kind, cluster_id: UUID) -> tuple[Object, ...]:
         selector = f"{selector_of(cluster_id)},{MANAGED_BY}={MANAGER},{COMPONENT}!={ENGINE}"
         return self.api.find(kind, namespace_of(cluster_id), selector=selector).items
-
-    def _find_claims(self, cluster_id: UUID) -> list[Object]:
-        return [one for one in self._find(CLAIM, cluster_id) if is_former_claim(one)]
 
     def _delete(self, kind: Kind, found: Iterable[Object]) -> None:
         for about in map(meta, found):

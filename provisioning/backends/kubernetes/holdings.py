@@ -61,7 +61,7 @@ class Holdings:
     def retained_mib(self) -> tuple[int, ...]:
         """The size of each claim that a former engine has left."""
         sizes = [one["spec"]["resources"]["requests"]["storage"] for one in self.claims if is_former_claim(one)]
-        return tuple(math.ceil(parse_quantity(size) / 2**20) for size in sizes)
+        return tuple(math.ceil(parse_quantity(size) / 2**20) for size in sizes)  # type: ignore[no-untyped-call]
 
     @property
     def _spec(self) -> Object:

@@ -14,7 +14,7 @@ from common.errors import Temporary
 from provisioning.backends.base import Find
 from provisioning.backends.engine.store import Store
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.card import card_in, release_left_alone
+from provisioning.backends.kubernetes.card import card_in
 from provisioning.backends.kubernetes.errors import Missing
 from provisioning.backends.kubernetes.fence import require_ours
 from provisioning.backends.kubernetes.kinds import CLAIM, NAMESPACE, POD, Kind, Object, meta, name_in, notes_in
@@ -34,11 +34,10 @@ class _Parts:
     since: list[datetime] = field(default_factory=list)
     card: Mapping[str, object] = field(default_factory=dict)
     epoch: int = 0
-    is_left_alone: bool = False
 
 
 def take_inventory(api: Api, store: Store | None) -> Iterator[Find]:
-    """Yield a find for each cluster of which anything is there, but for former engines that were not stopped.
+    """Yield a find for each cluster of which anything is there.
 
     A request for each 2,000 objects of three kinds.
     """
@@ -48,8 +47,6 @@ def take_inventory(api: Api, store: Store | None) -> Iterator[Find]:
             _add(found, kind, words, one)
     _find_backups(store, found)
     for cluster_id, parts in sorted(found.items()):
-        if parts.is_left_alone:
-            continue
         since = min(parts.since, default=None)
         yield Find(cluster_id, parts.card, tuple(parts.words), since, parts.epoch)
 
@@ -88,7 +85,7 @@ def _add(found: defaultdict[UUID, _Parts], kind: Kind, words: str, one: Object) 
     parts.words.append(f"{words} {place}{is_going}.")
     parts.since.append(parse_time(str(about["creationTimestamp"])))
     if kind is NAMESPACE:
-        parts.card, parts.is_left_alone = card_in(one), bool(release_left_alone(one))
+        parts.card = card_in(one)
         parts.epoch = int(notes_in(one).get(EPOCH, 0))
 
 

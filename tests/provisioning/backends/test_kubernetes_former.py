@@ -10,6 +10,7 @@ import pytest
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.former import FormerEngine
+from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.charts import Charts, Wish
 from provisioning.backends.kubernetes.kinds import OWNED
 from provisioning.backends.kubernetes.settings import KubernetesSettings
@@ -80,11 +81,11 @@ def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
         with pytest.raises(Fenced):
             persist(former.delete_data, cluster_id, epoch=1)
         assert claims.items() <= read_claims(place).items()
-        assert persist(former.look, cluster_id) == FormerEngine(is_running=False, places=places)
+        assert persist(former.look, cluster_id) == FormerEngine(is_running=False, places=places, has_successor=True)
 
         assert eventually(lambda: persist(former.delete_data, cluster_id, epoch=stage.next_epoch()))
         settle(stage, desired)
-        assert persist(former.look, cluster_id) == FormerEngine()
+        assert persist(former.look, cluster_id) == FormerEngine(has_successor=True)
         assert list(read_claims(place)) == ["PersistentVolumeClaim/data-engine-0"]
         assert place.get("quota/engine")["spec"]["hard"]["persistentvolumeclaims"] == "1"
         assert stage.pod_uids(desired) == pods
@@ -111,7 +112,7 @@ def check_untouched(stage: KubernetesStage, desired: DesiredCluster) -> None:
     with pytest.raises(Fenced):
         persist(backend.former.stop, desired.cluster_id, epoch=0)
     assert persist(backend.former.look, desired.cluster_id).is_running
-    assert desired.cluster_id not in [one.cluster_id for one in persist(lambda: list(backend.inventory()))]
+    assert desired.cluster_id in [one.cluster_id for one in persist(lambda: list(backend.inventory()))]
     persist(backend.publish_keys, stage.issuer.jwks())
 
     changed = {name for name, _ in before.items() ^ versions(place, f"namespaces,{KINDS}").items()}
@@ -136,6 +137,9 @@ def test_a_stopped_former_cluster_is_deleted_like_any_other(kubernetes: Kubernet
     desired, former = stage.desired(), stage.backend.former
     cluster_id = desired.cluster_id
     lay_out(stage.place(desired), desired, brokers=1, gateways=0, service_type="ClusterIP")
+    # Until then it counts as running, also while its evicted pod cannot be replaced.
+    stage.place(desired).kubectl("delete", "serviceaccount/engine", "pod/broker-0")
+    assert persist(former.look, cluster_id).is_running
 
     assert eventually(lambda: persist(former.stop, cluster_id, epoch=stage.next_epoch()))
     assert any("data-broker-0" in one for one in persist(stage.backend.belongings, cluster_id))
@@ -144,3 +148,12 @@ def test_a_stopped_former_cluster_is_deleted_like_any_other(kubernetes: Kubernet
     assert persist(former.look, cluster_id) == FormerEngine()
     assert persist(former.stop, cluster_id, epoch=stage.next_epoch())
     assert persist(former.delete_data, cluster_id, epoch=stage.next_epoch())
+
+
+def test_refused_values_are_found_before_a_former_engine_is_stopped(
+    kubernetes: Kubernetes, region: KubernetesSettings
+) -> None:
+    desired = KubernetesStage(region, kubernetes).desired()
+    KubernetesBackend(region).check_move(desired)
+    with pytest.raises(Permanent, match="does not take this region's values"):
+        KubernetesBackend(replace(region, values={**region.values, "replicas": 3})).check_move(desired)

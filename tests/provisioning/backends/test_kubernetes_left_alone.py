@@ -1,4 +1,4 @@
-"""What runs an engine that Flowplane does not manage is left as it is: seen, and neither changed nor reported."""
+"""What runs an engine that Flowplane does not manage is left as it is: seen, and never changed."""
 
 from __future__ import annotations
 
@@ -58,8 +58,8 @@ def test_no_turn_enters_its_namespace(tmp_path: Path, call: Callable[[Api], obje
         assert [asked.method for asked in server.asked] == ["GET"]
 
 
-def test_the_inventory_does_not_tell_of_it(tmp_path: Path) -> None:
+def test_the_inventory_tells_of_it(tmp_path: Path) -> None:
     with scripted(Reply(body={"items": []}), known={"/namespaces?": Reply(body={"items": BOTH})}) as server:
         found = list(inventory.take_inventory(client_of(kubeconfig(tmp_path, server.port)), None))
 
-    assert [one.cluster_id for one in found] == [OURS]
+    assert [one.cluster_id for one in found] == [FORMER, OURS]
