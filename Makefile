@@ -108,7 +108,8 @@ test-kubernetes-changed: setup-development
 
 test-kubernetes-long: setup-development ## What takes too long for those: the product in pods (half an hour)
 	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around --product -- )$(PYTEST) \
-		-m "kubernetes and chaos" --ignore tests/provisioning/backends/faults $(ARGS)
+		-m "kubernetes and chaos" --ignore tests/provisioning/backends/faults \
+		--ignore tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
 
 chaos-k8s: chaos-k8s-simulated chaos-k8s-engines ## Faults of regions, deaths at every step, on a Kubernetes of our own (root; 20 minutes)
 

@@ -13,6 +13,7 @@ FIRST = (
     "tests/config/test_installation.py",
     "tests/embedded/test_demo.py",
     "tests/provisioning/test_kills.py",
+    "tests/released/",
     "tests/e2e/",
     "tests/embedded/test_backups.py",
     "tests/provisioning/",
