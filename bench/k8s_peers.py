@@ -13,6 +13,8 @@ from pathlib import Path
 from typing import Any
 from uuid import UUID, uuid4
 
+from joserfc.jwk import ECKey
+
 from bench.child import Child
 from bench.k8s_bare import TEMPLATE_ID
 from bench.k8s_place import BARE, HELM, KOPF, Audit, cpu_seconds, peak_mb
@@ -29,7 +31,8 @@ from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.catalogue import PLAN_TYPES, RELEASES
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 
-JWKS = json.dumps({"keys": [{"kty": "RSA", "kid": "one", "n": "AQ", "e": "AQAB"}]})
+# A real key: an engine does not start without one.
+JWKS = json.dumps({"keys": [ECKey.generate_key().as_dict(private=False)]})
 TEMPLATE_VARIABLE = "BENCH_TEMPLATE"
 GROUP, VERSION, PLURAL = "bench.flowplane.dev", "v1", "engineclusters"
 RESOURCE = Kind("EngineCluster", PLURAL, f"{GROUP}/{VERSION}", is_namespaced=False)
