@@ -7,6 +7,7 @@ through one of the clients here runs as `flowplane_app` with nobody in scope, as
 from __future__ import annotations
 
 import gc
+import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
@@ -109,11 +110,13 @@ def cheap_passwords() -> None:
 def static_files_listed_once() -> None:
     """List the thousand static files once, as a web process does, and not again for every client of every test."""
     list_files, listed = WhiteNoiseMiddleware.add_files_from_finders, {}
+    listing = threading.Lock()
 
     def add_files(middleware: WhiteNoiseMiddleware) -> None:
-        if not listed:
-            list_files(middleware)
-            listed.update(middleware.files)
+        with listing:
+            if not listed:
+                list_files(middleware)
+                listed.update(middleware.files)
         middleware.files.update(listed)
 
     WhiteNoiseMiddleware.add_files_from_finders = add_files
