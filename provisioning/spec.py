@@ -216,6 +216,7 @@ class ObservedCluster:
         look_requests: what a look at a cluster at rest asks of a server that all clusters of the region share; 0 where
             there is none.
         restarts: how often an engine of it was started, for spotting a crash loop.
+        failed_starts: how often it has ended where the region starts it again by itself; 0 while it runs.
         last_exit: sentence about the last unexpected end, "" when there was none.
     """
 
@@ -242,6 +243,7 @@ class ObservedCluster:
     age_seconds: float = 0.0
     look_requests: int = 0
     restarts: int = 0
+    failed_starts: int = 0
     last_exit: str = ""
 
     @property

@@ -44,6 +44,8 @@ replicas: null
 dataEpoch: "0"
 # The backup that a dataEpoch above 0 begins with: "FOLDER/NUMBER" in the bucket of backupStore.
 restoreFrom: ""
+# Set this once the engine has served. It then refuses an empty volume, instead of beginning anew or with that backup.
+requireData: false
 # Any text. A change restarts the pod as updateStrategy says, which the engine needs to read new keys of backupStore.
 digest: ""
 

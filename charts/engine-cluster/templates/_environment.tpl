@@ -14,6 +14,7 @@
   "MEMORY_LIMIT" (include "engine-cluster.nodeMebibytes" .)
 -}}
 {{- with .Values.restoreFrom }}{{ $_ := set $settings "RESTORE_FROM" . }}{{ end -}}
+{{- if .Values.requireData }}{{ $_ := set $settings "REQUIRE_DATA" "yes" }}{{ end -}}
 {{- if $store.enabled -}}
 {{- $settings = merge $settings (dict
   "BACKUP_ENDPOINT" $store.endpoint

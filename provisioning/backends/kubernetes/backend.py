@@ -238,7 +238,7 @@ class KubernetesBackend:
     def _lay_down(self, desired: DesiredCluster, ground: Ground, held: Holdings, *, starts: int) -> tuple[Object, ...]:
         """Apply all objects of a running cluster, and return them."""
         identity = apply.provide_identity(self._api, ground, desired, self._authority)
-        rendered = self._charts.render(Wish(desired, retained_mib=held.retained_mib), identity)
+        rendered = self._charts.render(held.wish(desired), identity)
         finished = apply.finish(rendered, held, starts=starts)
         apply.lay_down(self._api, ground, finished)
         return finished

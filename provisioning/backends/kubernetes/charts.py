@@ -69,11 +69,13 @@ class Wish:
     Attributes:
         replicas: pods that are to run.
         retained_mib: the sizes of a former engine's claims, which the quota has to leave room for.
+        requires_data: an empty volume counts as a lost one.
     """
 
     desired: DesiredCluster
     replicas: int = 1
     retained_mib: tuple[int, ...] = ()
+    requires_data: bool = False
 
 
 class Charts:
@@ -113,6 +115,7 @@ class Charts:
             "replicas": wish.replicas,
             "dataEpoch": str(desired.data.epoch),
             "restoreFrom": SOURCE if desired.data.source else "",
+            "requireData": wish.requires_data,
             "digest": DIGEST,
             "tls": {"certificate": CERTIFICATE, "key": PRIVATE_KEY},
             "tokenKeys": {"jwks": KEYS},

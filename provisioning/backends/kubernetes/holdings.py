@@ -9,6 +9,7 @@ from uuid import UUID
 from kubernetes.utils import parse_quantity
 
 from provisioning.backends.kubernetes.api import Api
+from provisioning.backends.kubernetes.charts import Wish
 from provisioning.backends.kubernetes.kinds import CLAIM, POD, STATEFUL_SET, Object, meta, name_in, notes_in
 from provisioning.backends.kubernetes.names import (
     ENGINE,
@@ -20,6 +21,7 @@ from provisioning.backends.kubernetes.names import (
     selector_of,
 )
 from provisioning.backends.kubernetes.pods import Pod
+from provisioning.spec import DesiredCluster, DesiredData
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +64,18 @@ class Holdings:
         """The size of each claim that a former engine has left."""
         sizes = [one["spec"]["resources"]["requests"]["storage"] for one in self.claims if is_former_claim(one)]
         return tuple(math.ceil(parse_quantity(size) / 2**20) for size in sizes)  # type: ignore[no-untyped-call]
+
+    def wish(self, desired: DesiredCluster) -> Wish:
+        """Return what the objects of this cluster are rendered from while it runs."""
+        return Wish(desired, retained_mib=self.retained_mib, requires_data=self._has_served(desired.data))
+
+    def _has_served(self, data: DesiredData) -> bool:
+        """Whether a node has worked on this restored data. A pod on a new volume must not restore that backup again.
+
+        The first ready pod makes the template read as drift, and from its repair on the template remembers.
+        """
+        is_serving = self.pod is not None and self.pod.is_ready and self.pod.has_data(data)
+        return data.epoch > 0 and (is_serving or (self.template.requires_data and self.template.has_data(data)))
 
     @property
     def _spec(self) -> Object:

@@ -16,7 +16,7 @@ from provisioning.backends.engine.node import Node, NodeStatus
 from provisioning.backends.engine.tls import Authority, is_good
 from provisioning.backends.kubernetes import apply, fence, system
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.charts import Charts, Identity, Wish
+from provisioning.backends.kubernetes.charts import Charts, Identity
 from provisioning.backends.kubernetes.door import ProxyDoor
 from provisioning.backends.kubernetes.drift import Key, first_difference, key_of
 from provisioning.backends.kubernetes.holdings import read_holdings
@@ -124,7 +124,7 @@ class Lookout:
             return "the namespace's labels are not as they were"
         self.settings.require_image()
         held = scene.held
-        wish = Wish(desired, retained_mib=held.retained_mib)
+        wish = held.wish(desired)
         # Who the cluster is does not matter for which kinds of objects it has.
         kinds = {kind_of(one) for one in self.charts.kinds(wish)}
         found = {key: one for kind in kinds for key, one in self._owned(kind, namespace, desired).items()}

@@ -92,6 +92,7 @@ class Observation:
             look_requests=LOOK_REQUESTS,
             endpoint=self._endpoint(),
             restarts=self._held.starts + (pod.restarts if pod else 0),
+            failed_starts=pod.restarts + 1 if pod and pod.exit_status else 0,
             last_exit=pod.explain_end() if pod else "",
         )
 

@@ -49,6 +49,12 @@ class Pod:
         return (notes.get(DATA_EPOCH, "0"), notes.get(RESTORE_FROM, "")) == (str(data.epoch), restore_from(data))
 
     @property
+    def requires_data(self) -> bool:
+        """Whether its node refuses an empty volume."""
+        containers = (self.found.get("spec") or {}).get("containers") or ()
+        return any(one["name"] == "FLOWPLANE_ENGINE_REQUIRE_DATA" for each in containers for one in each.get("env", ()))
+
+    @property
     def is_finished(self) -> bool:
         return self._status.get("phase") in {"Succeeded", "Failed"}
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pickle
+import shutil
 import signal
 import subprocess
 import sys
@@ -16,7 +17,7 @@ import pytest
 from common.errors import Permanent
 from provisioning.backends.base import Find
 from provisioning.backends.engine.node import DAMAGE
-from provisioning.errors import Fenced
+from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.planner import LetGo, plan
 from provisioning.spec import BackupRef, DesiredCluster, DesiredData, ObservedCluster, ReleaseState, Work
 from tests.provisioning.backends.conftest import TRIO, local_region
@@ -297,6 +298,20 @@ def test_a_new_cluster_begins_with_a_backup_and_never_empty(stage: Stage, shared
             engine.create(3)
             assert engine.complete_waiting() == {1, 2, 3}
     assert waiting(stage, shared) == {1, 2}
+
+
+def test_lost_data_is_not_replaced_by_the_backup_that_it_began_with(stage: Stage, shared: DesiredCluster) -> None:
+    with new_cluster(stage, data=DesiredData(1, back_up(stage, shared, 3))) as clone:
+        settle(stage, clone)
+        suspend(stage, clone)
+        shutil.rmtree(stage.data_folder(clone))
+
+        if isinstance(stage, KubernetesStage):
+            lost = reach(stage, clone, lambda observed: bool(observed.damage) or observed.available)
+            assert (lost.damage, lost.failed_starts > 0) == (DAMAGE, True)
+        else:
+            with pytest.raises(RegionUnreachable, match="data is missing"):
+                stage.backend.start(clone, clone.nodes, epoch=stage.next_epoch())
 
 
 def test_a_dropped_backup_is_gone_and_another_one_stays(stage: Stage, shared: DesiredCluster) -> None:
