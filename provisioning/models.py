@@ -16,7 +16,7 @@ from django.db.models import F, Func, Q
 from django.db.models.expressions import Combinable
 from django.db.models.functions import Now
 
-from provisioning import features, statements
+from provisioning import statements
 from provisioning.placement import LABEL, Place
 from provisioning.spec import MANAGED_RELEASES, Gateway, Lifecycle, is_managed
 from provisioning.states import (
@@ -79,22 +79,11 @@ class Region(models.Model):
             raise ValidationError({"labels": f"“{wrong[0]}” is no label. Write it as name=value, such as country=de."})
 
     @property
-    def has_backups(self) -> bool:
-        """Whether its clusters can be backed up."""
-        return features.is_available(features.Feature.BACKUPS, self.backend)
-
-    @property
-    def has_upgrades(self) -> bool:
-        """Whether its clusters can move to a later release."""
-        return features.is_available(features.Feature.UPGRADES, self.backend)
-
-    @property
     def place(self) -> Place:
         """The region as placement sees it."""
         return Place(
             slug=self.slug,
             labels=frozenset(self.labels),
-            has_engine=features.is_available(features.Feature.CLUSTERS, self.backend),
             is_open=self.is_open,
             draining_since=self.draining_since,
             maintenance_since=self.maintenance_since,

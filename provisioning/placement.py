@@ -22,7 +22,6 @@ class Place:
 
     Attributes:
         labels: what it is, such as "country=de"; a cluster may ask for some of them.
-        has_engine: whether Flowplane's engine runs in regions of its kind.
         is_open: whether it takes new clusters at all.
         draining_since, maintenance_since, silent_since: None when it is not so.
         placed: clusters that are there, whatever their state; a deleted one until nothing of it is left.
@@ -31,7 +30,6 @@ class Place:
 
     slug: str
     labels: frozenset[str] = frozenset()
-    has_engine: bool = True
     is_open: bool = True
     draining_since: datetime | None = None
     maintenance_since: datetime | None = None
@@ -55,8 +53,6 @@ def refusal(place: Place, labels: Iterable[str] = ()) -> str:
 
     In maintenance, or while it does not answer, it waits there.
     """
-    if not place.has_engine:
-        return "Flowplane's engine does not run there yet"
     lacking = sorted(set(labels) - place.labels)
     if lacking:
         return f"it is not {', '.join(lacking)}"

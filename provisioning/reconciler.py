@@ -535,6 +535,8 @@ def _refuse_hopeless(subject: read.TurnSubject, observed: ObservedCluster, actio
             _refuse_start(subject, observed)
         case Wait(StepKind.AWAIT_HEALTHY) if observed.damage:
             raise _damaged(subject, observed)
+        case Wait(StepKind.AWAIT_HEALTHY) if subject.row.trial_ends_at and observed.failed_starts >= TRIAL_STARTS:
+            raise _trial_failed(subject, observed, observed.last_exit)
         case _:
             pass
     _refuse_endless_trial(subject, observed)
@@ -575,10 +577,10 @@ def _refuse_start(subject: read.TurnSubject, observed: ObservedCluster) -> None:
 def _refuse_what_is_gone(subject: read.TurnSubject, observed: ObservedCluster) -> None:
     """Make nothing in the place of a cluster that ran once: neither empty, nor as it was at its last restore."""
     if subject.row.was_healthy and not (observed.exists and observed.brokers):
-        source = " from its last backup" if subject.row.region.has_backups else ""
         raise DataGone(
             "All of this cluster is gone from its region, its data too. No empty engine is started in its place. It "
-            f"goes on when an operator brings its data back; else make a new cluster{source} and delete this one."
+            "goes on when an operator brings its data back; else make a new cluster from its last backup and delete "
+            "this one."
         )
 
 
@@ -586,10 +588,10 @@ def _damaged(subject: read.TurnSubject, observed: ObservedCluster) -> Permanent:
     """Waiting does not mend it, and neither does another start."""
     if _is_trial(subject):
         return _trial_failed(subject, observed, observed.damage)
-    remedy = "Suspend the cluster, have an operator repair its files, and resume it."
-    if subject.row.region.has_backups:
-        remedy = f"Restore a backup into this cluster. Without one: {remedy}"
-    return DataDamaged(f"{observed.damage} They are left as they are, for an operator to examine. {remedy}")
+    return DataDamaged(
+        f"{observed.damage} They are left as they are, for an operator to examine. Restore a backup into this cluster. "
+        "Without one, suspend the cluster, have an operator repair its files, and resume it."
+    )
 
 
 def _refuse_endless_trial(subject: read.TurnSubject, observed: ObservedCluster) -> None:

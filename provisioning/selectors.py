@@ -18,7 +18,6 @@ from django.db.models.functions import Now
 from common.errors import NotFound
 from provisioning import conditions, features, placement, statements, verdicts
 from provisioning.errors import InMaintenance, Unmanaged
-from provisioning.features import Feature
 from provisioning.models import Backup, Channel, Cluster, Operation, OperationStep, PlanType, Region, Release
 from provisioning.spec import (
     MANAGED_RELEASES,
@@ -201,11 +200,6 @@ class ClusterView:
         return "" if self.is_managed else Unmanaged.of(self.row.release_id).message
 
     @property
-    def has_backups(self) -> bool:
-        """Whether clusters like this one can be backed up at all."""
-        return self.is_managed and self.row.region.has_backups
-
-    @property
     def host_name(self) -> str:
         """The cluster's own name in its region's domain."""
         return host_name_of(self.row)
@@ -226,8 +220,7 @@ class BackupView:
     @property
     def is_usable(self) -> bool:
         """Whether a cluster can be started on it."""
-        is_readable = not self.is_of_former_engine
-        return self.row.state == BackupState.COMPLETED and is_readable and self.row.cluster.region.has_backups
+        return self.row.state == BackupState.COMPLETED and not self.is_of_former_engine
 
     @property
     def is_deletable(self) -> bool:
@@ -292,15 +285,10 @@ def catalogue() -> Offer:
     )
 
 
-def has_backups() -> bool:
-    """Whether backups can be taken in any region. One query."""
-    return any(region.has_backups for region in regions())
-
-
 def has_size(region: Region, size: PlanType) -> bool:
     """Whether clusters of a size can run in regions of this kind: not all take several nodes or partitions yet."""
     is_large = size.brokers > 1 or size.partitions > 1
-    return not is_large or features.is_available(Feature.SEVERAL_NODES, region.backend)
+    return not is_large or features.runs_several_nodes(region.backend)
 
 
 def clusters_of(actor: Actor, page: Page) -> Slice[ClusterView]:
@@ -677,7 +665,7 @@ def _with_steps(rows: QuerySet[Operation]) -> QuerySet[Operation]:
 def _cluster_view(row: Cluster) -> ClusterView:
     found: Any = row  # the annotations are invisible to the type checker
     # One at a time: nothing can follow while an upgrade is under way.
-    may_upgrade = not row.former_release_id and is_managed(row.release_id) and row.region.has_upgrades
+    may_upgrade = not row.former_release_id and is_managed(row.release_id)
     return ClusterView(
         row,
         phase=phase_of(row),

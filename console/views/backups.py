@@ -28,7 +28,6 @@ from tenants.roles import Permission
 def backup_list(request: HttpRequest, actor: Actor) -> HttpResponse:
     """All backups of the organization, those of clusters that are gone among them."""
     context = _listed(request, actor) | {"with_cluster": True, "rows_url": reverse("console:backups")}
-    context["are_available"] = bool(context["backups"]) or selectors.has_backups()
     template = "console/parts/backup_rows.html" if "rows" in request.GET else "console/backups.html"
     return render(request, template, context)
 
@@ -156,7 +155,7 @@ def _schedule(view: ClusterView, request: HttpRequest | None = None) -> Schedule
 
 
 def _cluster_context(view: ClusterView, actor: Actor, form: ScheduleForm) -> dict[str, Any]:
-    is_open = view.row.lifecycle != Lifecycle.DELETED and view.row.drill_of_id is None and view.has_backups
+    is_open = view.row.lifecycle != Lifecycle.DELETED and view.row.drill_of_id is None and view.is_managed
     may_write = is_open and Permission.CLUSTERS_WRITE in actor.permissions
     return {"cluster": view, "form": form if may_write else None, "may_take": may_write and view.is_available}
 

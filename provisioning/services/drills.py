@@ -10,7 +10,6 @@ from django.db.models import F, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import NotFound
-from provisioning import features
 from provisioning.errors import BackupNotUsable, ChangeUnderWay, InMaintenance
 from provisioning.models import Backup, Cluster, Operation, Region
 from provisioning.services import backups
@@ -49,7 +48,6 @@ def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
     if region_id is None:
         raise NotFound("There is no such backup in this organization.")
     region = require_room(region_id)
-    features.require(features.Feature.BACKUPS, region.backend)
     _require_untouched(region)
     locked = rows.select_for_update(of=("self",), no_key=True)
     backup = locked.select_related("cluster__plan_type", "release").get()

@@ -6,7 +6,6 @@ from copy import copy
 from typing import Any
 
 from billing import entitlements
-from provisioning import features
 from provisioning import selectors as read
 from provisioning.errors import ChangeUnderWay, FormerEngineRuns, InvalidSpec, NoFormerEngine, ThrowAwayCopy
 from provisioning.models import Cluster, Operation, PlanType
@@ -134,7 +133,6 @@ def _require_movable(row: Cluster) -> None:
         raise ThrowAwayCopy("This is a temporary copy from a restore test. It can only be stopped or deleted.")
     if row.former_engine_state == FormerState.DELETING:
         raise ChangeUnderWay("The former engine’s data is being deleted. Wait until that is completed.")
-    features.require(features.Feature.CLUSTERS, row.region.backend)
     rules.require_managed_release(row.channel.default_release, row.channel)
     lock_organization(row.organization_id)
     used = Cluster.objects.for_organization(row.organization_id).counted().count()

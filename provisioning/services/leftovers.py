@@ -22,8 +22,8 @@ from tenants import services as tenancy
 from tenants.actor import Actor
 from tenants.models import Organization
 
-# The engine may still be writing a backup that was given up; what it writes after a removal would be left for good.
-BACKUP_SETTLES = timedelta(minutes=10)
+# The engine may write a backup that was given up for 15 minutes; what it writes after a removal is left for good.
+BACKUP_SETTLES = timedelta(minutes=20)
 MAX_BACKOFF_SECONDS = 3600
 
 # An inventory may have passed a cluster's place before the cluster was made.
@@ -39,26 +39,17 @@ IN_STORE = "Backups in the region's store."
 def record_forced(row: Cluster, *, by: str) -> None:
     """A deletion was ended before the region said that nothing is left."""
     _record(row, LeftoverKind.CLUSTER, reason=f"The deletion was ended by force by {by}.")
-    record_copied(row)
 
 
-def record_backup(row: Cluster, number: int, *, reason: str = "The backup was given up.") -> None:
+def record_backup(row: Cluster, number: int) -> None:
     """A backup was given up; the engine may have written some of it."""
-    _record(row, LeftoverKind.BACKUP, reason=reason, reference=str(number), due_at=Now() + BACKUP_SETTLES)
-
-
-def record_copied(row: Cluster) -> None:
-    """A cluster was started on another's backup: the copied log says that this backup is to be taken.
-
-    So the copy takes it again by itself, under its own name (camunda/camunda #12623). Numbers are unique within a
-    cluster only: one of its own with that number is a good backup, and stays.
-    """
-    source = row.data_source
-    if source is None or source.cluster_id == row.pk:
-        return
-    own = Backup.objects.filter(cluster=row, number=source.number).exclude(state=BackupState.REMOVED)
-    if not own.exists():
-        record_backup(row, source.number, reason="The copy of a cluster took it again by itself.")
+    _record(
+        row,
+        LeftoverKind.BACKUP,
+        reason="The backup was given up.",
+        reference=str(number),
+        due_at=Now() + BACKUP_SETTLES,
+    )
 
 
 def hand_over(backup: Backup, sentence: str = "") -> None:

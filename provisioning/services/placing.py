@@ -6,7 +6,7 @@ from functools import cache
 from typing import Any
 from uuid import UUID
 
-from provisioning import features, placement, statements
+from provisioning import placement, statements
 from provisioning import selectors as read
 from provisioning.errors import InvalidSpec, NoPlace
 from provisioning.models import Backup, Channel, PlanType, Region, Release
@@ -30,7 +30,6 @@ def offered(request: ClusterRequest, organization_id: UUID) -> list[Any]:
     Raises:
         InvalidSpec: a label is none, or the region is not there, lacks a label, or takes no new clusters.
         NoPlace: it is full, or no region fits.
-        NotAvailableYet: Flowplane's engine does not run there, or anywhere.
     """
     _require_labels(request)
     if request.region:
@@ -50,8 +49,6 @@ def _chosen(request: ClusterRequest) -> list[Any]:
     while True:
         places = [region.place for region in read.regions()]
         best = placement.choose(places, request.labels)
-        if best is None and places and not any(place.has_engine for place in places):
-            raise features.refusal(features.Feature.CLUSTERS)
         if best is None:
             raise NoPlace(placement.why_none(places, request.labels), field="region")
         found = _with_region(request, best.slug)
@@ -69,8 +66,6 @@ def _with_region(request: ClusterRequest, slug: str) -> list[Any]:
 
 
 def _require_fitting(region: Region | None, request: ClusterRequest) -> None:
-    if region is not None:
-        features.require(features.Feature.CLUSTERS, region.backend)
     if region is None or (why := placement.refusal(region.place, request.labels)):
         offer = ", ".join(one.slug for one in read.regions() if not placement.refusal(one.place, request.labels))
         is_full = False

@@ -167,15 +167,15 @@ def departures(region: Region, limit: int) -> list[Departure]:
     rows = rows.annotate(backed_up_at=Subquery(newest.values("created_at")[:1])).order_by("created_at")
     others = [one.place for one in read.regions() if one.pk != region.pk]
     targets = ", ".join(place.slug for place in others if not placement.exclusion(place))
-    return [_departure(row, region, targets) for row in rows[:limit]]
+    return [_departure(row, targets) for row in rows[:limit]]
 
 
-def _departure(row: Cluster, region: Region, targets: str) -> Departure:
+def _departure(row: Cluster, targets: str) -> Departure:
     backed_up_at: datetime | None = row.backed_up_at  # type: ignore[attr-defined]
-    return Departure(row, read.phase_of(row), backed_up_at, _way_out(row, region, backed_up_at, targets))
+    return Departure(row, read.phase_of(row), backed_up_at, _way_out(row, backed_up_at, targets))
 
 
-def _way_out(row: Cluster, region: Region, backed_up_at: datetime | None, targets: str) -> str:
+def _way_out(row: Cluster, backed_up_at: datetime | None, targets: str) -> str:
     if not is_managed(row.release_id):
         return f"Its owner deletes it. Nothing can be moved: Flowplane does not run engine release {row.release_id}."
     if row.drill_of_id is not None:
@@ -183,8 +183,6 @@ def _way_out(row: Cluster, region: Region, backed_up_at: datetime | None, target
     if row.lifecycle == Lifecycle.DELETED:
         window = f" after {placement.minute(row.delete_after)}" if row.delete_after else ""
         return f"By itself: it is removed{window}."
-    if not region.has_backups:
-        return "Its owner deletes it. Nothing can be moved: backups are not available yet."
     if not settings.BACKUP_STORE:
         return "Its owner deletes it. Nothing can be moved: this installation has no backup store."
     if not targets:

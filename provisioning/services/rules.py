@@ -13,7 +13,7 @@ from django.db.models import Count, Max, Model, Q
 
 from billing import entitlements
 from common.errors import NotFound
-from provisioning import features, planner
+from provisioning import planner
 from provisioning import selectors as read
 from provisioning.conditions import from_json
 from provisioning.errors import (
@@ -23,10 +23,10 @@ from provisioning.errors import (
     DeletionProtected,
     InvalidSpec,
     NotAvailable,
+    NotAvailableYet,
     NotCancellable,
     PathBlocked,
 )
-from provisioning.features import Feature
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Operation, PlanType, Region, Release
 from provisioning.services import placing, trials
 from provisioning.spec import ClusterRequest, Lifecycle, ObservedCluster, ReleaseState, Work, is_managed
@@ -102,7 +102,6 @@ def checked_cluster(actor: Actor, request: ClusterRequest) -> Cluster:
     if request.from_backup is None:
         row.release = release or _release(row.channel, request.release)
     else:
-        features.require(Feature.BACKUPS, region.backend)
         _start_on(row, _usable_backup(actor.organization, request.from_backup), request.release)
     require_managed_release(row.release, row.channel)
     _require_room(row)
@@ -111,7 +110,7 @@ def checked_cluster(actor: Actor, request: ClusterRequest) -> Cluster:
 
 def _require_size(size: PlanType, region: Region) -> None:
     if not read.has_size(region, size):
-        raise features.refusal(Feature.SEVERAL_NODES)
+        raise NotAvailableYet("Sizes with several nodes or partitions are not available yet.", feature="several_nodes")
 
 
 def require_managed_release(release: Release, channel: Channel) -> None:
@@ -256,8 +255,6 @@ def update_rule(
     schedule: Schedule = Schedule(),
 ) -> WishRule:
     def rule(row: Cluster) -> Wish:
-        if schedule.backup_every_hours or schedule.drill_every_days:
-            features.require(Feature.BACKUPS, row.region.backend)
         fields: dict[str, Any] = _schedule_fields(row, schedule)
         if name is not None and (cleaned := clean_name(name)) != row.name:
             lock_organization(row.organization_id)
@@ -355,7 +352,6 @@ def upgrade_rule(version: str, *, without_backup: bool) -> WishRule:
     def rule(row: Cluster) -> Wish:
         if version == row.release_id and row.former_release_id is None:
             return Wish(OperationKind.UPGRADE, {}, {}, steps=())
-        features.require(Feature.UPGRADES, row.region.backend)
         trials.refuse_during_trial(row)
         release = _release(row.channel, version)
         _require_path(row.release, release)
@@ -394,7 +390,6 @@ def backup_rule(reason: BackupReason) -> WishRule:
     """A backup now."""
 
     def rule(row: Cluster) -> Wish:
-        features.require(Feature.BACKUPS, row.region.backend)
         trials.refuse_during_trial(row)
         _require_available(row, "Only a healthy engine can be backed up")
         _require_rest(row)
@@ -429,7 +424,6 @@ def restore_backup_rule(backup_id: UUID) -> WishRule:
     """A backup's data in place of the cluster's own, which is kept until all is well with the other."""
 
     def rule(row: Cluster) -> Wish:
-        features.require(Feature.BACKUPS, row.region.backend)
         if not trials.has_failed_for_good(row):
             trials.refuse_during_trial(row)
         backup = _usable_backup(row.organization_id, backup_id)
@@ -438,7 +432,8 @@ def restore_backup_rule(backup_id: UUID) -> WishRule:
         before = read.last_sight(row)
         stale = tuple(replace(broker, has_wished_data=False) for broker in before.brokers)
         fields = {
-            "data_epoch": row.spec_generation + 1,
+            # After the account database was set back, the data may be ahead of the generation.
+            "data_epoch": max(row.spec_generation, row.data_epoch) + 1,
             "data_source": backup,
             "lifecycle": Lifecycle.RUNNING.value,
             "former_release": None,

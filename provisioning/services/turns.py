@@ -18,7 +18,7 @@ from provisioning.backends.former import FormerEngine
 from provisioning.conditions import derive, from_json, to_json, with_transitions
 from provisioning.errors import Fenced, FormerEngineIsBack, RemovalsHeld, WorkerKeepsDying
 from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.services import backups, drills, former_engines, leftovers
+from provisioning.services import backups, drills, former_engines
 from provisioning.services.trials import TRIAL, withdrawn_fields
 from provisioning.spec import Lifecycle, ObservedCluster, Work
 from provisioning.states import (
@@ -114,8 +114,6 @@ def _close(subject: read.TurnSubject, operation: Operation | None) -> None:
     has_window = operation is None or operation.steps.filter(kind=StepKind.UNDO_WINDOW).exists()
     if not has_window and subject.row.drill_of_id is None:
         backups.purge_backups(subject.row)
-    # It may have ended before its creation or a restore came to its end.
-    leftovers.record_copied(subject.row)
 
 
 def _conclude(subject: read.TurnSubject, operation: Operation) -> None:
@@ -123,8 +121,6 @@ def _conclude(subject: read.TurnSubject, operation: Operation) -> None:
     row = subject.row
     if row.is_on_trial or row.former_release_id is not None:
         Cluster.objects.filter(pk=row.pk).update(former_release=None, is_on_trial=False, trial_ends_at=None)
-    if operation.kind in (OperationKind.CREATE, OperationKind.RESTORE_BACKUP):
-        leftovers.record_copied(row)
     # In maintenance nobody knows since when it has been healthy: it is called off at the end.
     is_measured = row.drill_of_id is not None and row.region.maintenance_since is None
     if operation.kind == OperationKind.CREATE and is_measured:

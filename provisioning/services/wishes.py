@@ -130,7 +130,7 @@ def create_cluster(*, actor: Actor, request: ClusterRequest) -> Operation:
         InvalidName, InvalidSpec: the name cannot be used, or something named is not on offer.
         LimitReached: the plan's clusters are used up.
         NoPlace: the region is full, or no region fits.
-        NotAvailableYet: Flowplane's engine does not run there, or cannot do that.
+        NotAvailableYet: the size has several nodes or partitions.
     """
     row = checked_cluster(actor, request)
     row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)

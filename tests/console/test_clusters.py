@@ -142,7 +142,7 @@ def test_without_scripts_a_button_shows_the_plan(browser: Browser, alice: Person
     assert not clusters(alice).exists()
 
 
-def test_what_this_machine_cannot_do_yet_is_said_and_not_offered(
+def test_this_machine_offers_backups_upgrades_and_sizes_of_one_node(
     browser: Browser, alice: Person, orders: ClusterView
 ) -> None:
     make_healthy(orders.row)
@@ -157,17 +157,12 @@ def test_what_this_machine_cannot_do_yet_is_said_and_not_offered(
         "single-4g",
     ]
     assert "not available yet: Resilient" in form.content.decode()
-    backups = session.get(page("cluster_backups", orders.row.pk)).content.decode()
-    assert "Backups are not available yet." in backups
-    assert "Take a backup now" not in backups
-    assert "Backups are not available yet" in session.get(page("backups")).content.decode()
-    assert "act-upgrade" not in session.get(page("cluster", orders.row.pk)).content.decode()
-    assert b"Upgrades are not available yet." in session.get(page("cluster_upgrade", orders.row.pk)).content
-    assert b"stay until you delete" not in session.get(page("cluster_delete", orders.row.pk)).content
+    assert b"Take a backup now" in session.get(page("cluster_backups", orders.row.pk)).content
+    assert b"act-upgrade" in session.get(page("cluster", orders.row.pk)).content
 
 
 def test_without_a_region_for_new_clusters_the_form_says_so_and_blames_no_size(browser: Browser, alice: Person) -> None:
-    Region.objects.update(backend="kubernetes")
+    Region.objects.update(is_open=False)
     answer = browser(alice).get(page("cluster_new"))
     assert b"No region takes new clusters now." in answer.content
     assert "Small" not in answer.context["form"].fields["plan_type"].help_text

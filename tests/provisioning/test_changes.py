@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 from uuid import uuid4
@@ -593,14 +594,33 @@ def test_restored_data_on_which_the_engine_does_not_run_is_taken_back(
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
+def test_a_trial_also_fails_where_the_region_itself_keeps_restarting_the_engine(alice, healthy, region, monkeypatch):
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1", without_backup=True)
+    observe = region.observe
+
+    def crash_looping(desired):
+        observed = observe(desired)
+        return (
+            replace(observed, available=False, failed_starts=3) if observed.broker(0).release == "1.0.1" else observed
+        )
+
+    monkeypatch.setattr(region, "observe", crash_looping)
+    for _ in range(12):
+        make_due(healthy)
+        reconciler.turn(healthy.pk)
+
+    operation.refresh_from_db()
+    assert operation.error_code == "upgrade_failed"
+    assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
+
+
 def test_a_copy_starts_on_another_clusters_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     backup = backed_up(alice, healthy)
     region.calls.clear()
     copy = made(alice, ask(name="copy", channel="next", from_backup=backup.pk))
     assert region.verbs() == ["restore", "start"]
     assert (copy.data_epoch, copy.data_source_id, copy.release_id) == (1, backup.pk, "1.0.0")
-    entry = Leftover.objects.get(cluster_id=copy.pk)
-    assert (entry.kind, entry.reference) == ("backup", str(backup.number)), "the copied log takes that backup again"
+    assert not Leftover.objects.filter(cluster_id=copy.pk).exists()
 
 
 def test_a_copy_may_rehearse_the_next_release(alice: Person, healthy: Cluster, region: PretendRegion) -> None:

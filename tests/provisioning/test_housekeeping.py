@@ -16,7 +16,7 @@ from django.db import transaction
 from django.db.models.functions import Now
 
 from common.errors import Conflict, Permanent
-from provisioning import executor, features, selectors, services, sweeper
+from provisioning import executor, selectors, services, sweeper
 from provisioning.backends.base import Find
 from provisioning.backends.engine.store import Store
 from provisioning.backends.local.inventory import take_inventory
@@ -25,7 +25,7 @@ from provisioning.errors import RegionUnreachable
 from provisioning.models import Backup, Cluster, Leftover, Operation, Region
 from provisioning.services import drills, leftovers, schedules
 from provisioning.spec import BackupRef, Lifecycle
-from provisioning.states import BackupReason, BackupState, Hold, LeftoverKind, LeftoverState, OperationState
+from provisioning.states import BackupReason, BackupState, Hold, LeftoverKind, LeftoverState
 from tests.factories import Person
 from tests.provisioning.conftest import ask
 from tests.provisioning.pretend import PretendRegion
@@ -69,69 +69,6 @@ def ledger(cluster: Cluster, **fields: Any) -> list[Leftover]:
 def pass_time() -> None:
     """Whatever waits for its time is due."""
     Leftover.objects.exclude(due_at=None).update(due_at=Now())
-
-
-# --- what a copy takes again by itself --------------------------------------------------------------------------------
-
-
-@database
-def test_a_clusters_own_backup_of_the_same_number_is_no_leftover(
-    alice: Person, healthy: Cluster, other: Cluster, region: PretendRegion
-) -> None:
-    own, anothers = make_backup(healthy, number=5), make_backup(other, number=5)
-    operation = services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=anothers.pk)
-    turn_until_rest(healthy)
-    operation.refresh_from_db()
-    assert operation.state == OperationState.SUCCEEDED
-    assert ledger(healthy) == []
-    services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
-    Cluster.objects.filter(pk=healthy.pk).update(delete_after=Now())
-    turn_until_rest(healthy)
-    pass_time()
-    sweeper.tidy_stores()
-    own.refresh_from_db()
-    assert own.state == BackupState.COMPLETED
-    assert region.dropped == [], "a good backup was taken out of the store"
-
-
-@database
-def test_what_a_copy_took_again_is_recorded_once(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    backup = backed_up(alice, healthy)
-    copy = made(alice, ask(name="copy", channel="next", from_backup=backup.pk))
-    pass_time()
-    sweeper.tidy_stores()
-    assert region.dropped == [BackupRef(copy.pk, backup.number)]
-    services.suspend_cluster(actor=alice.actor, cluster_id=copy.pk)
-    turn_until_rest(copy)
-    assert [entry.state for entry in ledger(copy)] == [LeftoverState.GONE], "a later change has nothing to do with it"
-
-
-@database
-def test_a_copy_that_ends_before_it_was_well_leaves_nothing(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
-    backup = backed_up(alice, healthy)
-    operation = services.drill_backup(actor=alice.actor, backup_id=backup.pk)
-    turn(operation.cluster, times=2)
-    services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
-    turn_until_rest(operation.cluster)
-    assert fresh(operation.cluster).deleted_at is not None
-    (entry,) = ledger(operation.cluster)
-    assert (entry.kind, entry.reference, entry.state) == ("backup", str(backup.number), "removing")
-
-
-@database
-def test_a_copy_that_is_ended_by_force_leaves_nothing_either(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
-    backup = backed_up(alice, healthy)
-    copy = made(alice, ask(name="copy", channel="next", from_backup=backup.pk))
-    Leftover.objects.all().delete()
-    operation = services.request_deletion(actor=alice.actor, cluster_id=copy.pk, purge=True)
-    region.faults["observe"] = [RegionUnreachable("The region does not answer.")]
-    turn(copy)
-    services.force_operation(actor=alice.actor, operation_id=operation.pk)
-    assert {entry.kind for entry in ledger(copy)} == {LeftoverKind.CLUSTER, LeftoverKind.BACKUP}
 
 
 # --- backups on their way out -----------------------------------------------------------------------------------------
@@ -296,13 +233,14 @@ def test_the_kept_backups_of_a_deleted_cluster_are_no_find(
 
 
 @database
-def test_what_a_copy_left_in_the_store_is_no_find_while_it_is_being_removed(
+def test_what_a_closed_cluster_left_in_the_store_is_no_find_while_it_is_being_removed(
     alice: Person, healthy: Cluster, region: PretendRegion, elsewhere: PretendRegion
 ) -> None:
     copy = services.drill_backup(actor=alice.actor, backup_id=backed_up(alice, healthy).pk).cluster
     for _ in range(3):
         turn_until_rest(copy)
     assert fresh(copy).deleted_at is not None
+    leftovers.record_backup(copy, 1)
     region.strays.append(in_store(copy.pk))
     sweeper.take_inventories()
     assert [entry.kind for entry in ledger(copy)] == [LeftoverKind.BACKUP]
@@ -525,9 +463,8 @@ def committed_backup(person: Person, name: str = "orders") -> Backup:
 
 
 @pytest.fixture
-def bury(committed: Person, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Allow drills in the one committed region, and leave nobody one that looks open. No turn is taken for them."""
-    monkeypatch.setitem(features.MISSING, "local", frozenset())
+def bury(committed: Person) -> Iterator[None]:
+    """Leave nobody a drill that looks open. No turn is taken for them."""
     yield
     Cluster.objects.filter(organization=committed.organization).update(deleted_at=Now(), due_at=None)
 

@@ -36,15 +36,11 @@ def refusal_of(client: APIClient, address: str, body: Any = None) -> tuple[int, 
     return answer.status_code, answer.json()["code"], answer.json().get("field", "")
 
 
-def test_what_a_local_region_cannot_do_yet_is_neither_offered_nor_accepted(
-    api: Api, alice: Person, healthy: Cluster
-) -> None:
-    Region.objects.filter(pk=healthy.region_id).update(backend="local")
-    client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
-    assert client.get(url).json()["upgrades"] == []
-    for path, body in {"upgrade": {"release": "1.0.1"}, "backups": {}, "resize": {"plan_type": "medium"}}.items():
-        assert refusal_of(client, f"{url}/{path}", body)[:2] == (409, "not_available_yet")
-    assert client.patch(url, {"backup_every_hours": 24}, format="json").json()["code"] == "not_available_yet"
+@pytest.mark.parametrize("backend", ["local", "kubernetes"])
+def test_a_size_of_several_partitions_is_refused(api: Api, alice: Person, healthy: Cluster, backend: str) -> None:
+    Region.objects.filter(pk=healthy.region_id).update(backend=backend)
+    refusal = refusal_of(api(alice), f"{CLUSTERS}/{healthy.pk}/resize", {"plan_type": "medium"})
+    assert refusal[:2] == (409, "not_available_yet")
 
 
 def test_another_size_is_accepted(api: Api, alice: Person, healthy: Cluster) -> None:
