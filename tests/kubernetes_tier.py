@@ -26,7 +26,8 @@ COVERED = (
     *("tests/charts", "tests/kubernetes_tier.py", "tests/parallel.py"),
     # Of the engine, what a pod has to do with. Processes run the same everywhere, and the smoke test runs one.
     *("engine/Containerfile", "engine/Containerfile.dockerignore", "engine/pyproject.toml"),
-    *(f"engine/flowplane_engine/{name}" for name in ("__init__.py", "__main__.py", "gateway", "log", "node", "rpc")),
+    *(f"engine/flowplane_engine/{name}.py" for name in ("__init__", "__main__", "children", "files")),
+    *(f"engine/flowplane_engine/{name}" for name in ("backup", "gateway", "log", "node", "rpc")),
 )
 
 

@@ -21,9 +21,10 @@ from provisioning.models import Cluster, Operation
 from provisioning.services import turns as recording
 from provisioning.states import OperationState
 from tests.kubernetes import Kubernetes
-from tests.provisioning.backends.faults.customers import SLUG, Customer, Customers, turns
+from tests.provisioning.backends.faults.customers import SLUG, Customer, Customers, desired_of, turns
 from tests.provisioning.backends.faults.lives import among_deaths, is_by_chance, points_of, undisturbed
 from tests.provisioning.backends.faults.stage import Ground
+from tests.provisioning.backends.kubernetes_former import lay_out
 from tests.provisioning.backends.kubernetes_stage import real_region
 from tests.provisioning.kills import (
     Point,
@@ -34,6 +35,7 @@ from tests.provisioning.kills import (
     from_healthy,
     restoring,
 )
+from tests.provisioning.rows import make_healthy, put_on_former_engine
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(3600)]
 
@@ -107,6 +109,24 @@ def test_workers_that_die_at_every_step_of_a_real_engines_life_change_nothing(
         met, end = among_deaths(customers, WISHES[name], points)
         assert [step for step in points if step not in met and not is_by_chance(step)] == []
         assert end == expected, points
+
+
+def test_an_owner_moves_a_former_cluster_and_deletes_its_old_data(customers: Customers, kubernetes: Kubernetes) -> None:
+    customer = customers.new()
+    cluster = make_healthy(customer.create().cluster)
+    place = kubernetes.inside(f"fp-{cluster.pk}")
+    lay_out(place, desired_of(cluster.pk), brokers=1, gateways=0, service_type="ClusterIP")
+    assert customer.run(put_on_former_engine(cluster)).former_engine_runs
+
+    for request, claims in (
+        (services.start_on_new_engine, ["data-broker-0", "data-engine-0"]),
+        (services.delete_former_data, ["data-engine-0"]),
+    ):
+        operation = customer.ask(request, cluster)
+        customer.run(cluster)
+        operation.refresh_from_db()
+        assert operation.state == OperationState.SUCCEEDED
+        assert [one["metadata"]["name"] for one in place.get("pvc,pods")["items"]] == [*claims, "engine-0"]
 
 
 def lives(steps: list[Step], number: int, *, everywhere: bool) -> Iterator[dict[Step, Point]]:
