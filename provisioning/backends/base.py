@@ -61,8 +61,7 @@ class ClusterBackend(Protocol):
         A broker whose data is of another epoch than wished gets the restored one in its place; one whose data was
         last written by another release keeps a copy of it, for going back: until `let_go`, a start with the former
         release or the former epoch finds the former data.
-        Raises `NoCapacity` or `PortTaken` before anything was started, and `Permanent` when the data is a newer
-        release's and nothing was kept.
+        Raises `NoCapacity` or `PortTaken` before anything was started.
         """
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:

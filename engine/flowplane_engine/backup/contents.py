@@ -54,6 +54,7 @@ class Reason(StrEnum):
     NO_STORE = "no_store"
     STORE_UNREACHABLE = "store_unreachable"
     STORE_REFUSED = "store_refused"
+    NUMBER_TAKEN = "number_taken"
     BACKUP_MISSING = "backup_missing"
     BACKUP_DAMAGED = "backup_damaged"
     NEWER_FORMAT = "newer_format"

@@ -48,7 +48,7 @@ class _StoredBackup:
     def upload(self) -> None:
         """Write it, unless it is there: to write over a complete backup would damage it for a while."""
         if self._read_manifest() is not None:
-            return
+            raise TransferFailed(Reason.NUMBER_TAKEN)
         manifest = Manifest.read(self._folder)
         manifest.files = {name: _describe(self._folder / name) for name in (SNAPSHOT, LOG)}
         manifest.write(self._folder)

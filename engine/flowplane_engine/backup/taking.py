@@ -25,7 +25,7 @@ async def take_backup(node: Node, versions: DataVersions, store: StoreSettings |
     """Write all that was acknowledged so far into the store.
 
     Raises:
-        TransferFailed, OSError: the store has no backup of this number.
+        TransferFailed, OSError: it was not written.
     """
     if store is None:
         raise TransferFailed(Reason.NO_STORE)

@@ -188,7 +188,7 @@ def test_a_complete_backup_is_never_written_over(node, prefix):
     before = prefix.file(1, "snapshot").read_bytes()
     node.create()
 
-    assert back_up(node) == "done"
+    assert back_up(node) == "number_taken"
     assert prefix.file(1, "snapshot").read_bytes() == before
 
 

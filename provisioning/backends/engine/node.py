@@ -167,6 +167,9 @@ class Node:
             failure = _TRANSFER_FAILURES.get(answer.content["reason"], _OTHER_FAILURE)
         except (ValueError, LookupError, TypeError):
             return Work.ABSENT, ""
+        if answer.content["reason"] == "number_taken":
+            # We use a number once, so this very backup was completed, and we asked again before we heard of it.
+            return Work.DONE, ""
         return work, {Work.RUNNING: while_running, Work.FAILED: failure}.get(work, "")
 
 

@@ -316,6 +316,14 @@ def test_lost_data_is_not_replaced_by_the_backup_that_it_began_with(stage: Stage
 
 def test_a_dropped_backup_is_gone_and_another_one_stays(stage: Stage, shared: DesiredCluster) -> None:
     dropped, kept = back_up(stage, shared, 2), back_up(stage, shared, 20)
+    # A worker that has not heard of a backup's completion asks again.
+    persist(stage.backend.back_up, replace(shared, backup=kept), epoch=stage.next_epoch())
+    assert (
+        await_sight(
+            stage.backend, replace(shared, backup=kept), lambda one: one.backup in {Work.DONE, Work.FAILED}
+        ).backup
+        is Work.DONE
+    )
     while not persist(stage.backend.drop_backup, dropped):
         pass
 
