@@ -116,11 +116,11 @@ chaos-k8s: chaos-k8s-simulated chaos-k8s-engines ## Faults of regions, deaths at
 # They end and freeze what their Kubernetes is made of, so it is always one of their own.
 chaos-k8s-simulated chaos-k8s-engines: export FLOWPLANE_TEST_KUBECONFIG =
 
-chaos-k8s-simulated: setup-development
+chaos-k8s-simulated: setup-development ## Its first half: faults, with simulated pods
 	$(TESTBED) around --tier simulated -- $(PYTEST) \
 		--timeout 1200 tests/provisioning/backends/faults $(ARGS)
 
-chaos-k8s-engines: setup-development
+chaos-k8s-engines: setup-development ## Its second half: killed workers, with real engines
 	$(TESTBED) around --tier node -- $(PYTEST) tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
 
 testbed-build: setup-development

@@ -118,7 +118,7 @@ def provide_tools(tools: Sequence[Tool], python: Path) -> None:
     if os.geteuid() != 0 or shutil.which("apt-get") is None:
         reasons = "; ".join(f"{tool.program} {tool.why}" for tool in missing)
         raise SetupError(f"Please install {' '.join(packages)} and try again ({reasons or 'to install wheels'}).")
-    print(f"Installing from Debian: {' '.join(packages)}", flush=True)
+    print(f"Installing from Debian: {' '.join(packages)}", file=sys.stderr)
     install_packages(packages)
     still = [tool.program for tool in tools if shutil.which(tool.program) is None]
     if still:
@@ -143,7 +143,7 @@ def provide_virtual_environment(python: Path) -> None:
     interpreter = VENV / "bin" / "python"
     if (VENV / "bin" / "pip").exists() and version_of(interpreter) in SUPPORTED:
         return
-    print(f"Making {VENV}", flush=True)
+    print(f"Making {VENV}", file=sys.stderr)
     run([python, "-m", "venv", "--clear", VENV], purpose="Making the virtual environment", cwd=CHECKOUT)
 
 
@@ -153,7 +153,7 @@ def install_requirements(purpose: str) -> None:
     stamp = VENV / f".installed-{purpose}"
     if is_current(stamp, lock):
         return
-    print(f"Installing {lock.relative_to(CHECKOUT)} (a few minutes the first time)", flush=True)
+    print(f"Installing {lock.relative_to(CHECKOUT)} (a few minutes the first time)", file=sys.stderr)
     argv: list[str | Path] = [
         VENV / "bin" / "python",
         "-m",
@@ -178,7 +178,7 @@ def install_front_end() -> None:
     stamp = modules / ".installed"
     if is_current(stamp, lock):
         return
-    print("Installing the console's front-end files", flush=True)
+    print("Installing the console's front-end files", file=sys.stderr)
     argv = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"]
     run(argv, purpose="Installing the front-end files", cwd=CHECKOUT)
     write_whole(stamp, digest(lock.read_bytes()))

@@ -220,7 +220,7 @@ class LeftoverState(StrEnum):
 STEP_TITLES: dict[StepKind, str] = {
     StepKind.TAKE_BACKUP: "Take a backup",
     StepKind.PREPARE_RELEASE: "Make the engine release ready",
-    StepKind.RESTORE_DATA: "Fetch the backup’s data beside the present one",
+    StepKind.RESTORE_DATA: "Fetch the backup’s data ahead of the start",
     StepKind.STOP_ENGINE: "Stop the engine, keeping its data",
     StepKind.START_ENGINE: "Start the engine",
     StepKind.ROLL_BROKERS: "Restart the brokers one after the other, while the others serve",

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable
 from typing import Any, ClassVar
 
 from django.contrib import admin, messages
 from django.db.models import F, Model, QuerySet
-from django.forms import ModelForm
+from django.forms import ModelForm, ValidationError
 from django.http import Http404, HttpRequest, HttpResponse
 from django.shortcuts import redirect
 from django.template.response import TemplateResponse
@@ -19,6 +20,7 @@ from provisioning.models import Channel, Cluster, PlanType, Region, Release
 from provisioning.placement import KUBERNETES_CAP, minute
 from provisioning.reconciler import LEASE_TTL
 from provisioning.services import regions
+from provisioning.spec import is_managed
 from provisioning.states import RegionState
 from tenants.admin import OperatorAdmin, operator_of
 
@@ -165,10 +167,29 @@ class PlanTypeAdmin(CatalogueAdmin):
     fixed = ("slug", "brokers", "partitions", "replication_factor")
 
 
+class ReleaseForm(ModelForm):  # type: ignore[type-arg]
+    """Refuses a release that no cluster could ever be upgraded to."""
+
+    def clean_version(self) -> str:
+        """Regions find an engine's program or image by this very text."""
+        version: str = self.cleaned_data["version"]
+        if not is_managed(version) or not re.fullmatch(r"\d+\.\d+\.\d+[\w.-]*", version):
+            raise ValidationError("Give the version of a release of Flowplane’s engine, such as 1.0.1.")
+        return version
+
+    def clean_upgrades_from(self) -> list[str]:
+        """A typing error here would hide the upgrade from everybody."""
+        versions: list[str] = self.cleaned_data["upgrades_from"]
+        if unknown := set(versions) - set(Release.objects.values_list("pk", flat=True)):
+            raise ValidationError(f"There is no release {', '.join(sorted(unknown))}.")
+        return versions
+
+
 @admin.register(Release)
 class ReleaseAdmin(CatalogueAdmin):
     """Engine releases."""
 
+    form = ReleaseForm
     list_display = ("version", "upgrades_from", "rolls_from", "is_offered")
     list_filter = ("is_offered",)
     fixed = ("version",)

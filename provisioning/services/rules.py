@@ -372,9 +372,10 @@ def upgrade_rule(version: str, *, without_backup: bool) -> WishRule:
 def _require_path(present: Release, wished: Release) -> None:
     if present.pk in wished.upgrades_from:
         return
-    paths = ", ".join(sorted(wished.upgrades_from)) or "no other release"
+    paths = ", ".join(sorted(wished.upgrades_from))
+    follows = f"can only follow {paths}" if paths else "follows no other release"
     raise PathBlocked(
-        f"This cluster runs {present.pk}, and {wished.pk} can only follow {paths}. An engine's data never goes back to "
+        f"This cluster runs {present.pk}, and {wished.pk} {follows}. An engine's data never goes back to "
         "an earlier release.",
         field="release",
     )

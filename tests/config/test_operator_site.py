@@ -293,6 +293,14 @@ def test_a_new_kubernetes_region_has_a_limit_unless_one_is_given(site: WebClient
     assert "“gold” is no label. Write it as name=value" in refused.content.decode()
 
 
+def test_a_mistyped_release_is_refused(site: WebClient) -> None:
+    url = reverse("admin:provisioning_release_add")
+    refused = site.post(url, {"version": "v1.0.7", "upgrades_from": "1.0"}).content.decode()
+    assert "such as 1.0.1." in refused
+    assert "There is no release 1.0." in refused
+    assert site.post(url, {"version": "1.0.7", "upgrades_from": "1.0.0, 1.0.1"}).status_code == 302
+
+
 def test_the_releases_of_a_channel_are_on_record_by_their_versions(site: WebClient, region: PretendRegion) -> None:
     url = reverse("admin:provisioning_channel_change", args=["stable"])
     assert site.post(url, opened(site, url) | {"releases": ["1.0.0", "1.0.1"]}).status_code == 302

@@ -186,7 +186,7 @@ def test_a_drill_is_called_off_with_a_button(browser: Browser, alice: Person, ba
 def test_restoring_needs_the_name(browser: Browser, alice: Person, backup: Backup) -> None:
     session, address = browser(alice), page("backup_restore", backup.pk)
     text = text_of(session, address)
-    assert "Fetch the backup’s data beside the present one" in text
+    assert "Fetch the backup’s data ahead of the start" in text
     assert "It cannot be undone once it is through." in text
     answer = session.post(address, {"generation": 1, "typed_name": "order"})
     assert answer.status_code == 422

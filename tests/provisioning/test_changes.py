@@ -389,7 +389,7 @@ def test_a_java_that_is_missing_for_the_new_release_leaves_the_former_one(
     [
         ("1.0.0", "", ""),
         ("9.9.9", "invalid_spec", "no release “9.9.9” on the channel"),
-        ("0.9.0", "path_blocked", "can only follow"),
+        ("0.9.0", "path_blocked", "follows no other release"),
     ],
 )
 def test_blocked_paths_are_refused(alice: Person, healthy: Cluster, release: str, code: str, words: str) -> None:
