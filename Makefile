@@ -121,7 +121,7 @@ chaos-k8s-simulated: setup-development ## Its first half: faults, with simulated
 		--timeout 1200 tests/provisioning/backends/faults $(ARGS)
 
 chaos-k8s-engines: setup-development ## Its second half: killed workers, with real engines
-	$(TESTBED) around --tier node -- $(PYTEST) tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
+	$(TESTBED) around -- $(PYTEST) tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
 
 testbed-build: setup-development
 	$(TESTBED) build
