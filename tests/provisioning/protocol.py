@@ -6,7 +6,7 @@ epochs and turns are only compared, so states that differ in nothing else are on
 
 `Rules()` is what the product does; each other value of a rule is a way in which it could have been built wrong. Where
 the model says a word, the product has: claim `statements._CLAIM`, record `statements._GIVE_BACK`, wish
-`services.wishes._make_due`, wake `statements.WAKE`, the bell `wakeups.send_once` and `hear`, and the fence
+`services.operations.make_due`, wake `statements.WAKE`, the bell `wakeups.send_once` and `hear`, and the fence
 `ClusterBackend`'s promise about `epoch`.
 """
 

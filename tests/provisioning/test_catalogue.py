@@ -1,14 +1,12 @@
 from __future__ import annotations
 
-from importlib import import_module
-
 import pytest
-from django.apps import apps
 from django.core.management import call_command
 
 from provisioning.catalogue import CHANNELS, PLAN_TYPES, RELEASES
 from provisioning.models import Channel, PlanType, Release
 from provisioning.spec import is_managed
+from tests.provisioning.helpers import migrate_catalogue
 
 VERSIONS = {release.version: release for release in RELEASES}
 
@@ -40,11 +38,6 @@ def test_a_size_that_comes_with_an_upgrade_is_offered_by_an_operator() -> None:
     call_command("bootstrap")
     assert not PlanType.objects.get(slug="single-4g").is_offered
     assert set(PlanType.objects.filter(is_offered=True).values_list("slug", flat=True)) == was_offered
-
-
-def migrate_catalogue() -> None:
-    for step in import_module("provisioning.migrations.0017_catalogue_of_our_own_engine").Migration.operations:
-        step.code(apps, None)
 
 
 def offered_sizes() -> dict[str, tuple[str, int, int]]:

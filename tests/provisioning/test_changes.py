@@ -14,7 +14,7 @@ from django.conf import settings
 from django.db.models.functions import Now
 from django.utils import timezone
 
-from common.errors import ControlPlaneError, NotFound, Temporary
+from common.errors import NotFound, Temporary
 from provisioning import reconciler, selectors, services, verdicts, wakeups
 from provisioning.errors import NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Backup, Channel, Cluster, Leftover, Operation, Region, Release
@@ -32,8 +32,8 @@ from provisioning.verdicts import Verdict
 from tenants.paging import Page
 from tests.factories import Person
 from tests.provisioning.conftest import ask
+from tests.provisioning.helpers import backed_up, fresh, latest, made, make_due, refusal, turn_until_rest
 from tests.provisioning.pretend import PretendRegion
-from tests.provisioning.test_reconciler import latest, make_due, turn_until_rest
 
 pytestmark = pytest.mark.django_db
 PAGE = Page(limit=50)
@@ -49,30 +49,6 @@ def three(alice: Person, region: PretendRegion) -> Cluster:
 def healthy(alice: Person, region: PretendRegion) -> Cluster:
     """A healthy cluster of one broker on 1.0.0."""
     return made(alice, ask(channel="next", release="1.0.0"))
-
-
-def made(person: Person, request: Any) -> Cluster:
-    cluster = services.create_cluster(actor=person.actor, request=request).cluster
-    turn_until_rest(cluster)
-    cluster.refresh_from_db()
-    assert cluster.was_healthy
-    return cluster
-
-
-def backed_up(person: Person, cluster: Cluster) -> Backup:
-    services.back_up_cluster(actor=person.actor, cluster_id=cluster.pk)
-    turn_until_rest(cluster)
-    return Backup.objects.filter(cluster=cluster, state=BackupState.COMPLETED).latest("number")
-
-
-def refusal(change: Callable[..., Any], **arguments: Any) -> ControlPlaneError:
-    with pytest.raises(ControlPlaneError) as caught:
-        change(**arguments)
-    return caught.value
-
-
-def fresh(cluster: Cluster) -> Cluster:
-    return Cluster.objects.get(pk=cluster.pk)
 
 
 # --- size -------------------------------------------------------------------------------------------------------------

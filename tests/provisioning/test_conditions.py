@@ -8,7 +8,7 @@ from provisioning.conditions import code_of, derive, from_json, to_json, with_tr
 from provisioning.planner import plan
 from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.states import Condition, ConditionType, Truth
-from tests.provisioning.test_planner import HEALTHY, STOPPED, desired
+from tests.provisioning.snapshots import HEALTHY, STOPPED, desired
 
 
 def facts(

@@ -10,9 +10,8 @@ from provisioning.states import ConditionType, OperationState, Phase
 from provisioning.verdicts import Verdict
 from tests.factories import Person
 from tests.provisioning.conftest import ask
+from tests.provisioning.helpers import backed_up, fresh, latest, made, make_due, turn_until_rest
 from tests.provisioning.pretend import PretendRegion
-from tests.provisioning.test_changes import backed_up, fresh, made
-from tests.provisioning.test_reconciler import latest, make_due, turn_until_rest
 
 pytestmark = pytest.mark.django_db
 

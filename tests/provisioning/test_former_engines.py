@@ -22,9 +22,9 @@ from tenants.paging import parse_page
 from tests.conftest import RestClient, WebClient
 from tests.factories import Person
 from tests.provisioning.conftest import ask
+from tests.provisioning.helpers import migrate_catalogue
 from tests.provisioning.pretend import PretendRegion
 from tests.provisioning.rows import make_backup, make_healthy, put_on_former_engine
-from tests.provisioning.test_catalogue import migrate_catalogue
 
 pytestmark = pytest.mark.django_db
 

@@ -28,12 +28,9 @@ from provisioning.spec import BackupRef, Lifecycle
 from provisioning.states import BackupReason, BackupState, Hold, LeftoverKind, LeftoverState
 from tests.factories import Person
 from tests.provisioning.conftest import ask
+from tests.provisioning.helpers import OPERATOR, backed_up, fresh, made, race, refusal, turn, turn_until_rest
 from tests.provisioning.pretend import PretendRegion
 from tests.provisioning.rows import make_backup, make_healthy
-from tests.provisioning.test_changes import backed_up, fresh, made, refusal
-from tests.provisioning.test_ledger import OPERATOR, turn
-from tests.provisioning.test_races import race
-from tests.provisioning.test_reconciler import turn_until_rest
 
 database = pytest.mark.django_db
 

@@ -11,7 +11,7 @@ import pytest
 from django.db.models.functions import Now
 
 from common.errors import Conflict, ControlPlaneError
-from provisioning import reconciler, selectors, services, sweeper
+from provisioning import selectors, services, sweeper
 from provisioning.backends.base import Find
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Backup, Cluster, Installation, Leftover, Operation
@@ -19,15 +19,13 @@ from provisioning.models import Region as RegionRow
 from provisioning.services import installation, leftovers
 from provisioning.states import BackupState, Hold, LeftoverState, OperationState, Phase
 from tenants import services as tenancy
-from tenants.actor import Actor, PrincipalKind
 from tenants.models import Audience, AuditEvent, Credential, CredentialSecret
 from tests.factories import Person, make_credential, make_person
 from tests.provisioning.conftest import ask, make_clusters
+from tests.provisioning.helpers import OPERATOR, latest, make_due, turn, turn_until_rest
 from tests.provisioning.pretend import PretendRegion
-from tests.provisioning.test_reconciler import latest, make_due, turn_until_rest
 
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("nothing_else")]
-OPERATOR = Actor(kind=PrincipalKind.OPERATOR, principal_id="op", label="operator@example.com")
 
 
 @pytest.fixture
@@ -44,12 +42,6 @@ def place(region: PretendRegion) -> RegionRow:
 
 def fresh(cluster: Cluster) -> Cluster:
     return Cluster.objects.get(pk=cluster.pk)
-
-
-def turn(cluster: Cluster, times: int = 1) -> None:
-    for _ in range(times):
-        make_due(cluster)
-        reconciler.turn(cluster.pk)
 
 
 # --- force ------------------------------------------------------------------------------------------------------------

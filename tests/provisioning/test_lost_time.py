@@ -17,9 +17,9 @@ from provisioning.states import OperationState
 from tenants.actor import SYSTEM
 from tests.factories import Person
 from tests.provisioning.conftest import ask
+from tests.provisioning.helpers import turn_until_rest
 from tests.provisioning.pretend import PretendRegion
 from tests.provisioning.rows import make_backup, make_healthy
-from tests.provisioning.test_reconciler import turn_until_rest
 
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("nothing_else")]
 

@@ -42,31 +42,20 @@ from provisioning.spec import (
     Work,
 )
 from provisioning.states import StepKind
+from tests.provisioning.snapshots import DIGEST, HEALTHY, NOTHING, RELEASE, SIZE, STOPPED, WELL, desired
 
-RELEASE = DesiredRelease("1.0.0")
 NEXT = DesiredRelease("1.0.1")
 ROLLING = replace(NEXT, rolls_from=("1.0.0",))
-SIZE = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=1024)
 THREE = DesiredSize(brokers=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=1024)
 FOUR = replace(THREE, brokers=4)
 BACKUP = BackupRef(UUID(int=2), 7)
-
-
-def desired(lifecycle: Lifecycle = Lifecycle.RUNNING, *, audience: str = "a/1", **overrides: Any) -> DesiredCluster:
-    wish = DesiredCluster(UUID(int=1), 1, lifecycle, RELEASE, SIZE, audience=audience, host_name="a.example")
-    return replace(wish, **overrides)
 
 
 def of_three(**overrides: Any) -> DesiredCluster:
     return desired(**{"size": THREE, **overrides})
 
 
-DIGEST = desired().digest
 DIGEST_OF_THREE = of_three().digest
-WELL = ObservedBroker(0, running=True, digest=DIGEST, release="1.0.0", answers=True, healthy=True)
-HEALTHY = ObservedCluster(exists=True, brokers=(WELL,), available=True, release=ReleaseState.READY)
-STOPPED = ObservedCluster(exists=True, brokers=(ObservedBroker(0, digest=DIGEST),), release=ReleaseState.READY)
-NOTHING = ObservedCluster()
 NODES = (0, 1, 2)
 
 

@@ -2,53 +2,26 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable
 from datetime import timedelta
 from functools import partial
 
 import pytest
-from django.db import connection
 
 from billing.errors import LimitReached
 from billing.plans import FREE
-from common.errors import ControlPlaneError
 from provisioning import services
 from provisioning.errors import NoPlace
 from provisioning.models import Cluster, Operation, Region
 from provisioning.states import OPEN_STATES
 from tests.factories import Person, make_person
-from tests.provisioning.conftest import ask, put_on_plan, see_everything
+from tests.provisioning.conftest import ask, put_on_plan
+from tests.provisioning.helpers import race
 from tests.provisioning.shared_region import SharedRegion
 
 pytestmark = pytest.mark.usefixtures("slow_to_connect")
 
 AT_ONCE = 100
-
-
-def race(changes: list[Callable[[], object]]) -> list[ControlPlaneError | None]:
-    """Run all changes at once, each on a connection of its own; returns what each was refused with."""
-    results: list[ControlPlaneError | None] = []
-    gate = threading.Barrier(len(changes))
-
-    def run(change: Callable[[], object]) -> None:
-        try:
-            see_everything()
-            gate.wait(timeout=120)
-            change()
-            results.append(None)
-        except ControlPlaneError as error:
-            results.append(error)
-        finally:
-            connection.close()
-
-    threads = [threading.Thread(target=run, args=[change]) for change in changes]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    assert len(results) == len(changes)
-    return results
 
 
 def test_a_hundred_at_once_get_exactly_what_the_plan_allows(committed: Person) -> None:

@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 from django.db import connection
-from django.db.models import F
 from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
@@ -17,26 +16,14 @@ from provisioning import planner, reconciler, selectors, services, wakeups
 from provisioning.errors import Fenced, NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Cluster, Operation
 from provisioning.spec import ObservedBroker, ObservedCluster, ReleaseState
-from provisioning.states import OPEN_STATES, ConditionType, OperationKind, OperationState, Phase, StepKind, StepState
+from provisioning.states import ConditionType, OperationKind, OperationState, Phase, StepKind, StepState
 from provisioning.verdicts import PRIORS, Pace, Verdict
 from tests.factories import Person
 from tests.provisioning.conftest import ask
+from tests.provisioning.helpers import latest, make_due, turn_until_rest
 from tests.provisioning.pretend import PretendRegion
 
 pytestmark = pytest.mark.django_db
-
-
-def turn_until_rest(cluster: Cluster, *, most: int = 30) -> None:
-    """Take turns as the worker and the sweep would, with waiting times left out, until nothing is under way."""
-    for _ in range(most):
-        make_due(cluster)
-        if not reconciler.turn(cluster.pk) and not cluster.operations.filter(state__in=OPEN_STATES).exists():
-            return
-
-
-def make_due(cluster: Cluster) -> None:
-    past = Now() - timedelta(seconds=1)
-    Cluster.objects.filter(pk=cluster.pk).update(due_at=past, start_after=F("start_after") - timedelta(minutes=10))
 
 
 @pytest.fixture
@@ -50,11 +37,6 @@ def healthy(cluster: Cluster) -> Cluster:
     cluster.refresh_from_db()
     assert cluster.was_healthy
     return cluster
-
-
-def latest(cluster: Cluster, person: Person) -> selectors.OperationView:
-    row = Operation.objects.filter(cluster=cluster).latest("created_at")
-    return selectors.operation(person.actor, row.pk)
 
 
 def test_a_wish_becomes_a_healthy_engine(alice: Person, cluster: Cluster, region: PretendRegion) -> None:

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from provisioning.catalogue import PLAN_TYPES
 from provisioning.spec import Gateway, Lifecycle
-from tests.provisioning.test_planner import RELEASE, SIZE, desired
+from tests.provisioning.snapshots import RELEASE, SIZE, desired
 
 
 def test_the_digest_changes_with_all_that_needs_a_restart() -> None:

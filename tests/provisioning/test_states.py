@@ -6,7 +6,7 @@ from provisioning.conditions import derive
 from provisioning.planner import plan
 from provisioning.spec import Lifecycle, ObservedCluster
 from provisioning.states import STEP_TITLES, OperationKind, Phase, StepKind, summarize
-from tests.provisioning.test_planner import HEALTHY, NOTHING, STOPPED, desired
+from tests.provisioning.snapshots import HEALTHY, NOTHING, STOPPED, desired
 
 
 def phase(

@@ -19,10 +19,8 @@ from provisioning.spec import ReleaseState
 from provisioning.states import BackupState, Hold, OperationState, Phase, StepKind
 from tests.factories import Person
 from tests.provisioning.conftest import ask
+from tests.provisioning.helpers import OPERATOR, backed_up, fresh, made, refusal, turn, turn_until_rest
 from tests.provisioning.pretend import PretendRegion
-from tests.provisioning.test_changes import backed_up, fresh, made, refusal
-from tests.provisioning.test_ledger import OPERATOR, turn
-from tests.provisioning.test_reconciler import turn_until_rest
 
 pytestmark = pytest.mark.django_db
 

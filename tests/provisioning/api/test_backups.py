@@ -20,9 +20,9 @@ from tenants.models import AuditEvent
 from tests.factories import Person
 from tests.provisioning.api.conftest import CLUSTERS, wish
 from tests.provisioning.conftest import ask
+from tests.provisioning.helpers import turn_until_rest
 from tests.provisioning.pretend import PretendRegion
 from tests.provisioning.rows import make_backup, make_healthy
-from tests.provisioning.test_reconciler import turn_until_rest
 
 pytestmark = pytest.mark.django_db
 Api = Callable[[Person], APIClient]

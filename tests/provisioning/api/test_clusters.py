@@ -15,8 +15,8 @@ from tenants.roles import Role
 from tests.factories import Person, make_person
 from tests.provisioning.api.conftest import CLUSTERS, PROBLEM, wish
 from tests.provisioning.conftest import ask
+from tests.provisioning.helpers import turn_until_rest
 from tests.provisioning.pretend import PretendRegion
-from tests.provisioning.test_reconciler import turn_until_rest
 
 pytestmark = pytest.mark.django_db
 Api = Callable[[Person], APIClient]

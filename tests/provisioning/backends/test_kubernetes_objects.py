@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
@@ -21,6 +20,7 @@ from provisioning.spec import DesiredCluster
 from provisioning.states import StepKind
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.contract import await_change, await_sight, follow, is_well, persist
+from tests.provisioning.backends.kubernetes_edits import EDITS
 from tests.provisioning.backends.kubernetes_stage import KubernetesStage, make_settings
 
 pytestmark = [pytest.mark.kubernetes]
@@ -82,21 +82,6 @@ def test_a_steady_cluster_stands_as_wished(stage: KubernetesStage, cluster: Desi
     sight = await_sight(stage.backend, cluster, lambda sight: plan(cluster, sight) is None)
 
     assert sight.entrance is None
-
-
-EDITS: dict[str, Callable[[Any], None]] = {
-    "serviceaccount/engine": lambda one: one.__setitem__("automountServiceAccountToken", True),
-    "resourcequota/engine": lambda one: one["spec"]["hard"].__setitem__("pods", "99"),
-    "limitrange/engine": lambda one: one["spec"]["limits"][0]["default"].__setitem__("memory", "65Mi"),
-    "networkpolicy/default-deny": lambda one: one["spec"].__setitem__("podSelector", {"matchLabels": {"a": "b"}}),
-    "secret/engine-tls": lambda one: one["data"].__setitem__("tls.crt", "bm90aGluZw=="),
-    "configmap/token-keys": lambda one: one["data"].__setitem__("certs", '{"keys": []}'),
-    # Whatever is added to a rule changes what it says: this one lets everybody in.
-    "networkpolicy/clients": lambda one: one["spec"]["ingress"].append({}),
-    "service/gateway": lambda one: one["spec"]["selector"].__setitem__("nobody", "here"),
-    "service/engines": lambda one: one["spec"].__setitem__("publishNotReadyAddresses", False),
-    "statefulset/engine": lambda one: one["spec"]["template"]["spec"].__setitem__("terminationGracePeriodSeconds", 1),
-}
 
 
 @pytest.mark.parametrize("name", EDITS)

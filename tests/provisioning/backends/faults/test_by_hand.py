@@ -18,7 +18,7 @@ from tests.kubernetes import Namespace
 from tests.provisioning.backends.contract import await_change, follow, persist
 from tests.provisioning.backends.faults.customers import Customers, desired_of, loop_until
 from tests.provisioning.backends.faults.stage import Region
-from tests.provisioning.backends.test_kubernetes_objects import EDITS
+from tests.provisioning.backends.kubernetes_edits import EDITS
 
 pytestmark = [pytest.mark.kubernetes]
 THEIRS = "somebody.example/note"

@@ -1,0 +1,106 @@
+"""Steps that several test modules take: reconcile a cluster, back it up, race changes."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from datetime import timedelta
+from importlib import import_module
+from typing import Any
+
+import pytest
+from django.apps import apps
+from django.db import connection
+from django.db.models import F
+from django.db.models.functions import Now
+
+from common.errors import ControlPlaneError
+from provisioning import reconciler, selectors, services
+from provisioning.models import Backup, Cluster, Operation
+from provisioning.states import (
+    OPEN_STATES,
+    BackupState,
+)
+from tenants.actor import Actor, PrincipalKind
+from tests.factories import Person
+from tests.provisioning.conftest import see_everything
+
+OPERATOR = Actor(kind=PrincipalKind.OPERATOR, principal_id="op", label="operator@example.com")
+
+
+def turn(cluster: Cluster, times: int = 1) -> None:
+    for _ in range(times):
+        make_due(cluster)
+        reconciler.turn(cluster.pk)
+
+
+def turn_until_rest(cluster: Cluster, *, most: int = 30) -> None:
+    """Take turns as the worker and the sweep would, with waiting times left out, until nothing is under way."""
+    for _ in range(most):
+        make_due(cluster)
+        if not reconciler.turn(cluster.pk) and not cluster.operations.filter(state__in=OPEN_STATES).exists():
+            return
+
+
+def make_due(cluster: Cluster) -> None:
+    past = Now() - timedelta(seconds=1)
+    Cluster.objects.filter(pk=cluster.pk).update(due_at=past, start_after=F("start_after") - timedelta(minutes=10))
+
+
+def latest(cluster: Cluster, person: Person) -> selectors.OperationView:
+    row = Operation.objects.filter(cluster=cluster).latest("created_at")
+    return selectors.operation(person.actor, row.pk)
+
+
+def made(person: Person, request: Any) -> Cluster:
+    cluster = services.create_cluster(actor=person.actor, request=request).cluster
+    turn_until_rest(cluster)
+    cluster.refresh_from_db()
+    assert cluster.was_healthy
+    return cluster
+
+
+def backed_up(person: Person, cluster: Cluster) -> Backup:
+    services.back_up_cluster(actor=person.actor, cluster_id=cluster.pk)
+    turn_until_rest(cluster)
+    return Backup.objects.filter(cluster=cluster, state=BackupState.COMPLETED).latest("number")
+
+
+def refusal(change: Callable[..., Any], **arguments: Any) -> ControlPlaneError:
+    with pytest.raises(ControlPlaneError) as caught:
+        change(**arguments)
+    return caught.value
+
+
+def fresh(cluster: Cluster) -> Cluster:
+    return Cluster.objects.get(pk=cluster.pk)
+
+
+def race(changes: list[Callable[[], object]]) -> list[ControlPlaneError | None]:
+    """Run all changes at once, each on a connection of its own; returns what each was refused with."""
+    results: list[ControlPlaneError | None] = []
+    gate = threading.Barrier(len(changes))
+
+    def run(change: Callable[[], object]) -> None:
+        try:
+            see_everything()
+            gate.wait(timeout=120)
+            change()
+            results.append(None)
+        except ControlPlaneError as error:
+            results.append(error)
+        finally:
+            connection.close()
+
+    threads = [threading.Thread(target=run, args=[change]) for change in changes]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    assert len(results) == len(changes)
+    return results
+
+
+def migrate_catalogue() -> None:
+    for step in import_module("provisioning.migrations.0017_catalogue_of_our_own_engine").Migration.operations:
+        step.code(apps, None)

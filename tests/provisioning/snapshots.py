@@ -1,0 +1,32 @@
+"""Desired and observed states for the tests of pure modules."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+from uuid import UUID
+
+from provisioning.spec import (
+    DesiredCluster,
+    DesiredRelease,
+    DesiredSize,
+    Lifecycle,
+    ObservedBroker,
+    ObservedCluster,
+    ReleaseState,
+)
+
+RELEASE = DesiredRelease("1.0.0")
+SIZE = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=1024)
+
+
+def desired(lifecycle: Lifecycle = Lifecycle.RUNNING, *, audience: str = "a/1", **overrides: Any) -> DesiredCluster:
+    wish = DesiredCluster(UUID(int=1), 1, lifecycle, RELEASE, SIZE, audience=audience, host_name="a.example")
+    return replace(wish, **overrides)
+
+
+DIGEST = desired().digest
+WELL = ObservedBroker(0, running=True, digest=DIGEST, release="1.0.0", answers=True, healthy=True)
+HEALTHY = ObservedCluster(exists=True, brokers=(WELL,), available=True, release=ReleaseState.READY)
+STOPPED = ObservedCluster(exists=True, brokers=(ObservedBroker(0, digest=DIGEST),), release=ReleaseState.READY)
+NOTHING = ObservedCluster()
