@@ -211,6 +211,7 @@ class BackupView:
 
     row: Backup
     drill_id: UUID | None
+    is_cancelled: bool = False
 
     @property
     def is_of_former_engine(self) -> bool:
@@ -342,6 +343,19 @@ def operation(actor: Actor, operation_id: UUID) -> OperationView:
     found = statements.fetch_all(_steps_statement(), known)
     steps = [cast(OperationStep, statements.instance(OperationStep, iter(step))) for step in found]
     return _operation_view(row, steps, _paces(actor.organization, [row]))
+
+
+def operations_across_organizations(rows: QuerySet[Operation]) -> list[OperationView]:
+    """These operations as their owners see them, for the operator site. At most three queries."""
+    found = list(_with_steps(rows))
+    seconds: dict[tuple[UUID, str], list[float]] = defaultdict(list)
+    if busy := list({row.organization_id for row in found if row.state in OPEN_STATES}):
+        histories = statements.histories_statement(HISTORY_ROWS)
+        for owner, kind, duration in statements.fetch_all(histories, {"organization_ids": busy}):
+            seconds[owner, kind].append(duration.total_seconds())
+    owners = {row.organization_id for row in found}
+    paces = {owner: {kind: verdicts.pace_of(kind, seconds[owner, kind]) for kind in StepKind} for owner in owners}
+    return [_operation_view(row, row.steps.all(), paces[row.organization_id]) for row in found]
 
 
 def backups_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> Slice[BackupView]:
@@ -494,6 +508,7 @@ def desired_of(
         backup=BackupRef(row.pk, backup) if backup is not None else None,
         gateway=Gateway(row.plan_type.gateway),
         card=card_of(row),
+        requires_data=row.requires_data,
     )
 
 
@@ -643,12 +658,17 @@ def _viewed_backups(actor: Actor) -> QuerySet[Backup]:
     copies = Operation.objects.filter(organization=OuterRef("organization"), cluster__drill_of=OuterRef("pk"))
     drills = copies.filter(kind=OperationKind.CREATE, state__in=OPEN_STATES)
     rows = Backup.objects.for_organization(actor.organization).select_related("cluster__region")
-    return rows.annotate(drill_id=Subquery(drills.values("pk")[:1]))
+    # A backup that is given up with its operation is stored as failed, with that operation's message.
+    cancelled = Operation.objects.filter(
+        cluster=OuterRef("cluster"), state=OperationState.CANCELLED, error_message=OuterRef("error_message")
+    )
+    is_cancelled = Q(state=BackupState.FAILED) & Exists(cancelled)
+    return rows.annotate(drill_id=Subquery(drills.values("pk")[:1]), is_cancelled=is_cancelled)
 
 
 def _backup_view(row: Backup) -> BackupView:
-    drill_id: UUID | None = row.drill_id  # type: ignore[attr-defined]
-    return BackupView(row, drill_id)
+    found: Any = row  # the annotations are invisible to the type checker
+    return BackupView(row, found.drill_id, found.is_cancelled)
 
 
 def _with_steps(rows: QuerySet[Operation]) -> QuerySet[Operation]:

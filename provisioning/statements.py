@@ -231,11 +231,19 @@ def steps_statement(columns: str) -> str:
     return _STEPS.format(columns=columns)
 
 
-def history_statement(limit: int) -> str:
+def histories_statement(limit: int) -> str:
+    """Read `history_statement` for several organizations at once."""
+    return f"""
+        SELECT * FROM unnest(%(organization_ids)s::uuid[]) AS asked (id),
+        LATERAL ({history_statement(limit, "asked.id")}) AS history
+    """  # noqa: S608 - a statement of ours
+
+
+def history_statement(limit: int, organization: str = "%(organization_id)s") -> str:
     """Read which steps the organization's clusters finished lately and how long each took; see `selectors`."""
     return f"""
         SELECT kind, finished_at - started_at FROM provisioning_operationstep
-        WHERE organization_id = %(organization_id)s AND state = 'done' AND started_at IS NOT NULL
+        WHERE organization_id = {organization} AND state = 'done' AND started_at IS NOT NULL
             AND finished_at > statement_timestamp() - interval '90 days'
         ORDER BY finished_at DESC LIMIT {limit}
     """  # noqa: S608 - a number of ours

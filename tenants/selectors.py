@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 from typing import Any
 from uuid import UUID
 
+from allauth.account.models import EmailAddress
 from django.db.models import Prefetch, Q, QuerySet
 from django.db.models.functions import Coalesce, Now
 from django.utils import timezone
@@ -104,6 +105,15 @@ def presented_invitation(token: str) -> InvitationView:
     if found is None:
         raise NotFound("There is no such invitation. Use the newest link that was mailed to you.")
     return InvitationView(found.organization.name, found.email, found.role, invitation_state(found), found.expires_at)
+
+
+def invitation_tokens_of(actor: Actor) -> list[str]:
+    """The tokens of pending invitations to the person's confirmed addresses, newest first. One query."""
+    addresses = EmailAddress.objects.filter(user_id=actor.principal_id, verified=True).values("email")
+    pending = Invitation.objects.filter(email__in=addresses, accepted_at=None, revoked_at=None, expires_at__gt=Now())
+    links = ((row, tokens.invitation_token(row.pk, row.expires_at)) for row in pending.order_by("-created_at"))
+    # A link that was made under another pepper no longer opens its invitation.
+    return [token for row, token in links if tokens.digest(token) == row.token_digest]
 
 
 def invitation_state(invitation: Invitation) -> str:
