@@ -11,6 +11,8 @@ import yaml
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 
+from provisioning.backends.kubernetes.values import RETIRED_INGRESS, is_set, uses_retired_ingress
+
 logger = logging.getLogger(__name__)
 
 _IMAGE_ADVICE = "Build engine/Containerfile and name its repository there; see docs/kubernetes.md."
@@ -26,7 +28,7 @@ def check_engine_image() -> None:
         file.name: None for file in _list_regions(settings.KUBECONFIG_DIR)
     } | _read_region_values()
     for file, values in regions.items():
-        own = values["image"] if _is_set(values, "image") and isinstance(values["image"], dict) else {}
+        own = values["image"] if is_set(values, "image") and isinstance(values["image"], dict) else {}
         source = f"image.repository in {file}" if "repository" in own else "FLOWPLANE_ENGINE_IMAGE"
         image = own.get("repository", settings.ENGINE_IMAGE or settings.FORMER_ENGINE_IMAGE)
         if f"/{image}".endswith("/camunda/zeebe"):
@@ -42,13 +44,15 @@ def check_engine_image() -> None:
 
 
 def warn_of_settings_without_effect() -> None:
-    """Name, in one warning, all settings and region values that do nothing."""
+    """Name, in one warning, all settings and region values that do nothing; and regions with a retired default."""
     names = list(settings.SETTINGS_WITHOUT_EFFECT)
     if settings.FORMER_ENGINE_IMAGE:
         names.append(f"FLOWPLANE_ENGINE_IMAGE={settings.FORMER_ENGINE_IMAGE}")
     for file, values in _read_region_values().items():
         paths = _read_yaml(settings.CHART / "without-effect.yaml") or ()
-        names += [f"{path} in {file}" for path in paths if _is_set(values, path)]
+        names += [f"{path} in {file}" for path in paths if is_set(values, path)]
+        if uses_retired_ingress(values):
+            logger.warning("%s: %s", file, RETIRED_INGRESS)
     if names:
         logger.warning("These settings have no effect any more and can be removed: %s.", ", ".join(names))
 
@@ -66,11 +70,3 @@ def _read_yaml(file: Path) -> Any:
 
 def _list_regions(folder: Path | None) -> list[Path]:
     return sorted(folder.glob("*.yaml")) if folder else []
-
-
-def _is_set(values: object, path: str) -> bool:
-    for name in path.split("."):
-        if not isinstance(values, dict) or name not in values:
-            return False
-        values = values[name]
-    return True

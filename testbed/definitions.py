@@ -17,12 +17,12 @@ from testbed.toolchain import run_go
 
 @dataclass(frozen=True)
 class Source:
-    """A file of a module; `sum` is what go.sum would say of the module."""
+    """Files of a module; `sum` is what go.sum would say of the module."""
 
     module: str
     version: str
     sum: str
-    file: str
+    files: tuple[str, ...]
 
 
 SOURCES = (
@@ -30,13 +30,16 @@ SOURCES = (
         "sigs.k8s.io/gateway-api",
         "v1.6.3",  # the last one that this Go can unpack
         "h1:lKpJa5bGlraC/QeACvCpsHLdmO6y0iKfzVl6gzaFEYc=",
-        "config/crd/standard/gateway.networking.k8s.io_tlsroutes.yaml",
+        tuple(f"config/crd/standard/gateway.networking.k8s.io_{kind}.yaml" for kind in ("tlsroutes", "httproutes")),
     ),
     Source(
         "github.com/prometheus-operator/prometheus-operator",
         "v0.85.0",
         "h1:M5xLCLEoaW2IJfnuCwFzzpL+jSVQu3KGT84Pye+fW8s=",
-        "example/prometheus-operator-crd/monitoring.coreos.com_servicemonitors.yaml",
+        tuple(
+            f"example/prometheus-operator-crd/monitoring.coreos.com_{kind}.yaml"
+            for kind in ("servicemonitors", "prometheusrules")
+        ),
     ),
 )
 
@@ -56,5 +59,6 @@ def _fetch(folder: Path) -> None:
         found = json.loads(run_go(folder, "mod", "download", "-json", wanted))
         if found["Sum"] != source.sum:
             raise SetupError(f"{wanted} has the sum {found['Sum']}, and we know {source.sum}.")
-        file = Path(found["Dir"], source.file)
-        (folder / file.name).write_bytes(file.read_bytes())
+        for name in source.files:
+            file = Path(found["Dir"], name)
+            (folder / file.name).write_bytes(file.read_bytes())

@@ -1,6 +1,12 @@
 # One engine, alone in its namespace. Required: cluster, release.version, image.repository, tls, tokenKeys and
 # networkPolicy.clientsFrom. The chart refuses values that stand neither here nor in without-effect.yaml.
 
+global:
+  # Replaces the registry in the name of the image.
+  imageRegistry: ""
+  # Added to image.pullSecrets.
+  imagePullSecrets: []
+
 cluster:
   # Identity, for ever: the label flowplane.dev/cluster, and the folder of its backups.
   id: ""
@@ -34,8 +40,19 @@ size:
   # What the data may take. The volume has 2 x diskMiB + 512, for rollback data and a reserve. Kubernetes does not let a
   # StatefulSet change it later.
   diskMiB: 1024
-  # Thousandths of a core that the pod gets on a busy machine. There is no upper limit.
+  # Thousandths of a core that the pod gets on a busy machine.
   cpuMillis: 200
+
+resources:
+  limits:
+    # Such as 500m or 2, where a policy demands a limit. It slows the engine even while the machine is idle.
+    cpu: ""
+
+quota:
+  # Room in the namespace beyond the engine's size: for an injected sidecar, or to enlarge the claim by hand.
+  extraCpuMillis: 0
+  extraMemoryMiB: 0
+  extraDiskMiB: 0
 
 # Pods to run; null: size.brokers. 0 suspends the cluster and keeps its volume.
 replicas: null
@@ -50,8 +67,9 @@ requireData: false
 digest: ""
 
 tls:
-  # Secret with tls.crt (chain, PEM) and tls.key (PEM), or the two of them here. A new pair needs no restart.
+  # Secret with the chain and its key (PEM) under secretKeys, or the two of them here. A new pair needs no restart.
   existingSecret: ""
+  secretKeys: {certificate: tls.crt, key: tls.key}
   certificate: ""
   key: ""
 
@@ -59,8 +77,9 @@ tokenKeys:
   # Public keys of access tokens: a JSON Web Key Set (RS256 or ES256), optionally with the accepted "issuers" beside the
   # "keys". A change works within minutes and needs no restart.
   jwks: ""
-  # ConfigMap that holds it under "certs", in place of jwks.
+  # ConfigMap that holds it under `key`, in place of jwks.
   existingConfigMap: ""
+  key: certs
 
 backupStore:
   # An S3 store for the engine's backups.
@@ -71,8 +90,9 @@ backupStore:
   # Folder in the bucket; empty: cluster.id. No two clusters may share one.
   basePath: ""
   pathStyle: true
-  # Secret with access-key and secret-key, or the two of them here.
+  # Secret with the two keys under secretKeys, or the two of them here.
   existingSecret: ""
+  secretKeys: {accessKey: access-key, secretKey: secret-key}
   accessKey: ""
   secretKey: ""
   network:
@@ -85,6 +105,42 @@ scheduling:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  affinity: {}
+  # Without a labelSelector a constraint selects this engine. To spread different engines over zones, use affinity.
+  topologySpreadConstraints: []
+
+# Added to every object and pod.
+commonLabels: {}
+commonAnnotations: {}
+# Added to pods only.
+podLabels: {}
+podAnnotations: {}
+
+# As in a pod's spec; any user but root works. On OpenShift set all three to null, and the platform assigns them.
+podSecurityContext:
+  runAsUser: 1001
+  runAsGroup: 1001
+  fsGroup: 1001
+
+# As env, envFrom, volumes and volumeMounts in a pod's spec.
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+
+caBundle:
+  # A Secret or a ConfigMap with certificate authorities (PEM) to trust beside the system's, for the backup store.
+  existingSecret: ""
+  existingConfigMap: ""
+  key: ca.crt
+
+serviceAccount:
+  # Added to the engine's ServiceAccount.
+  annotations: {}
+
+service:
+  # Added to the Service `gateway`, whose type follows edge.kind.
+  annotations: {}
 
 storage:
   # StorageClass of the volumes; empty: the cluster's default. Take one that encrypts, whose volumes can be found again
@@ -100,14 +156,22 @@ networkPolicy:
   enabled: true
   # Who may reach the clients' port: a list of NetworkPolicyPeer. Empty: nobody.
   clientsFrom: []
-  # Where names are resolved: a list of NetworkPolicyPeer, port 53.
+  # Where names are resolved: a list of NetworkPolicyPeer.
   dns:
     - namespaceSelector:
-        matchLabels:
-          kubernetes.io/metadata.name: kube-system
+        matchLabels: {kubernetes.io/metadata.name: kube-system}
       podSelector:
-        matchLabels:
-          k8s-app: kube-dns
+        matchExpressions:
+          - {key: k8s-app, operator: In, values: [kube-dns, coredns, node-local-dns]}
+    - namespaceSelector:
+        matchLabels: {kubernetes.io/metadata.name: openshift-dns}
+    # NodeLocal DNSCache, and GKE's Cloud DNS.
+    - ipBlock: {cidr: 169.254.20.10/32}
+    - ipBlock: {cidr: 169.254.169.254/32}
+  # The ports of those peers; OpenShift's DNS pods listen on 5353. A link-local address only ever gets port 53.
+  dnsPorts: [53, 5353]
+  # Further egress rules, as in a NetworkPolicy: a mesh's control plane, more addresses of the store.
+  extraEgress: []
   # Who may reach the management port: a list of NetworkPolicyPeer. Leave it empty: that port asks nobody for a token,
   # and a caller can delete rollback data. Some networks count the API server on another node (pods/proxy) or a
   # Prometheus as such; then name exactly that address.
@@ -117,18 +181,17 @@ edge:
   # How clients outside reach the engine, which ends TLS itself: none, tlsRoute, ingress, loadBalancer, nodePort.
   kind: none
   tlsRoute:
-    # A Gateway whose listeners are TLS, mode Passthrough.
+    # A Gateway whose listeners are TLS, mode Passthrough. v1 needs Gateway API 1.5; before that, use v1alpha2.
     apiVersion: gateway.networking.k8s.io/v1
     gateway: ""
     gatewayNamespace: ""
     # Name of its listener.
     grpcListener: ""
   ingress:
-    className: nginx
-    # What makes the controller pass TLS on by SNI; these are of ingress-nginx, started with --enable-ssl-passthrough.
-    annotations:
-      nginx.ingress.kubernetes.io/ssl-passthrough: "true"
-      nginx.ingress.kubernetes.io/backend-protocol: GRPCS
+    # Name your controller's class, and the annotation that makes it pass TLS through, such as
+    # {haproxy.org/ssl-passthrough: "true"}. README.md says what happens without them.
+    className: ""
+    annotations: {}
   loadBalancer:
     # May name the values: {"external-dns.alpha.kubernetes.io/hostname": "{{ .Values.cluster.hostName }}"}.
     annotations: {}
@@ -154,6 +217,7 @@ namespace:
   # Make the Namespace as well, with Pod Security "restricted". Not for `helm install`, which needs the namespace first:
   # for `helm template | kubectl apply`.
   create: false
+  # Flowplane also puts these on the namespaces that it makes.
   annotations: {}
   labels: {}
 

@@ -2,6 +2,12 @@
 # values.schema.json refuses others. What has to be set: image.repository, addresses, mail.from, region, networkPolicy.
 # README.md says which Secrets have to be there first.
 
+global:
+  # Replaces the registry in the name of every image, the first region's engines included.
+  imageRegistry: ""
+  # Added to image.pullSecrets, and to those of the first region's engines.
+  imagePullSecrets: []
+
 image:
   # Layout: the code in /srv/flowplane with node_modules beside it, `python` and `helm` on the path.
   repository: ""
@@ -20,28 +26,42 @@ addresses:
   # Further names that web answers to, such as web.flowplane.svc. Those of the two addresses need not be named.
   alsoAllowed: []
 
+# Addresses or CIDR networks of the proxies in front of web, whose X-Forwarded-For and X-Forwarded-Proto it believes.
+# null: all private networks (README.md says when to narrow that). []: none.
+trustedProxies: null
+
 secrets:
   # Secret with secret-key, master-keys, credential-pepper and email-url (smtp://user:password@host:587).
   existingSecret: flowplane
+  # Here and below, secretKeys says what the keys are called in your Secret.
+  secretKeys:
+    secretKey: secret-key
+    masterKeys: master-keys
+    credentialPepper: credential-pepper
+    emailUrl: email-url
+    metricsToken: metrics-token
   # Without effect; still accepted.
   withLicense: false
   # true: it also has metrics-token, which a scraper of /metrics must present. Without it nobody can read /metrics.
   withMetricsToken: false
 
 database:
-  # Secrets with the address under "url", one for each role: postgresql://flowplane_owner:...@host/flowplane. Only the
+  # Secrets with the address, one for each role: postgresql://flowplane_owner:...@host/flowplane. Only the
   # migration holds the owner's, and only web the app's.
   ownerSecret: flowplane-database-owner
   appSecret: flowplane-database-app
   systemSecret: flowplane-database-system
+  secretKeys: {owner: url, app: url, system: url}
 
 broker:
-  # Secret with Redis' address under "url": redis://:password@host:6379/0. Messages only ring: nothing in it has to last.
+  # Secret with Redis' address: redis://:password@host:6379/0. Messages only ring: nothing in it has to last.
   existingSecret: flowplane-broker
+  secretKeys: {url: url}
 
 authority:
   # Secret with tls.crt and tls.key: the authority that signs engines' certificates. Only worker and clock get the key.
   existingSecret: flowplane-authority
+  secretKeys: {certificate: tls.crt, key: tls.key}
 
 mail:
   # Sender of our mails.
@@ -75,7 +95,8 @@ region:
   requestsPerSecond: 50
   # Repository of the engine's image (engine/Containerfile), for all regions. Its tags are the releases.
   engineImage: ""
-  # Values of charts/engine-cluster for this region: scheduling, storage, edge, networkPolicy.
+  # Values of charts/engine-cluster for this region: scheduling, storage, edge, networkPolicy and so on.
+  # Engines inherit only `global` from this file.
   values: {}
   # Secret with a kubeconfig for each region, <slug>.yaml. With it nobody here has rights in our own Kubernetes cluster:
   # README.md says how to make them in the others.
@@ -90,6 +111,7 @@ backupStore:
   pathStyle: true
   # Secret with access-key and secret-key.
   existingSecret: flowplane-backup-store
+  secretKeys: {accessKey: access-key, secretKey: secret-key}
 
 web:
   replicas: 2
@@ -97,6 +119,14 @@ web:
   image: ""
   memoryMiB: 384
   cpuMillis: 100
+  # Each process has the next five. As in a container, such as {limits: {cpu: 500m}}; it wins over the two above.
+  resources: {}
+  # Of its Deployment or Job.
+  annotations: {}
+  # Added to those for all processes.
+  podLabels: {}
+  podAnnotations: {}
+  extraEnv: []
 
 worker:
   replicas: 2
@@ -104,26 +134,89 @@ worker:
   concurrency: 4
   memoryMiB: 512
   cpuMillis: 100
+  resources: {}
+  annotations: {}
+  podLabels: {}
+  podAnnotations: {}
+  extraEnv: []
 
 clock:
   # Any number; a second one only takes over faster.
   replicas: 1
   memoryMiB: 384
   cpuMillis: 50
+  resources: {}
+  annotations: {}
+  podLabels: {}
+  podAnnotations: {}
+  extraEnv: []
 
 watch:
   # One is all there may be for a region, and it watches all of them.
   memoryMiB: 384
   cpuMillis: 50
+  resources: {}
+  annotations: {}
+  podLabels: {}
+  podAnnotations: {}
+  extraEnv: []
 
 migration:
   memoryMiB: 384
   cpuMillis: 100
+  resources: {}
+  annotations: {}
+  podLabels: {}
+  podAnnotations: {}
+  extraEnv: []
 
 scheduling:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  # By default the pods of one process prefer different zones (affinity) and nodes (a constraint).
+  affinity: {}
+  # Without a labelSelector a constraint selects the pods of the same process.
+  topologySpreadConstraints: []
+
+# Added to every object and pod.
+commonLabels: {}
+commonAnnotations: {}
+# Added to pods only.
+podLabels: {}
+podAnnotations: {}
+
+# As in a pod's spec; any user but root works. On OpenShift set all three to null, and the platform assigns them.
+podSecurityContext:
+  runAsUser: 1001
+  runAsGroup: 1001
+  fsGroup: 1001
+
+# As env, envFrom, volumes and volumeMounts in a pod's spec, for all processes and the migration.
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+
+caBundle:
+  # A Secret or a ConfigMap with certificate authorities (PEM) to trust beside the system's, for the backup store,
+  # mail and Redis. PostgreSQL needs ?sslmode=verify-full&sslrootcert=/etc/ca-bundle/ca.crt in its addresses.
+  existingSecret: ""
+  existingConfigMap: ""
+  key: ca.crt
+
+serviceAccount:
+  # Added to all ServiceAccounts.
+  annotations: {}
+
+service:
+  # The Service `web`, which speaks plain HTTP: TLS has to end in front of it.
+  type: ClusterIP
+  annotations: {}
+  loadBalancerSourceRanges: []
+  # With IPv6 or a dual stack here, web listens on IPv6 too. An IPv6-only cluster needs ipFamilies: [IPv6].
+  ipFamilies: []
+  ipFamilyPolicy: ""
 
 ingress:
   # One for both addresses, which ends TLS. Without it, lead something else to the Service `web`.
@@ -132,6 +225,26 @@ ingress:
   annotations: {}
   # Secret with the certificate of both names.
   tlsSecret: ""
+  # true: a load balancer holds the certificate (such as an AWS ALB), so there is no tlsSecret.
+  externalTls: false
+
+httpRoute:
+  # A route of the Gateway API for both addresses, in place of the Ingress.
+  enabled: false
+  # Such as [{name: edge, namespace: gateways, sectionName: https}].
+  parentRefs: []
+  annotations: {}
+
+monitoring:
+  serviceMonitor:
+    # The Prometheus operator scrapes each web pod. It needs secrets.withMetricsToken and networkPolicy.metricsFrom.
+    enabled: false
+    interval: 30s
+    labels: {}
+  prometheusRule:
+    # The alerts of files/alerts.yaml.
+    enabled: false
+    labels: {}
 
 rbac:
   # Make the roles of worker, clock and watch, and the policy that confines what they write. false: somebody else does.
@@ -143,14 +256,24 @@ networkPolicy:
   enabled: true
   # Who may reach web: the ingress controller's pods.
   webFrom: []
-  # Where names are resolved, port 53.
+  # Who else may, for /metrics: Prometheus' pods.
+  metricsFrom: []
+  # Where names are resolved: a list of NetworkPolicyPeer.
   dns:
     - namespaceSelector:
-        matchLabels:
-          kubernetes.io/metadata.name: kube-system
+        matchLabels: {kubernetes.io/metadata.name: kube-system}
       podSelector:
-        matchLabels:
-          k8s-app: kube-dns
+        matchExpressions:
+          - {key: k8s-app, operator: In, values: [kube-dns, coredns, node-local-dns]}
+    - namespaceSelector:
+        matchLabels: {kubernetes.io/metadata.name: openshift-dns}
+    # NodeLocal DNSCache, and GKE's Cloud DNS.
+    - ipBlock: {cidr: 169.254.20.10/32}
+    - ipBlock: {cidr: 169.254.169.254/32}
+  # The ports of those peers; OpenShift's DNS pods listen on 5353. A link-local address only ever gets port 53.
+  dnsPorts: [53, 5353]
+  # Further egress rules, as in a NetworkPolicy: Redis Sentinel, a proxy, a mesh's control plane.
+  extraEgress: []
   database: {peers: [], port: 5432}
   broker: {peers: [], port: 6379}
   mail: {peers: [], port: 587}
@@ -168,8 +291,10 @@ trial:
     image: postgres:16
     storageMiB: 1024
     memoryMiB: 256
+    resources: {}
   redis:
     enabled: false
     # Any image with redis-server and bash.
     image: redis:7
     memoryMiB: 128
+    resources: {}

@@ -98,6 +98,8 @@ BALANCER = {
     "sourceRanges": ["203.0.113.0/24"],
     "trafficPolicy": "Local",
 }
+# As OpenShift assigns them: no image has such an account.
+ARBITRARY_USER = {"runAsUser": 1000680000, "runAsGroup": 0, "fsGroup": 1000680000}
 SCRAPER = [{"namespaceSelector": {}, "podSelector": {"matchLabels": {"app": "prometheus"}}}]
 
 # Of these, only the lines that differ from TRIAL's output are kept.

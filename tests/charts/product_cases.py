@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.charts import cases
-from tests.charts.cases import Object, Values, keep, merged, to_text
+from tests.charts.cases import Object, Values, keep, merged, to_difference, to_text
 
 CHART = Path(__file__).parents[2] / "charts" / "flowplane"
 GOLDEN = Path(__file__).with_name("golden-flowplane")
@@ -46,7 +46,7 @@ def external(**over: Any) -> Values:
     return merged(EXTERNAL, over)
 
 
-# Of all but the first, only the objects that are not as without (the first of each pair) are kept.
+# Of all but the first, only the lines that are not as without (the first of each pair) are kept.
 PARTS: dict[str, tuple[Values, Values]] = {
     "trial": (EXTERNAL, TRIAL),
     "everything": (
@@ -57,7 +57,10 @@ PARTS: dict[str, tuple[Values, Values]] = {
             secrets={"withLicense": True, "withMetricsToken": True},
             offering="commercial",
             options={"mfa": False, "logFormat": "text", "undoWindowSeconds": 3600},
-            region={"edgeRestPort": 8443, "values": {"edge": {"kind": "ingress"}}},
+            region={
+                "edgeRestPort": 8443,
+                "values": {"edge": {"kind": "ingress"}, "backupStore": {"network": cases.STORE["network"]}},
+            },
             backupStore={"enabled": True, "endpoint": "https://store.example", "bucket": "engines"},
             clock={"replicas": 2},
             web={"image": "localhost/flowplane:before", "replicas": 1},
@@ -74,7 +77,13 @@ PARTS: dict[str, tuple[Values, Values]] = {
     "tls-route": (
         EXTERNAL,
         external(
-            region={"values": {"edge": {"kind": "tlsRoute"}, "monitoring": {"serviceMonitor": {"enabled": True}}}}
+            region={
+                "values": {
+                    "edge": {"kind": "tlsRoute", "tlsRoute": cases.ROUTE},
+                    "networkPolicy": {"managementFrom": cases.SCRAPER},
+                    "monitoring": {"serviceMonitor": {"enabled": True}},
+                }
+            }
         ),
     ),
     "open-network": (EXTERNAL, external(networkPolicy={"enabled": False}, rbac={"create": False})),
@@ -96,8 +105,7 @@ def golden_texts(helm: str) -> Iterator[tuple[Path, str]]:
     yield GOLDEN / "rights.yaml", to_text(rights)
     yield GOLDEN / "external.yaml", to_text([found for found in whole if found not in rights])
     for name, (without, values) in PARTS.items():
-        plain = render(helm, without)
-        yield GOLDEN / f"{name}.yaml", to_text([found for found in render(helm, values) if found not in plain])
+        yield GOLDEN / f"{name}.diff", to_difference(render(helm, without), render(helm, values))
 
 
 if __name__ == "__main__":

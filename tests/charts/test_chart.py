@@ -297,6 +297,14 @@ REFUSED: list[tuple[Values, str]] = [
     ({"edge": {"kind": "route"}}, "/edge/kind"),
     ({"updateStrategy": "Recreate"}, "/updateStrategy"),
     ({"card": {"a key": "x"}}, "a key"),
+    ({"podLabels": {"flowplane.dev/cluster": "other"}}, "/podLabels/flowplane.dev"),
+    ({"podSecurityContext": {"runAsUser": 0}}, "/podSecurityContext/runAsUser"),
+    (
+        {"extraEnv": [{"name": "FLOWPLANE_ENGINE_RESTORE_FROM", "value": "x"}]},
+        "the chart sets FLOWPLANE_ENGINE_RESTORE_FROM",
+    ),
+    ({"extraVolumes": [{"name": "data", "emptyDir": {}}]}, "the name data is taken"),
+    ({"extraVolumeMounts": [{"name": "ca", "mountPath": "/ca"}]}, "there is no volume ca"),
     ({"nothing": 1}, "nothing"),
     ({"size": {"memoryMiB": 128}}, "/size/memoryMiB"),
     ({"size": {"brokers": 3}}, "size.brokers: must be 1"),
@@ -346,7 +354,7 @@ IDLE: Values = {
 def test_values_without_effect_are_accepted(helm: str) -> None:
     """Guarantee: every value of the former chart is accepted, and one warning names those that do nothing."""
     values = merged(FORMER_DEFAULTS, trial(**IDLE))
-    assert render(helm, values) == render(helm, TRIAL)
+    assert render(helm, values) == render(helm, trial(networkPolicy={"dns": values["networkPolicy"]["dns"]}))
     assert find_warned(helm, CHART, values) == WITHOUT_EFFECT
     assert find_warned(helm, CHART, TRIAL) == []
 
@@ -372,7 +380,7 @@ def test_values_files_are_yaml_that_says_everything() -> None:
             return
         assert part["additionalProperties"] is False, path
         idle = {name for name in part["properties"] if f"{path}.{name}".lstrip(".") in WITHOUT_EFFECT}
-        assert set(values) == set(part["properties"]) - idle - {"global"}, path
+        assert set(values) == set(part["properties"]) - idle, path
         for name, value in values.items():
             compare(value, part["properties"][name], f"{path}.{name}")
 

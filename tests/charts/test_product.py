@@ -217,7 +217,9 @@ def test_everybody_reads_only_the_secrets_that_it_needs(objects: list[Object]) -
         databases = {name.removeprefix("flowplane-database-") for name in read if "database" in name}
         assert databases == roles[component]
         is_engineer = component in ("worker", "clock")
-        assert ("flowplane-authority" in read) is is_engineer
+        authority = read.get("flowplane-authority", set())
+        assert ("tls.key" in authority) is is_engineer
+        assert ("tls.crt" in authority) is (is_engineer or component == "web")
         assert "flowplane-backup-store" not in read or is_engineer
 
 
@@ -414,12 +416,12 @@ def test_the_network_is_closed_but_for_what_is_used(rendered: dict[str, list[Obj
                         assert rule["to"]
                         reach[component] |= {port["port"] for port in rule["ports"]}
         store = {443} if name == "everything" else set()
-        stores, outside = {53, 5432, 6379}, {587, 6443}
+        stores, outside = {53, 5353, 5432, 6379}, {587, 6443}
         assert reach["web"] == stores, "who is reached from outside reaches nothing but our own servers"
         assert reach["worker"] == reach["clock"] == stores | outside | store
         assert reach["watch"] == stores | {6443}
-        assert reach["migration"] == {53, 5432}
-        assert all(reach[component] == {53} for component in reach if component.startswith("trial-"))
+        assert reach["migration"] == {53, 5353, 5432}
+        assert all(reach[component] == {53, 5353} for component in reach if component.startswith("trial-"))
         opened = {found["metadata"]["name"] for found in policies if "ingress" in found["spec"]}
         assert opened == ({"web", "trial-postgres", "trial-redis"} if name == "trial" else {"web"})
 
@@ -464,6 +466,19 @@ REFUSED: list[tuple[Values, str]] = [
     ({"networkPolicy": {"kubernetesApi": {"peers": []}}}, "networkPolicy.kubernetesApi.peers: is needed"),
     ({"networkPolicy": {"mail": {"port": 0}}}, "/networkPolicy/mail/port"),
     ({"trial": {"postgres": {"enabled": "yes"}}}, "/trial/postgres/enabled"),
+    ({"region": {"values": {"storge": {"className": "fast"}}}}, "storge"),
+    ({"region": {"values": {"edge": {"kind": "route"}}}}, "/region/values/edge/kind"),
+    ({"region": {"values": {"edge": {"kind": "tlsRoute"}}}}, "region.values.edge.tlsRoute: give gateway"),
+    ({"region": {"values": {"namespace": {"create": True}}}}, "region.values.namespace.create: Flowplane sets"),
+    ({"region": {"values": {"replicas": 0}}}, "region.values.replicas: Flowplane sets"),
+    (
+        {"backupStore": {"enabled": True, "endpoint": "https://s", "bucket": "b"}, "networkPolicy": {"enabled": False}},
+        "region.values.backupStore.network.cidr: is needed",
+    ),
+    ({"extraEnv": [{"name": "FLOWPLANE_SECRET_KEY", "value": "x"}]}, "FLOWPLANE_SECRET_KEY is set already"),
+    ({"web": {"resources": {"limits": {"cpu": "50m"}}}}, "web.resources.limits.cpu: 50m is below"),
+    ({"monitoring": {"serviceMonitor": {"enabled": True}}}, "needs secrets.withMetricsToken"),
+    ({"trustedProxies": ["*"]}, "/trustedProxies/0"),
     ({"nothing": 1}, "nothing"),
 ]
 
@@ -484,7 +499,7 @@ def test_values_files_are_yaml_that_says_everything() -> None:
         if "properties" not in part:
             return
         assert part["additionalProperties"] is False, path
-        assert set(values) == set(part["properties"]) - {"global"}, path
+        assert set(values) == set(part["properties"]), path
         for name, value in values.items():
             compare(value, part["properties"][name], f"{path}.{name}")
 

@@ -27,7 +27,7 @@ from testbed.bed import NODE_ADDRESS
 from testbed.engine_image import REPOSITORY
 from testbed.plane import FIRST_PORT
 from testbed.product import FLOWPLANE, SERVERS
-from tests.charts.cases import EDGE, Object, merged, run_helm
+from tests.charts.cases import ARBITRARY_USER, EDGE, Object, merged, run_helm
 from tests.charts.installations import NEW, OLD, fulfil_orders
 from tests.charts.product_cases import CHART, TRIAL
 from tests.e2e.stack import Customer
@@ -44,6 +44,7 @@ RELEASE = "trial"
 ADDRESS = f"http://web.{NAMESPACE}.svc.cluster.local"
 PROCESSES = ("web", "worker", "clock", "watch")
 REGION = TRIAL["region"]["slug"]
+METRICS_TOKEN = secrets.token_hex(16)
 READY_SECONDS = 420
 # Long enough for an engine to stop and for somebody to change their mind.
 WINDOW_SECONDS = 60
@@ -65,6 +66,11 @@ VALUES = merged(
             "kubernetesApi": {"peers": NODE, "port": FIRST_PORT},
             "backupStore": {"peers": NODE},
         },
+        "global": {"imagePullSecrets": ["registry"]},
+        "podSecurityContext": ARBITRARY_USER,
+        "secrets": {"withMetricsToken": True},
+        "database": {"secretKeys": {"owner": "uri", "app": "uri", "system": "uri"}},
+        "caBundle": {"existingSecret": "flowplane-authority", "key": "tls.crt"},
         "options": {"undoWindowSeconds": WINDOW_SECONDS},
         "region": {
             "engineImage": REPOSITORY,
@@ -97,15 +103,17 @@ def all_secrets(store: BackupStore) -> Iterator[Object]:
         secret_key=SECRETS["secret_key"](),
         master_keys=SECRETS["master_keys"](),
         credential_pepper=SECRETS["credential_pepper"](),
+        metrics_token=METRICS_TOKEN,
         # The worker's own folder, where the test looks for what was sent.
         email_url="mailbox:///tmp/mail",
     )
     for role in ("owner", "app", "system"):
         word = secrets.token_hex(16)
         yield secret(
-            f"flowplane-database-{role}", url=f"postgresql://flowplane_{role}:{word}@trial-postgres:5432/flowplane"
+            f"flowplane-database-{role}", uri=f"postgresql://flowplane_{role}:{word}@trial-postgres:5432/flowplane"
         )
     yield secret("flowplane-broker", url=f"redis://:{secrets.token_hex(16)}@trial-redis:6379/0")
+    yield secret("registry", **{".dockerconfigjson": "{}"}) | {"type": "kubernetes.io/dockerconfigjson"}
     files = {"tls.crt": settings.CA_CERT_FILE, "tls.key": settings.CA_KEY_FILE}
     yield secret("flowplane-authority", **{name: file.read_text() for name, file in files.items()})
 
@@ -194,6 +202,14 @@ def test_it_is_ready_and_gets_somewhere(trial: Namespace) -> None:
     assert checks["mail"]["ok"], checks
 
 
+def test_each_web_pod_is_scraped_by_its_address(trial: Namespace) -> None:
+    first, second = trial.get("pods", "-l", "app.kubernetes.io/component=web")["items"]
+    for one in (first, second):
+        address = f"http://{one['status']['podIP']}:8000/metrics"
+        answer = requests.get(address, headers={"Authorization": f"Bearer {METRICS_TOKEN}"}, timeout=30)
+        assert "flowplane_turns_overdue_seconds" in answer.text
+
+
 # --- engines ----------------------------------------------------------------------------------------------------------
 
 
@@ -262,6 +278,7 @@ def test_a_stock_client_fulfils_orders_through_the_edge(
 ) -> None:
     assert cluster["endpoint"]["grpc"] == f"{cluster['id']}.{kubernetes.domain}:443"
     assert home_of(kubernetes, cluster).get("statefulset/engine")["status"]["readyReplicas"] == 1
+    assert home_of(kubernetes, cluster).get("secret/registry")["type"] == "kubernetes.io/dockerconfigjson"
     fulfil_orders(credentials(customer, cluster), tmp_path / "ledger")
 
 

@@ -13,7 +13,9 @@ from embedded.home import locate
 from provisioning.backends.kubernetes.drift import key_of, where_it_differs
 from provisioning.backends.kubernetes.kinds import RULES
 from testbed.definitions import provide
+from tests.charts import product_cases
 from tests.charts.cases import ALL, NAMESPACE, Object, render
+from tests.charts.test_customizing import PRODUCT
 from tests.kubernetes import Kubernetes, Refused, eventually
 
 pytestmark = pytest.mark.kubernetes
@@ -94,3 +96,12 @@ def test_the_server_knows_other_projects_kinds(kubernetes: Kubernetes, helm: str
     found["spec"][part][0][field] = "nonsense"
     with pytest.raises(Refused, match=rf"spec\.{part}\[0\]\.{field}"):
         require_kept_by_server(kubernetes, [found], "flowplane")
+
+
+@pytest.mark.usefixtures("definitions")
+def test_the_server_keeps_the_customized_product_with_its_route_and_monitoring(
+    kubernetes: Kubernetes, helm: str
+) -> None:
+    objects = render(helm, PRODUCT, chart=product_cases.CHART, namespace="default")
+    assert {"HTTPRoute", "ServiceMonitor", "PrometheusRule"} <= {found["kind"] for found in objects}
+    require_kept_by_server(kubernetes, objects, "helm")

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from django.core.exceptions import ImproperlyConfigured
+from django.test import override_settings
 
 from config import startup
 from embedded.setup import CHECKOUT
@@ -80,3 +81,12 @@ def test_a_region_that_pins_one_image_is_warned(settings, caplog, tmp_path: Path
     (tmp_path / "north.yaml").write_text(f"image: {{{pin}: any}}")
     startup.check_engine_image()
     assert "in north.yaml pins one image" in caplog.text
+
+
+def test_a_region_that_relies_on_ingress_nginx_is_named(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    (tmp_path / "north.yaml").write_text("edge: {kind: ingress}")
+    (tmp_path / "south.yaml").write_text("edge: {kind: ingress, ingress: {className: haproxy}}")
+    with override_settings(REGION_VALUES_DIR=tmp_path):
+        startup.warn_of_settings_without_effect()
+    assert "north.yaml: edge.ingress.className is not set" in caplog.text
+    assert "south" not in caplog.text

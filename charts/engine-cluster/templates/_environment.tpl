@@ -1,15 +1,16 @@
 {{/* The node's settings; docs/engine.md explains them. */}}
 {{- define "engine-cluster.environment" -}}
 {{- $store := .Values.backupStore -}}
+{{- $tlsKeys := and .Values.tls.existingSecret .Values.tls.secretKeys | default dict -}}
 {{- $settings := dict
   "DATA" "/volume/data"
   "DATA_EPOCH" .Values.dataEpoch
   "LISTEN" "0.0.0.0:26500"
   "ADVERTISE" (printf "gateway.%s.svc:26500" .Release.Namespace)
   "MANAGEMENT" "0.0.0.0:9600"
-  "TLS_CERTIFICATE" "/tls/tls.crt"
-  "TLS_KEY" "/tls/tls.key"
-  "TOKEN_KEYS" "/token-keys/certs"
+  "TLS_CERTIFICATE" (print "/tls/" ($tlsKeys.certificate | default "tls.crt"))
+  "TLS_KEY" (print "/tls/" ($tlsKeys.key | default "tls.key"))
+  "TOKEN_KEYS" (print "/token-keys/" (and .Values.tokenKeys.existingConfigMap .Values.tokenKeys.key | default "certs"))
   "AUDIENCE" .Values.cluster.audience
   "MEMORY_LIMIT" (include "engine-cluster.nodeMebibytes" .)
 -}}
@@ -29,12 +30,13 @@
   value: {{ $value | quote }}
 {{- end }}
 {{- if $store.enabled }}
-{{- range $name, $key := dict "ACCESS_KEY" "access-key" "SECRET_KEY" "secret-key" }}
+{{- $keys := and $store.existingSecret $store.secretKeys | default dict }}
+{{- range $name, $key := dict "ACCESS_KEY" ($keys.accessKey | default "access-key") "SECRET_KEY" ($keys.secretKey | default "secret-key") }}
 - name: FLOWPLANE_ENGINE_BACKUP_{{ $name }}
   valueFrom:
     secretKeyRef:
       name: {{ $store.existingSecret | default "backup-store" | quote }}
-      key: {{ $key }}
+      key: {{ $key | quote }}
 {{- end }}
 {{- end }}
 {{- end }}

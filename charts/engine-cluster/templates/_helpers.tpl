@@ -14,25 +14,14 @@ app.kubernetes.io/component: engine
 flowplane.dev/cluster: {{ .Values.cluster.id | quote }}
 {{- end }}
 
-{{/* A quantity as the API server writes it back (1Gi, not 1024Mi), so that it does not read as drift. */}}
-{{- define "engine-cluster.mebibytes" -}}
-{{- $size := int64 . -}}
-{{- if eq $size 0 -}}0
-{{- else if eq (mod $size 1048576) 0 -}}{{ div $size 1048576 }}Ti
-{{- else if eq (mod $size 1024) 0 -}}{{ div $size 1024 }}Gi
-{{- else -}}{{ $size }}Mi
-{{- end -}}
-{{- end }}
-
-{{/* The same for thousandths of a core: 1, not 1000m. */}}
-{{- define "engine-cluster.cores" -}}
-{{- $share := int64 . -}}
-{{- if eq (mod $share 1000) 0 -}}{{ div $share 1000 }}{{- else -}}{{ $share }}m{{- end -}}
+{{/* Labels and annotations of an object; it may have further `labels` and `annotations`. */}}
+{{- define "engine-cluster.metadata" -}}
+{{ include "shared.labelsAndAnnotations" (set . "own" (include "engine-cluster.labels" .)) }}
 {{- end }}
 
 {{- define "engine-cluster.image" -}}
 {{- $tag := .Values.image.tag | default .Values.release.version -}}
-{{ .Values.image.repository }}:{{ $tag }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
+{{ include "shared.image" (dict "root" . "image" .Values.image.repository) }}:{{ $tag }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
 {{- define "engine-cluster.replicas" -}}

@@ -5,8 +5,7 @@ kind: TLSRoute
 metadata:
   name: grpc
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "edge") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "edge") | nindent 2 }}
 spec:
   parentRefs:
     - group: gateway.networking.k8s.io
@@ -27,17 +26,22 @@ spec:
           weight: 1
 {{- else if eq .Values.edge.kind "ingress" }}
 {{- $ingress := .Values.edge.ingress }}
+{{- /* Values that ask no other controller for passthrough rely on the former default, ingress-nginx. */}}
+{{- $annotations := dict "nginx.ingress.kubernetes.io/ssl-passthrough" "true" "nginx.ingress.kubernetes.io/backend-protocol" "GRPCS" }}
+{{- range $name, $value := $ingress.annotations }}
+{{- if and (contains "passthrough" (print $name $value)) (not (hasPrefix "nginx." $name)) }}{{ $annotations = dict }}{{ end }}
+{{- end }}
+{{- range $name, $value := $ingress.annotations }}
+{{- if kindIs "invalid" $value }}{{ $_ := unset $annotations $name }}{{ else }}{{ $_ := set $annotations $name $value }}{{ end }}
+{{- end }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: grpc
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "edge") | nindent 4 }}
-  annotations:
-    {{- toYaml $ingress.annotations | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "edge" "annotations" $annotations) | nindent 2 }}
 spec:
-  ingressClassName: {{ $ingress.className | quote }}
+  ingressClassName: {{ $ingress.className | default "nginx" | quote }}
   tls:
     - hosts:
         - {{ .Values.cluster.hostName | quote }}

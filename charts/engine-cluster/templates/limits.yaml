@@ -1,22 +1,22 @@
-{{- /* The namespace has room for one pod, its volume and the retained volumes, and for nothing else. */ -}}
-{{- $memory := include "engine-cluster.mebibytes" .Values.size.memoryMiB -}}
+{{- /* The namespace has room for one pod, its volume and the retained volumes, and for what `quota` adds. */ -}}
+{{- $quota := .Values.quota | default dict -}}
+{{- $memory := include "shared.mebibytes" (add .Values.size.memoryMiB $quota.extraMemoryMiB) -}}
 {{- $retained := .Values.storage.retained | default dict -}}
-{{- $volume := int64 (include "engine-cluster.volumeMebibytes" .) -}}
+{{- $volume := add (include "engine-cluster.volumeMebibytes" .) $quota.extraDiskMiB -}}
 apiVersion: v1
 kind: ResourceQuota
 metadata:
   name: engine
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "limits") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "limits") | nindent 2 }}
 spec:
   hard:
     pods: "1"
-    requests.cpu: {{ include "engine-cluster.cores" .Values.size.cpuMillis | quote }}
+    requests.cpu: {{ include "shared.cores" (add .Values.size.cpuMillis $quota.extraCpuMillis) | quote }}
     requests.memory: {{ $memory | quote }}
     limits.memory: {{ $memory | quote }}
     persistentvolumeclaims: {{ add1 $retained.claims | quote }}
-    requests.storage: {{ include "engine-cluster.mebibytes" (add $volume $retained.mebibytes) | quote }}
+    requests.storage: {{ include "shared.mebibytes" (add $volume $retained.mebibytes) | quote }}
     services.loadbalancers: {{ ternary "1" "0" (eq .Values.edge.kind "loadBalancer") | quote }}
     {{- if not (has .Values.edge.kind (list "loadBalancer" "nodePort")) }}
     services.nodeports: "0"
@@ -27,8 +27,7 @@ kind: LimitRange
 metadata:
   name: engine
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "limits") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "limits") | nindent 2 }}
 spec:
   limits:
     # The quota would refuse a container that names no resources.
@@ -43,4 +42,4 @@ spec:
     # The API server also applies this to every change of a retained claim, which may be the larger one.
     - type: PersistentVolumeClaim
       max:
-        storage: {{ include "engine-cluster.mebibytes" (max $volume $retained.mebibytes) | quote }}
+        storage: {{ include "shared.mebibytes" (max $volume $retained.mebibytes) | quote }}

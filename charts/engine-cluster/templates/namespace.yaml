@@ -1,24 +1,13 @@
 {{- include "engine-cluster.validate" . -}}
 {{- if .Values.namespace.create }}
+{{- $labels := dict }}
+{{- range list "enforce" "audit" "warn" }}{{ $_ := set $labels (print "pod-security.kubernetes.io/" .) "restricted" }}{{ end }}
+{{- $labels = mergeOverwrite $labels (.Values.namespace.labels | default dict) }}
+{{- $annotations := deepCopy (.Values.namespace.annotations | default dict) }}
+{{- range $key, $value := .Values.card }}{{ $_ := set $annotations (print "flowplane.dev/card." $key) $value }}{{ end }}
 apiVersion: v1
 kind: Namespace
 metadata:
   name: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "namespace") | nindent 4 }}
-    pod-security.kubernetes.io/enforce: restricted
-    pod-security.kubernetes.io/audit: restricted
-    pod-security.kubernetes.io/warn: restricted
-    {{- with .Values.namespace.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-  {{- if or .Values.namespace.annotations .Values.card }}
-  annotations:
-    {{- with .Values.namespace.annotations }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-    {{- range $key, $value := .Values.card }}
-    {{ printf "flowplane.dev/card.%s" $key }}: {{ toJson $value }}
-    {{- end }}
-  {{- end }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "namespace" "labels" $labels "annotations" $annotations) | nindent 2 }}
 {{- end }}

@@ -7,8 +7,7 @@ kind: NetworkPolicy
 metadata:
   name: default-deny
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "network") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "network") | nindent 2 }}
 spec:
   podSelector: {}
   policyTypes: [Ingress, Egress]
@@ -19,8 +18,7 @@ kind: NetworkPolicy
 metadata:
   name: clients
   namespace: {{ $.Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" $ "component" "network") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" $ "component" "network") | nindent 2 }}
 spec:
   podSelector:
     matchLabels:
@@ -39,19 +37,28 @@ kind: NetworkPolicy
 metadata:
   name: names
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "network") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "network") | nindent 2 }}
 spec:
   podSelector: {}
   policyTypes: [Egress]
   egress:
-    - to:
-        {{- toYaml .Values.networkPolicy.dns | nindent 8 }}
-      ports:
-        - port: 53
-          protocol: UDP
-        - port: 53
-          protocol: TCP
+    {{- include "shared.dnsRules" .Values.networkPolicy | trim | nindent 4 }}
+{{- with .Values.networkPolicy.extraEgress }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: extra-egress
+  namespace: {{ $.Release.Namespace }}
+  {{- include "engine-cluster.metadata" (dict "root" $ "component" "network") | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "engine-cluster.selector" $ | nindent 6 }}
+  policyTypes: [Egress]
+  egress:
+    {{- include "shared.extraEgress" . | nindent 4 }}
+{{- end }}
 {{- if .Values.backupStore.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -59,8 +66,7 @@ kind: NetworkPolicy
 metadata:
   name: backup-store
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "network") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "network") | nindent 2 }}
 spec:
   podSelector:
     matchLabels:
@@ -81,8 +87,7 @@ kind: NetworkPolicy
 metadata:
   name: management
   namespace: {{ $.Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" $ "component" "network") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" $ "component" "network") | nindent 2 }}
 spec:
   podSelector:
     matchLabels:

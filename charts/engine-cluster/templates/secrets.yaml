@@ -6,8 +6,7 @@ kind: Secret
 metadata:
   name: engine-tls
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "tls") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "tls") | nindent 2 }}
 type: kubernetes.io/tls
 data:
   tls.crt: {{ .Values.tls.certificate | b64enc }}
@@ -20,8 +19,7 @@ kind: Secret
 metadata:
   name: backup-store
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "backup-store") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "backup-store") | nindent 2 }}
 type: Opaque
 data:
   access-key: {{ .Values.backupStore.accessKey | b64enc }}

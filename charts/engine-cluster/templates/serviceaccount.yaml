@@ -4,6 +4,5 @@ kind: ServiceAccount
 metadata:
   name: engine
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "account") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "account" "annotations" (.Values.serviceAccount).annotations) | nindent 2 }}
 automountServiceAccountToken: false

@@ -4,11 +4,7 @@ kind: ServiceMonitor
 metadata:
   name: engines
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "monitoring") | nindent 4 }}
-    {{- with .Values.monitoring.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "monitoring" "labels" .Values.monitoring.serviceMonitor.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:

@@ -5,8 +5,7 @@ kind: Service
 metadata:
   name: engines
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "engine") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "engine") | nindent 2 }}
 spec:
   type: ClusterIP
   clusterIP: None
@@ -25,16 +24,13 @@ kind: Service
 metadata:
   name: gateway
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "gateway") | nindent 4 }}
-  annotations:
-    # Another choice makes this object another one, so that what the former one has left is looked for.
-    flowplane.dev/options: edge={{ $edge.kind }},serviceMonitor={{ .Values.monitoring.serviceMonitor.enabled }}
-    {{- if eq $edge.kind "loadBalancer" }}
-    {{- with $edge.loadBalancer.annotations }}
-    {{- tpl (toYaml .) $ | nindent 4 }}
-    {{- end }}
-    {{- end }}
+  {{- /* Another choice makes this object another one, so that what the former one has left is looked for. */}}
+  {{- $annotations := dict "flowplane.dev/options" (printf "edge=%s,serviceMonitor=%t" $edge.kind .Values.monitoring.serviceMonitor.enabled) }}
+  {{- if eq $edge.kind "loadBalancer" }}
+  {{- range $name, $value := $edge.loadBalancer.annotations }}{{ $_ := set $annotations $name (tpl $value $) }}{{ end }}
+  {{- end }}
+  {{- $annotations = merge $annotations ((.Values.service).annotations | default dict) }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "gateway" "annotations" $annotations) | nindent 2 }}
 spec:
   {{- if eq $edge.kind "loadBalancer" }}
   type: LoadBalancer

@@ -3,8 +3,7 @@ kind: StatefulSet
 metadata:
   name: engine
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "engine") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "engine") | nindent 2 }}
 spec:
   serviceName: engines
   replicas: {{ include "engine-cluster.replicas" . }}
@@ -22,13 +21,11 @@ spec:
       {{- include "engine-cluster.selector" . | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "engine-cluster.labels" (dict "root" . "component" "engine") | nindent 8 }}
-      annotations:
-        flowplane.dev/digest: {{ .Values.digest | quote }}
-        flowplane.dev/release: {{ .Values.release.version | quote }}
-        flowplane.dev/data-epoch: {{ .Values.dataEpoch | quote }}
-        flowplane.dev/restore-from: {{ .Values.restoreFrom | default "" | quote }}
+      {{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
+      {{- range $name, $value := dict "digest" .Values.digest "release" .Values.release.version "data-epoch" .Values.dataEpoch "restore-from" .Values.restoreFrom }}
+      {{- $_ := set $annotations (print "flowplane.dev/" $name) ($value | default "") }}
+      {{- end }}
+      {{- include "engine-cluster.metadata" (dict "root" . "component" "engine" "labels" .Values.podLabels "annotations" $annotations) | nindent 6 }}
     spec:
       serviceAccountName: engine
       automountServiceAccountToken: false
@@ -36,38 +33,14 @@ spec:
       # As process 1 the node would ignore SIGTERM until it serves, for example while it fetches a backup.
       shareProcessNamespace: true
       terminationGracePeriodSeconds: 30
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1001
-        runAsGroup: 1001
-        fsGroup: 1001
-        # Otherwise the kubelet walks over the whole volume at every start.
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ . | quote }}
-        {{- end }}
-      {{- end }}
-      {{- with .Values.scheduling.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.scheduling.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.scheduling.priorityClassName }}
-      priorityClassName: {{ . | quote }}
-      {{- end }}
+      {{- include "shared.podSecurityContext" (dict "root" .) | nindent 6 }}
+      {{- include "shared.pullSecrets" . | indent 6 }}
+      {{- include "shared.scheduling" (dict "scheduling" (.Values.scheduling | default dict) "selector" (include "engine-cluster.selector" .)) | indent 6 }}
       containers:
         - name: engine
           image: {{ include "engine-cluster.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          env:
-            {{- include "engine-cluster.environment" . | trim | nindent 12 }}
+          {{- include "shared.environment" (dict "root" . "own" (include "engine-cluster.environment" .)) | nindent 10 }}
           ports:
             - name: grpc
               containerPort: 26500
@@ -87,10 +60,13 @@ spec:
             successThreshold: 1
           resources:
             requests:
-              cpu: {{ include "engine-cluster.cores" .Values.size.cpuMillis | quote }}
-              memory: {{ include "engine-cluster.mebibytes" .Values.size.memoryMiB | quote }}
+              cpu: {{ include "shared.cores" .Values.size.cpuMillis | quote }}
+              memory: {{ include "shared.mebibytes" .Values.size.memoryMiB | quote }}
             limits:
-              memory: {{ include "engine-cluster.mebibytes" .Values.size.memoryMiB | quote }}
+              {{- with ((.Values.resources).limits).cpu }}
+              cpu: {{ include "shared.cores" (include "shared.millis" .) | quote }}
+              {{- end }}
+              memory: {{ include "shared.mebibytes" .Values.size.memoryMiB | quote }}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -107,6 +83,7 @@ spec:
             - name: token-keys
               mountPath: /token-keys
               readOnly: true
+            {{- include "shared.extraVolumeMounts" . | indent 12 }}
       volumes:
         - name: tls
           secret:
@@ -116,6 +93,8 @@ spec:
           configMap:
             name: {{ .Values.tokenKeys.existingConfigMap | default "token-keys" | quote }}
             defaultMode: 292 # 0444
+        {{- include "shared.extraVolumes" . | indent 8 }}
+  # Kubernetes never lets these be changed, so they get no commonLabels.
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
@@ -131,4 +110,4 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: {{ include "engine-cluster.mebibytes" (include "engine-cluster.volumeMebibytes" .) | quote }}
+            storage: {{ include "shared.mebibytes" (include "engine-cluster.volumeMebibytes" .) | quote }}

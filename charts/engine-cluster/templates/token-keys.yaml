@@ -4,8 +4,7 @@ kind: ConfigMap
 metadata:
   name: token-keys
   namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "engine-cluster.labels" (dict "root" . "component" "token-keys") | nindent 4 }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "token-keys") | nindent 2 }}
 data:
   certs: {{ .Values.tokenKeys.jwks | toJson }}
 {{- end }}

@@ -30,8 +30,23 @@ matchExpressions:
 {{- define "flowplane.metadata" -}}
 name: {{ .name | default .component }}
 namespace: {{ .root.Release.Namespace }}
-labels:
-  {{- include "flowplane.labels" . | nindent 2 }}
+{{ include "flowplane.labelsAndAnnotations" . }}
+{{- end }}
+
+{{- define "flowplane.labelsAndAnnotations" -}}
+{{ include "shared.labelsAndAnnotations" (set (pick . "root" "labels" "annotations") "own" (include "flowplane.labels" .)) }}
+{{- end }}
+
+{{- define "flowplane.podMetadata" -}}
+{{- $values := .root.Values -}}
+{{- $process := get $values .component | default dict -}}
+{{- $labels := merge (dict) ($process.podLabels | default dict) ($values.podLabels | default dict) -}}
+{{- $annotations := merge (dict) ($process.podAnnotations | default dict) ($values.podAnnotations | default dict) -}}
+{{- if has .component (list "worker" "clock" "watch") -}}
+{{- /* They read the region's values once, so a change has to restart them. */ -}}
+{{- $_ := set $annotations "checksum/region-values" (include "flowplane.regionValues" .root | sha256sum) -}}
+{{- end -}}
+{{ include "shared.labelsAndAnnotations" (dict "root" .root "own" (include "flowplane.selector" .) "labels" $labels "annotations" $annotations) }}
 {{- end }}
 
 {{/* Name of what lies outside our namespace, where installations meet. */}}
@@ -40,7 +55,7 @@ flowplane-{{ .Release.Namespace }}
 {{- end }}
 
 {{- define "flowplane.image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
+{{ include "shared.image" (dict "root" . "image" .Values.image.repository) }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
 {{/* Whether our own Kubernetes cluster is a region of ours. */}}
@@ -48,25 +63,19 @@ flowplane-{{ .Release.Namespace }}
 {{ if not .Values.region.kubeconfigSecret }}yes{{ end }}
 {{- end }}
 
-{{/* A quantity as the API server writes it back (1Gi, not 1024Mi). */}}
-{{- define "flowplane.mebibytes" -}}
-{{- $size := int64 . -}}
-{{- if eq (mod $size 1024) 0 -}}{{ div $size 1024 }}Gi{{- else -}}{{ $size }}Mi{{- end -}}
-{{- end }}
-
-{{- define "flowplane.cores" -}}
-{{- $share := int64 . -}}
-{{- if eq (mod $share 1000) 0 -}}{{ div $share 1000 }}{{- else -}}{{ $share }}m{{- end -}}
-{{- end }}
-
-{{/* Memory is what was promised and no more; the processor may be used while nobody else wants it. */}}
+{{/* A process's `resources`, with its cpuMillis and memoryMiB where they say nothing. */}}
 {{- define "flowplane.resources" -}}
+{{- $limits := merge (dict) ((.resources).limits | default dict) (dict "memory" (include "shared.mebibytes" .memoryMiB)) -}}
+{{- $requests := merge (dict) ((.resources).requests | default dict) (dict "memory" $limits.memory "cpu" (include "shared.cores" (.cpuMillis | default 20))) -}}
 resources:
-  requests:
-    cpu: {{ include "flowplane.cores" (.cpuMillis | default 20) | quote }}
-    memory: {{ include "flowplane.mebibytes" .memoryMiB | quote }}
-  limits:
-    memory: {{ include "flowplane.mebibytes" .memoryMiB | quote }}
+  {{- range $kind, $amounts := dict "requests" $requests "limits" $limits }}
+  {{ $kind }}:
+    {{- range $name, $amount := $amounts }}
+    {{- if $amount }}
+    {{ $name }}: {{ $amount | quote }}
+    {{- end }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 
 {{- define "flowplane.containerSecurity" -}}
@@ -78,46 +87,35 @@ securityContext:
     drop: [ALL]
 {{- end }}
 
-{{/* What every pod of the chart has, whatever it does. `user` is the image's. */}}
+{{/* What every pod of the chart has, whatever it does. `user` is for an image that needs its own. */}}
 {{- define "flowplane.podCommon" -}}
 serviceAccountName: {{ .account }}
 automountServiceAccountToken: {{ .token | default false }}
 # A namespace's Services would be in the environment, and FLOWPLANE_... names that we do not know stop a start.
 enableServiceLinks: false
-{{- with .root.Values.image.pullSecrets }}
-imagePullSecrets:
-  {{- range . }}
-  - name: {{ . | quote }}
-  {{- end }}
+{{- include "shared.pullSecrets" .root }}
+{{ include "shared.podSecurityContext" . }}
+{{- $scheduling := deepCopy .root.Values.scheduling }}
+{{- if has .component (list "web" "worker" "clock" "watch") }}
+{{- $scheduling = merge $scheduling (include "flowplane.spread" . | fromYaml) }}
 {{- end }}
-securityContext:
-  runAsNonRoot: true
-  runAsUser: {{ .user }}
-  runAsGroup: {{ .user }}
-  fsGroup: {{ .user }}
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile:
-    type: RuntimeDefault
-{{- with .root.Values.scheduling.nodeSelector }}
-nodeSelector:
-  {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- with .root.Values.scheduling.tolerations }}
-tolerations:
-  {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- with .root.Values.scheduling.priorityClassName }}
-priorityClassName: {{ . | quote }}
-{{- end }}
+{{- include "shared.scheduling" (dict "scheduling" $scheduling "selector" (include "flowplane.selector" .)) }}
 {{- end }}
 
-{{/* Processes of one kind on different nodes, where there are some. */}}
+{{/*
+Processes of one kind prefer different nodes and zones. Zones are no second constraint: on nodes without a zone label
+the scheduler would then ignore both.
+*/}}
 {{- define "flowplane.spread" -}}
 topologySpreadConstraints:
-  - maxSkew: 1
-    topologyKey: kubernetes.io/hostname
-    whenUnsatisfiable: ScheduleAnyway
-    labelSelector:
-      matchLabels:
-        {{- include "flowplane.selector" . | nindent 8 }}
+  - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway}
+affinity:
+  podAntiAffinity:
+    preferredDuringSchedulingIgnoredDuringExecution:
+      - weight: 100
+        podAffinityTerm:
+          topologyKey: topology.kubernetes.io/zone
+          labelSelector:
+            matchLabels:
+              {{- include "flowplane.selector" . | nindent 14 }}
 {{- end }}

@@ -1,21 +1,38 @@
-{{/* Names of web, without port. */}}
-{{- define "flowplane.hosts" -}}
+{{/* The names of the two addresses, without port, as JSON. */}}
+{{- define "flowplane.publicHosts" -}}
 {{- $hosts := list -}}
 {{- range list .Values.addresses.public .Values.addresses.api -}}
 {{- $hosts = append $hosts (urlParse . | dig "host" "" | splitList ":" | first) -}}
 {{- end -}}
-{{ concat $hosts .Values.addresses.alsoAllowed | uniq | join "," }}
+{{ $hosts | uniq | toJson }}
+{{- end }}
+
+{{/* All names of web. */}}
+{{- define "flowplane.hosts" -}}
+{{ concat (include "flowplane.publicHosts" . | fromJsonArray) .Values.addresses.alsoAllowed | uniq | join "," }}
+{{- end }}
+
+{{/* Clients of a NodePort or LoadBalancer may arrive from a node's private address, with headers of their own. */}}
+{{- define "flowplane.trustedProxies" -}}
+{{- if kindIs "slice" .Values.trustedProxies -}}
+{{ join "," .Values.trustedProxies }}
+{{- else if or .Values.ingress.enabled (eq ((.Values.service).type | default "ClusterIP") "ClusterIP") -}}
+10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7
+{{- end -}}
+{{- end }}
+
+{{- define "flowplane.environment" -}}
+{{ include "shared.environment" (dict "root" .root "own" (include "flowplane.settings" .) "extra" (get .root.Values .component).extraEnv) }}
 {{- end }}
 
 {{/*
 Settings of a process. What is secret is a file: it is in no environment, which child processes inherit. Who has no use
 for a secret does not get it: `isEngineer` are worker and clock, which take turns.
 */}}
-{{- define "flowplane.environment" -}}
+{{- define "flowplane.settings" -}}
 {{- $values := .root.Values -}}
 {{- $isEngineer := has .component (list "worker" "clock") -}}
-{{- $folder := "/etc/flowplane" -}}
-env:
+{{- $folder := "/etc/flowplane" }}
   - {name: PYTHONUNBUFFERED, value: "1"}
   - {name: PYTHONDONTWRITEBYTECODE, value: "1"}
   - {name: HOME, value: /tmp}
@@ -46,6 +63,12 @@ env:
   # Releases before our own engine do not start without these two.
   - {name: FLOWPLANE_JAVA_HOME, value: /nonexistent}
   - {name: FLOWPLANE_OFFERING, value: {{ $values.offering | default "internal" }}}
+  # They also refuse a setting that they do not know, so web's command passes this on where it is known.
+  - {name: TRUSTED_PROXIES, value: {{ include "flowplane.trustedProxies" .root | quote }}}
+  {{- else if eq .component "web" }}
+  {{- with include "flowplane.trustedProxies" .root }}
+  - {name: FLOWPLANE_TRUSTED_PROXIES, value: {{ . | quote }}}
+  {{- end }}
   {{- end }}
   - {name: FLOWPLANE_CA_CERT_FILE, value: {{ $folder }}/authority.crt}
   - {name: FLOWPLANE_CA_KEY_FILE, value: {{ $folder }}/authority.key}
@@ -84,28 +107,30 @@ env:
             {{- $keys := list "secret-key" "master-keys" "credential-pepper" "email-url" }}
             {{- if $values.secrets.withMetricsToken }}{{ $keys = append $keys "metrics-token" }}{{ end }}
             {{- range $keys }}
-            - {key: {{ . }}, path: {{ . }}}
+            - {key: {{ get ($values.secrets.secretKeys | default dict) (camelcase . | untitle) | default . | quote }}, path: {{ . }}}
             {{- end }}
       - secret:
           name: {{ get $values.database (printf "%sSecret" .role) | quote }}
           items:
-            - {key: url, path: database-url}
+            - {key: {{ get ($values.database.secretKeys | default dict) .role | default "url" | quote }}, path: database-url}
       - secret:
           name: {{ $values.broker.existingSecret | quote }}
           items:
-            - {key: url, path: broker-url}
-      {{- if $isEngineer }}
+            - {key: {{ ($values.broker.secretKeys).url | default "url" | quote }}, path: broker-url}
+      {{- if or $isEngineer (eq .component "web") }}
       - secret:
           name: {{ $values.authority.existingSecret | quote }}
           items:
-            - {key: tls.crt, path: authority.crt}
-            - {key: tls.key, path: authority.key}
+            - {key: {{ ($values.authority.secretKeys).certificate | default "tls.crt" | quote }}, path: authority.crt}
+      {{- end }}
+      {{- if $isEngineer }}
+            - {key: {{ ($values.authority.secretKeys).key | default "tls.key" | quote }}, path: authority.key}
       {{- if $values.backupStore.enabled }}
       - secret:
           name: {{ $values.backupStore.existingSecret | quote }}
           items:
-            - {key: access-key, path: store-access-key}
-            - {key: secret-key, path: store-secret-key}
+            - {key: {{ ($values.backupStore.secretKeys).accessKey | default "access-key" | quote }}, path: store-access-key}
+            - {key: {{ ($values.backupStore.secretKeys).secretKey | default "secret-key" | quote }}, path: store-secret-key}
       {{- end }}
       {{- end }}
       {{- if or $isEngineer (eq .component "watch") }}
@@ -132,6 +157,7 @@ volumes:
       secretName: {{ .root.Values.region.kubeconfigSecret | quote }}
       defaultMode: 0440
   {{- end }}
+  {{- include "shared.extraVolumes" .root | indent 2 }}
 {{- end }}
 
 {{- define "flowplane.mounts" -}}
@@ -144,6 +170,7 @@ volumeMounts:
   {{- if and .root.Values.region.kubeconfigSecret (ne .component "web") }}
   - {name: kubeconfigs, mountPath: /etc/kubeconfigs, readOnly: true}
   {{- end }}
+  {{- include "shared.extraVolumeMounts" .root | indent 2 }}
 {{- end }}
 
 {{/*

@@ -21,9 +21,25 @@
 {{- end -}}
 {{- end -}}
 {{- end -}}
-{{- if and .Values.ingress.enabled (not (and .Values.ingress.className .Values.ingress.tlsSecret)) -}}
-{{- fail "ingress: give className and tlsSecret. Passwords and tokens must not travel in clear." -}}
+{{- if and .Values.ingress.enabled (not (and .Values.ingress.className (or .Values.ingress.tlsSecret .Values.ingress.externalTls))) -}}
+{{- fail "ingress: give className and tlsSecret. Passwords and tokens must not travel in clear. If a load balancer holds the certificate, set ingress.externalTls instead of tlsSecret." -}}
 {{- end -}}
+{{- if and (.Values.httpRoute).enabled (not .Values.httpRoute.parentRefs) -}}
+{{- fail "httpRoute.parentRefs: is needed: the Gateway and its HTTPS listener." -}}
+{{- end -}}
+{{- if ((.Values.monitoring).serviceMonitor).enabled -}}
+{{- if not .Values.secrets.withMetricsToken -}}
+{{- fail "monitoring.serviceMonitor: needs secrets.withMetricsToken, or /metrics refuses Prometheus." -}}
+{{- end -}}
+{{- if and .Values.networkPolicy.enabled (not .Values.networkPolicy.metricsFrom) -}}
+{{- fail "networkPolicy.metricsFrom: is needed, or Prometheus cannot reach web." -}}
+{{- end -}}
+{{- end -}}
+{{- range $name, $process := pick .Values "web" "worker" "clock" "watch" "migration" -}}
+{{- $request := include "shared.millis" ((($process.resources).requests).cpu | default (print $process.cpuMillis "m")) -}}
+{{- include "shared.validateCpuLimit" (dict "at" (print $name ".") "limit" (($process.resources).limits).cpu "request" $request) -}}
+{{- end -}}
+{{- include "shared.validateExtras" (dict "values" .Values "at" "" "volumes" (list "settings" "settings-owner" "settings-system" "tmp" "run" "kubeconfigs")) -}}
 {{- if .Values.networkPolicy.enabled -}}
 {{- $policy := .Values.networkPolicy -}}
 {{- if and (not $policy.database.peers) (not .Values.trial.postgres.enabled) -}}
@@ -42,4 +58,5 @@
 {{- fail "networkPolicy.backupStore.peers: is needed, or backups cannot be looked after." -}}
 {{- end -}}
 {{- end -}}
+{{- include "flowplane.validateRegion" . -}}
 {{- end }}

@@ -1,23 +1,18 @@
 {{- if .Values.ingress.enabled }}
-{{- $hosts := list -}}
-{{- range list .Values.addresses.public .Values.addresses.api -}}
-{{- $hosts = append $hosts (urlParse . | dig "host" "" | splitList ":" | first) -}}
-{{- end -}}
+{{- $hosts := include "flowplane.publicHosts" . | fromJsonArray -}}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
-  {{- include "flowplane.metadata" (dict "root" . "component" "web") | nindent 2 }}
-  {{- with .Values.ingress.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- include "flowplane.metadata" (dict "root" . "component" "web" "annotations" .Values.ingress.annotations) | nindent 2 }}
 spec:
   ingressClassName: {{ .Values.ingress.className | quote }}
+  {{- with .Values.ingress.tlsSecret }}
   tls:
-    - hosts: {{ $hosts | uniq | toJson }}
-      secretName: {{ .Values.ingress.tlsSecret | quote }}
+    - hosts: {{ toJson $hosts }}
+      secretName: {{ . | quote }}
+  {{- end }}
   rules:
-    {{- range $hosts | uniq }}
+    {{- range $hosts }}
     - host: {{ . | quote }}
       http:
         paths:

@@ -2,7 +2,7 @@
 A plain Job beside the Deployments, whose new pods wait for what it does: see README.md for why it is no Helm hook. Its
 name holds its content, because a Job cannot be changed and another release of ours needs another one.
 */ -}}
-{{- $this := dict "root" . "component" "migration" "account" "migration" "user" 1001 -}}
+{{- $this := dict "root" . "component" "migration" "account" "migration" "annotations" .Values.migration.annotations -}}
 {{- $region := .Values.region -}}
 {{- $bootstrap := list "python" "manage.py" "bootstrap" "--kubernetes-region" $region.slug "--region-name" ($region.name | default $region.slug) "--region-domain" $region.domain -}}
 {{- define "flowplane.migrationPod" -}}
@@ -20,6 +20,7 @@ initContainers:
     volumeMounts:
       - {name: settings-owner, mountPath: /etc/flowplane, readOnly: true}
       - {name: tmp, mountPath: /tmp}
+      {{- include "shared.extraVolumeMounts" $ | indent 6 }}
     {{- include "flowplane.resources" $.Values.migration | nindent 4 }}
     {{- include "flowplane.containerSecurity" . | nindent 4 }}
 containers:
@@ -32,6 +33,7 @@ containers:
     volumeMounts:
       - {name: settings-system, mountPath: /etc/flowplane, readOnly: true}
       - {name: tmp, mountPath: /tmp}
+      {{- include "shared.extraVolumeMounts" $ | indent 6 }}
     {{- include "flowplane.resources" $.Values.migration | nindent 4 }}
     {{- include "flowplane.containerSecurity" . | nindent 4 }}
 volumes:
@@ -39,19 +41,19 @@ volumes:
   {{- include "flowplane.settingsVolume" (merge (dict "name" "settings-system" "role" "system") .) | nindent 2 }}
   - name: tmp
     emptyDir: {sizeLimit: 64Mi}
+  {{- include "shared.extraVolumes" $ | indent 2 }}
 {{- end -}}
 {{- $_ := set $this "bootstrap" $bootstrap -}}
 {{- $pod := include "flowplane.migrationPod" $this -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "flowplane.metadata" (merge (dict "name" (printf "migration-%s" (sha256sum $pod | trunc 10))) $this) | nindent 2 }}
+  {{- include "flowplane.metadata" (merge (dict "name" (printf "migration-%s" (print (include "flowplane.podMetadata" $this) $pod | sha256sum | trunc 10))) $this) | nindent 2 }}
 spec:
   # A migration gives up after 5 s when others hold a lock, and a trial's PostgreSQL has to come up first.
   backoffLimit: 10
   template:
     metadata:
-      labels:
-        {{- include "flowplane.selector" $this | nindent 8 }}
+      {{- include "flowplane.podMetadata" $this | nindent 6 }}
     spec:
       {{- $pod | nindent 6 }}

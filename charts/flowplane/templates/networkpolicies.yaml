@@ -21,12 +21,21 @@ spec:
     {{- include "flowplane.everybody" . | nindent 4 }}
   policyTypes: [Egress]
   egress:
-    - to:
-        {{- toYaml $policy.dns | nindent 8 }}
-      ports:
-        - {port: 53, protocol: UDP}
-        - {port: 53, protocol: TCP}
-{{- with $policy.webFrom }}
+    {{- include "shared.dnsRules" $policy | trim | nindent 4 }}
+{{- with $policy.extraEgress }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "flowplane.metadata" (dict "root" $root "component" "network" "name" "extra-egress") | nindent 2 }}
+spec:
+  podSelector:
+    {{- include "flowplane.everybody" $root | nindent 4 }}
+  policyTypes: [Egress]
+  egress:
+    {{- include "shared.extraEgress" . | nindent 4 }}
+{{- end }}
+{{- with concat ($policy.webFrom | default list) ($policy.metricsFrom | default list) }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -1,14 +1,15 @@
 {{- $root := . -}}
 {{- $concurrency := int .Values.worker.concurrency | toString -}}
-{{- $worker := list "python" "-m" "celery" "-A" "config.celery" "worker" "--pool" "threads" "--concurrency" $concurrency "--loglevel" "INFO" "--without-gossip" "--without-mingle" "--without-heartbeat" -}}
+{{- $worker := list "python" "-m" "celery" "--quiet" "-A" "config.celery" "worker" "--pool" "threads" "--concurrency" $concurrency "--loglevel" "INFO" "--without-gossip" "--without-mingle" "--without-heartbeat" -}}
 {{- $kinds := list
   (dict "component" "worker" "command" $worker "seconds" "60" "grace" 30)
   (dict "component" "clock" "command" (list "python" "manage.py" "clock") "seconds" "300" "grace" 30)
   (dict "component" "watch" "command" (list "python" "manage.py" "watch") "seconds" "60" "grace" 10)
 -}}
 {{- range $kinds }}
-{{- $this := merge . (dict "root" $root "role" "system" "account" .component "user" 1001 "image" (include "flowplane.image" $root) "token" (eq (include "flowplane.runsEngines" $root) "yes")) }}
+{{- $this := merge . (dict "root" $root "role" "system" "account" .component "image" (include "flowplane.image" $root) "token" (eq (include "flowplane.runsEngines" $root) "yes")) }}
 {{- $size := get $root.Values .component }}
+{{- $_ := set $this "annotations" $size.annotations }}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -31,11 +32,9 @@ spec:
       {{- include "flowplane.selector" $this | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "flowplane.selector" $this | nindent 8 }}
+      {{- include "flowplane.podMetadata" $this | nindent 6 }}
     spec:
       {{- include "flowplane.podCommon" $this | nindent 6 }}
-      {{- include "flowplane.spread" $this | nindent 6 }}
       # At SIGTERM it ends what it has begun. What it leaves is taken up by whoever is next, once a lease of 20 s is over.
       terminationGracePeriodSeconds: {{ .grace }}
       {{- include "flowplane.waitForMigrations" $this | nindent 6 }}

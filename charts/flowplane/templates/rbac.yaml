@@ -2,7 +2,7 @@
 {{- $root := . -}}
 {{- $name := include "flowplane.clusterWide" . -}}
 {{- $edge := dig "edge" "kind" "none" .Values.region.values -}}
-{{- $labels := include "flowplane.labels" (dict "root" . "component" "rights") -}}
+{{- $metadata := include "flowplane.labelsAndAnnotations" (dict "root" . "component" "rights") -}}
 # What worker and clock do for engines: what provisioning/backends/kubernetes asks for, verb by verb. A cluster's
 # namespace is made for it, so this is a role for all namespaces; the policy below confines what is written.
 # To apply is "patch", and "create" for what is not there yet; a rule that somebody added to is replaced, "update".
@@ -10,8 +10,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $name }}-engines
-  labels:
-    {{- $labels | nindent 4 }}
+  {{- $metadata | nindent 2 }}
 rules:
   - apiGroups: [""]
     resources: [namespaces, configmaps, secrets]
@@ -68,8 +67,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $name }}-watch
-  labels:
-    {{- $labels | nindent 4 }}
+  {{- $metadata | nindent 2 }}
 rules:
   - apiGroups: [""]
     resources: [namespaces, pods, persistentvolumeclaims, serviceaccounts, resourcequotas, limitranges, secrets, configmaps, services]
@@ -100,8 +98,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: {{ $name }}-{{ $role }}
-  labels:
-    {{- $labels | nindent 4 }}
+  {{- $metadata | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -120,8 +117,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: {{ $name }}-confined
-  labels:
-    {{- $labels | nindent 4 }}
+  {{- $metadata | nindent 2 }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -174,8 +170,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: {{ $name }}-confined
-  labels:
-    {{- $labels | nindent 4 }}
+  {{- $metadata | nindent 2 }}
 spec:
   policyName: {{ $name }}-confined
   validationActions: [Deny]

@@ -7,7 +7,7 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  {{- include "flowplane.metadata" (dict "root" $root "component" .) | nindent 2 }}
+  {{- include "flowplane.metadata" (dict "root" $root "component" . "annotations" ($root.Values.serviceAccount).annotations) | nindent 2 }}
 automountServiceAccountToken: false
 {{- end }}
 ---
@@ -18,4 +18,4 @@ metadata:
   {{- include "flowplane.metadata" (dict "root" . "component" "regions") | nindent 2 }}
 data:
   {{ .Values.region.slug }}.yaml: |
-    {{- .Values.region.values | toYaml | nindent 4 }}
+    {{- include "flowplane.regionValues" . | nindent 4 }}

@@ -39,8 +39,7 @@ spec:
       {{- include "flowplane.selector" $this | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "flowplane.selector" $this | nindent 8 }}
+      {{- include "flowplane.podMetadata" $this | nindent 6 }}
     spec:
       {{- include "flowplane.podCommon" $this | nindent 6 }}
       terminationGracePeriodSeconds: 60
@@ -51,11 +50,11 @@ spec:
           command: [cp, /srv/flowplane/config/sql/roles.sql, /roles/roles.sql]
           volumeMounts:
             - {name: roles, mountPath: /roles}
-          {{- include "flowplane.resources" (dict "memoryMiB" 32) | nindent 10 }}
+          {{- include "flowplane.resources" (dict "memoryMiB" 32 "resources" .Values.trial.postgres.resources) | nindent 10 }}
           {{- include "flowplane.containerSecurity" $this | nindent 10 }}
       containers:
         - name: postgres
-          image: {{ .Values.trial.postgres.image | quote }}
+          image: {{ include "shared.image" (dict "root" . "image" .Values.trial.postgres.image) | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [bash, /scripts/postgres.sh]
           ports:
@@ -106,7 +105,7 @@ spec:
               - secret:
                   name: {{ get $root.Values.database (printf "%sSecret" $role) | quote }}
                   items:
-                    - {key: url, path: {{ $role }}}
+                    - {key: {{ get ($root.Values.database.secretKeys | default dict) $role | default "url" | quote }}, path: {{ $role }}}
               {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
@@ -119,7 +118,7 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests:
-            storage: {{ include "flowplane.mebibytes" .Values.trial.postgres.storageMiB | quote }}
+            storage: {{ include "shared.mebibytes" .Values.trial.postgres.storageMiB | quote }}
 {{- end }}
 {{- if .Values.trial.redis.enabled }}
 {{- $this := dict "root" . "component" "trial-redis" "account" "trial" "user" 999 }}
@@ -147,14 +146,13 @@ spec:
       {{- include "flowplane.selector" $this | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "flowplane.selector" $this | nindent 8 }}
+      {{- include "flowplane.podMetadata" $this | nindent 6 }}
     spec:
       {{- include "flowplane.podCommon" $this | nindent 6 }}
       terminationGracePeriodSeconds: 10
       containers:
         - name: redis
-          image: {{ .Values.trial.redis.image | quote }}
+          image: {{ include "shared.image" (dict "root" . "image" .Values.trial.redis.image) | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [bash, /scripts/redis.sh]
           ports:
@@ -180,7 +178,7 @@ spec:
             secretName: {{ .Values.broker.existingSecret | quote }}
             defaultMode: 0440
             items:
-              - {key: url, path: url}
+              - {key: {{ (.Values.broker.secretKeys).url | default "url" | quote }}, path: url}
         - name: tmp
           emptyDir: {sizeLimit: 16Mi}
 {{- end }}

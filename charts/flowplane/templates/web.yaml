@@ -1,6 +1,8 @@
 {{- include "flowplane.validate" . -}}
-{{- $image := .Values.web.image | default (include "flowplane.image" .) -}}
-{{- $this := dict "root" . "component" "web" "role" "app" "account" "web" "user" 1001 "image" $image -}}
+{{- $image := include "shared.image" (dict "root" . "image" (.Values.web.image | default (include "flowplane.image" .))) -}}
+{{- $service := .Values.service | default dict -}}
+{{- $hasIPv6 := or (has "IPv6" ($service.ipFamilies | default list)) (hasSuffix "DualStack" ($service.ipFamilyPolicy | default "")) -}}
+{{- $this := dict "root" . "component" "web" "role" "app" "account" "web" "image" $image "annotations" .Values.web.annotations -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -16,11 +18,9 @@ spec:
       {{- include "flowplane.selector" $this | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "flowplane.selector" $this | nindent 8 }}
+      {{- include "flowplane.podMetadata" $this | nindent 6 }}
     spec:
       {{- include "flowplane.podCommon" $this | nindent 6 }}
-      {{- include "flowplane.spread" $this | nindent 6 }}
       # 5 s until nobody sends new requests, 20 s for those that have begun, and some air.
       terminationGracePeriodSeconds: 30
       {{- include "flowplane.waitForMigrations" $this | nindent 6 }}
@@ -29,8 +29,22 @@ spec:
           image: {{ $image | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           workingDir: /srv/flowplane
-          # No worker process of hypercorn's own: one process with a pool of threads, at half the memory.
-          command: [python, -m, hypercorn, --workers, "0", --graceful-timeout, "20", --bind, "0.0.0.0:8000", "config.wsgi:application"]
+          command:
+            {{- if .Values.web.image }}
+            # This image may be of a release that serves by WSGI.
+            - /bin/sh
+            - -c
+            - |
+              if [ -e config/hypercorn.py ]; then
+                export FLOWPLANE_TRUSTED_PROXIES="$TRUSTED_PROXIES"
+                exec python -m hypercorn --config python:config.hypercorn "$@" config.asgi:application
+              fi
+              exec python -m hypercorn --workers 0 "$@" config.wsgi:application
+            - web
+            {{- else }}
+            {{- list "python" "-m" "hypercorn" "--config" "python:config.hypercorn" "config.asgi:application" | toYaml | nindent 12 }}
+            {{- end }}
+            {{- list "--graceful-timeout" "20" "--bind" (ternary "[::]:8000" "0.0.0.0:8000" $hasIPv6) | toYaml | nindent 12 }}
           {{- include "flowplane.environment" $this | nindent 10 }}
           ports:
             - {name: http, containerPort: 8000, protocol: TCP}
@@ -67,8 +81,9 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "flowplane.metadata" $this | nindent 2 }}
+  {{- include "flowplane.metadata" (dict "root" . "component" "web" "annotations" $service.annotations) | nindent 2 }}
 spec:
+  {{- include "shared.fields" (omit $service "annotations") | indent 2 }}
   selector:
     {{- include "flowplane.selector" $this | nindent 4 }}
   ports:

@@ -32,7 +32,8 @@ TIMEOUT = urllib3.Timeout(connect=2.0, read=8.0)
 # Objects in a page of a list; what is without its content is a kilobyte or two.
 PAGE = 500
 METADATA_PAGE = 2000
-# The server sends a bookmark about every minute; a watch without a sign of life for longer is a dead one.
+# A server need not send bookmarks, but it ends a watch on time. A watch without either sign of life is dead.
+WATCH_SECONDS = 60
 SILENCE_SECONDS = 75.0
 # What the server answers when it does not reach a pod, or there is none.
 UNREACHED = frozenset({404, 500, 502, 503, 504})
@@ -173,14 +174,14 @@ class Api:
 
         Raises:
             Expired: the version is too old; list again.
-            RegionUnreachable: no answer, or a silence longer than bookmarks allow.
+            RegionUnreachable: no answer, or a silence longer than a watch lasts.
         """
         query = {
             "watch": "true",
             "allowWatchBookmarks": "true",
             "labelSelector": selector,
             "resourceVersion": resource_version,
-            "timeoutSeconds": "600",
+            "timeoutSeconds": str(WATCH_SECONDS),
         }
         accept = METADATA_ONLY.format(list="")
         request = Request("GET", kind.path(), f"watch of {kind.plural}", query, accept=accept)

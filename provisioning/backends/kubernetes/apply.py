@@ -13,7 +13,7 @@ from provisioning.backends.kubernetes import system
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Identity
 from provisioning.backends.kubernetes.drift import Key, differs, key_of, where_it_differs
-from provisioning.backends.kubernetes.errors import Changed, Missing
+from provisioning.backends.kubernetes.errors import Changed, Missing, explaining_unserved
 from provisioning.backends.kubernetes.fence import ATTEMPTS, Ground, require_held
 from provisioning.backends.kubernetes.holdings import Holdings
 from provisioning.backends.kubernetes.kinds import (
@@ -91,7 +91,8 @@ def _make(api: Api, ground: Ground, wished: Object) -> None:
     Raises:
         Changed: somebody changed it meanwhile.
     """
-    made = api.apply(kind_of(wished), ground.namespace, wished)
+    with explaining_unserved(kind_of(wished)):
+        made = api.apply(kind_of(wished), ground.namespace, wished)
     content = {name: part for name, part in wished.items() if name not in {"apiVersion", "kind", "metadata"}}
     if "spec" in content:
         # A StatefulSet never lets its claims be changed.

@@ -12,7 +12,7 @@ from provisioning.backends.base import Find
 from provisioning.backends.engine.node import Node, explain_failed_restore
 from provisioning.backends.engine.store import Store
 from provisioning.backends.engine.tls import Authority, load_authority
-from provisioning.backends.kubernetes import apply, fence, system
+from provisioning.backends.kubernetes import apply, copies, fence, system
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.budget import Gate
 from provisioning.backends.kubernetes.card import card_of
@@ -28,6 +28,8 @@ from provisioning.backends.kubernetes.inventory import list_belongings, take_inv
 from provisioning.backends.kubernetes.kinds import NAMESPACE, POD, STATEFUL_SET, Object, kinds_in, unused_kinds_in
 from provisioning.backends.kubernetes.look import Lookout
 from provisioning.backends.kubernetes.names import CARD, ENGINE, ENGINE_POD, FORMER_STOPPED, REMOVING, namespace_of
+from provisioning.backends.kubernetes.namespaces import extra_metadata
+from provisioning.backends.kubernetes.preflight import check_region
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.watch import ALWAYS, Watch
 from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster
@@ -58,13 +60,14 @@ class KubernetesBackend:
         """
         return self._lookout.observe(desired)
 
-    def require_image(self) -> None:
-        """Raise `ReleaseUnavailable` unless the region has a name for the engine's image."""
+    def check_configuration(self) -> list[str]:
+        """Return warnings about the region's values; raise `Permanent` if no engine could start with them."""
         self._settings.require_image()
+        return list(check_region(self._api, self._charts, self._settings))
 
     def prepare(self, release: DesiredRelease) -> None:
-        """See `ClusterBackend`. The kubelet fetches the image when a pod needs it. Raises as `require_image`."""
-        self.require_image()
+        """See `ClusterBackend`. The kubelet fetches the image when a pod needs it; the region must name one."""
+        self._settings.require_image()
 
     def check_move(self, desired: DesiredCluster) -> None:
         """See `ClusterBackend`. Makes no request.
@@ -72,7 +75,7 @@ class KubernetesBackend:
         Raises:
             Permanent: the region has no image, or the size or the region's values are refused.
         """
-        self.require_image()
+        self._settings.require_image()
         if desired.size.brokers > 1 or desired.size.partitions > 1:
             _refuse_several()
         self._charts.kinds(Wish(desired))
@@ -97,6 +100,11 @@ class KubernetesBackend:
             self._lay_down(desired, ground, Holdings(), starts=1)
             return
         held = read_holdings(self._api, desired.cluster_id)
+        if is_repair and held.replicas and held.wish(desired).requires_data and not held.template.requires_data:
+            # Every cluster gets here once, when it first serves. Any other drift is left to the next comparison.
+            workload = self._charts.render_workload(held.wish(desired))
+            apply.lay_down(self._api, ground, apply.finish([workload], held, starts=held.starts))
+            return
         is_start = not is_repair and not held.replicas
         finished = self._lay_down(desired, ground, held, starts=max(held.starts + is_start, 1))
         if is_repair or (held.stateful_set is None and FORMER_STOPPED in ground.annotations):
@@ -239,7 +247,9 @@ class KubernetesBackend:
         """Apply all objects of a running cluster, and return them."""
         identity = apply.provide_identity(self._api, ground, desired, self._authority)
         rendered = self._charts.render(held.wish(desired), identity)
-        finished = apply.finish(rendered, held, starts=starts)
+        copied = copies.read_copies(self._api, self._settings, desired.cluster_id, rendered)
+        copies.delete_retyped(self._api, desired.cluster_id, copied)
+        finished = (*copied, *apply.finish(rendered, held, starts=starts))
         apply.lay_down(self._api, ground, finished)
         return finished
 
@@ -255,10 +265,12 @@ class KubernetesBackend:
         return ground
 
     def _enter_or_found(self, desired: DesiredCluster, epoch: int) -> Ground:
-        ground = fence.enter(self._api, desired.cluster_id, epoch, _wished(desired))
+        extra = extra_metadata(self._settings.values, desired.cluster_id)
+        notes = {**extra["annotations"], **_wished(desired)}
+        ground = fence.enter(self._api, desired.cluster_id, epoch, notes, extra_labels=extra["labels"])
         if ground is None:
             try:
-                ground = fence.found(self._api, desired, epoch)
+                ground = fence.found(self._api, desired, epoch, extra)
             except Changed:
                 ground = self._enter(desired, epoch)
         if ground.is_going:

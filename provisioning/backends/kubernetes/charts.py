@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 import subprocess
 from collections import OrderedDict
 from collections.abc import Mapping, Sequence
@@ -33,6 +34,7 @@ from provisioning.backends.kubernetes.kinds import (
     in_order,
 )
 from provisioning.backends.kubernetes.names import MANAGER, namespace_of
+from provisioning.backends.kubernetes.refusals import explain_helm_error, refuse_reserved_values
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.spec import DesiredCluster
 
@@ -95,6 +97,11 @@ class Charts:
         """
         stamps = self._stamps(wish.desired, identity)
         return tuple(_stamp(found, stamps) for found in self._rendered(wish))
+
+    def render_workload(self, wish: Wish) -> Object:
+        """Return the StatefulSet alone, which holds no certificate or key."""
+        rendered = self.render(wish, Identity(KeyPair(b"", b""), ""))
+        return next(one for one in rendered if one["kind"] == STATEFUL_SET.name)
 
     def kinds(self, wish: Wish) -> tuple[Object, ...]:
         """Return the same objects without an identity: good for telling which there are."""
@@ -169,11 +176,12 @@ class Charts:
         return rendered
 
     def _run_helm(self, values: str) -> Sequence[Object]:
+        refuse_reserved_values(self._settings)
         namespace = namespace_of(UUID(CLUSTER_ID))
         command = [self._settings.helm, "template", CLUSTER_ID, str(self._settings.chart)]
         try:
             ran = subprocess.run(
-                [*command, "--namespace", namespace, "--values", "-"],
+                [*command, "--namespace", namespace, *_kube_version_option(self._settings.chart), "--values", "-"],
                 input=values,
                 capture_output=True,
                 text=True,
@@ -181,10 +189,7 @@ class Charts:
                 check=True,
             )
         except subprocess.CalledProcessError as error:
-            raise Permanent(
-                "The chart does not take this region's values. Correct its file in FLOWPLANE_REGION_VALUES_DIR.",
-                internal=str(error.stderr)[:1000],
-            ) from error
+            raise explain_helm_error(str(error.stderr)[:1000], self._settings.values) from error
         except (OSError, subprocess.TimeoutExpired) as error:
             raise Permanent(
                 "Helm cannot be run, so no object can be made. Check what FLOWPLANE_HELM names.", internal=repr(error)
@@ -197,6 +202,12 @@ class Charts:
                 internal=f"missing: {', '.join(sorted(missing))}",
             )
         return rendered
+
+
+def _kube_version_option(chart: Path) -> tuple[str, ...]:
+    """Name the oldest Kubernetes that the chart supports. Otherwise Helm assumes a built-in version, often 1.20."""
+    oldest = re.search(r"^kubeVersion:.*?>= *v?([0-9.]+)", (chart / "Chart.yaml").read_text(), re.MULTILINE)
+    return ("--kube-version", oldest[1]) if oldest else ()
 
 
 def _merged(base: Mapping[str, Any], over: Mapping[str, Any]) -> dict[str, Any]:

@@ -3,13 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
+
+from kubernetes.utils import parse_quantity
 
 from provisioning.backends.kubernetes.kinds import RULES, Object, name_in
 
 Key = tuple[str, str]
 # One value each, whatever they are in: another label beside ours chooses other pods.
 _WHOLE = frozenset({"selector"})
+# A region's values may spell out what the API server drops (an empty default), or rewrites (1024Mi as 1Gi).
+_DROPPED_IF_EMPTY = frozenset(
+    {"value", "readOnly", "subPath", "subPathExpr", "medium", "prefix", "key", "operator", "effect"}
+)
+_QUANTITIES = frozenset({"sizeLimit", "divisor"})
 
 
 def key_of(found: Object, kind: str = "") -> Key:
@@ -52,13 +60,22 @@ def differs(wished: Any, found: Any, path: str = "") -> str:
 
 def _differing_field(wished: Mapping[str, Any], found: Mapping[str, Any], path: str) -> str:
     for name, value in wished.items():
-        if value in (None, {}, []) and not found.get(name):
+        if _means_the_same(name, value, found.get(name)):
             continue
         if name not in found or (name in _WHOLE and _pruned(value) != _pruned(found[name])):
             return f"{path}.{name}"
         if where := differs(value, found[name], f"{path}.{name}"):
             return where
     return ""
+
+
+def _means_the_same(name: str, wished: Any, found: Any) -> bool:
+    if not found:
+        return wished in (None, {}, []) or (name in _DROPPED_IF_EMPTY and not wished)
+    if name in _QUANTITIES and wished:
+        with suppress(ValueError):
+            return bool(parse_quantity(wished) == parse_quantity(found))  # type: ignore[no-untyped-call]
+    return False
 
 
 def _differing_item(wished: Sequence[Any], found: Sequence[Any], path: str) -> str:
@@ -73,7 +90,11 @@ def _differing_item(wished: Sequence[Any], found: Sequence[Any], path: str) -> s
 def _pruned(part: Any) -> Any:
     """Return a part without what says nothing: fields that are null, and empty lists. An empty choice says: all."""
     if isinstance(part, Mapping):
-        return {name: _pruned(value) for name, value in part.items() if value not in (None, [], ())}
+        return {
+            name: _pruned(value)
+            for name, value in part.items()
+            if value not in (None, [], ()) and (name, value) != ("matchLabels", {})
+        }
     if isinstance(part, Sequence) and not isinstance(part, str):
         return [_pruned(one) for one in part]
     return part

@@ -3,14 +3,23 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any
 
 from common.errors import ControlPlaneError, Permanent, Temporary
+from provisioning.backends.kubernetes.kinds import SERVICE_MONITOR, TLS_ROUTE, Kind
 from provisioning.errors import NoCapacity, RegionUnreachable
 
 UNAUTHORIZED, FORBIDDEN, NOT_FOUND, CONFLICT, GONE, INVALID, TOO_MANY = 401, 403, 404, 409, 410, 422, 429
 DEFAULT_PAUSE_SECONDS = 1.0
+# Kinds that other projects define, and what to do where a region lacks them.
+_UNSERVED = {
+    TLS_ROUTE.name: "Install the Gateway API, or set edge.tlsRoute.apiVersion in the region's values: v1 needs "
+    "Gateway API 1.5, and earlier ones have v1alpha2.",
+    SERVICE_MONITOR.name: "Install the Prometheus operator, or switch off monitoring.serviceMonitor in the region's "
+    "values.",
+}
 
 
 class Missing(Temporary):
@@ -58,6 +67,18 @@ def refusal(status: int, body: bytes, headers: Mapping[str, str], what: str) -> 
         return Temporary("The region's API server has trouble.", internal=internal)
     unfit = Invalid if status == INVALID else Permanent
     return unfit(f"The region refuses the {what}. Check the chart's values for this region.", internal=internal)
+
+
+@contextmanager
+def explaining_unserved(kind: Kind) -> Iterator[None]:
+    """Raise `Permanent` where a list or an apply finds that the region lacks this kind: no retry would help."""
+    try:
+        yield
+    except Missing as error:
+        if kind.name not in _UNSERVED or 'namespaces "' in error.internal:
+            raise
+        message = f"The region does not serve {kind.name} in {kind.group_version}. {_UNSERVED[kind.name]}"
+        raise Permanent(message, internal=error.internal) from error
 
 
 def pause_in(headers: Mapping[str, str]) -> float:

@@ -86,6 +86,7 @@ def enter(
     epoch: int,
     notes: Mapping[str, str | None] | None = None,
     *,
+    extra_labels: Mapping[str, str] | None = None,
     may_be_former: bool = False,
 ) -> Ground | None:
     """Raise the cluster's epoch, note something with it and label it as it was; None when there is no namespace.
@@ -105,15 +106,15 @@ def enter(
         require_ours(found, cluster_id, may_be_former=may_be_former)
         _require_newest(cluster_id, epoch, int(notes_in(found).get(EPOCH, 0)))
         try:
-            return _raise(api, cluster_id, found, {EPOCH: str(epoch), **(notes or {})})
+            return _raise(api, cluster_id, found, {EPOCH: str(epoch), **(notes or {})}, extra_labels or {})
         except Changed:
             continue
     raise Temporary("The cluster's namespace is being changed all the time.", internal=name)
 
 
-def found(api: Api, desired: DesiredCluster, epoch: int) -> Ground:
+def found(api: Api, desired: DesiredCluster, epoch: int, extra: Object) -> Ground:
     """Make a cluster's namespace. Two requests. Raises as `enter`, and `Changed` when it is there by now."""
-    made = api.create(NAMESPACE, "", namespace_for(desired, epoch))
+    made = api.create(NAMESPACE, "", namespace_for(desired, epoch, extra))
     ground = _ground(desired.cluster_id, made, is_new=True)
     try:
         require_not_deleted(api, desired.cluster_id, epoch)
@@ -128,21 +129,24 @@ def labels_for(cluster_id: UUID) -> Mapping[str, str]:
     return {**labels_of(cluster_id, "namespace"), **POD_SECURITY}
 
 
-def lacks(cluster_id: UUID, namespace: Object) -> Mapping[str, str]:
+def lacks(cluster_id: UUID, namespace: Object, extra_labels: Mapping[str, str]) -> Mapping[str, str]:
     """Return the labels that somebody took from the namespace, or changed."""
     there = labels(namespace)
-    return {name: value for name, value in labels_for(cluster_id).items() if there.get(name) != value}
+    return {
+        name: value for name, value in {**extra_labels, **labels_for(cluster_id)}.items() if there.get(name) != value
+    }
 
 
-def namespace_for(desired: DesiredCluster, epoch: int) -> Object:
-    """Return a cluster's namespace as it is made."""
+def namespace_for(desired: DesiredCluster, epoch: int, extra: Object | None = None) -> Object:
+    """Return a cluster's namespace as it is made, with the labels and annotations of `extra`."""
+    extra = extra or {}
     return {
         "apiVersion": "v1",
         "kind": "Namespace",
         "metadata": {
             "name": namespace_of(desired.cluster_id),
-            "labels": labels_for(desired.cluster_id),
-            "annotations": {CARD: card_of(desired), EPOCH: str(epoch)},
+            "labels": {**extra.get("labels", {}), **labels_for(desired.cluster_id)},
+            "annotations": {**extra.get("annotations", {}), CARD: card_of(desired), EPOCH: str(epoch)},
         },
     }
 
@@ -224,8 +228,10 @@ def _forget_some(api: Api, written: Object, latest: UUID) -> None:
             api.merge(CONFIG_MAP, SYSTEM, FENCES, {"metadata": expected, "data": dict.fromkeys(surplus)})
 
 
-def _raise(api: Api, cluster_id: UUID, namespace: Object, notes: Mapping[str, str | None]) -> Ground:
-    held, lacking = notes_in(namespace), lacks(cluster_id, namespace)
+def _raise(
+    api: Api, cluster_id: UUID, namespace: Object, notes: Mapping[str, str | None], extra_labels: Mapping[str, str]
+) -> Ground:
+    held, lacking = notes_in(namespace), lacks(cluster_id, namespace, extra_labels)
     is_as_wished = not lacking and all(held.get(name) == value for name, value in notes.items())
     if meta(namespace).get("deletionTimestamp") or is_as_wished:
         return _ground(cluster_id, namespace)

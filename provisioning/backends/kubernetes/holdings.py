@@ -67,15 +67,16 @@ class Holdings:
 
     def wish(self, desired: DesiredCluster) -> Wish:
         """Return what the objects of this cluster are rendered from while it runs."""
-        return Wish(desired, retained_mib=self.retained_mib, requires_data=self._has_served(desired.data))
+        requires_data = desired.requires_data or self._has_served(desired.data)
+        return Wish(desired, retained_mib=self.retained_mib, requires_data=requires_data)
 
     def _has_served(self, data: DesiredData) -> bool:
-        """Whether a node has worked on this restored data. A pod on a new volume must not restore that backup again.
+        """Whether a node has worked on this data. A pod on a new volume must not begin empty, or restore again.
 
         The first ready pod makes the template read as drift, and from its repair on the template remembers.
         """
         is_serving = self.pod is not None and self.pod.is_ready and self.pod.has_data(data)
-        return data.epoch > 0 and (is_serving or (self.template.requires_data and self.template.has_data(data)))
+        return is_serving or (self.template.requires_data and self.template.has_data(data))
 
     @property
     def _spec(self) -> Object:

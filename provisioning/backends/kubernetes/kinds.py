@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote
 
+from provisioning.backends.kubernetes.values import value_at
+
 # An object as the API server writes it: JSON, never decoded into classes (performance.md: 19 times the time).
 Object = Mapping[str, Any]
 
@@ -80,15 +82,12 @@ def unused_kinds_in(values: Mapping[str, Any]) -> tuple[Kind, ...]:
 
 
 def _optional_in(values: Mapping[str, Any]) -> Mapping[Kind, bool]:
-    edge = values.get("edge") or {}
-    route = edge.get("tlsRoute") or {}
-    monitor = (values.get("monitoring") or {}).get("serviceMonitor") or {}
+    edge = value_at(values, "edge.kind")
+    route_version = str(value_at(values, "edge.tlsRoute.apiVersion") or TLS_ROUTE.group_version)
     return {
-        INGRESS: edge.get("kind") == "ingress",
-        Kind(TLS_ROUTE.name, TLS_ROUTE.plural, str(route.get("apiVersion") or TLS_ROUTE.group_version)): (
-            edge.get("kind") == "tlsRoute"
-        ),
-        SERVICE_MONITOR: bool(monitor.get("enabled")),
+        INGRESS: edge == "ingress",
+        Kind(TLS_ROUTE.name, TLS_ROUTE.plural, route_version): edge == "tlsRoute",
+        SERVICE_MONITOR: bool(value_at(values, "monitoring.serviceMonitor.enabled")),
     }
 
 

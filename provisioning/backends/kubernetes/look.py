@@ -14,11 +14,12 @@ from uuid import UUID
 
 from provisioning.backends.engine.node import Node, NodeStatus
 from provisioning.backends.engine.tls import Authority, is_good
-from provisioning.backends.kubernetes import apply, fence, system
+from provisioning.backends.kubernetes import apply, copies, fence, system
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Charts, Identity
 from provisioning.backends.kubernetes.door import ProxyDoor
 from provisioning.backends.kubernetes.drift import Key, first_difference, key_of
+from provisioning.backends.kubernetes.errors import explaining_unserved
 from provisioning.backends.kubernetes.holdings import read_holdings
 from provisioning.backends.kubernetes.kinds import (
     CONFIG_MAP,
@@ -44,6 +45,7 @@ from provisioning.backends.kubernetes.names import (
     namespace_of,
     selector_of,
 )
+from provisioning.backends.kubernetes.namespaces import extra_metadata
 from provisioning.backends.kubernetes.observe import SERVICE_EDGES, Observation, Scene
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
@@ -120,13 +122,15 @@ class Lookout:
     def _drift(self, desired: DesiredCluster, scene: Scene, namespace: str) -> str:
         """Return which object is not as it would be rendered now, "" when all are."""
         assert scene.namespace is not None
-        if fence.lacks(desired.cluster_id, scene.namespace):
-            return "the namespace's labels are not as they were"
         self.settings.require_image()
         held = scene.held
         wish = held.wish(desired)
         # Who the cluster is does not matter for which kinds of objects it has.
         kinds = {kind_of(one) for one in self.charts.kinds(wish)}
+        extra = extra_metadata(self.settings.values, desired.cluster_id)
+        is_annotated = extra["annotations"].items() <= notes_in(scene.namespace).items()
+        if fence.lacks(desired.cluster_id, scene.namespace, extra["labels"]) or not is_annotated:
+            return "the namespace lacks labels or annotations"
         found = {key: one for kind in kinds for key, one in self._owned(kind, namespace, desired).items()}
         secret, keys = found.get((SECRET.name, TLS)), found.get((CONFIG_MAP.name, TOKEN_KEYS))
         pair = apply.pair_in(secret)
@@ -137,11 +141,13 @@ class Lookout:
             return "the token keys are not those that were published"
         rendered = self.charts.render(wish, Identity(pair, document))
         finished = apply.finish(rendered, held, starts=held.starts)
-        return first_difference(map(apply.without_version, finished), found)
+        copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
+        return first_difference((*copied, *map(apply.without_version, finished)), found)
 
     def _owned(self, kind: Kind, namespace: str, desired: DesiredCluster) -> dict[Key, Object]:
         """Return the objects of a kind that are this cluster's and ours, not those that Kubernetes made of them."""
-        items = self.api.find(kind, namespace, selector=selector_of(desired.cluster_id)).items
+        with explaining_unserved(kind):
+            items = self.api.find(kind, namespace, selector=selector_of(desired.cluster_id)).items
         return {
             key_of(one, kind.name): one
             for one in items

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -11,10 +12,13 @@ import yaml
 
 from common.errors import Permanent
 from provisioning.backends.engine.store import BackupStore
+from provisioning.backends.kubernetes.names import SYSTEM
+from provisioning.backends.kubernetes.values import value_at
 from provisioning.errors import ReleaseUnavailable
 
 # The default of earlier releases of Flowplane, which installations may still name. It is not our engine.
 _FORMER_IMAGE = "camunda/zeebe"
+_OWN_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +68,7 @@ class KubernetesSettings:
 
     def explain_missing_image(self) -> str:
         """Return a sentence if the region has no name for the engine's image, else ""."""
-        image = str((self.values.get("image") or {}).get("repository", self.image) or "")
+        image = str(value_at(self.values, "image.repository", self.image) or "")
         if image and not f"/{image}".endswith(f"/{_FORMER_IMAGE}"):
             return ""
         former = f" {_FORMER_IMAGE} is the former engine's." if image else ""
@@ -81,7 +85,13 @@ class KubernetesSettings:
     @property
     def edge(self) -> str:
         """How clients outside reach engines: the chart's `edge.kind`."""
-        return str((self.values.get("edge") or {}).get("kind", "none"))
+        return str(value_at(self.values, "edge.kind", "none"))
+
+    @property
+    def source_namespaces(self) -> tuple[str, ...]:
+        """Where the Secrets and ConfigMaps that engines' pods name are copied from, in order."""
+        is_inside = self.kubeconfig is None and _OWN_NAMESPACE.exists()
+        return (_OWN_NAMESPACE.read_text().strip(), SYSTEM) if is_inside else (SYSTEM,)
 
 
 def read_values(path: Path | None) -> Mapping[str, Any]:
@@ -93,8 +103,9 @@ def read_values(path: Path | None) -> Mapping[str, Any]:
     if path is None or not path.exists():
         return {}
     try:
-        values = yaml.safe_load(path.read_text())
-    except (OSError, yaml.YAMLError) as error:
+        # Helm is given JSON, and reads what looks like a date as text.
+        values = json.loads(json.dumps(yaml.safe_load(path.read_text()), default=str))
+    except (OSError, TypeError, ValueError, yaml.YAMLError) as error:
         raise Permanent(_UNREADABLE, internal=repr(error)[:500]) from error
     if not isinstance(values, dict):
         raise Permanent(_UNREADABLE, internal=str(path))

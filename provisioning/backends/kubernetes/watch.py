@@ -1,6 +1,6 @@
 """The region's watch: one reflector for each kind of object, metadata only; what changes is told by its cluster's id.
 
-A watch is a hint and its silence is a fault: the server sends a bookmark every minute, so a reflector that hears
+A watch is a hint and its silence is a fault: the server ends each one after a minute, so a reflector that hears
 nothing for 75 s opens another one where it was; when the server has forgotten that place, it lists once and tells of
 what is new, other or gone. A reflector that ends for any other reason ends the generator, so that the process exits.
 """
@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from uuid import UUID
 
 from common.errors import Permanent, Temporary
-from provisioning.backends.kubernetes.api import SILENCE_SECONDS, Api
+from provisioning.backends.kubernetes.api import SILENCE_SECONDS, WATCH_SECONDS, Api
 from provisioning.backends.kubernetes.errors import Expired
 from provisioning.backends.kubernetes.kinds import CLAIM, NAMESPACE, POD, Kind, Object, meta, notes_in
 from provisioning.backends.kubernetes.names import CLUSTER, EPOCH, REMOVING, cluster_of
@@ -94,6 +94,7 @@ class Reflector:
         self._version, self.heard_at = listing.resource_version, time.monotonic()
 
     def _watch(self, is_over: threading.Event) -> None:
+        opened_at = time.monotonic()
         for event, one in self.api.watch(self.kind, CLUSTER, self._version):
             if is_over.is_set():
                 return
@@ -104,6 +105,9 @@ class Reflector:
             cluster_id = self._forget(one) if event == "DELETED" else self._note(one)
             if cluster_id is not None and (self.kind is NAMESPACE or cluster_id not in self.going):
                 self.told.put(cluster_id)
+        # A watch that ran its time had nothing more to tell. One that a proxy closed at once proves nothing.
+        if time.monotonic() - opened_at >= WATCH_SECONDS / 2:
+            self.heard_at = time.monotonic()
 
     def _note(self, one: Object) -> UUID | None:
         """Remember an object; whose it is, unless nothing about it is new."""
@@ -175,7 +179,7 @@ class Watch:
 
     @property
     def age_seconds(self) -> float:
-        """How long ago all of the region was heard; infinite when that is longer than bookmarks allow."""
+        """How long ago all of the region was heard; infinite when that is longer than a watch lasts."""
         oldest = max(self.ages_seconds.values())
         return oldest if oldest < SILENCE_SECONDS else math.inf
 

@@ -40,8 +40,30 @@ spec:
         matchLabels:
           kubernetes.io/metadata.name: kube-system
       podSelector:
+        matchExpressions:
+        - key: k8s-app
+          operator: In
+          values:
+          - kube-dns
+          - coredns
+          - node-local-dns
+    - namespaceSelector:
         matchLabels:
-          k8s-app: kube-dns
+          kubernetes.io/metadata.name: openshift-dns
+    ports:
+    - port: 53
+      protocol: UDP
+    - port: 53
+      protocol: TCP
+    - port: 5353
+      protocol: UDP
+    - port: 5353
+      protocol: TCP
+  - to:
+    - ipBlock:
+        cidr: 169.254.20.10/32
+    - ipBlock:
+        cidr: 169.254.169.254/32
     ports:
     - port: 53
       protocol: UDP
@@ -327,6 +349,7 @@ metadata:
     app.kubernetes.io/component: web
     app.kubernetes.io/managed-by: Helm
 spec:
+  type: ClusterIP
   selector:
     app.kubernetes.io/name: flowplane
     app.kubernetes.io/instance: north
@@ -365,27 +388,40 @@ spec:
         app.kubernetes.io/name: flowplane
         app.kubernetes.io/instance: north
         app.kubernetes.io/component: worker
+      annotations:
+        checksum/region-values: 44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a
     spec:
       serviceAccountName: worker
       automountServiceAccountToken: true
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1001
-        runAsGroup: 1001
         fsGroup: 1001
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1001
+        runAsNonRoot: true
+        runAsUser: 1001
         seccompProfile:
           type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/component: worker
+                  app.kubernetes.io/instance: north
+                  app.kubernetes.io/name: flowplane
+              topologyKey: topology.kubernetes.io/zone
+            weight: 100
       topologySpreadConstraints:
-      - maxSkew: 1
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/component: worker
+            app.kubernetes.io/instance: north
+            app.kubernetes.io/name: flowplane
+        maxSkew: 1
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
-        labelSelector:
-          matchLabels:
-            app.kubernetes.io/name: flowplane
-            app.kubernetes.io/instance: north
-            app.kubernetes.io/component: worker
       terminationGracePeriodSeconds: 30
       initContainers:
       - name: wait-for-migrations
@@ -464,10 +500,10 @@ spec:
         - name: run
           mountPath: /run/flowplane
         resources:
+          limits:
+            memory: 512Mi
           requests:
             cpu: 100m
-            memory: 512Mi
-          limits:
             memory: 512Mi
         securityContext:
           allowPrivilegeEscalation: false
@@ -485,6 +521,7 @@ spec:
         - python
         - -m
         - celery
+        - --quiet
         - -A
         - config.celery
         - worker
@@ -579,10 +616,10 @@ spec:
           timeoutSeconds: 10
           failureThreshold: 3
         resources:
+          limits:
+            memory: 512Mi
           requests:
             cpu: 100m
-            memory: 512Mi
-          limits:
             memory: 512Mi
         securityContext:
           allowPrivilegeEscalation: false
@@ -673,27 +710,40 @@ spec:
         app.kubernetes.io/name: flowplane
         app.kubernetes.io/instance: north
         app.kubernetes.io/component: clock
+      annotations:
+        checksum/region-values: 44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a
     spec:
       serviceAccountName: clock
       automountServiceAccountToken: true
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1001
-        runAsGroup: 1001
         fsGroup: 1001
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1001
+        runAsNonRoot: true
+        runAsUser: 1001
         seccompProfile:
           type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/component: clock
+                  app.kubernetes.io/instance: north
+                  app.kubernetes.io/name: flowplane
+              topologyKey: topology.kubernetes.io/zone
+            weight: 100
       topologySpreadConstraints:
-      - maxSkew: 1
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/component: clock
+            app.kubernetes.io/instance: north
+            app.kubernetes.io/name: flowplane
+        maxSkew: 1
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
-        labelSelector:
-          matchLabels:
-            app.kubernetes.io/name: flowplane
-            app.kubernetes.io/instance: north
-            app.kubernetes.io/component: clock
       terminationGracePeriodSeconds: 30
       initContainers:
       - name: wait-for-migrations
@@ -772,10 +822,10 @@ spec:
         - name: run
           mountPath: /run/flowplane
         resources:
+          limits:
+            memory: 384Mi
           requests:
             cpu: 50m
-            memory: 384Mi
-          limits:
             memory: 384Mi
         securityContext:
           allowPrivilegeEscalation: false
@@ -875,10 +925,10 @@ spec:
           timeoutSeconds: 10
           failureThreshold: 3
         resources:
+          limits:
+            memory: 384Mi
           requests:
             cpu: 50m
-            memory: 384Mi
-          limits:
             memory: 384Mi
         securityContext:
           allowPrivilegeEscalation: false
@@ -966,27 +1016,40 @@ spec:
         app.kubernetes.io/name: flowplane
         app.kubernetes.io/instance: north
         app.kubernetes.io/component: watch
+      annotations:
+        checksum/region-values: 44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a
     spec:
       serviceAccountName: watch
       automountServiceAccountToken: true
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1001
-        runAsGroup: 1001
         fsGroup: 1001
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1001
+        runAsNonRoot: true
+        runAsUser: 1001
         seccompProfile:
           type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/component: watch
+                  app.kubernetes.io/instance: north
+                  app.kubernetes.io/name: flowplane
+              topologyKey: topology.kubernetes.io/zone
+            weight: 100
       topologySpreadConstraints:
-      - maxSkew: 1
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/component: watch
+            app.kubernetes.io/instance: north
+            app.kubernetes.io/name: flowplane
+        maxSkew: 1
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
-        labelSelector:
-          matchLabels:
-            app.kubernetes.io/name: flowplane
-            app.kubernetes.io/instance: north
-            app.kubernetes.io/component: watch
       terminationGracePeriodSeconds: 10
       initContainers:
       - name: wait-for-migrations
@@ -1065,10 +1128,10 @@ spec:
         - name: run
           mountPath: /run/flowplane
         resources:
+          limits:
+            memory: 384Mi
           requests:
             cpu: 50m
-            memory: 384Mi
-          limits:
             memory: 384Mi
         securityContext:
           allowPrivilegeEscalation: false
@@ -1168,10 +1231,10 @@ spec:
           timeoutSeconds: 10
           failureThreshold: 3
         resources:
+          limits:
+            memory: 384Mi
           requests:
             cpu: 50m
-            memory: 384Mi
-          limits:
             memory: 384Mi
         securityContext:
           allowPrivilegeEscalation: false
@@ -1260,22 +1323,33 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1001
-        runAsGroup: 1001
         fsGroup: 1001
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1001
+        runAsNonRoot: true
+        runAsUser: 1001
         seccompProfile:
           type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/component: web
+                  app.kubernetes.io/instance: north
+                  app.kubernetes.io/name: flowplane
+              topologyKey: topology.kubernetes.io/zone
+            weight: 100
       topologySpreadConstraints:
-      - maxSkew: 1
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/component: web
+            app.kubernetes.io/instance: north
+            app.kubernetes.io/name: flowplane
+        maxSkew: 1
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
-        labelSelector:
-          matchLabels:
-            app.kubernetes.io/name: flowplane
-            app.kubernetes.io/instance: north
-            app.kubernetes.io/component: web
       terminationGracePeriodSeconds: 30
       initContainers:
       - name: wait-for-migrations
@@ -1333,6 +1407,8 @@ spec:
           value: /nonexistent
         - name: FLOWPLANE_CACHE
           value: /nonexistent
+        - name: FLOWPLANE_TRUSTED_PROXIES
+          value: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7
         - name: FLOWPLANE_CA_CERT_FILE
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
@@ -1348,10 +1424,10 @@ spec:
         - name: tmp
           mountPath: /tmp
         resources:
+          limits:
+            memory: 384Mi
           requests:
             cpu: 100m
-            memory: 384Mi
-          limits:
             memory: 384Mi
         securityContext:
           allowPrivilegeEscalation: false
@@ -1369,13 +1445,13 @@ spec:
         - python
         - -m
         - hypercorn
-        - --workers
-        - '0'
+        - --config
+        - python:config.hypercorn
+        - config.asgi:application
         - --graceful-timeout
         - '20'
         - --bind
         - 0.0.0.0:8000
-        - config.wsgi:application
         env:
         - name: PYTHONUNBUFFERED
           value: '1'
@@ -1423,6 +1499,8 @@ spec:
           value: /nonexistent
         - name: FLOWPLANE_CACHE
           value: /nonexistent
+        - name: FLOWPLANE_TRUSTED_PROXIES
+          value: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7
         - name: FLOWPLANE_CA_CERT_FILE
           value: /etc/flowplane/authority.crt
         - name: FLOWPLANE_CA_KEY_FILE
@@ -1462,10 +1540,10 @@ spec:
           timeoutSeconds: 10
           failureThreshold: 3
         resources:
+          limits:
+            memory: 384Mi
           requests:
             cpu: 100m
-            memory: 384Mi
-          limits:
             memory: 384Mi
         securityContext:
           allowPrivilegeEscalation: false
@@ -1506,6 +1584,11 @@ spec:
               items:
               - key: url
                 path: broker-url
+          - secret:
+              name: flowplane-authority
+              items:
+              - key: tls.crt
+                path: authority.crt
       - name: tmp
         emptyDir:
           sizeLimit: 256Mi
@@ -1513,7 +1596,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: migration-bfb3e58632
+  name: migration-d0019d0829
   namespace: flowplane
   labels:
     app.kubernetes.io/name: flowplane
@@ -1533,11 +1616,11 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1001
-        runAsGroup: 1001
         fsGroup: 1001
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1001
+        runAsNonRoot: true
+        runAsUser: 1001
         seccompProfile:
           type: RuntimeDefault
       restartPolicy: Never
@@ -1614,10 +1697,10 @@ spec:
         - name: tmp
           mountPath: /tmp
         resources:
+          limits:
+            memory: 384Mi
           requests:
             cpu: 100m
-            memory: 384Mi
-          limits:
             memory: 384Mi
         securityContext:
           allowPrivilegeEscalation: false
@@ -1703,10 +1786,10 @@ spec:
         - name: tmp
           mountPath: /tmp
         resources:
+          limits:
+            memory: 384Mi
           requests:
             cpu: 100m
-            memory: 384Mi
-          limits:
             memory: 384Mi
         securityContext:
           allowPrivilegeEscalation: false

@@ -8,14 +8,14 @@ metadata:
     app.kubernetes.io/component: namespace
     app.kubernetes.io/managed-by: flowplane
     flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
-    pod-security.kubernetes.io/enforce: restricted
-    pod-security.kubernetes.io/audit: restricted
-    pod-security.kubernetes.io/warn: restricted
     flowplane.dev/region: north
+    pod-security.kubernetes.io/audit: restricted
+    pod-security.kubernetes.io/enforce: restricted
+    pod-security.kubernetes.io/warn: restricted
   annotations:
-    flowplane.dev/epoch: '7'
     flowplane.dev/card.cluster_name: 'Orders: "north" & <south>'
     flowplane.dev/card.organization: org
+    flowplane.dev/epoch: '7'
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -83,8 +83,30 @@ spec:
         matchLabels:
           kubernetes.io/metadata.name: kube-system
       podSelector:
+        matchExpressions:
+        - key: k8s-app
+          operator: In
+          values:
+          - kube-dns
+          - coredns
+          - node-local-dns
+    - namespaceSelector:
         matchLabels:
-          k8s-app: kube-dns
+          kubernetes.io/metadata.name: openshift-dns
+    ports:
+    - port: 53
+      protocol: UDP
+    - port: 53
+      protocol: TCP
+    - port: 5353
+      protocol: UDP
+    - port: 5353
+      protocol: TCP
+  - to:
+    - ipBlock:
+        cidr: 169.254.20.10/32
+    - ipBlock:
+        cidr: 169.254.169.254/32
     ports:
     - port: 53
       protocol: UDP
@@ -309,9 +331,9 @@ spec:
         app.kubernetes.io/managed-by: flowplane
         flowplane.dev/cluster: 0c0ffee0-0000-4000-8000-000000000001
       annotations:
+        flowplane.dev/data-epoch: '2'
         flowplane.dev/digest: 0123456789abcdef
         flowplane.dev/release: 1.0.1
-        flowplane.dev/data-epoch: '2'
         flowplane.dev/restore-from: another-cluster/1790000000
     spec:
       serviceAccountName: engine
@@ -320,20 +342,20 @@ spec:
       shareProcessNamespace: true
       terminationGracePeriodSeconds: 30
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1001
-        runAsGroup: 1001
         fsGroup: 1001
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1001
+        runAsNonRoot: true
+        runAsUser: 1001
         seccompProfile:
           type: RuntimeDefault
       nodeSelector:
         flowplane.dev/engines: 'true'
+      priorityClassName: engines
       tolerations:
       - effect: NoSchedule
         key: flowplane.dev/engines
         operator: Exists
-      priorityClassName: engines
       containers:
       - name: engine
         image: registry.example/engine:1.0.1
@@ -374,13 +396,13 @@ spec:
         - name: FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY
           valueFrom:
             secretKeyRef:
-              name: backup-store
               key: access-key
+              name: backup-store
         - name: FLOWPLANE_ENGINE_BACKUP_SECRET_KEY
           valueFrom:
             secretKeyRef:
-              name: backup-store
               key: secret-key
+              name: backup-store
         ports:
         - name: grpc
           containerPort: 26500

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from itertools import count
 from pathlib import Path
@@ -13,7 +13,10 @@ from uuid import uuid4
 import yaml
 
 from provisioning.backends.kubernetes.backend import KubernetesBackend
+from provisioning.backends.kubernetes.holdings import read_holdings
+from provisioning.backends.kubernetes.names import EPOCH
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.errors import Fenced
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle, ObservedCluster
 from testbed.engine_image import REPOSITORY
 from testbed.simulated import SCHEDULING
@@ -82,7 +85,18 @@ class KubernetesStage:
     def start(self, desired: DesiredCluster) -> ObservedCluster:
         """Start a cluster and wait until all of it is well."""
         persist(self.backend.start, desired, desired.nodes, epoch=self.next_epoch())
+        self.await_serving(desired)
         return await_sight(self.backend, desired, is_well(desired))
+
+    def await_serving(self, desired: DesiredCluster) -> None:
+        """Wait until the engine serves, and note that in its pod template as the next reconciliation would."""
+        await_sight(self.backend, desired, is_well(desired))
+        held = persist(read_holdings, self.backend._api, desired.cluster_id)
+        if held.replicas and not held.template.requires_data:
+            notes = self.cluster.get("namespace", self.place(desired).name)["metadata"]["annotations"]
+            # A reconciler of the test's own may get there first.
+            with suppress(Fenced):
+                persist(self.another_backend().start, desired, (), epoch=int(notes[EPOCH]))
 
     def place(self, desired: DesiredCluster) -> Namespace:
         """A cluster's namespace, as kubectl sees it."""

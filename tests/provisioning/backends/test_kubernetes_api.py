@@ -314,6 +314,19 @@ def test_a_region_is_heard_until_it_is_silent(tmp_path: Path, monkeypatch: pytes
             next(changes)
 
 
+@pytest.mark.parametrize(("lasts", "is_heard"), [(0, True), (math.inf, False)], ids=["ran its time", "closed early"])
+def test_a_region_without_bookmarks_is_heard_when_a_watch_ends_on_time(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, lasts: float, is_heard: bool
+) -> None:
+    monkeypatch.setattr(watch_module, "WATCH_SECONDS", lasts)
+    with scripted(Reply(lines=())) as server:
+        reflector = Reflector(client_of(kubeconfig(tmp_path, server.port)), NAMESPACE, queue.SimpleQueue(), set())
+        reflector._watch(threading.Event())
+
+    assert math.isfinite(reflector.heard_at) is is_heard
+    assert int(server.asked[0].path.rpartition("timeoutSeconds=")[2]) < api_module.SILENCE_SECONDS
+
+
 def test_a_region_of_which_one_kind_was_never_listed_is_not_heard(tmp_path: Path) -> None:
     with scripted(listed("5", "a"), Reply(lines=(), hangs=True)) as server:
         watch = Watch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE, POD), lambda _: None)

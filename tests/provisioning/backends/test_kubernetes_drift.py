@@ -39,6 +39,12 @@ CLOSED: Any = {
         ({"a": []}, {"a": []}, ""),
         ({"a": {}}, {"a": {"b": 1}}, ""),
         ({"a": []}, {"a": [1]}, ".a"),
+        ({"value": "", "readOnly": False}, {}, ""),
+        ({"value": ""}, {"value": "x"}, ".value"),
+        ({"readOnly": True}, {}, ".readOnly"),
+        ({"automountServiceAccountToken": False}, {}, ".automountServiceAccountToken"),
+        ({"sizeLimit": "1024Mi"}, {"sizeLimit": "1Gi"}, ""),
+        ({"sizeLimit": "1024Mi"}, {"sizeLimit": "2Gi"}, ".sizeLimit"),
         ({"a": "1"}, {"a": 1}, ".a"),
         ({"a": {"b": 1}}, {"a": None}, ".a.b"),
         ({"selector": {"a": "b"}}, {"selector": {"a": "b", "c": "d"}}, ".selector"),
@@ -93,6 +99,7 @@ def test_what_is_missing_other_or_too_much_is_named() -> None:
     ("values", "more"),
     [
         ({}, []),
+        ({"edge": "ingress", "monitoring": True}, []),
         ({"edge": {"kind": "none"}}, []),
         ({"edge": {"kind": "ingress"}}, ["/apis/networking.k8s.io/v1/ingresses"]),
         (

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 import pytest
 
 from provisioning.backends.engine.node import NodeStatus
-from provisioning.spec import DesiredCluster
+from provisioning.spec import DesiredCluster, DesiredData
 from tests.kubernetes import Kubernetes, eventually
 from tests.provisioning.backends.contract import await_sight, persist
-from tests.provisioning.backends.contract_stages import BROKEN, client, new_cluster, settle
+from tests.provisioning.backends.contract_stages import BROKEN, back_up, client, new_cluster, settle
 from tests.provisioning.backends.kubernetes_stage import KubernetesStage, real_region
 from tests.provisioning.backends.tokens import EngineClient
 
@@ -75,6 +76,23 @@ def test_a_shortage_is_described_and_workers_still_reach_the_engine(
     assert not observed.available
     with client(stage, cluster) as engine:
         assert engine.list_waiting() == {1}
+
+
+def test_a_deleted_claim_is_reported_and_a_backup_brings_the_data_back(stage: KubernetesStage) -> None:
+    with new_cluster(stage) as desired:
+        settle(stage, desired)
+        with client(stage, desired) as engine:
+            engine.deploy()
+            engine.create(1)
+        backup = back_up(stage, desired, 1)
+
+        stage.place(desired).kubectl("delete", "pvc/data-engine-0", "pod/engine-0")
+        assert not await_sight(stage.backend, desired, lambda observed: bool(observed.damage)).available
+
+        restored = replace(desired, data=DesiredData(1, backup))
+        settle(stage, restored)
+        with client(stage, restored) as engine:
+            assert engine.list_waiting() == {1}
 
 
 def repair(stage: KubernetesStage, cluster: DesiredCluster) -> None:

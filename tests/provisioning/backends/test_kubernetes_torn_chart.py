@@ -12,7 +12,7 @@ from common.errors import Permanent
 from provisioning.backends.kubernetes.charts import Charts, Wish
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.spec import DesiredCluster, Lifecycle
-from tests.provisioning.backends.kubernetes_stage import FIRST, SMALL
+from tests.provisioning.backends.kubernetes_stage import CHART, FIRST, SMALL
 
 # What stands for Helm here: it prints what the chart's only file says.
 HELM = '#!/bin/sh\ncat "$3/rendered.yaml"\n'
@@ -46,3 +46,11 @@ def test_a_chart_that_came_torn_is_no_wish_to_have_nothing(tmp_path: Path, rende
 def test_a_whole_one_is_rendered_in_the_order_of_its_kinds(tmp_path: Path) -> None:
     rendered = charts(tmp_path, objects(*reversed(WHOLE))).kinds(WISH)
     assert [one["kind"] for one in rendered] == list(WHOLE)
+
+
+def test_helm_is_told_a_version_of_kubernetes_that_the_chart_supports(tmp_path: Path) -> None:
+    made = charts(tmp_path, objects(*WHOLE))
+    shutil.copy(CHART / "Chart.yaml", tmp_path)
+    (tmp_path / "helm").write_text(f'{HELM}echo "$@" >"$3/arguments"\n')
+    made.kinds(WISH)
+    assert "--kube-version 1.28.0 " in (tmp_path / "arguments").read_text()

@@ -96,8 +96,30 @@ spec:
         matchLabels:
           kubernetes.io/metadata.name: kube-system
       podSelector:
+        matchExpressions:
+        - key: k8s-app
+          operator: In
+          values:
+          - kube-dns
+          - coredns
+          - node-local-dns
+    - namespaceSelector:
         matchLabels:
-          k8s-app: kube-dns
+          kubernetes.io/metadata.name: openshift-dns
+    ports:
+    - port: 53
+      protocol: UDP
+    - port: 53
+      protocol: TCP
+    - port: 5353
+      protocol: UDP
+    - port: 5353
+      protocol: TCP
+  - to:
+    - ipBlock:
+        cidr: 169.254.20.10/32
+    - ipBlock:
+        cidr: 169.254.169.254/32
     ports:
     - port: 53
       protocol: UDP
@@ -219,9 +241,9 @@ spec:
         app.kubernetes.io/managed-by: flowplane
         flowplane.dev/cluster: 5eed0f1a-0000-4000-8000-c1a57e21d000
       annotations:
+        flowplane.dev/data-epoch: '0'
         flowplane.dev/digest: placeholder-digest
         flowplane.dev/release: 1.0.0
-        flowplane.dev/data-epoch: '0'
         flowplane.dev/restore-from: ''
     spec:
       serviceAccountName: engine
@@ -230,11 +252,11 @@ spec:
       shareProcessNamespace: true
       terminationGracePeriodSeconds: 30
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1001
-        runAsGroup: 1001
         fsGroup: 1001
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1001
+        runAsNonRoot: true
+        runAsUser: 1001
         seccompProfile:
           type: RuntimeDefault
       containers:

@@ -58,6 +58,7 @@ class Ground:
 
     def await_steady(self, desired: DesiredCluster) -> ObservedCluster:
         """Wait until it is well and nothing is left to do."""
+        self.judge.await_serving(desired)
         return await_sight(
             self.judge.backend, desired, lambda sight: is_well(desired)(sight) and plan(desired, sight) is None
         )

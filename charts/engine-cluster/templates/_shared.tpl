@@ -1,0 +1,231 @@
+{{/*
+Templates of both charts. Edit the file in charts/engine-cluster; `python -m tests.charts.shared` copies it.
+Any optional value may be missing: a region gives only some, and `helm upgrade --reuse-values` brings no new defaults.
+*/}}
+
+{{/* The entries of a dict that are not empty. */}}
+{{- define "shared.fields" -}}
+{{- range $name, $value := . }}
+{{- if $value }}
+{{ toYaml (dict $name $value) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The chart's `own` labels (YAML), further `labels` and `annotations`, and the common ones. */}}
+{{- define "shared.labelsAndAnnotations" -}}
+labels:
+  {{- .own | nindent 2 }}
+  {{- $labels := merge (dict) (.labels | default dict) (.root.Values.commonLabels | default dict) }}
+  {{- with $labels }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- include "shared.fields" (dict "annotations" (merge (dict) (.annotations | default dict) (.root.Values.commonAnnotations | default dict))) }}
+{{- end }}
+
+{{/* A quantity as the API server writes it back (1Gi, not 1024Mi), so that it does not read as drift. */}}
+{{- define "shared.mebibytes" -}}
+{{- $size := int64 . -}}
+{{- if eq $size 0 -}}0
+{{- else if eq (mod $size 1048576) 0 -}}{{ div $size 1048576 }}Ti
+{{- else if eq (mod $size 1024) 0 -}}{{ div $size 1024 }}Gi
+{{- else -}}{{ $size }}Mi
+{{- end -}}
+{{- end }}
+
+{{/* The same for thousandths of a core: 1, not 1000m. */}}
+{{- define "shared.cores" -}}
+{{- $share := int64 . -}}
+{{- if eq (mod $share 1000) 0 -}}{{ div $share 1000 }}{{- else -}}{{ $share }}m{{- end -}}
+{{- end }}
+
+{{/* 500m or 0.5 as 500. */}}
+{{- define "shared.millis" -}}
+{{- if hasSuffix "m" (toString .) -}}{{ trimSuffix "m" . }}{{- else -}}{{ mulf . 1000 | ceil | int64 }}{{- end -}}
+{{- end }}
+
+{{/* `image`, with global.imageRegistry in place of its own registry. */}}
+{{- define "shared.image" -}}
+{{- $registry := (.root.Values.global).imageRegistry | default "" | trimSuffix "/" -}}
+{{- if and $registry (not (hasPrefix (print $registry "/") .image)) -}}
+{{ $registry }}/{{ regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" .image "" }}
+{{- else -}}
+{{ .image }}
+{{- end -}}
+{{- end }}
+
+{{- define "shared.pullSecrets" -}}
+{{- $secrets := list -}}
+{{- range concat ((.Values.global).imagePullSecrets | default list) (.Values.image.pullSecrets | default list) | compact -}}
+{{- $secrets = append $secrets (ternary (dict "name" .) . (kindIs "string" .)) -}}
+{{- end -}}
+{{- include "shared.fields" (dict "imagePullSecrets" (uniq $secrets)) -}}
+{{- end }}
+
+{{/* `user`, if given, replaces the ids that are set. OnRootMismatch spares the kubelet a walk over the volume. */}}
+{{- define "shared.podSecurityContext" -}}
+{{- $given := .root.Values.podSecurityContext -}}
+{{- if not (or $given (hasKey .root.Values "caBundle")) -}}
+{{- /* These are the reused values of a chart that had neither. */ -}}
+{{- $given = dict "runAsUser" 1001 "runAsGroup" 1001 "fsGroup" 1001 -}}
+{{- end -}}
+{{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- range $name, $value := $given -}}
+{{- if not (kindIs "invalid" $value) -}}
+{{- $isId := has $name (list "runAsUser" "runAsGroup" "fsGroup") -}}
+{{- $_ := set $context $name (ternary ($.user | default $value) $value $isId) -}}
+{{- end -}}
+{{- end -}}
+securityContext:
+  {{- toYaml $context | nindent 2 }}
+{{- end }}
+
+{{/* `scheduling` as fields of a pod. A constraint without a labelSelector gets `selector` (YAML). */}}
+{{- define "shared.scheduling" -}}
+{{- $fields := pick .scheduling "nodeSelector" "tolerations" "priorityClassName" "affinity" -}}
+{{- $constraints := list -}}
+{{- range .scheduling.topologySpreadConstraints -}}
+{{- $selector := .labelSelector | default (dict "matchLabels" (fromYaml $.selector)) -}}
+{{- $constraints = append $constraints (set (deepCopy .) "labelSelector" $selector) -}}
+{{- end -}}
+{{- include "shared.fields" (set $fields "topologySpreadConstraints" $constraints) -}}
+{{- end }}
+
+{{/* Egress rules for DNS. A link-local address only ever gets port 53: a cloud's metadata service may share it. */}}
+{{- define "shared.dnsRules" -}}
+{{- $local := list -}}
+{{- $others := list -}}
+{{- range .dns -}}
+{{- if regexMatch "^(169\\.254\\.|(?i)fe80:)" (dig "ipBlock" "cidr" "" .) -}}
+{{- $local = append $local . -}}
+{{- else -}}
+{{- $others = append $others . -}}
+{{- end -}}
+{{- end -}}
+{{- range list (dict "to" $others "ports" (.dnsPorts | default (list 53))) (dict "to" $local "ports" (list 53)) }}
+{{- if .to }}
+- to:
+    {{- toYaml .to | nindent 4 }}
+  ports:
+    {{- range .ports }}
+    - {port: {{ int . }}, protocol: UDP}
+    - {port: {{ int . }}, protocol: TCP}
+    {{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* networkPolicy.extraEgress, with the protocol that the API server would add: rules are compared whole. */}}
+{{- define "shared.extraEgress" -}}
+{{- $rules := deepCopy . -}}
+{{- range $rules }}{{ range .ports }}{{ $_ := set . "protocol" (.protocol | default "TCP") }}{{ end }}{{ end -}}
+{{ toYaml $rules }}
+{{- end }}
+
+{{/* A container's variables: the chart's `own` (YAML), then `extra`. Server-side apply refuses a repeated name. */}}
+{{- define "shared.environment" -}}
+{{- $all := fromYamlArray .own -}}
+{{- if include "shared.caBundleName" .root -}}
+{{- /* OpenSSL still reads the system's folder of authorities beside this file. */ -}}
+{{- $all = append $all (dict "name" "SSL_CERT_FILE" "value" "/etc/ca-bundle/ca.crt") -}}
+{{- end -}}
+{{- $all = concat $all (.root.Values.extraEnv | default list) (.extra | default list) -}}
+{{- $seen := dict -}}
+{{- range $all -}}
+{{- $name := regexReplaceAll "^(FLOWPLANE_.*)_FILE$" .name "${1}" -}}
+{{- if hasKey $seen $name -}}
+{{- fail (printf "extraEnv: %s is set already. Name it once, or use the chart's value for it." .name) -}}
+{{- end -}}
+{{- $_ := set $seen $name true -}}
+{{- end -}}
+{{- include "shared.fields" (dict "env" $all "envFrom" .root.Values.extraEnvFrom) | trim -}}
+{{- end }}
+
+{{- define "shared.caBundleName" -}}
+{{ (.Values.caBundle).existingSecret | default (.Values.caBundle).existingConfigMap | default "" }}
+{{- end }}
+
+{{- define "shared.extraVolumes" -}}
+{{- with include "shared.caBundleName" . }}
+- name: ca-bundle
+  projected:
+    sources:
+      - {{ ternary "configMap" "secret" (empty $.Values.caBundle.existingSecret) }}:
+          name: {{ . | quote }}
+          items:
+            - {key: {{ $.Values.caBundle.key | default "ca.crt" | quote }}, path: ca.crt}
+{{- end }}
+{{- with .Values.extraVolumes }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{- define "shared.extraVolumeMounts" -}}
+{{- if include "shared.caBundleName" . }}
+- {name: ca-bundle, mountPath: /etc/ca-bundle, readOnly: true}
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* Refuses additions in `values` that do not fit the chart's own `volumes`. `at` prefixes each value's name. */}}
+{{- define "shared.validateExtras" -}}
+{{- if and (.values.caBundle).existingSecret (.values.caBundle).existingConfigMap -}}
+{{- fail (printf "%scaBundle: give existingSecret or existingConfigMap, not both." .at) -}}
+{{- end -}}
+{{- $volumes := .volumes -}}
+{{- if include "shared.caBundleName" (dict "Values" .values) }}{{ $volumes = append $volumes "ca-bundle" }}{{ end -}}
+{{- range .values.extraVolumes -}}
+{{- if has .name $volumes -}}
+{{- fail (printf "%sextraVolumes: the name %s is taken. Choose another." $.at .name) -}}
+{{- end -}}
+{{- $volumes = append $volumes .name -}}
+{{- end -}}
+{{- range .values.extraVolumeMounts -}}
+{{- if not (has .name $volumes) -}}
+{{- fail (printf "%sextraVolumeMounts: there is no volume %s. Add it to extraVolumes." $.at .name) -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{- define "shared.validateCpuLimit" -}}
+{{- if and .limit (lt (int (include "shared.millis" .limit)) (int .request)) -}}
+{{- fail (printf "%sresources.limits.cpu: %v is below the request of %vm. Raise it, or lower cpuMillis." .at .limit .request) -}}
+{{- end -}}
+{{- end }}
+
+{{/* Refuses `values` of the engine's chart that a region can get wrong. */}}
+{{- define "shared.validateEngine" -}}
+{{- $values := .values -}}
+{{- $isClosed := ne (toString ($values.networkPolicy).enabled) "false" -}}
+{{- include "shared.validateExtras" (dict "values" $values "at" .at "volumes" (list "data" "tls" "token-keys")) -}}
+{{- include "shared.validateCpuLimit" (dict "at" .at "limit" (($values.resources).limits).cpu "request" (($values.size).cpuMillis | default 200)) -}}
+{{- range $name := list "brokers" "partitions" "replicationFactor" -}}
+{{- if gt (int (get ($values.size | default dict) $name)) 1 -}}
+{{- fail (printf "%ssize.%s: must be 1. Several nodes or partitions are not available yet." $.at $name) -}}
+{{- end -}}
+{{- end -}}
+{{- range $values.extraEnv -}}
+{{- if regexMatch "^FLOWPLANE_ENGINE_(DATA|DATA_EPOCH|RESTORE_FROM|REQUIRE_DATA|LISTEN|ADVERTISE|MANAGEMENT|TLS_.*|TOKEN_KEYS|AUDIENCE|MEMORY_LIMIT|BACKUP_.*)$" .name -}}
+{{- fail (printf "%sextraEnv: the chart sets %s. Use the chart's value for it." $.at .name) -}}
+{{- end -}}
+{{- end -}}
+{{- if and ($values.backupStore).enabled $isClosed (not ($values.backupStore.network).cidr) -}}
+{{- fail (printf "%sbackupStore.network.cidr: is needed, or the engine cannot reach the store (such as 198.51.100.7/32)." .at) -}}
+{{- end -}}
+{{- if and (eq (toString ($values.edge).kind) "tlsRoute") (not (and ($values.edge.tlsRoute).gateway ($values.edge.tlsRoute).grpcListener)) -}}
+{{- fail (printf "%sedge.tlsRoute: give gateway and grpcListener, the Gateway and its listener for gRPC." .at) -}}
+{{- end -}}
+{{- if and (($values.monitoring).serviceMonitor).enabled $isClosed (not ($values.networkPolicy).managementFrom) -}}
+{{- fail (printf "%smonitoring.serviceMonitor: nobody may reach the management port. Name the scraper's pods in networkPolicy.managementFrom, or leave this off; that port has no authentication." .at) -}}
+{{- end -}}
+{{- end }}
+
+{{- define "shared.ingressClassWarning" -}}
+{{- if and (eq (toString (.edge).kind) "ingress") (not (.edge.ingress).className) }}
+
+WARNING: the engines' edge.ingress.className is not set, so they fall back to ingress-nginx, which is retired and gets no
+security fixes. Name your controller's class, or use edge.kind tlsRoute.
+{{- end }}
+{{- end }}

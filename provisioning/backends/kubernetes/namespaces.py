@@ -1,0 +1,25 @@
+"""The labels and annotations that a region's values add to each cluster's namespace."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+from uuid import UUID
+
+from provisioning.backends.kubernetes.fence import labels_for
+from provisioning.backends.kubernetes.names import CARD, EPOCH, FORMER_STOPPED, REMOVING
+from provisioning.backends.kubernetes.values import value_at
+
+
+def extra_metadata(values: Mapping[str, Any], cluster_id: UUID) -> dict[str, dict[str, str]]:
+    """Return them from values that the chart has accepted. None replaces one of Flowplane's own."""
+    own = {*labels_for(cluster_id), CARD, EPOCH, FORMER_STOPPED, REMOVING}
+
+    def collect(*paths: str) -> dict[str, str]:
+        entries = (entry for path in paths for entry in (value_at(values, path) or {}).items())
+        return {name: value for name, value in entries if name not in own}
+
+    return {
+        "labels": collect("commonLabels", "namespace.labels"),
+        "annotations": collect("commonAnnotations", "namespace.annotations"),
+    }

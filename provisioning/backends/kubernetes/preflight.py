@@ -1,0 +1,42 @@
+"""Find out whether a region's values work, before a customer's cluster does. Changes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from uuid import UUID
+
+from provisioning.backends.kubernetes.api import Api
+from provisioning.backends.kubernetes.charts import Charts, Wish
+from provisioning.backends.kubernetes.copies import find_references, read_original
+from provisioning.backends.kubernetes.errors import explaining_unserved
+from provisioning.backends.kubernetes.kinds import kinds_in
+from provisioning.backends.kubernetes.names import SYSTEM
+from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.values import RETIRED_INGRESS, uses_retired_ingress
+from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
+
+_SIZE = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=0, disk_mib=1024)
+_SAMPLE = DesiredCluster(UUID(int=0), 1, Lifecycle.RUNNING, DesiredRelease("1.0.0"), _SIZE, "", "")
+
+
+def check_region(api: Api, charts: Charts, settings: KubernetesSettings) -> Iterator[str]:
+    """Yield warnings.
+
+    Raises:
+        Permanent: the chart refuses the values, or the region does not serve or allow a kind that they ask for.
+    """
+    rendered = charts.kinds(Wish(_SAMPLE))
+    for kind in kinds_in(settings.values):
+        with explaining_unserved(kind):
+            api.find(kind, SYSTEM, is_metadata_only=True)
+    if uses_retired_ingress(settings.values):
+        yield RETIRED_INGRESS
+    for reference in find_references(rendered):
+        named = f"the {reference.kind.name} {reference.name}"
+        if (original := read_original(api, settings, reference)) is None:
+            yield (
+                f"Engines' pods name {named}. Create it in the namespace {' or '.join(settings.source_namespaces)}, "
+                "unless another tool puts it into theirs."
+            )
+        elif missing := reference.keys - {*original.get("data", ()), *original.get("binaryData", ())}:
+            yield f"Engines' pods read {', '.join(sorted(missing))} from {named}, which has no such key."

@@ -1,0 +1,227 @@
+"""The values with which a company fits both charts to its Kubernetes. These tests only render."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.charts import cases, product_cases
+from tests.charts.cases import ARBITRARY_USER, SCRAPER, STORE, Object, Values, merged, one, trial
+from tests.charts.product_cases import EXTERNAL, external
+from tests.charts.test_chart import container_of, pod_of, variables
+from tests.charts.test_product import containers, pod, pods, secrets
+
+pytestmark = pytest.mark.kubernetes
+
+LIMITED = {"resources": {"limits": {"cpu": "500m"}}}
+ZONES = {"maxSkew": 1, "topologyKey": "topology.kubernetes.io/zone", "whenUnsatisfiable": "DoNotSchedule"}
+BOTH: Values = {
+    "global": {"imageRegistry": "mirror.example:5000/team", "imagePullSecrets": [{"name": "mirror"}]},
+    "image": {"pullSecrets": ["mirror", "own"]},
+    "commonLabels": {"cost-centre": "42"},
+    "commonAnnotations": {"corp.example/owner": "platform"},
+    "podLabels": {"sidecar.istio.io/inject": "false"},
+    "podAnnotations": {"linkerd.io/inject": "disabled"},
+    "podSecurityContext": ARBITRARY_USER,
+    "extraEnv": [{"name": "NO_PROXY", "value": ".svc"}],
+    "extraEnvFrom": [{"secretRef": {"name": "proxy"}}],
+    "extraVolumes": [{"name": "client", "secret": {"secretName": "client"}}],
+    "extraVolumeMounts": [{"name": "client", "mountPath": "/client"}],
+    "caBundle": {"existingConfigMap": "trust", "key": "bundle.pem"},
+    "serviceAccount": {"annotations": {"corp.example/role": "r"}},
+    "service": {"annotations": {"corp.example/internal": "true"}},
+    "scheduling": {"topologySpreadConstraints": [ZONES]},
+    "networkPolicy": {"extraEgress": [{"to": product_cases.host("198.51.100.9"), "ports": [{"port": 26379}]}]},
+}
+ENGINE = merged(
+    trial(**BOTH, **LIMITED),
+    {
+        "namespace": {"create": True},
+        "tls": {"existingSecret": "tls", "secretKeys": {"certificate": "chain.pem"}},
+        "tokenKeys": {"existingConfigMap": "keys", "key": "jwks.json"},
+        "backupStore": {**STORE, "existingSecret": "store", "secretKeys": {"accessKey": "ID"}},
+        "quota": {"extraCpuMillis": 100, "extraMemoryMiB": 1024, "extraDiskMiB": 512},
+    },
+)
+PRODUCT = merged(
+    external(**BOTH),
+    {
+        **dict.fromkeys(("web", "worker", "clock", "watch", "migration"), LIMITED),
+        "secrets": {"withMetricsToken": True, "secretKeys": {"masterKeys": "KEYS", "metricsToken": "TOKEN"}},
+        "database": {"secretKeys": {"system": "uri"}},
+        "broker": {"secretKeys": {"url": "REDIS_URL"}},
+        "authority": {"secretKeys": {"key": "ca.key"}},
+        "service": {"ipFamilyPolicy": "PreferDualStack"},
+        "ingress": {"enabled": True, "className": "alb", "externalTls": True},
+        "httpRoute": {"enabled": True, "parentRefs": [{"name": "edge"}]},
+        "monitoring": {"serviceMonitor": {"enabled": True}, "prometheusRule": {"enabled": True}},
+        "networkPolicy": {"metricsFrom": SCRAPER},
+    },
+)
+
+
+@pytest.fixture(scope="module")
+def engine(helm: str) -> list[Object]:
+    return cases.render(helm, ENGINE)
+
+
+@pytest.fixture(scope="module")
+def product(helm: str) -> list[Object]:
+    return product_cases.render(helm, PRODUCT)
+
+
+@pytest.fixture(params=["engine", "product"])
+def objects(request: pytest.FixtureRequest) -> list[Object]:
+    return list(request.getfixturevalue(request.param))
+
+
+def region_values(objects: list[Object]) -> Values:
+    return dict(yaml.safe_load(one(objects, "ConfigMap", "regions")["data"]["north.yaml"]))
+
+
+def web_of(objects: list[Object]) -> Object:
+    return dict(pod(objects, "web")["containers"][0])
+
+
+def test_every_object_and_pod_gets_the_labels_and_annotations(objects: list[Object]) -> None:
+    for found in objects:
+        for kind in ("Labels", "Annotations"):
+            assert BOTH[f"common{kind}"].items() <= found["metadata"][kind.lower()].items()
+            if template := found.get("spec", {}).get("template"):
+                assert (BOTH[f"common{kind}"] | BOTH[f"pod{kind}"]).items() <= template["metadata"][
+                    kind.lower()
+                ].items()
+        annotations = found["metadata"]["annotations"]
+        assert ("corp.example/role" in annotations) is (found["kind"] == "ServiceAccount")
+        is_entry = found["kind"] == "Service" and found["metadata"]["name"] != "engines"
+        assert ("corp.example/internal" in annotations) is is_entry
+
+
+def test_every_pod_and_container_gets_the_additions(objects: list[Object]) -> None:
+    for component, spec in pods(objects):
+        assert spec["imagePullSecrets"] == [{"name": "mirror"}, {"name": "own"}]
+        assert ARBITRARY_USER.items() <= spec["securityContext"].items()
+        (constraint,) = spec["topologySpreadConstraints"]
+        assert ZONES.items() <= constraint.items()
+        assert constraint["labelSelector"]["matchLabels"]["app.kubernetes.io/component"] == component
+        assert {"client", "ca-bundle"} <= {volume["name"] for volume in spec["volumes"]}
+        for container in containers(spec):
+            assert container["image"].rpartition("/")[0] == "mirror.example:5000/team"
+            assert container["resources"]["limits"]["cpu"] == "500m"
+            assert {"NO_PROXY", "SSL_CERT_FILE"} <= variables(container).keys()
+            assert container["envFrom"] == BOTH["extraEnvFrom"]
+            assert {"/client", "/etc/ca-bundle"} <= {mount["mountPath"] for mount in container["volumeMounts"]}
+
+
+def test_dns_is_open_on_gke_and_openshift_and_link_local_addresses_get_only_port_53(objects: list[Object]) -> None:
+    rules = [rule for found in objects if found["kind"] == "NetworkPolicy" for rule in found["spec"].get("egress", ())]
+
+    def ports_to(peer: str) -> set[int]:
+        return {port["port"] for rule in rules if peer in str(rule["to"]) for port in rule["ports"]}
+
+    assert ports_to("169.254.20.10/32") == ports_to("169.254.169.254/32") == {53}
+    assert ports_to("kube-dns") == ports_to("node-local-dns") == ports_to("openshift-dns") == {53, 5353}
+    assert ports_to("198.51.100.9/32") == {26379}
+
+
+@pytest.mark.parametrize("context", [None, dict.fromkeys(ARBITRARY_USER)], ids=["whole", "each"])
+def test_the_platform_may_assign_the_user(helm: str, context: Values | None) -> None:
+    unset = {"podSecurityContext": context}
+    product = product_cases.render(helm, merged(product_cases.TRIAL, {**unset, "region": {"values": unset}}))
+    for _, spec in pods(product + cases.render(helm, trial(**region_values(product)))):
+        assert spec["securityContext"].keys() == {"runAsNonRoot", "fsGroupChangePolicy", "seccompProfile"}
+
+
+def test_keys_of_secrets_have_any_name(engine: list[Object], product: list[Object]) -> None:
+    assert secrets(pod(product, "worker")) == {
+        "flowplane": {"secret-key", "KEYS", "credential-pepper", "email-url", "TOKEN"},
+        "flowplane-database-system": {"uri"},
+        "flowplane-broker": {"REDIS_URL"},
+        "flowplane-authority": {"tls.crt", "ca.key"},
+    }
+    container = container_of(engine)
+    assert {"/tls/chain.pem", "/tls/tls.key", "/token-keys/jwks.json"} <= set(variables(container).values())
+    assert {"secretKeyRef": {"name": "store", "key": "ID"}} in [entry.get("valueFrom") for entry in container["env"]]
+
+
+def test_the_quota_leaves_room_for_a_sidecar_and_a_larger_claim(engine: list[Object]) -> None:
+    hard = one(engine, "ResourceQuota", "engine")["spec"]["hard"]
+    assert (hard["requests.cpu"], hard["limits.memory"], hard["requests.storage"]) == ("300m", "1664Mi", "3Gi")
+    limits = one(engine, "LimitRange", "engine")["spec"]["limits"]
+    assert [limit["max"] for limit in limits] == [{"memory": "1664Mi"}, {"storage": "3Gi"}]
+
+
+def test_prometheus_reaches_web_with_the_token(product: list[Object]) -> None:
+    monitor = one(product, "ServiceMonitor", "web")["spec"]
+    assert monitor["selector"]["matchLabels"].items() <= one(product, "Service", "web")["metadata"]["labels"].items()
+    assert monitor["endpoints"][0]["authorization"] == {"credentials": {"name": "flowplane", "key": "TOKEN"}}
+    assert SCRAPER[0] in one(product, "NetworkPolicy", "web")["spec"]["ingress"][0]["from"]
+
+
+def test_web_serves_a_dual_stack_behind_a_balancer_that_ends_tls(product: list[Object]) -> None:
+    assert "tls" not in one(product, "Ingress", "web")["spec"]
+    assert "[::]:8000" in web_of(product)["command"]
+
+
+def test_changed_values_reach_the_processes_and_the_job(helm: str, product: list[Object]) -> None:
+    assert region_values(product) == {"global": BOTH["global"]}
+    change = {"region": {"values": {"storage": {"className": "fast"}}}, "migration": {"podLabels": {"a": "b"}}}
+    changed = product_cases.render(helm, merged(PRODUCT, change))
+    assert pod_of([one(product, "Deployment", "worker")]) != pod_of([one(changed, "Deployment", "worker")])
+    assert len({found["metadata"]["name"] for found in product + changed if found["kind"] == "Job"}) == 2
+
+
+@pytest.mark.parametrize(
+    ("values", "trusted"),
+    [
+        ({}, "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7"),
+        ({"trustedProxies": ["10.42.0.0/16", "fd00::1"]}, "10.42.0.0/16,fd00::1"),
+        ({"trustedProxies": []}, None),
+        ({"service": {"type": "LoadBalancer"}}, None),
+    ],
+)
+def test_web_is_told_its_proxies(helm: str, values: Values, trusted: str | None) -> None:
+    assert variables(web_of(product_cases.render(helm, external(**values)))).get("FLOWPLANE_TRUSTED_PROXIES") == trusted
+
+
+def test_another_image_of_web_gets_only_what_its_release_knows(helm: str, tmp_path: Path) -> None:
+    web = web_of(product_cases.render(helm, external(web={"image": "other:1"}, trustedProxies=["10.0.0.1"])))
+    (tmp_path / "python").write_text('#!/bin/sh\necho "${FLOWPLANE_TRUSTED_PROXIES-unset} $*"\n')
+    (tmp_path / "python").chmod(0o755)
+
+    def start(folder: Path) -> str:
+        environment = variables(web) | {"PATH": str(tmp_path)}
+        return subprocess.check_output(web["command"], cwd=folder, env=environment, text=True)
+
+    assert start(tmp_path).startswith("unset -m hypercorn --workers 0")
+    assert start(cases.CHART.parents[1]).startswith("10.0.0.1 -m hypercorn --config python:config.hypercorn ")
+
+
+def test_another_ingress_controller_gets_nothing_of_nginx(helm: str) -> None:
+    given = {"className": "haproxy", "annotations": {"haproxy.org/ssl-passthrough": "true"}}
+    assert "nginx" not in str(cases.render(helm, trial(edge={"kind": "ingress", "ingress": given})))
+
+
+def test_relying_on_ingress_nginx_gets_a_warning(helm: str) -> None:
+    edge = {"edge": {"kind": "ingress"}}
+    for chart, values in ((cases.CHART, trial(**edge)), (product_cases.CHART, external(region={"values": edge}))):
+        done = cases.run_helm(helm, "install", "--dry-run=client", "notes", str(chart), values=values)
+        assert "ingress-nginx, which is retired" in done.stdout
+
+
+@pytest.mark.parametrize(
+    ("chart", "defaults", "values"),
+    [(cases.CHART, "former-values.yaml", cases.TRIAL), (product_cases.CHART, "former-product-values.yaml", EXTERNAL)],
+    ids=["engine", "product"],
+)
+def test_reused_values_make_the_same_pods(
+    helm: str, tmp_path: Path, chart: Path, defaults: str, values: Values
+) -> None:
+    reused = shutil.copytree(chart, tmp_path / "chart")
+    shutil.copy(Path(__file__).with_name(defaults), reused / "values.yaml")
+    before, now = (dict(pods(cases.render(helm, values, chart=each, namespace="a"))) for each in (reused, chart))
+    assert before == now

@@ -1,0 +1,27 @@
+"""Files of the product's chart that have to agree with others. These tests need no Helm."""
+
+from __future__ import annotations
+
+import re
+
+import yaml
+
+from embedded.setup import CHECKOUT
+from tests.charts.shared import PRODUCT, derive_files
+
+METRIC = re.compile(r"flowplane_[a-z_]+")
+
+
+def test_the_product_has_what_it_shares_with_the_engines_chart() -> None:
+    for path, text in derive_files():
+        assert path.read_text() == text, "`python -m tests.charts.shared` writes it anew"
+
+
+def test_alerts_name_metrics_and_runbook_sections_that_exist() -> None:
+    sources = "".join(path.read_text() for path in (CHECKOUT / "config").rglob("*.py"))
+    (group,) = yaml.safe_load((PRODUCT / "files" / "alerts.yaml").read_text())["groups"]
+    for rule in group["rules"]:
+        assert set(METRIC.findall(rule["expr"])) <= set(METRIC.findall(sources)), rule["alert"]
+        page, _, anchor = rule["annotations"]["runbook"].partition("#")
+        headings = re.findall(r"^#+ (.+)", (CHECKOUT / page).read_text().lower(), re.MULTILINE)
+        assert anchor in {"", *(re.sub(r"[^\w -]", "", one).replace(" ", "-") for one in headings)}, rule["alert"]

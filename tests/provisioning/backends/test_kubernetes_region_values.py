@@ -1,0 +1,168 @@
+"""What a region's values ask for arrives in each cluster's namespace, and wrong values are named."""
+
+from __future__ import annotations
+
+import base64
+import json
+from collections.abc import Iterator
+from dataclasses import replace
+from io import StringIO
+from typing import Any
+
+import pytest
+from django.core.management import CommandError, call_command
+
+from common.errors import Permanent
+from provisioning.backends.kubernetes.backend import KubernetesBackend
+from provisioning.backends.kubernetes.names import SYSTEM
+from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.models import Region
+from provisioning.spec import DesiredCluster, DesiredRelease
+from tests.charts.cases import ARBITRARY_USER, ROUTE, merged
+from tests.kubernetes import Kubernetes
+from tests.provisioning.backends.contract import persist
+from tests.provisioning.backends.contract_stages import back_up, client, new_cluster, settle
+from tests.provisioning.backends.kubernetes_stage import SMALL, KubernetesStage, real_region
+
+pytestmark = [pytest.mark.kubernetes, pytest.mark.engine, pytest.mark.timeout(600)]
+
+PULL = "kubernetes.io/dockerconfigjson"
+ENFORCE = "pod-security.kubernetes.io/enforce"
+VALUES = {
+    "image": {"pullSecrets": ["registry", "reflected"]},
+    "podSecurityContext": ARBITRARY_USER,
+    "resources": {"limits": {"cpu": 1.5}},
+    "commonLabels": {"cost-centre": "42"},
+    "namespace": {"labels": {"istio-injection": "disabled", ENFORCE: "baseline"}, "annotations": {"owner": "us"}},
+    "caBundle": {"existingSecret": "authority"},
+    "backupStore": {"existingSecret": "store", "secretKeys": {"accessKey": "ID", "secretKey": "KEY"}},
+    "extraEnvFrom": [{"configMapRef": {"name": "shared"}}],
+    # The API server stores these four otherwise than they are written here.
+    "extraEnv": [{"name": "NO_PROXY", "value": ""}],
+    "extraVolumes": [{"name": "scratch", "emptyDir": {"sizeLimit": "1024Mi"}}],
+    "extraVolumeMounts": [{"name": "scratch", "mountPath": "/scratch", "readOnly": False}],
+    "networkPolicy": {"extraEgress": [{"to": [{"podSelector": {"matchLabels": {}}}], "ports": [{"port": 3128}]}]},
+}
+TRUSTS = "import ssl; print(ssl.create_default_context().cert_store_stats()['x509_ca'])"
+
+
+def put(cluster: Kubernetes, kind: str, name: str, namespace: str = SYSTEM, **content: object) -> None:
+    made = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": namespace}, **content}
+    cluster.kubectl("replace", "--force", "-f", "-", objects=json.dumps(made))
+
+
+def with_values(region: KubernetesSettings, values: dict[str, Any]) -> KubernetesSettings:
+    return replace(region, values=merged(region.values, values))
+
+
+@pytest.fixture(scope="module")
+def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubernetesStage]:
+    with real_region(kubernetes, tmp_path_factory.mktemp("region")) as region:
+        made = KubernetesStage(with_values(region, VALUES), kubernetes)
+        assert region.store is not None
+        put(kubernetes, "Secret", "registry", type=PULL, stringData={".dockerconfigjson": "{}"})
+        put(kubernetes, "Secret", "authority", stringData={"ca.crt": region.ca_cert.read_text(), "ca.key": "private"})
+        put(kubernetes, "Secret", "store", stringData={"ID": region.store.access_key, "KEY": region.store.secret_key})
+        put(kubernetes, "ConfigMap", "shared", data={"SITE": "north", "OLD": "1"})
+        yield made
+
+
+@pytest.fixture(scope="module")
+def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
+    with new_cluster(stage) as desired:
+        settle(stage, desired)
+        yield desired
+
+
+def test_an_engine_works_as_any_user_with_copies_of_what_it_names(
+    stage: KubernetesStage, cluster: DesiredCluster
+) -> None:
+    place = stage.place(cluster)
+    with client(stage, cluster) as engine:
+        engine.deploy()
+        engine.create(1)
+    back_up(stage, cluster, 1)
+
+    said = place.in_pod("engine-0", "sh", "-c", f'id -u; echo $SITE; python3 -c "{TRUSTS}"')
+    assert said.split() == [str(ARBITRARY_USER["runAsUser"]), "north", "1"]
+    assert place.get("secret/registry")["type"] == PULL
+    assert place.get("secret/authority")["data"].keys() == {"ca.crt"}
+
+
+def test_the_namespace_gets_and_keeps_the_regions_metadata(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+    namespace = f"namespace/{stage.place(cluster).name}"
+    for verb, removal in (("label", "istio-injection-"), ("annotate", "owner-")):
+        stage.cluster.kubectl(verb, namespace, removal)
+        settle(stage, cluster)
+        about = stage.cluster.get(namespace)["metadata"]
+        labels = about["labels"]
+        assert (labels["istio-injection"], labels["cost-centre"], labels[ENFORCE]) == ("disabled", "42", "restricted")
+        assert about["annotations"]["owner"] == "us"
+
+
+def test_copies_follow_their_originals_and_leave_others_alone(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+    place, before = stage.place(cluster), stage.pod_uids(cluster)
+    put(stage.cluster, "ConfigMap", "shared", data={"SITE": "north"})
+    settle(stage, cluster)
+    assert place.get("configmap/shared")["data"] == {"SITE": "north"}
+
+    put(stage.cluster, "Secret", "registry", type="kubernetes.io/dockercfg", stringData={".dockercfg": "{}"})
+    put(stage.cluster, "Secret", "reflected", place.name, stringData={"from": "another tool"})
+    put(stage.cluster, "Secret", "reflected", stringData={"from": "us"})
+    stage.cluster.inside(SYSTEM).kubectl("delete", "configmap/shared")
+    settle(stage, cluster)
+
+    assert place.get("secret/registry")["data"].keys() == {".dockercfg"}
+    assert base64.b64decode(place.get("secret/reflected")["data"]["from"]) == b"another tool"
+    assert place.get("configmap/shared")["data"] == {"SITE": "north"}
+    assert stage.pod_uids(cluster) == before
+
+
+def test_the_check_warns_of_what_may_not_work(stage: KubernetesStage) -> None:
+    values = {"image": {"pullSecrets": ["absent"]}, "caBundle": {"key": "typo"}, "edge": {"kind": "ingress"}}
+    said = " ".join(persist(KubernetesBackend(with_values(stage.settings, values)).check_configuration))
+    assert "the Secret absent. Create it in the namespace flowplane-system" in said
+    assert "read typo from the Secret authority" in said
+    assert "ingress-nginx, which is retired" in said
+
+
+@pytest.mark.django_db
+@pytest.mark.parametrize(
+    ("values", "words"),
+    [
+        ({"storge": {"className": "fast"}}, "storge"),
+        ({"image": "engine"}, "image"),
+        ({"size": {"memoryMiB": 1}}, "memoryMiB"),
+        ({"namespace": {"create": True}}, "namespace.create: Flowplane sets this"),
+    ],
+)
+def test_the_command_names_a_wrong_value(
+    stage: KubernetesStage, monkeypatch: pytest.MonkeyPatch, values: dict[str, Any], words: str
+) -> None:
+    Region.objects.create(slug="north", name="North", backend="kubernetes", domain="north.example")
+    backend, said = KubernetesBackend(with_values(stage.settings, values)), StringIO()
+    monkeypatch.setattr("provisioning.executor.backend_of", lambda *_: backend)
+    with pytest.raises(CommandError, match="1 of 1 regions"):
+        call_command("check_regions", "north", stdout=said, stderr=said)
+    assert said.getvalue().startswith("north: The chart does not take this region's values.")
+    assert words in said.getvalue()
+
+
+def test_a_refusal_blames_the_source_of_the_value(stage: KubernetesStage) -> None:
+    with pytest.raises(Permanent, match="the memory of this cluster's size"):
+        stage.backend.check_move(stage.desired(size=replace(SMALL, memory_mib=100)))
+    with pytest.raises(Permanent, match="this cluster's release"):
+        stage.backend.check_move(stage.desired(release=DesiredRelease("latest")))
+    with pytest.raises(Permanent, match="Correct FLOWPLANE_ENGINE_IMAGE"):
+        KubernetesBackend(replace(stage.settings, image="Not an image")).check_move(stage.desired())
+
+
+def test_a_version_of_tls_route_that_is_not_served_is_named(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+    edge = {"kind": "tlsRoute", "tlsRoute": {**ROUTE, "apiVersion": "gateway.networking.k8s.io/v9"}}
+    # The guide's account has no rights on routes.
+    region = replace(with_values(stage.settings, {"edge": edge}), kubeconfig=stage.cluster.kubeconfig)
+    backend = KubernetesBackend(region)
+    with pytest.raises(Permanent, match=r"set edge\.tlsRoute\.apiVersion"):
+        persist(backend.check_configuration)
+    with pytest.raises(Permanent, match=r"set edge\.tlsRoute\.apiVersion"):
+        persist(backend.start, cluster, (), epoch=stage.next_epoch())
