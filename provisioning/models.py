@@ -5,6 +5,7 @@ from __future__ import annotations
 import uuid
 from collections.abc import Sequence
 from datetime import timedelta
+from enum import StrEnum
 from functools import cache
 from typing import Any, cast
 from uuid import UUID
@@ -12,9 +13,9 @@ from uuid import UUID
 from django.contrib.postgres.fields import ArrayField
 from django.core.exceptions import ValidationError
 from django.db import connection, models
-from django.db.models import F, Func, Q
+from django.db.models import ExpressionWrapper, F, Func, OuterRef, Q, Subquery
 from django.db.models.expressions import Combinable
-from django.db.models.functions import Now
+from django.db.models.functions import Coalesce, Now
 
 from provisioning import statements
 from provisioning.placement import LABEL, Place
@@ -33,10 +34,20 @@ from provisioning.states import (
     Stage,
     StepKind,
     StepState,
+    label_of,
 )
 from tenants.models import Audience, Organization, OwnedByOrganization
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.scoping import OrganizationQuerySet
+
+BACKEND_NAMES = {"local": "local process", "kubernetes": "Kubernetes"}
+
+# Just before a scheduled backup is complete, the one before it is a period old; after two periods, one was missed.
+MAX_BACKUP_PERIODS = 2
+
+
+def _choices(words: type[StrEnum]) -> list[tuple[str, str]]:
+    return [(word.value, label_of(word)) for word in words]
 
 
 class Region(models.Model):
@@ -44,8 +55,10 @@ class Region(models.Model):
 
     slug = models.SlugField(primary_key=True, max_length=32)
     name = models.CharField(max_length=50)
-    backend = models.CharField(max_length=16, choices=[("local", "local process"), ("kubernetes", "Kubernetes")])
-    domain = models.CharField(max_length=100, help_text="Engines are reached at <cluster id>.<domain>.")
+    backend = models.CharField(max_length=16, choices=BACKEND_NAMES)
+    domain = models.CharField(
+        max_length=100, help_text="A DNS name. With engines.example.com, clients reach CLUSTER-ID.engines.example.com."
+    )
     is_open = models.BooleanField(default=True, help_text="Whether new clusters may be placed here.")
     labels = ArrayField(
         models.CharField(max_length=127),
@@ -110,8 +123,8 @@ class PlanType(models.Model):
     brokers = models.PositiveSmallIntegerField()
     partitions = models.PositiveSmallIntegerField(help_text="Fixed when a cluster is created.")
     replication_factor = models.PositiveSmallIntegerField()
-    memory_mib = models.PositiveIntegerField()
-    disk_mib = models.PositiveIntegerField()
+    memory_mib = models.PositiveIntegerField(verbose_name="memory in MiB")
+    disk_mib = models.PositiveIntegerField(verbose_name="disk in MiB")
     # These two have no effect. Running nodes' digests contain them, so a change would restart those nodes.
     heap_mib = models.PositiveIntegerField(default=0, db_default=0, editable=False)
     gateway = models.CharField(
@@ -191,6 +204,16 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
         """
         return self.named().filter(IS_MANAGED)
 
+    def backup_overdue(self) -> ClusterQuerySet:
+        """Running ones that have missed a scheduled backup. `newest_at` is their last backup, or their creation."""
+        completed = Backup.objects.filter(IS_MANAGED, cluster=OuterRef("pk"), state=BackupState.COMPLETED)
+        newest_at = Coalesce(Subquery(completed.order_by("-number").values("finished_at")[:1]), F("created_at"))
+        allowed = ExpressionWrapper(
+            F("backup_every_hours") * timedelta(hours=MAX_BACKUP_PERIODS), output_field=models.DurationField()
+        )
+        scheduled = self.managed().filter(lifecycle=Lifecycle.RUNNING, backup_every_hours__gt=0)
+        return scheduled.annotate(newest_at=newest_at).filter(newest_at__lt=Now() - allowed)
+
     def due(self) -> ClusterQuerySet:
         """Those whose time has come and that no turn holds; a tombstone's never comes again."""
         return self.live().filter(due_at__lte=Now()).filter(Q(lease_expires_at=None) | Q(lease_expires_at__lte=Now()))
@@ -259,7 +282,9 @@ class Cluster(OwnedByOrganization):
     stage = models.CharField(max_length=8, choices=[(stage.value, stage.value) for stage in Stage])
     # No index on what there are few of: every turn writes each index of this table, and nobody would use these.
     region = models.ForeignKey(Region, on_delete=models.PROTECT, related_name="clusters", db_index=False)
-    plan_type = models.ForeignKey(PlanType, on_delete=models.PROTECT, related_name="clusters", db_index=False)
+    plan_type = models.ForeignKey(
+        PlanType, on_delete=models.PROTECT, related_name="clusters", db_index=False, verbose_name="size"
+    )
     channel = models.ForeignKey(Channel, on_delete=models.PROTECT, related_name="clusters", db_index=False)
     release = models.ForeignKey(Release, on_delete=models.PROTECT, related_name="clusters", db_index=False)
     partitions = models.PositiveSmallIntegerField()
@@ -267,19 +292,37 @@ class Cluster(OwnedByOrganization):
 
     # What an upgrade started from, while it has not come to its end.
     former_release = models.ForeignKey(
-        Release, null=True, blank=True, on_delete=models.PROTECT, related_name="+", db_index=False
+        Release,
+        null=True,
+        blank=True,
+        on_delete=models.PROTECT,
+        related_name="+",
+        db_index=False,
+        verbose_name="upgrading from",
     )
     # The generation that the last restore of a backup had, which `data_source` names; 0: what the cluster made itself.
-    data_epoch = models.PositiveIntegerField(default=0, db_default=0)
+    data_epoch = models.PositiveIntegerField(default=0, db_default=0, verbose_name="data version")
     data_source = models.ForeignKey(
-        "Backup", null=True, blank=True, on_delete=models.PROTECT, related_name="+", db_index=False
+        "Backup",
+        null=True,
+        blank=True,
+        on_delete=models.PROTECT,
+        related_name="+",
+        db_index=False,
+        verbose_name="restored from backup",
     )
     # A new release or restored data has to show that it is well, and until when; else the wish is withdrawn.
-    is_on_trial = models.BooleanField(default=False, db_default=False)
-    trial_ends_at = models.DateTimeField(null=True, blank=True)
+    is_on_trial = models.BooleanField(default=False, db_default=False, verbose_name="upgrade or restore in progress")
+    trial_ends_at = models.DateTimeField(null=True, blank=True, verbose_name="rolls back at")
     # A throw-away copy that proves this backup, and nobody's cluster otherwise.
     drill_of = models.ForeignKey(
-        "Backup", null=True, blank=True, on_delete=models.PROTECT, related_name="drills", db_index=False
+        "Backup",
+        null=True,
+        blank=True,
+        on_delete=models.PROTECT,
+        related_name="drills",
+        db_index=False,
+        verbose_name="restore test of backup",
     )
 
     # The former engine (see `spec.is_managed`). Its release is noted here once `release` names the new engine's.
@@ -293,41 +336,41 @@ class Cluster(OwnedByOrganization):
     former_engine_seen_at = models.DateTimeField(null=True, blank=True)
 
     backup_every_hours = models.PositiveSmallIntegerField(
-        default=0, db_default=0, help_text="0: only when somebody asks."
+        default=0, db_default=0, help_text="0: only when somebody asks.", verbose_name="hours between backups"
     )
     backups_kept = models.PositiveSmallIntegerField(default=7, db_default=7)
-    backup_due_at = models.DateTimeField(null=True, blank=True)
-    drill_every_days = models.PositiveSmallIntegerField(default=0, db_default=0, help_text="0: only when asked.")
-    drill_due_at = models.DateTimeField(null=True, blank=True)
+    backup_due_at = models.DateTimeField(null=True, blank=True, verbose_name="next backup")
+    drill_every_days = models.PositiveSmallIntegerField(
+        default=0, db_default=0, help_text="0: only when asked.", verbose_name="days between restore tests"
+    )
+    drill_due_at = models.DateTimeField(null=True, blank=True, verbose_name="next restore test")
 
     lifecycle = models.CharField(
-        max_length=12, choices=[(word.value, word.value) for word in Lifecycle], default=Lifecycle.RUNNING.value
+        max_length=12, choices=_choices(Lifecycle), default=Lifecycle.RUNNING.value, verbose_name="desired state"
     )
     is_protected = models.BooleanField(default=False)
-    delete_after = models.DateTimeField(null=True, blank=True)
+    delete_after = models.DateTimeField(null=True, blank=True, verbose_name="undo possible until")
     spec_generation = models.PositiveIntegerField(default=1)
 
     observed_generation = models.PositiveIntegerField(default=0)
     conditions = models.JSONField(default=list)
     was_healthy = models.BooleanField(default=False)
-    endpoint_grpc = models.CharField(max_length=200, blank=True)
-    endpoint_rest = models.CharField(max_length=200, blank=True)
-    seen_at = models.DateTimeField(null=True, blank=True)
+    endpoint_grpc = models.CharField(max_length=200, blank=True, verbose_name="gRPC address")
+    endpoint_rest = models.CharField(max_length=200, blank=True, verbose_name="REST address")
+    seen_at = models.DateTimeField(null=True, blank=True, verbose_name="last observed")
     deleted_at = models.DateTimeField(null=True, blank=True)
 
-    due_at = models.DateTimeField(null=True, blank=True, db_default=Now())
-    claimed_at = models.DateTimeField(null=True, blank=True)
-    lease_epoch = models.PositiveBigIntegerField(default=0)
-    lease_expires_at = models.DateTimeField(null=True, blank=True)
+    due_at = models.DateTimeField(null=True, blank=True, db_default=Now(), verbose_name="next reconciliation")
+    claimed_at = models.DateTimeField(null=True, blank=True, verbose_name="last taken by a worker")
+    lease_epoch = models.PositiveBigIntegerField(default=0, verbose_name="fencing token")
+    lease_expires_at = models.DateTimeField(null=True, blank=True, verbose_name="worker’s lease ends")
     # How many turns in a row were begun and never came back: their worker died, or overslept.
-    deaths = models.PositiveSmallIntegerField(default=0, db_default=0)
-    failures = models.PositiveIntegerField(default=0)
+    deaths = models.PositiveSmallIntegerField(default=0, db_default=0, verbose_name="worker crashes in a row")
+    failures = models.PositiveIntegerField(default=0, verbose_name="failures in a row")
     start_attempts = models.PositiveIntegerField(default=0)
-    start_after = models.DateTimeField(null=True, blank=True)
+    start_after = models.DateTimeField(null=True, blank=True, verbose_name="next start not before")
     # Why nothing is done for this cluster until an operator has looked; "" for all others.
-    hold = models.CharField(
-        max_length=16, choices=[(hold.value, hold.value) for hold in Hold], default="", db_default="", blank=True
-    )
+    hold = models.CharField(max_length=16, choices=_choices(Hold), default="", db_default="", blank=True)
 
     objects = ClusterQuerySet.as_manager()  # type: ignore[misc] # django-stubs makes each manager its own class
 
@@ -355,6 +398,12 @@ class Cluster(OwnedByOrganization):
         return not is_managed(self.release_id) and self.former_engine_state == FormerState.UNTOUCHED
 
     @property
+    def requires_data(self) -> bool:
+        """Whether its engine must find data at a start. Only a new cluster and a restore may begin on an empty disk."""
+        is_restoring = self.is_on_trial and self.former_release_id is None
+        return self.was_healthy and not is_restoring
+
+    @property
     def is_deletion_paused(self) -> bool:
         """Whether its deletion dates from before Flowplane had its own engine. The owner confirms or undoes it."""
         return self.is_left_alone and self.lifecycle == Lifecycle.DELETED
@@ -368,7 +417,7 @@ class Operation(OwnedByOrganization):
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     cluster = models.ForeignKey(Cluster, on_delete=models.PROTECT, related_name="operations")
-    kind = models.CharField(max_length=16, choices=[(kind.value, kind.value) for kind in OperationKind])
+    kind = models.CharField(max_length=16, choices=_choices(OperationKind))
     state = models.CharField(
         max_length=12, choices=[(s.value, s.value) for s in OperationState], default=OperationState.PENDING.value
     )
@@ -377,7 +426,7 @@ class Operation(OwnedByOrganization):
     receipt = models.JSONField(null=True, blank=True)
     spec_generation = models.PositiveIntegerField()
     actor_kind = models.CharField(max_length=12)
-    actor_label = models.CharField(max_length=254)
+    actor_label = models.CharField(max_length=254, verbose_name="requested by")
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     started_at = models.DateTimeField(null=True, blank=True)
     finished_at = models.DateTimeField(null=True, blank=True)
@@ -395,6 +444,9 @@ class Operation(OwnedByOrganization):
         ]
         indexes = [models.Index(fields=["organization", "-created_at", "-id"], name="operation_newest_first")]
 
+    def __str__(self) -> str:
+        return f"{label_of(self.kind)}: {self.cluster}"
+
 
 class OperationStep(OwnedByOrganization):
     """One step of an operation; `waits_for` is a sentence of ours or of the region's, never of the engine's log."""
@@ -402,7 +454,7 @@ class OperationStep(OwnedByOrganization):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     operation = models.ForeignKey(Operation, on_delete=models.CASCADE, related_name="steps")
     position = models.PositiveSmallIntegerField()
-    kind = models.CharField(max_length=16, choices=[(kind.value, kind.value) for kind in StepKind])
+    kind = models.CharField(max_length=16, choices=_choices(StepKind))
     state = models.CharField(
         max_length=8, choices=[(s.value, s.value) for s in StepState], default=StepState.PENDING.value
     )
@@ -418,6 +470,9 @@ class OperationStep(OwnedByOrganization):
             models.Index(fields=["kind", "-finished_at"], condition=Q(state=StepState.DONE.value), name="step_history")
         ]
 
+    def __str__(self) -> str:
+        return label_of(self.kind)
+
 
 class Backup(OwnedByOrganization):
     """A backup of one cluster: that it was asked for, where it lies, and what is known of its worth.
@@ -429,7 +484,7 @@ class Backup(OwnedByOrganization):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     cluster = models.ForeignKey(Cluster, on_delete=models.PROTECT, related_name="backups")
     number = models.PositiveBigIntegerField()
-    reason = models.CharField(max_length=16, choices=[(r.value, r.value) for r in BackupReason])
+    reason = models.CharField(max_length=16, choices=_choices(BackupReason))
     state = models.CharField(
         max_length=12, choices=[(s.value, s.value) for s in BackupState], default=BackupState.WANTED.value
     )
@@ -442,7 +497,7 @@ class Backup(OwnedByOrganization):
     finished_at = models.DateTimeField(null=True, blank=True)
     error_message = models.TextField(blank=True)
     # By the last drill: when its copy was healthy, how long that took, and how much time the copy lacked.
-    verified_at = models.DateTimeField(null=True, blank=True)
+    verified_at = models.DateTimeField(null=True, blank=True, verbose_name="restore tested")
     recovery_seconds = models.FloatField(null=True, blank=True)
     loss_seconds = models.FloatField(null=True, blank=True)
 
@@ -515,7 +570,7 @@ class Leftover(models.Model):
     found = models.JSONField(default=list)
     found_at = models.DateTimeField(db_default=Now(), editable=False)
     since = models.DateTimeField(null=True, blank=True)
-    due_at = models.DateTimeField(null=True, blank=True)
+    due_at = models.DateTimeField(null=True, blank=True, verbose_name="next attempt")
     attempts = models.PositiveIntegerField(default=0)
     error_message = models.TextField(blank=True)
     ended_at = models.DateTimeField(null=True, blank=True)
@@ -555,3 +610,14 @@ class Installation(models.Model):
 
     def __str__(self) -> str:
         return "This installation"
+
+
+class Announcement(models.Model):
+    """An operator's message to everybody, shown above the console's pages."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    text = models.CharField(max_length=300)
+    ends_at = models.DateTimeField(null=True, blank=True, help_text="In UTC. Empty: it is shown until you delete it.")
+
+    def __str__(self) -> str:
+        return self.text

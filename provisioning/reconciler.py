@@ -576,11 +576,10 @@ def _refuse_start(subject: read.TurnSubject, observed: ObservedCluster) -> None:
 
 def _refuse_what_is_gone(subject: read.TurnSubject, observed: ObservedCluster) -> None:
     """Make nothing in the place of a cluster that ran once: neither empty, nor as it was at its last restore."""
-    if subject.row.was_healthy and not (observed.exists and observed.brokers):
+    if subject.row.requires_data and not (observed.exists and observed.brokers):
         raise DataGone(
             "All of this cluster is gone from its region, its data too. No empty engine is started in its place. It "
-            "goes on when an operator brings its data back; else make a new cluster from its last backup and delete "
-            "this one."
+            "goes on when an operator brings its data back; else restore a backup into this cluster, or delete it."
         )
 
 
@@ -590,7 +589,7 @@ def _damaged(subject: read.TurnSubject, observed: ObservedCluster) -> Permanent:
         return _trial_failed(subject, observed, observed.damage)
     return DataDamaged(
         f"{observed.damage} They are left as they are, for an operator to examine. Restore a backup into this cluster. "
-        "Without one, suspend the cluster, have an operator repair its files, and resume it."
+        "Without one, suspend the cluster, have an operator repair its files, and resume it; or delete it."
     )
 
 

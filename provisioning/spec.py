@@ -118,6 +118,7 @@ class DesiredCluster:
         lifecycle: the wish as of now (a cluster inside its undo window arrives here as SUSPENDED).
         audience: what an access token must carry for this engine.
         data: which data it works on.
+        requires_data: it has served on that data, so an empty folder or volume is a loss. A change restarts nothing.
         backup: a backup that is to be taken, None when none is.
         gateway: has no effect, but running nodes' digests contain it.
         card: who this is, in words and ids of the account database; kept beside the engine, so that a cluster whose
@@ -135,6 +136,7 @@ class DesiredCluster:
     backup: BackupRef | None = None
     gateway: Gateway = Gateway.EMBEDDED
     card: Mapping[str, str] = field(default_factory=dict)
+    requires_data: bool = False
 
     @property
     def digest(self) -> str:

@@ -237,6 +237,11 @@ STEP_TITLES: dict[StepKind, str] = {
 }
 
 
+def label_of(word: str) -> str:
+    """Return a stored word as people read it: "Deletion scheduled" for deletion_scheduled."""
+    return word.replace("_", " ").capitalize()
+
+
 def is_true(conditions: Iterable[Condition], kind: ConditionType) -> bool:
     """Whether the condition is known to hold."""
     return any(c.type is kind and c.status is Truth.TRUE for c in conditions)

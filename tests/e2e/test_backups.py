@@ -1,6 +1,7 @@
 """Backups, restores, drills and upgrades of real engines, through the REST interface."""
 
 import os
+import shutil
 import signal
 from contextlib import contextmanager
 from pathlib import Path
@@ -193,3 +194,19 @@ def test_a_schedule_takes_backups_and_the_store_keeps_only_the_newest(stack, cus
 
     assert len(await_stored(lambda found: first not in found)) == 1
     assert [backup["reason"] for backup in cluster.backups() if backup["state"] == "completed"] == ["scheduled"]
+
+
+def test_lost_data_is_reported_and_only_a_backup_takes_its_place(customer, cluster):
+    backup = cluster.back_up()
+    shutil.rmtree(cluster.data)
+    assert "data is missing" in str(customer.until(cluster.id, "unhealthy"))
+
+    # The rollback of a failed restore finds a new, empty folder.
+    hidden = cluster.stored.rename(cluster.stored.with_suffix(".hidden"))
+    assert cluster.fail("restore-backup", backup=backup).startswith("restore_failed")
+    cluster.change("suspend")
+    assert cluster.fail("resume").startswith("data_damaged")
+
+    hidden.rename(cluster.stored)
+    cluster.change("restore-backup", backup=backup)
+    assert cluster.client.complete_waiting() == {1, 2}

@@ -119,3 +119,23 @@ def test_restored_data_that_cannot_be_read_is_taken_back_at_once(
     turn_until_rest(healthy)
     assert region.clusters[healthy.pk].brokers[0].data_epoch == 0
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
+
+
+def test_a_cluster_of_which_nothing_is_left_is_started_only_on_a_backup(
+    alice: Person, healthy: Cluster, region: PretendRegion
+) -> None:
+    backup = backed_up(alice, healthy)
+    del region.clusters[healthy.pk]
+    take_turns(healthy, 2)
+    assert "restore a backup into this cluster" in said_of(alice, healthy)[ConditionType.AVAILABLE]
+
+    restore = services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
+    assert not selectors.turn_subject(healthy.pk).desired.requires_data
+    services.cancel_operation(actor=alice.actor, operation_id=restore.pk)
+    take_turns(healthy, 2)
+    assert not region.starts
+
+    services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
+    turn_until_rest(healthy)
+    assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
+    assert selectors.turn_subject(healthy.pk).desired.requires_data

@@ -11,6 +11,11 @@ from provisioning.backends.local.record import EngineRecord, read_exit_status
 from provisioning.backends.local.status import find_status
 from provisioning.spec import DesiredCluster, Endpoint, ObservedBroker, ObservedCluster, Work
 
+DATA_MISSING = (
+    "The folder with this cluster's data is missing, and no engine is started on an empty one. An operator can mount "
+    "its disk again or put the folder back. Otherwise restore a backup into this cluster, or delete it."
+)
+
 
 def observe_node(desired: DesiredCluster, cluster: ClusterFolder, address: str) -> ObservedCluster:
     """Return what the node tells about its cluster. Clients reach this machine under `address`.
@@ -68,7 +73,9 @@ def _add_status(known: ObservedCluster, cluster: ClusterFolder, record: EngineRe
     stopping_seconds = record.stopping_seconds(cluster)
     is_stopping = stopping_seconds is not None
     status, age_seconds = (NodeStatus.STOPPING, 0.0) if is_stopping else find_status(cluster, record.identity)
-    is_healthy = status is NodeStatus.SERVING
+    # A node goes on writing to files that were deleted under it.
+    is_lost = not is_stopping and not cluster.data_marker.exists()
+    is_healthy = status is NodeStatus.SERVING and not is_lost
     node = replace(
         known.broker(0),
         running=True,
@@ -82,7 +89,7 @@ def _add_status(known: ObservedCluster, cluster: ClusterFolder, record: EngineRe
         brokers=(node,),
         available=is_healthy,
         healthy_partitions=int(is_healthy),
-        waits_for=status.sentence,
+        waits_for=DATA_MISSING if is_lost else status.sentence,
         age_seconds=age_seconds,
         last_exit=record.last_exit,
     )

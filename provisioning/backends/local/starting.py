@@ -19,6 +19,7 @@ from provisioning.backends.engine.tls import load_authority
 from provisioning.backends.local import admission
 from provisioning.backends.local.files import DISK_ERRORS, exclusive, read_json, write_json
 from provisioning.backends.local.layout import ClusterFolder, Ports, RegionFolder
+from provisioning.backends.local.observing import DATA_MISSING
 from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.tls import KeyPairFiles, ensure_certificate
@@ -59,12 +60,15 @@ class Start:
 
     def _refuse_lost_data(self) -> None:
         """Never start an engine on nothing in place of its data. The lock's file tells that one was launched before."""
-        if self.cluster.lock.exists() and not self.cluster.data_marker.exists():
-            raise RegionUnreachable(
-                "The folder with this cluster's data is missing. Mount its disk again, or put the folder back: the "
-                "engine is not started on an empty one.",
-                internal=str(self.cluster.data),
-            )
+        if self.cluster.lock.exists() and not self.cluster.data_marker.exists() and not self._is_restore():
+            raise RegionUnreachable(DATA_MISSING, internal=str(self.cluster.data))
+
+    def _is_restore(self) -> bool:
+        """Whether this start loads a backup that the owner has just chosen, so that it needs no data from before."""
+        if self.desired.requires_data or self.desired.data.source is None:
+            return False
+        record = EngineRecord.read(self.cluster)
+        return record is None or not record.has_data(self.desired.data)
 
     @contextmanager
     def _unlocked(self) -> Iterator[None]:
@@ -134,6 +138,7 @@ class Start:
             "AUDIENCE": self.desired.audience,
             "DATA_EPOCH": self.desired.data.epoch,
             "RESTORE_FROM": restore_from(self.desired.data),
+            "REQUIRE_DATA": "yes" if self.desired.requires_data else "no",
         }
         if (store := self.settings.store) is not None:
             settings |= {
