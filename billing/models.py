@@ -32,3 +32,6 @@ class Subscription(OwnedByOrganization):
 
     class Meta:
         constraints = [models.UniqueConstraint(fields=["organization"], name="subscription_once")]
+
+    def __str__(self) -> str:
+        return f"{self.organization} on {self.plan}"

@@ -15,7 +15,7 @@ from django.contrib.auth.views import redirect_to_login
 from django.core.exceptions import PermissionDenied
 from django.http import HttpRequest, HttpResponse
 from django.http.response import HttpResponseBase
-from django.template.response import SimpleTemplateResponse
+from django.template.response import SimpleTemplateResponse, TemplateResponse
 from django.urls import reverse
 
 from tenants.scoping import as_system
@@ -28,8 +28,20 @@ class OperatorSite(AdminSite):
 
     site_header = "Flowplane operators"
     site_title = "Flowplane"
-    index_title = "Everything in this installation"
+    index_title = "Fleet"
+    index_template = "admin/fleet.html"
     enable_nav_sidebar = True
+
+    def index(self, request: HttpRequest, extra_context: dict[str, Any] | None = None) -> TemplateResponse:
+        """Show what needs attention."""
+        from provisioning.admin import fleet  # noqa: PLC0415 - that package registers its pages with this site
+
+        return super().index(request, fleet.overview() | (extra_context or {}))
+
+    def each_context(self, request: HttpRequest) -> dict[str, Any]:
+        """Link to the console only for members: it would ask any other operator to create an organization."""
+        is_member = request.user.is_authenticated and request.user.memberships.exists()
+        return super().each_context(request) | {"site_url": self.site_url if is_member else None}
 
     def has_permission(self, request: HttpRequest) -> bool:
         """Only people whom another operator has marked as operators."""

@@ -1,11 +1,38 @@
-"""What an installation starts with: releases, channels, plan types and its own region, as data. Pure.
+"""What an installation starts with: releases, channels, plan types and its own region, and their limits. Pure.
 
 `manage.py bootstrap` writes it into the tables; operators change the rows afterwards.
 """
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
+
+# What the engine's chart accepts (charts/engine-cluster/values.schema.json). It has no maximum for memory and disk:
+# ours, 4 and 32 TiB, catch a number that was meant in bytes.
+SIZE_RANGES = {
+    "brokers": (1, 99),
+    "partitions": (1, 1000),
+    "replication_factor": (1, 99),
+    "memory_mib": (256, 4 * 2**20),
+    "disk_mib": (128, 32 * 2**20),
+}
+VERSION = re.compile(r"((0|[1-9][0-9]*)\.){2}(0|[1-9][0-9]*)(-[0-9A-Za-z.-]+)?")
+DNS_LABEL = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
+DOMAIN_RULE = "Give a DNS name in lower case, such as engines.example.com, without scheme, port, path or wildcard."
+
+
+def is_domain(text: str) -> bool:
+    """Return whether clusters can have host names below this name. An IP address has none."""
+    labels = text.split(".")
+    return all(DNS_LABEL.fullmatch(label) for label in labels) and not labels[-1].isdigit()
+
+
+def version_order(version: str) -> tuple[list[int], bool, list[str]]:
+    """Return a sort key: 1.9.0, 1.10.0-rc2, 1.10.0-rc10, 1.10.0."""
+    numbers, _, suffix = version.partition("-")
+    parts = [part.zfill(20) if part.isdigit() else part for part in re.split(r"([0-9]+)", suffix)]
+    return [int(number) for number in re.findall(r"[0-9]+", numbers)], not suffix, parts
 
 
 @dataclass(frozen=True, slots=True)

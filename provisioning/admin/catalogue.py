@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable
 from typing import Any, ClassVar
 
 from django.contrib import admin, messages
 from django.db.models import F, Model, QuerySet
-from django.forms import ModelForm, ValidationError
+from django.forms import ModelForm
 from django.http import Http404, HttpRequest, HttpResponse
 from django.shortcuts import redirect
 from django.template.response import TemplateResponse
@@ -16,24 +15,31 @@ from django.urls import URLPattern, path
 from django.views.decorators.http import require_POST
 
 from common.errors import Conflict
+from provisioning.admin.catalogue_forms import ChannelForm, RegionForm, ReleaseForm, SizeForm
 from provisioning.models import Channel, Cluster, PlanType, Region, Release
 from provisioning.placement import KUBERNETES_CAP, minute
 from provisioning.reconciler import LEASE_TTL
 from provisioning.services import regions
-from provisioning.spec import is_managed
 from provisioning.states import RegionState
-from tenants.admin import OperatorAdmin, operator_of
+from tenants.admin.base import OperatorAdmin, operator_of
+from tenants.admin.display import yes_or_no
 
 
 class CatalogueAdmin(OperatorAdmin):
-    """A page of the catalogue: rows may be added and changed; their keys stay, because clusters point at them."""
+    """A page of the catalogue. A row can be corrected while no cluster uses it, and deleted if none ever did."""
 
-    may_add = may_change = True
-    fixed: tuple[str, ...] = ("slug",)
+    may_add = may_change = may_delete = True
+    fixed_in_use: tuple[str, ...] = ()
 
     def get_readonly_fields(self, request: HttpRequest, obj: Any = None) -> tuple[str, ...]:
-        """What must not change under the clusters that use it."""
-        return self.fixed if obj else ()
+        """The key, and what must not change under the clusters that use the row."""
+        if obj is None:
+            return ()
+        return (obj._meta.pk.name, *(self.fixed_in_use if self.is_in_use(obj) else ()))
+
+    def is_in_use(self, row: Any) -> bool:
+        """Whether anything that still exists was made from this row."""
+        return bool(row.clusters.filter(deleted_at=None).exists())
 
 
 # The region's page about what is there shows so many at once.
@@ -69,7 +75,8 @@ class RegionAdmin(CatalogueAdmin):
 
     list_display = ("name", "slug", "backend", "state", "fill", "last_answer", "labels", "domain")
     list_filter = (StateFilter, "backend")
-    fixed = ("slug", "backend", "domain")
+    form = RegionForm
+    fixed_in_use = ("backend", "domain")
     _acts: ClassVar[dict[str, tuple[Callable[..., Region], str]]] = {
         "begin-maintenance": (
             regions.begin_maintenance,
@@ -86,6 +93,10 @@ class RegionAdmin(CatalogueAdmin):
     def get_readonly_fields(self, request: HttpRequest, obj: Any = None) -> tuple[str, ...]:
         """What is seen of a region is for nobody to write."""
         return (*super().get_readonly_fields(request, obj), *(("state", "fill", "last_answer") if obj else ()))
+
+    def is_in_use(self, row: Any) -> bool:
+        """What is left over in a region can only be removed through the same backend."""
+        return super().is_in_use(row) or row.leftovers.filter(ended_at=None).exists()
 
     def get_urls(self) -> list[URLPattern]:
         """The acts and the page about what is there, before the catch-all of the row's own page."""
@@ -162,27 +173,11 @@ class RegionAdmin(CatalogueAdmin):
 class PlanTypeAdmin(CatalogueAdmin):
     """Sizes of clusters."""
 
-    list_display = ("name", "slug", "brokers", "partitions", "memory_mib", "disk_mib", "is_offered")
+    list_display = ("name", "slug", "brokers", "partitions", "memory_mib", "disk_mib", "offered")
     list_filter = ("is_offered",)
-    fixed = ("slug", "brokers", "partitions", "replication_factor")
-
-
-class ReleaseForm(ModelForm):  # type: ignore[type-arg]
-    """Refuses a release that no cluster could ever be upgraded to."""
-
-    def clean_version(self) -> str:
-        """Regions find an engine's program or image by this very text."""
-        version: str = self.cleaned_data["version"]
-        if not is_managed(version) or not re.fullmatch(r"\d+\.\d+\.\d+[\w.-]*", version):
-            raise ValidationError("Give the version of a release of Flowplane’s engine, such as 1.0.1.")
-        return version
-
-    def clean_upgrades_from(self) -> list[str]:
-        """A typing error here would hide the upgrade from everybody."""
-        versions: list[str] = self.cleaned_data["upgrades_from"]
-        if unknown := set(versions) - set(Release.objects.values_list("pk", flat=True)):
-            raise ValidationError(f"There is no release {', '.join(sorted(unknown))}.")
-        return versions
+    form = SizeForm
+    fixed_in_use = ("brokers", "partitions", "replication_factor")
+    offered = yes_or_no("is_offered", "offered")
 
 
 @admin.register(Release)
@@ -190,15 +185,16 @@ class ReleaseAdmin(CatalogueAdmin):
     """Engine releases."""
 
     form = ReleaseForm
-    list_display = ("version", "upgrades_from", "rolls_from", "is_offered")
+    list_display = ("version", "upgrades_from", "rolls_from", "offered")
     list_filter = ("is_offered",)
-    fixed = ("version",)
+    offered = yes_or_no("is_offered", "offered")
 
 
 @admin.register(Channel)
 class ChannelAdmin(CatalogueAdmin):
     """Lines of releases."""
 
+    form = ChannelForm
     list_display = ("name", "slug", "default_release")
     list_select_related = ("default_release",)
     filter_horizontal = ("releases",)

@@ -1,10 +1,10 @@
-"""Clusters, their operations and their backups: looked at by operators, changed by their owners."""
+"""Clusters: looked at by operators, changed by their owners."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import asdict
-from typing import Any
+from typing import Any, cast
 from uuid import UUID
 
 from django.contrib import admin, messages
@@ -15,18 +15,37 @@ from django.template.response import TemplateResponse
 from django.urls import URLPattern, path
 from django.utils.html import format_html, format_html_join
 from django.utils.safestring import SafeString
+from django.utils.text import Truncator
 from django.views.decorators.http import require_POST
 
-from common.errors import Temporary
+from common.errors import Permanent, Temporary
 from provisioning import conditions, planner, reconciler, selectors, wakeups
+from provisioning.admin import status
+from provisioning.admin.concerns import CONCERNS
 from provisioning.errors import Unmanaged
-from provisioning.models import IS_MANAGED, Backup, Cluster, Operation, OperationStep
+from provisioning.models import (
+    IS_MANAGED,
+    Backup,
+    Cluster,
+    ClusterQuerySet,
+    Operation,
+)
 from provisioning.placement import minute
 from provisioning.services import installation
 from provisioning.spec import DesiredCluster
-from provisioning.states import STEP_TITLES, BackupState, ConditionType, Hold, Phase, Truth
+from provisioning.states import (
+    STEP_TITLES,
+    BackupState,
+    ConditionType,
+    Hold,
+    Truth,
+    label_of,
+)
 from tenants import audit
-from tenants.admin import OperatorAdmin, ReadOnlyInline, operator_of
+from tenants.admin.base import OperatorAdmin, operator_of
+from tenants.admin.display import link, list_of, page_of, yes_or_no
+from tenants.models import AuditEvent, Credential, Membership
+from tenants.roles import Role
 
 
 class ConditionFilter(admin.SimpleListFilter):
@@ -36,7 +55,7 @@ class ConditionFilter(admin.SimpleListFilter):
 
     def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
         """The three truth values."""
-        return [(truth.value, truth.value) for truth in Truth]
+        return [(Truth.TRUE, "Yes"), (Truth.FALSE, "No"), (Truth.UNKNOWN, "Unknown")]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
         """Those whose condition has the chosen status."""
@@ -59,6 +78,22 @@ class StalledFilter(ConditionFilter):
     title = "stalled"
     parameter_name = "stalled"
     condition = ConditionType.STALLED
+
+
+class ConcernFilter(admin.SimpleListFilter):
+    """By the sections of the first page."""
+
+    title = "concern"
+    parameter_name = "concern"
+
+    def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
+        """All concerns."""
+        return [(name, concern.title) for name, concern in CONCERNS.items()]
+
+    def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
+        """Those that have the chosen one."""
+        concern = CONCERNS.get(self.value() or "")
+        return concern.select(cast(ClusterQuerySet, queryset)) if concern else queryset
 
 
 class GoneFilter(admin.SimpleListFilter):
@@ -86,7 +121,7 @@ class HoldFilter(admin.SimpleListFilter):
 
     def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
         """Any hold, or one of them."""
-        return [("any", "Any hold"), *((hold.value, hold.value) for hold in Hold if hold)]
+        return [("any", "Any hold"), *((hold.value, label_of(hold)) for hold in Hold if hold)]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
         """Those that are held."""
@@ -99,8 +134,9 @@ class HoldFilter(admin.SimpleListFilter):
 class ClusterAdmin(OperatorAdmin):
     """Engine clusters: looked at here, changed by their owners; an operator can see the plan and wake the loop."""
 
-    list_display = ("name", "organization", "phase", "facts", "hold", "region", "release", "generations", "due_at")
+    list_display = ("name", "organization", "phase", "problem", "region", "release")
     list_filter = (
+        ConcernFilter,
         "lifecycle",
         AvailableFilter,
         StalledFilter,
@@ -116,19 +152,31 @@ class ClusterAdmin(OperatorAdmin):
     search_fields = ("name", "id", "organization__name")
     list_select_related = ("organization", "region", "plan_type", "release")
     ordering = ("-created_at",)
-    readonly_fields = ("id", "created_at", "phase", "condition_table", "former_engine", "generations")
+    readonly_fields = (
+        "id",
+        "created_at",
+        "phase",
+        "condition_table",
+        "former_engine",
+        "generations",
+        "owner",
+        "related",
+        "on_trial",
+        "protected",
+        "has_served",
+    )
     fieldsets = (
-        (None, {"fields": ("id", "organization", "name", "phase", "condition_table", "former_engine")}),
+        (None, {"fields": ("id", "organization", "owner", "related", "phase", "condition_table", "former_engine")}),
         (
-            "Wished",
+            "Desired state",
             {"fields": ("lifecycle", "stage", "region", "plan_type", "channel", "release", "partitions")},
         ),
         (
-            "On trial, and where its data came from",
-            {"fields": ("former_release", "is_on_trial", "trial_ends_at", "data_epoch", "data_source", "drill_of")},
+            "Upgrades and restores",
+            {"fields": ("former_release", "on_trial", "trial_ends_at", "data_epoch", "data_source", "drill_of")},
         ),
         (
-            "Backups and drills",
+            "Backups and restore tests",
             {
                 "fields": (
                     "backup_every_hours",
@@ -139,10 +187,10 @@ class ClusterAdmin(OperatorAdmin):
                 )
             },
         ),
-        ("Deletion", {"fields": ("is_protected", "delete_after", "deleted_at")}),
-        ("Seen", {"fields": ("generations", "seen_at", "was_healthy", "endpoint_grpc", "endpoint_rest")}),
+        ("Deletion", {"fields": ("protected", "delete_after", "deleted_at")}),
+        ("Observed state", {"fields": ("generations", "seen_at", "has_served", "endpoint_grpc", "endpoint_rest")}),
         (
-            "The loop",
+            "Reconciliation",
             {
                 "fields": (
                     "hold",
@@ -158,6 +206,10 @@ class ClusterAdmin(OperatorAdmin):
             },
         ),
     )
+
+    on_trial = yes_or_no("is_on_trial", "upgrade or restore in progress")
+    protected = yes_or_no("is_protected", "protected against deletion")
+    has_served = yes_or_no("was_healthy", "has been healthy")
 
     def get_queryset(self, request: HttpRequest) -> QuerySet[Cluster]:
         """With what the phase is derived from."""
@@ -182,33 +234,42 @@ class ClusterAdmin(OperatorAdmin):
             *super().get_urls(),
         ]
 
+    @admin.display(description="status")
+    def phase(self, row: Cluster) -> SafeString:
+        """The phase, with its hold and its region's maintenance."""
+        return status.of_cluster(row)
+
     @admin.display
-    def phase(self, row: Cluster) -> Phase:
-        """The one word for people."""
-        return selectors.phase_of(row)
+    def problem(self, row: Cluster) -> str:
+        """The beginning of why it is stalled or not available."""
+        return Truncator(status.problem_of(row)).chars(90)
 
-    @admin.display(description="conditions")
-    def facts(self, row: Cluster) -> str:
-        """The conditions that hold, and those that should and do not."""
-        held = {fact.type: fact.status for fact in conditions.from_json(row.conditions)}
-        shown = (ConditionType.AVAILABLE, ConditionType.UP_TO_DATE, ConditionType.STALLED)
-        return ", ".join(f"{kind} {held[kind]}" for kind in shown if kind in held) or "never seen"
-
-    @admin.display(description="seen / wished")
+    @admin.display(description="changes observed / requested")
     def generations(self, row: Cluster) -> str:
-        """How far the sight is behind the wish."""
+        """How far the observed state is behind the desired one."""
         return f"{row.observed_generation} / {row.spec_generation}"
 
     @admin.display(description="conditions")
     def condition_table(self, row: Cluster) -> SafeString:
-        """All conditions with their reasons."""
-        facts = conditions.from_json(row.conditions)
-        lines = format_html_join(
-            "",
-            "<tr><th>{}</th><td>{}</td><td>{}</td><td>{}</td><td>{}</td></tr>",
-            ((f.type, f.status, f.reason, f.message, f.last_transition_at) for f in facts),
+        """All conditions with their messages."""
+        return status.condition_table(row)
+
+    @admin.display
+    def owner(self, row: Cluster) -> str:
+        """Whom to write to."""
+        owner = Membership.objects.for_organization(row.organization_id).filter(role=Role.OWNER).first()
+        return link(page_of(owner.user), owner.user) if owner else "None"
+
+    @admin.display(description="see also")
+    def related(self, row: Cluster) -> SafeString:
+        """The lists of what belongs to it."""
+        return format_html(
+            "{} · {} · {} · {}",
+            link(list_of(Operation, cluster__id__exact=row.pk), "Operations"),
+            link(list_of(Backup, cluster__id__exact=row.pk), "Backups"),
+            link(list_of(Credential, audience__id__exact=row.audience_id), "Credentials"),
+            link(list_of(AuditEvent, target_id=row.pk), "Audit events"),
         )
-        return format_html("<table>{}</table>", lines)
 
     @admin.display
     def former_engine(self, row: Cluster) -> str:
@@ -229,19 +290,29 @@ class ClusterAdmin(OperatorAdmin):
         return format_html("<table>{}</table>", format_html_join("", "<tr><th>{}</th><td>{}</td></tr>", facts.items()))
 
     def show_plan(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
-        """What a turn would do now, without doing it. Calls the region."""
+        """What a turn would do now, without doing it. If this process cannot ask the region: what a worker saw."""
         row = self._row(cluster_id)
         context = self.admin_site.each_context(request) | {"title": f"Plan of {row.name}", "cluster": row}
         try:
             subject, observed, action = reconciler.show_plan(cluster_id)
-        except (Temporary, Unmanaged) as error:
+        except Unmanaged as error:
             return TemplateResponse(
                 request, "admin/provisioning/cluster/plan.html", context | {"refusal": error.message}
             )
+        except (Temporary, Permanent) as error:
+            context |= {
+                "reason": error.message,
+                "next_action": _recorded_action(row),
+                "conditions": status.condition_table(row),
+            }
+            return TemplateResponse(request, "admin/provisioning/cluster/recorded_plan.html", context)
         context |= {
             "next_action": STEP_TITLES[action.step] if action else "",
             "steps": [STEP_TITLES[step] for step in planner.foresee(subject.desired, observed)],
-            "tables": [("Wished", _wished(subject.desired)), ("Seen", sorted(asdict(observed).items()))],
+            "tables": [
+                ("Desired state", _wished(subject.desired)),
+                ("Observed state", sorted(asdict(observed).items())),
+            ],
         }
         return TemplateResponse(request, "admin/provisioning/cluster/plan.html", context)
 
@@ -274,54 +345,12 @@ def _wished(desired: DesiredCluster) -> list[tuple[str, Any]]:
     return sorted(asdict(desired).items())
 
 
-class StepInline(ReadOnlyInline):
-    """An operation's steps."""
-
-    model = OperationStep
-    fields = readonly_fields = ("position", "kind", "state", "waits_for", "attempts", "started_at", "finished_at")
-
-
-@admin.register(Operation)
-class OperationAdmin(OperatorAdmin):
-    """What was asked for, and how it went."""
-
-    list_display = (
-        "kind",
-        "cluster",
-        "organization",
-        "state",
-        "actor_label",
-        "created_at",
-        "finished_at",
-        "error_code",
-    )
-    list_filter = ("state", "kind", "error_code")
-    search_fields = ("id", "cluster__name", "cluster__id", "organization__name")
-    list_select_related = ("cluster", "organization")
-    date_hierarchy = "created_at"
-    ordering = ("-created_at",)
-    inlines = (StepInline,)
-
-
-@admin.register(Backup)
-class BackupAdmin(OperatorAdmin):
-    """What is known of backups; what they hold lies in the regions' stores."""
-
-    list_display = (
-        "number",
-        "cluster",
-        "organization",
-        "state",
-        "reason",
-        "release",
-        "created_at",
-        "finished_at",
-        "verified_at",
-        "recovery_seconds",
-        "loss_seconds",
-    )
-    list_filter = ("state", "reason", ("verified_at", admin.EmptyFieldListFilter), "cluster__region", "release")
-    search_fields = ("id", "number", "cluster__name", "cluster__id", "organization__name")
-    list_select_related = ("cluster", "organization", "release")
-    date_hierarchy = "created_at"
-    ordering = ("-created_at",)
+def _recorded_action(row: Cluster) -> str:
+    """Return the action that a worker chose when it last observed the cluster, or why none is known."""
+    facts = {fact.type: fact for fact in conditions.from_json(row.conditions)}
+    plan, available = facts.get(ConditionType.UP_TO_DATE), facts.get(ConditionType.AVAILABLE)
+    if plan is None or available is None or plan.observed_generation < row.spec_generation:
+        return "Unknown: no worker has observed the cluster since its last change."
+    if available.status is Truth.UNKNOWN:
+        return "Unknown: the worker could not observe the cluster either."
+    return plan.message or "None: the cluster was in its desired state."

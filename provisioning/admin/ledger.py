@@ -20,7 +20,7 @@ from common.errors import Conflict
 from provisioning.models import Cluster, Installation, Leftover
 from provisioning.services import installation, leftovers
 from provisioning.states import Hold, LeftoverState
-from tenants.admin import OperatorAdmin, operator_of
+from tenants.admin.base import OperatorAdmin, operator_of
 
 # What adopting would make, in the order in which one asks.
 _ADOPTED = (
@@ -61,7 +61,7 @@ class EndedFilter(admin.SimpleListFilter):
 class LeftoverAdmin(OperatorAdmin):
     """The ledger of what is in a region and no wish stands for, and of what is wished there and missing."""
 
-    list_display = ("what", "state", "region", "organization", "age", "reason", "attempts", "error_message", "due_at")
+    list_display = ("what", "state", "region", "organization", "age", "reason", "attempts", "error_message")
     list_filter = ("state", "kind", "region", EndedFilter)
     search_fields = ("cluster_id", "reference", "organization__name", "reason")
     list_select_related = ("region", "organization")

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from uuid import UUID, uuid4
 
+from allauth.account.models import EmailAddress
 from django.db import transaction
 
-from common.errors import NotFound, NotPermitted
+from common.errors import Conflict, NotFound, NotPermitted
 from tenants import audit
 from tenants.actor import Actor, PrincipalKind
 from tenants.errors import InvalidMember, LastOwner
@@ -113,6 +114,34 @@ def transfer_ownership(*, actor: Actor, membership_id: UUID) -> None:
     # In this order: the database allows one owner at a time, and none only inside a transaction.
     _set_role(actor, owner, Role.ADMIN)
     _set_role(actor, heir, Role.OWNER)
+
+
+@transaction.atomic
+def hand_over(*, actor: Actor, organization_id: UUID, email: str) -> None:
+    """For operators: give an organization a new owner in place of a deactivated one, who becomes an admin.
+
+    The plan's limit of members does not apply: nobody may be left who could free a seat.
+
+    Raises:
+        Conflict: the owner is active.
+        InvalidMember: no active account has confirmed this address.
+    """
+    organization = lock_organization(organization_id)
+    members = Membership.objects.for_organization(organization_id).select_for_update(of=("self",))
+    owner = members.filter(role=Role.OWNER.value).first()
+    if owner is not None and owner.user.is_active:
+        raise Conflict(
+            f"The owner, {owner.user.email}, can transfer the ownership in the console. If they have left, deactivate "
+            "their account first."
+        )
+    address = EmailAddress.objects.filter(email__iexact=email, verified=True, user__is_active=True).first()
+    if address is None:
+        raise InvalidMember(f"No active account has confirmed {email}. Have the person sign up first.", field="email")
+    if owner is not None:
+        _set_role(actor, owner, Role.ADMIN)
+    members.update_or_create(organization=organization, user=address.user, defaults={"role": Role.OWNER.value})
+    change = (owner.user.email if owner else None, address.user.email)
+    audit.record(actor, action="operator.organization.handed_over", target=organization, changes={"owner": change})
 
 
 def lock_organization(organization_id: UUID) -> Organization:

@@ -34,7 +34,7 @@ WITHOUT_EVENT = {
     "/clusters/<uuid:cluster_id>/start-on-new-engine/plan": "shows what would be done",
     "/clusters/<uuid:cluster_id>/upgrade/plan": "shows what would be done",
 }
-# Pages of allauth and of Django's admin: see tests/tenants/test_accounts.py and tests/config/test_operator_site.py.
+# Pages of allauth and of Django's admin: see tests/tenants/test_accounts.py and tests/operator_site.
 OTHERS = ("/accounts/", "/operator/")
 # Only whoever was invited can do it: see the last test.
 ACCEPTING = ("/api/v1/invitations/accept", "/invitations/<str:token>/accept")

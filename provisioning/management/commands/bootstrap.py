@@ -13,7 +13,16 @@ from django.db import transaction
 from billing.models import Plan
 from billing.plans import STARTING_PLANS
 from provisioning.backends.local.layout import create_region
-from provisioning.catalogue import CHANNELS, HOME_REGION, PLAN_TYPES, RELEASES, WITHOUT_EFFECT, RegionEntry
+from provisioning.catalogue import (
+    CHANNELS,
+    DOMAIN_RULE,
+    HOME_REGION,
+    PLAN_TYPES,
+    RELEASES,
+    WITHOUT_EFFECT,
+    RegionEntry,
+    is_domain,
+)
 from provisioning.models import Channel, PlanType, Region, Release
 from provisioning.placement import KUBERNETES_CAP
 from provisioning.spec import MANAGED_RELEASES
@@ -57,6 +66,8 @@ def _fill(region: RegionEntry) -> None:
     for terms in STARTING_PLANS:
         _insert(Plan, "slug", asdict(terms))
     if not Region.objects.filter(slug=region.slug).exists():
+        if not is_domain(region.domain):
+            raise CommandError(f"--region-domain: {DOMAIN_RULE}")
         if region.backend == "local":
             # Only with the row: later, a missing folder means a missing disk, and must not come back empty.
             create_region(settings.HOME_DIR / region.slug)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import re
 from datetime import timedelta
-from typing import Any
 from uuid import uuid4
 
 import pytest
@@ -14,86 +14,34 @@ from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 from django.urls import reverse
 
-from billing.models import Plan, Subscription
-from provisioning import access, services
-from provisioning.backends.base import Find
-from provisioning.models import Channel, Cluster, Installation, Leftover, Operation, Region, Release
+from billing.models import Subscription
+from provisioning.models import (
+    Channel,
+    Cluster,
+    Installation,
+    Leftover,
+    Operation,
+    Region,
+    Release,
+)
 from provisioning.services import installation, leftovers
 from provisioning.states import Hold, LeftoverState
-from tenants import services as tenancy
 from tenants.models import (
     AuditEvent,
     Credential,
     CredentialSecret,
     Invitation,
-    MailKind,
     Organization,
-    OutgoingMail,
     SigningKey,
     User,
 )
 from tests.conftest import WebClient
-from tests.factories import Person, make_invitation, make_user
-from tests.provisioning.conftest import ask
+from tests.factories import Person
+from tests.operator_site.pages import note_find, opened, page
 from tests.provisioning.pretend import PretendRegion
-from tests.provisioning.rows import make_backup, put_on_former_engine
+from tests.provisioning.rows import put_on_former_engine
 
 pytestmark = pytest.mark.django_db
-
-
-@pytest.fixture
-def operator() -> User:
-    """Somebody who runs the installation."""
-    return make_user(is_staff=True)
-
-
-@pytest.fixture
-def site(operator: User) -> WebClient:
-    """The operator's browser."""
-    client = WebClient()
-    client.force_login(operator)
-    return client
-
-
-@pytest.fixture
-def cluster(alice: Person, region: PretendRegion) -> Cluster:
-    """A cluster of Acorn's, with all that belongs to it."""
-    cluster = services.create_cluster(actor=alice.actor, request=ask()).cluster
-    access.create_credential(actor=alice.actor, cluster_id=cluster.pk, name="worker")
-    make_invitation(alice.organization)
-    tenancy.ensure_signing_key()
-    Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
-    OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, address="a@example.com")
-    make_backup(cluster)
-    note_find(alice)
-    installation.beat()
-    return cluster
-
-
-def note_find(alice: Person, **card: str) -> Leftover:
-    """Something in the region that no cluster of ours stands for, with a card that says it is Acorn's."""
-    card = {
-        "organization": str(alice.organization.pk), "name": "lost", "stage": "dev", "plan_type": "small",
-        "channel": "stable", "release": "1.0.0", "partitions": "1", "data_epoch": "0", **card,
-    }  # fmt: skip
-    find = Find(uuid4(), card=card, parts=("an engine that runs", "a folder of 3 MB"))
-    leftovers.note_finds(Region.objects.get(slug="pretend"), [find])
-    return Leftover.objects.get(cluster_id=find.cluster_id)
-
-
-def page(client: WebClient, name: str, *args: Any) -> str:
-    answer = client.get(reverse(f"admin:{name}", args=args))
-    assert answer.status_code == 200, (name, answer.status_code)
-    return str(answer.content.decode())
-
-
-def opened(client: WebClient, address: str) -> dict[str, Any]:
-    """What a browser sends of a page on which nothing is changed: its fields, and what they were when it was opened."""
-    fields: dict[str, Any] = {}
-    for bound in client.get(address).context["adminform"].form:
-        value = bound.value()
-        fields |= {} if value is None else {bound.html_name: value, bound.html_initial_name: value}
-    return fields
 
 
 def test_operators_sign_in_on_the_products_own_page(client: WebClient) -> None:
@@ -110,14 +58,16 @@ def test_a_customer_is_sent_away(client: WebClient, alice: Person, cluster: Clus
 
 
 def test_every_page_shows_rows_of_every_organization(site: WebClient, cluster: Cluster) -> None:
-    page(site, "index")
+    request = site.get("/operator/").wsgi_request
     for model, page_admin in admin.site._registry.items():
         label = f"{model._meta.app_label}_{model._meta.model_name}"
         listed = page(site, f"{label}_changelist")
-        row: Model | None = page_admin.get_queryset(site.get("/operator/").wsgi_request).first()
+        row: Model | None = page_admin.get_queryset(request).first()
         assert row is not None, f"the test has no {label}"
         assert str(row.pk) in listed or str(row) in listed, label
-        page(site, f"{label}_change", row.pk)
+        shown = listed + page(site, f"{label}_change", row.pk)
+        shown += page(site, f"{label}_add") if getattr(page_admin, "may_add", False) else ""
+        assert not re.findall(r"\w+ object \(|object at 0x|icon-no\.svg|<cluster id>", shown), label
 
 
 def test_only_our_own_apps_have_pages() -> None:
@@ -148,7 +98,7 @@ def test_clusters_are_found_by_condition(site: WebClient, cluster: Cluster) -> N
     url = reverse("admin:provisioning_cluster_changelist")
     assert str(cluster.pk) in site.get(f"{url}?available=True").content.decode()
     assert str(cluster.pk) not in site.get(f"{url}?stalled=True").content.decode()
-    assert "Available True" in site.get(url).content.decode()
+    assert 'fp-good">Not stalled' in page(site, "provisioning_cluster_change", cluster.pk)
 
 
 def test_the_plan_is_shown_and_not_carried_out(site: WebClient, cluster: Cluster, region: PretendRegion) -> None:
@@ -175,7 +125,7 @@ def test_reconcile_now_makes_the_cluster_due_and_is_on_record(
 
 
 def test_a_change_of_the_catalogue_is_on_record_with_before_and_after(
-    site: WebClient, operator: User, region: PretendRegion
+    site: WebClient, operator: User, cluster: Cluster
 ) -> None:
     url = reverse("admin:provisioning_region_change", args=["pretend"])
     answer = site.post(url, opened(site, url) | {"name": "Pretended", "max_clusters": 10, "is_open": ""})
@@ -346,7 +296,7 @@ def test_a_hold_is_shown_found_and_released(site: WebClient, operator: User, clu
     Cluster.objects.filter(pk=cluster.pk).update(hold=Hold.SET_BACK, due_at=None)
     for query, is_found in (("any", True), ("set_back", True), ("unexplained", False)):
         assert (str(cluster.pk) in site.get(f"{address}?hold={query}").content.decode()) is is_found
-    assert "Held (set_back)" in page(site, "provisioning_cluster_change", cluster.pk)
+    assert "On hold (set back)" in page(site, "provisioning_cluster_change", cluster.pk)
     release = reverse("admin:provisioning_cluster_release", args=[cluster.pk])
     assert site.get(release).status_code == 405
     site.post(release)

@@ -1,0 +1,22 @@
+"""The operator site's page about backups."""
+
+from __future__ import annotations
+
+from django.contrib import admin
+
+from provisioning.models import (
+    Backup,
+)
+from tenants.admin.base import OperatorAdmin
+
+
+@admin.register(Backup)
+class BackupAdmin(OperatorAdmin):
+    """What is known of backups; what they hold lies in the regions' stores."""
+
+    list_display = ("number", "cluster", "organization", "state", "reason", "release", "created_at", "verified_at")
+    list_filter = ("state", "reason", ("verified_at", admin.EmptyFieldListFilter), "cluster__region", "release")
+    search_fields = ("id", "number", "cluster__name", "cluster__id", "organization__name")
+    list_select_related = ("cluster", "organization", "release")
+    date_hierarchy = "created_at"
+    ordering = ("-created_at",)

@@ -1,0 +1,118 @@
+"""Refuse catalogue rows that no cluster could ever use.
+
+A rule applies when its fields change or the row is offered again, so an older row can always be renamed or withdrawn.
+"""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+from provisioning import features
+from provisioning.catalogue import DNS_LABEL, DOMAIN_RULE, SIZE_RANGES, VERSION, is_domain, version_order
+from provisioning.models import BACKEND_NAMES, Channel, Release
+from provisioning.spec import is_managed
+from tenants.admin.base import ChangeForm
+
+
+class OfferedForm(ChangeForm):
+    """For rows that can be withdrawn from customers by the flag `offer`."""
+
+    offer = "is_offered"
+
+    def must_check(self, *names: str) -> bool:
+        """Return whether the rule about these fields applies to this change."""
+        return self.changes(*names, self.offer) if self.value_of(self.offer) else self.changes(*names)
+
+
+class RegionForm(OfferedForm):
+    """A region's slug names its files, and its domain goes into certificates."""
+
+    offer = "is_open"
+
+    def clean(self) -> None:
+        """Check both names."""
+        super().clean()
+        if self.changes("slug") and not DNS_LABEL.fullmatch(self.value_of("slug")):
+            self.refuse("slug", "Use lower-case letters and digits, with hyphens only between them, such as eu-west-1.")
+        if self.must_check("domain") and not is_domain(self.value_of("domain")):
+            self.refuse("domain", DOMAIN_RULE)
+
+
+class SizeForm(OfferedForm):
+    """A size has to fit the engine and its chart."""
+
+    class Meta:
+        help_texts: ClassVar = dict.fromkeys(
+            ("memory_mib", "disk_mib"), "For each node. A change restarts every running cluster of this size."
+        )
+
+    def clean(self) -> None:
+        """Check each number, then the layout."""
+        super().clean()
+        for name, (least, most) in SIZE_RANGES.items():
+            if self.must_check(name) and not least <= self.value_of(name) <= most:
+                label = self.instance._meta.get_field(name).verbose_name
+                self.refuse(name, f"The {label} must be between {least:,} and {most:,}.")
+        copies = "replication_factor"
+        if self.must_check("brokers", copies) and self.value_of(copies) > self.value_of("brokers"):
+            self.refuse(copies, "The replication factor cannot exceed the number of brokers: each holds one copy.")
+        if any(map(features.runs_several_nodes, BACKEND_NAMES)):
+            return
+        for name in ("brokers", "partitions"):
+            if self.must_check(name) and self.value_of(name) > 1:
+                self.refuse(name, f"The engine does not run several {name} yet. A size needs exactly 1.")
+
+
+class ReleaseForm(OfferedForm):
+    """A release has to be one of Flowplane's engine, and can only follow earlier ones."""
+
+    class Meta:
+        help_texts: ClassVar = {
+            "version": "Regions find the engine’s program or image by this text. Bring it to every region first.",
+            "upgrades_from": "Earlier releases whose data it can open, with commas in between.",
+        }
+
+    def clean(self) -> None:
+        """Check the version, the upgrade paths, and that no channel loses its default."""
+        super().clean()
+        version = self.value_of("version")
+        if self.must_check("version") and not (is_managed(version) and VERSION.fullmatch(version)):
+            self.refuse("version", "Only a release of Flowplane’s engine can be added or offered, such as 1.0.1.")
+        if self.changes("upgrades_from"):
+            self._check_upgrades(version)
+        if self.changes("upgrades_from", "rolls_from"):
+            for stray in sorted(set(self.value_of("rolls_from")) - set(self.value_of("upgrades_from"))):
+                self.refuse("rolls_from", f"{stray} is not among the releases that it upgrades from.")
+        if self.changes("version", "is_offered") and not self.value_of("is_offered") and is_managed(version):
+            for channel in Channel.objects.filter(default_release=version):
+                self.refuse("is_offered", f"It is the default of the channel “{channel}”. Choose another there first.")
+
+    def _check_upgrades(self, version: str) -> None:
+        known = set(Release.objects.values_list("pk", flat=True))
+        for source in self.value_of("upgrades_from"):
+            if source not in known:
+                self.refuse("upgrades_from", f"There is no release {source}.")
+            elif "version" in self.errors:
+                continue
+            elif is_managed(source) != is_managed(version):
+                self.refuse("upgrades_from", f"{source} is another engine, whose data {version} cannot open.")
+            elif version_order(source) >= version_order(version):
+                self.refuse("upgrades_from", f"{source} is not earlier than {version}. Upgrades only go forward.")
+
+
+class ChannelForm(ChangeForm):
+    """Customers see a channel only if they can have its default release."""
+
+    def clean(self) -> None:
+        """Check the default release."""
+        super().clean()
+        if not self.changes("default_release", "releases"):
+            return
+        is_new = self.changes("default_release")
+        default = self.cleaned_data["default_release"] if is_new else self.instance.default_release
+        if default not in self.value_of("releases"):
+            self.refuse("default_release", f"{default} is not among the channel’s releases. Add it, or choose another.")
+        elif is_new and not (default.is_managed and default.is_offered):
+            self.refuse(
+                "default_release", f"{default} is not on offer. Choose an offered release of Flowplane’s engine."
+            )

@@ -1,0 +1,96 @@
+"""Which clusters and operations need attention. The first page counts them, and the lists filter by them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from django.db.models import Exists, F, OuterRef, Q, QuerySet
+from django.db.models.functions import Now
+from django.utils.timesince import timesince
+
+from provisioning.admin import status
+from provisioning.catalogue import version_order
+from provisioning.models import (
+    IS_MANAGED,
+    Channel,
+    Cluster,
+    ClusterQuerySet,
+    Operation,
+    OperationStep,
+    Release,
+)
+from provisioning.spec import Lifecycle
+from provisioning.states import (
+    OPEN_STATES,
+    ConditionType,
+    FormerState,
+    OperationState,
+    StepKind,
+    StepState,
+    Truth,
+    label_of,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Concern:
+    """A reason to look at a cluster. `explain` takes a row that `select` returned."""
+
+    title: str
+    select: Callable[[ClusterQuerySet], ClusterQuerySet]
+    explain: Callable[[Any], str]
+
+
+def _unhealthy(rows: ClusterQuerySet) -> ClusterQuerySet:
+    """A cluster that is being changed is judged by its operation."""
+    changing = Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
+    serving = rows.managed().filter(~Exists(changing), lifecycle=Lifecycle.RUNNING, was_healthy=True)
+    return serving.exclude(conditions__contains=[{"type": ConditionType.AVAILABLE, "status": Truth.TRUE}])
+
+
+def _behind(rows: ClusterQuerySet) -> ClusterQuerySet:
+    versions = list(Release.objects.values_list("pk", flat=True))
+    is_behind = Q(pk__in=())
+    for channel, default in Channel.objects.values_list("pk", "default_release"):
+        earlier = [version for version in versions if version_order(version) < version_order(default)]
+        is_behind |= Q(channel=channel, release__in=earlier)
+    return rows.counted().filter(is_behind)
+
+
+CONCERNS = {
+    "unhealthy": Concern("Unhealthy", _unhealthy, status.problem_of),
+    "held": Concern(
+        "On hold",
+        lambda rows: rows.managed().exclude(hold=""),
+        lambda row: f"{label_of(row.hold)}. Workers change nothing until an operator releases the hold.",
+    ),
+    "backup": Concern(
+        "Backup overdue",
+        ClusterQuerySet.backup_overdue,
+        lambda row: (
+            f"It has had no backup for {timesince(row.newest_at)}. One is due every {row.backup_every_hours} h."
+        ),
+    ),
+    "behind": Concern(
+        "Behind their channel",
+        _behind,
+        lambda row: f"It runs {row.release_id}. The channel “{row.channel}” is at {row.channel.default_release_id}.",
+    ),
+    "former": Concern(
+        "On a former engine",
+        lambda rows: rows.live().exclude(IS_MANAGED),
+        lambda row: f"It is on {row.release_id}. Only its owner can move it to the new engine.",
+    ),
+}
+
+
+def unfinished(rows: QuerySet[Operation]) -> QuerySet[Operation]:
+    """Return operations in progress, and failed ones that nothing has replaced. An undo window is no work."""
+    later = Operation.objects.filter(cluster=OuterRef("cluster"), created_at__gt=OuterRef("created_at"))
+    has_failed = Q(~Exists(later), state=OperationState.FAILED, spec_generation=F("cluster__spec_generation"))
+    window = OperationStep.objects.filter(operation=OuterRef("pk"), kind=StepKind.UNDO_WINDOW, state=StepState.RUNNING)
+    is_resting = Q(Exists(window), error_code="", cluster__delete_after__gt=Now())
+    served = Cluster.objects.live().filter(IS_MANAGED | ~Q(former_engine_state=FormerState.UNTOUCHED))
+    return rows.filter(Q(state__in=OPEN_STATES) | has_failed, cluster__in=served).exclude(is_resting)

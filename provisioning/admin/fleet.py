@@ -1,0 +1,115 @@
+"""What the first page of the operator site shows. The number of its queries does not grow with the fleet."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from django.db.models import Count, Q
+from django.utils.safestring import SafeString
+from django.utils.timesince import timesince
+
+from provisioning import selectors
+from provisioning.admin import status
+from provisioning.admin.concerns import CONCERNS, unfinished
+from provisioning.admin.usage import ALLOTTED, in_gib
+from provisioning.models import (
+    Cluster,
+    Installation,
+    Leftover,
+    Operation,
+)
+from provisioning.states import (
+    LeftoverState,
+)
+from provisioning.verdicts import Verdict
+from tenants.admin.display import link, list_of, page_of
+from tenants.models import Organization
+
+SHOWN_ROWS = 10
+# A verdict takes an operation's steps and its organization's history, so only the oldest operations get one here.
+JUDGED_OPERATIONS = 200
+
+
+@dataclass(frozen=True, slots=True)
+class Line:
+    """One cluster or operation that needs attention."""
+
+    name: SafeString
+    organization: Organization
+    status: SafeString
+    detail: str
+    sentence: str
+
+
+@dataclass(frozen=True, slots=True)
+class Section:
+    """The first lines of one kind, and the address of the whole list. With `is_partial` there may be over `count`."""
+
+    title: str
+    count: int
+    address: str
+    headings: Sequence[str]
+    lines: Sequence[Line]
+    is_partial: bool = False
+
+
+def overview() -> dict[str, Any]:
+    """Return the page's context."""
+    return {
+        "sections": [_operations(), *map(_clusters, CONCERNS)],
+        "cluster_count": Cluster.objects.live().count(),
+        "regions": _regions(),
+        "set_back": Installation.objects.exclude(set_back_at=None).first(),
+        "leftovers": Leftover.objects.aggregate(
+            found=Count("pk", filter=Q(state=LeftoverState.FOUND)),
+            missing=Count("pk", filter=Q(state=LeftoverState.MISSING)),
+        ),
+    }
+
+
+def _operations() -> Section:
+    oldest = unfinished(Operation.objects.select_related("cluster", "organization")).order_by("created_at")
+    rows = {row.pk: row for row in oldest[:JUDGED_OPERATIONS]}
+    views = selectors.operations_across_organizations(Operation.objects.filter(pk__in=rows).order_by("created_at"))
+    stuck = [(rows[view.id], view) for view in views if view.verdict not in (None, Verdict.PROGRESSING)]
+    lines = [
+        Line(
+            link(page_of(row), row),
+            row.organization,
+            status.of_operation(view),
+            timesince(row.created_at),
+            view.error_message or view.waits_for,
+        )
+        for row, view in stuck[:SHOWN_ROWS]
+    ]
+    headings = ("Operation", "Organization", "Verdict", "Age", "Waits for")
+    address = list_of(Operation, unfinished="yes")
+    return Section("Stuck or slow operations", len(stuck), address, headings, lines, len(rows) == JUDGED_OPERATIONS)
+
+
+def _clusters(name: str) -> Section:
+    concern = CONCERNS[name]
+    rows = concern.select(Cluster.objects.live())
+    first = selectors.with_operation(rows).select_related("organization", "region", "channel").order_by("created_at")
+    lines = [
+        Line(link(page_of(row), row), row.organization, status.of_cluster(row), row.region.name, concern.explain(row))
+        for row in first[:SHOWN_ROWS]
+    ]
+    headings = ("Cluster", "Organization", "Status", "Region", "Details")
+    return Section(concern.title, rows.count(), list_of(Cluster, concern=name), headings, lines)
+
+
+def _regions() -> list[dict[str, Any]]:
+    sums: dict[str, Any] = {one["region"]: one for one in Cluster.objects.live().values("region").annotate(**ALLOTTED)}
+    return [
+        {
+            "row": region,
+            "name": link(page_of(region), region),
+            "status": status.of_region(region),
+            "memory": in_gib(sums.get(region.pk, {}).get("memory_mib", 0)),
+            "disk": in_gib(sums.get(region.pk, {}).get("disk_mib", 0)),
+        }
+        for region in selectors.regions()
+    ]

@@ -1,0 +1,50 @@
+"""The page of organizations, with what their clusters use."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from django.contrib import admin
+from django.db.models import OuterRef, QuerySet, Subquery
+from django.db.models.functions import Coalesce
+from django.http import HttpRequest
+from django.utils.safestring import SafeString
+
+from provisioning.admin.usage import ALLOTTED, in_gib
+from provisioning.models import (
+    Cluster,
+)
+from tenants.admin import people
+from tenants.admin.display import link, list_of
+from tenants.models import Organization
+
+
+@admin.register(Organization)
+class OrganizationUsageAdmin(people.OrganizationAdmin):
+    """Adds clusters, of which `tenants` knows nothing."""
+
+    list_display = ("name", "members", "clusters", "memory", "disk", "created_at")
+    readonly_fields = ("id", "created_at", "clusters", "memory", "disk")
+    fields = ("name", *readonly_fields)
+
+    def get_queryset(self, request: HttpRequest) -> QuerySet[Organization]:
+        """With the sums over each one's clusters, without the temporary copies of restore tests."""
+        own = Cluster.objects.live().filter(organization=OuterRef("pk"), drill_of=None).values("organization")
+        sums = {name: Coalesce(Subquery(own.annotate(sum=one).values("sum")), 0) for name, one in ALLOTTED.items()}
+        rows: QuerySet[Organization] = super().get_queryset(request).annotate(**sums)
+        return rows
+
+    @admin.display(ordering="cluster_count")
+    def clusters(self, row: Any) -> SafeString:
+        """How many it has, with the way to them."""
+        return link(list_of(Cluster, organization__id__exact=row.pk), row.cluster_count)
+
+    @admin.display(description="allotted memory", ordering="memory_mib")
+    def memory(self, row: Any) -> str:
+        """Of its running clusters."""
+        return in_gib(row.memory_mib)
+
+    @admin.display(description="allotted disk", ordering="disk_mib")
+    def disk(self, row: Any) -> str:
+        """Of all its clusters."""
+        return in_gib(row.disk_mib)

@@ -1,0 +1,30 @@
+"""Memory and disk that clusters are allotted by their sizes. These are not measurements."""
+
+from __future__ import annotations
+
+from django.db.models import BigIntegerField, Count, F, Q, Sum
+from django.db.models.functions import Cast
+
+from provisioning.models import (
+    IS_MANAGED,
+)
+from provisioning.spec import Lifecycle
+
+
+def _total(field: str, condition: Q | None = None) -> Sum:
+    return Sum(Cast(field, BigIntegerField()) * F("plan_type__brokers"), filter=condition, default=0)
+
+
+# Aggregates over clusters. A suspended cluster keeps only its disk, and so does a former engine that has ended.
+ALLOTTED = {
+    "cluster_count": Count("pk"),
+    "memory_mib": _total(
+        "plan_type__memory_mib", Q(IS_MANAGED, lifecycle=Lifecycle.RUNNING) | Q(former_engine_runs=True)
+    ),
+    "disk_mib": _total("plan_type__disk_mib"),
+}
+
+
+def in_gib(mib: int) -> str:
+    """Return an amount such as "1.5 GiB"."""
+    return f"{mib / 1024:,.1f} GiB"

@@ -1,0 +1,181 @@
+"""What all pages of the operator site share: permissions, audit events and confirmations."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from django.contrib import admin, messages
+from django.db.models import PROTECT, Field, ManyToOneRel, Model, QuerySet
+from django.forms import Form, ModelForm
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import redirect
+from django.template.response import TemplateResponse
+
+from common.errors import ControlPlaneError
+from tenants import audit
+from tenants.actor import Actor, PrincipalKind
+from tenants.admin.display import page_of
+from tenants.auth import request_id_of, source_address_of
+
+if TYPE_CHECKING:
+    ModelAdmin = admin.ModelAdmin[Any]
+    TabularInline = admin.TabularInline[Any, Any]
+else:  # only the type stubs know that these are generic
+    ModelAdmin, TabularInline = admin.ModelAdmin, admin.TabularInline
+
+
+def operator_of(request: HttpRequest) -> Actor:
+    """The operator, as audit events name it."""
+    user = request.user
+    return Actor(
+        kind=PrincipalKind.OPERATOR,
+        principal_id=str(user.pk),
+        label=user.get_username(),
+        source_address=source_address_of(request),
+        request_id=request_id_of(request),
+    )
+
+
+class OperatorAdmin(ModelAdmin):
+    """A page of the operator site: whoever is let into the site may use it, and each change leaves an audit event."""
+
+    may_add: ClassVar[bool] = False
+    may_change: ClassVar[bool] = False
+    may_delete: ClassVar[bool] = False
+    list_per_page = 50
+    show_full_result_count = False
+    actions = None
+
+    class Media:
+        css: ClassVar = {"all": ("operator/operator.css",)}
+
+    def has_module_permission(self, request: HttpRequest) -> bool:
+        """The site has asked already."""
+        return self.admin_site.has_permission(request)
+
+    def has_view_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
+        """Operators see everything that is on a page."""
+        return self.admin_site.has_permission(request)
+
+    def has_add_permission(self, request: HttpRequest) -> bool:
+        """Where adding makes sense."""
+        return self.may_add and self.admin_site.has_permission(request)
+
+    def has_change_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
+        """Where changing by hand makes sense."""
+        return self.may_change and self.admin_site.has_permission(request)
+
+    def has_delete_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
+        """Where removing makes sense, and no other row depends on this one."""
+        return self.may_delete and self.admin_site.has_permission(request) and not (obj and _is_referenced(obj))
+
+    def formfield_for_dbfield(self, db_field: Field[Any, Any], request: HttpRequest, **kwargs: Any) -> Any:
+        """With what it was when the page was opened: what moved meanwhile was not changed by the operator."""
+        return super().formfield_for_dbfield(db_field, request, show_hidden_initial=True, **kwargs)
+
+    def save_model(self, request: HttpRequest, obj: Model, form: ModelForm[Any], change: bool) -> None:
+        """Save what the operator changed and nothing else, and record which fields changed from what to what."""
+        obj.save(update_fields=_changed_columns(obj, form) if change else None)
+        if change:
+            # Django writes the lists that are left here, after this.
+            form.cleaned_data = {name: form.cleaned_data[name] for name in form.changed_data}
+        verb = "changed" if change else "added"
+        action = f"operator.{obj._meta.model_name}.{verb}"
+        audit.record(operator_of(request), action=action, target=obj, changes=_changes(form))
+
+    def delete_model(self, request: HttpRequest, obj: Model) -> None:
+        """Record, and remove."""
+        action = f"operator.{obj._meta.model_name}.removed"
+        audit.record(operator_of(request), action=action, target=obj, changes={"name": (str(obj), None)})
+        super().delete_model(request, obj)
+
+    def confirm(
+        self,
+        request: HttpRequest,
+        row: Model,
+        act: Callable[..., object],
+        *,
+        title: str,
+        explanation: str,
+        success: str,
+        form_class: type[Form] = Form,
+    ) -> HttpResponse:
+        """Explain an action on GET. On POST, call `act` with the form's values, and show its refusal if it raises."""
+        form = form_class(request.POST if request.method == "POST" else None)
+        if form.is_valid():
+            try:
+                act(**form.cleaned_data)
+            except ControlPlaneError as error:
+                form.add_error(None, error.message)
+            else:
+                messages.success(request, success)
+                return redirect(page_of(row))
+        context = {"title": title, "subtitle": str(row), "explanation": explanation, "form": form, "back": page_of(row)}
+        return TemplateResponse(request, "admin/confirm.html", self.admin_site.each_context(request) | context)
+
+
+class ChangeForm(ModelForm):  # type: ignore[type-arg]
+    """A form whose rules see the row as `OperatorAdmin` will save it: the stored row with the operator's changes."""
+
+    def value_of(self, name: str) -> Any:
+        """Return what a field will hold. For `clean`, during which the instance still has the stored values."""
+        if name in self.cleaned_data and (self.instance._state.adding or name in self.changed_data):
+            return self.cleaned_data[name]
+        return self.initial.get(name) if name in self.fields else getattr(self.instance, name)
+
+    def changes(self, *names: str) -> bool:
+        """Return whether all of these fields are valid, and at least one gets a new value."""
+        if any(name in self.errors for name in names):
+            return False
+        edited = (name for name in names if name in self.changed_data)
+        return self.instance._state.adding or any(
+            _shown(self.cleaned_data[name]) != _shown(self.initial.get(name)) for name in edited
+        )
+
+    def refuse(self, name: str, sentence: str) -> None:
+        """Show an error at its field, or above the form if the field is read-only."""
+        self.add_error(name if name in self.fields else None, sentence)
+
+
+def _is_referenced(row: Model) -> bool:
+    return any(
+        relation.field.model._base_manager.filter(**{relation.field.name: row}).exists()
+        for relation in row._meta.get_fields(include_hidden=True)
+        if isinstance(relation, ManyToOneRel) and relation.on_delete is PROTECT
+    )
+
+
+def _changed_columns(row: Model, form: ModelForm[Any]) -> list[str]:
+    columns = {field.name for field in row._meta.concrete_fields}
+    return [name for name in form.changed_data if name in columns]
+
+
+def _changes(form: ModelForm[Any]) -> Mapping[str, tuple[object, object]]:
+    return {name: (_shown(form.initial.get(name)), _shown(form.cleaned_data.get(name))) for name in form.changed_data}
+
+
+def _shown(value: object) -> object:
+    """Rows by their keys, on both sides."""
+    if isinstance(value, QuerySet | list | tuple):
+        return [_shown(item) for item in value]
+    return value.pk if isinstance(value, Model) else value
+
+
+class ReadOnlyInline(TabularInline):
+    """Rows shown on the page of the row that they belong to."""
+
+    extra = 0
+    can_delete = False
+
+    def has_view_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
+        """The page has asked already."""
+        return True
+
+    def has_add_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
+        """Nothing is added by hand."""
+        return False
+
+    def has_change_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
+        """Nor changed."""
+        return False

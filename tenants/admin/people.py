@@ -1,0 +1,161 @@
+"""The operator site's pages about people and organizations."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import ClassVar
+from uuid import UUID
+
+from allauth.mfa.models import Authenticator
+from django.contrib import admin
+from django.db.models import Count, OuterRef, QuerySet, Subquery
+from django.db.models.functions import Coalesce
+from django.forms import EmailField, Form, ValidationError
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import get_object_or_404
+from django.urls import URLPattern, path, reverse
+from django.utils.html import format_html
+
+from common.errors import NotPermitted
+from tenants.admin.base import ChangeForm, OperatorAdmin, ReadOnlyInline, operator_of
+from tenants.admin.display import yes_or_no
+from tenants.models import (
+    Membership,
+    Organization,
+    User,
+)
+from tenants.services import organizations, support
+
+
+class MembershipInline(ReadOnlyInline):
+    """Who belongs where; changed in the console, by the organization itself."""
+
+    model = Membership
+    fields = readonly_fields = ("organization", "user", "role", "created_at")
+
+
+class HandOverForm(Form):
+    """Asks for an organization's new owner."""
+
+    email = EmailField(label="E-mail address of the new owner")
+
+
+class OrganizationAdmin(OperatorAdmin):
+    """Our customers. `provisioning` adds their clusters and registers the page."""
+
+    ordering = ("name", "id")
+    search_fields = ("name", "id")
+    date_hierarchy = "created_at"
+    inlines = (MembershipInline,)
+    may_change = True
+
+    def get_queryset(self, request: HttpRequest) -> QuerySet[Organization]:
+        """With the number of members."""
+        members = Membership.objects.filter(organization=OuterRef("pk")).order_by().values("organization")
+        count = members.annotate(count=Count("pk")).values("count")
+        rows: QuerySet[Organization] = super().get_queryset(request)
+        return rows.annotate(member_count=Coalesce(Subquery(count), 0))
+
+    @admin.display(ordering="member_count")
+    def members(self, row: Organization) -> int:
+        """How many people belong to it."""
+        count: int = row.member_count  # type: ignore[attr-defined]
+        return count
+
+    def get_urls(self) -> list[URLPattern]:
+        """The handover, before the catch-all of the row's own page."""
+        view = self.admin_site.admin_view(self.hand_over)
+        return [path("<uuid:object_id>/hand-over/", view, name="tenants_organization_hand_over"), *super().get_urls()]
+
+    def hand_over(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Give an organization whose owner has left a new one."""
+        return self.confirm(
+            request,
+            get_object_or_404(Organization, pk=object_id),
+            partial(organizations.hand_over, actor=operator_of(request), organization_id=object_id),
+            title="Hand over the organization",
+            explanation=(
+                "This is for an organization whose owner’s account is deactivated. The new owner gets full access to "
+                "its clusters, and the previous one becomes an admin. The organization’s audit trail names you."
+            ),
+            success="The organization has a new owner.",
+            form_class=HandOverForm,
+        )
+
+
+class UserForm(ChangeForm):
+    """Keeps the installation from losing its last operator, or the last one who can appoint others."""
+
+    class Meta:
+        labels: ClassVar = {"is_staff": "Operator", "is_superuser": "Superuser"}
+        help_texts: ClassVar = {"is_superuser": "An operator who is a superuser can appoint other operators."}
+
+    def clean(self) -> None:
+        """Count under a lock, so that two operators cannot remove each other at the same moment."""
+        super().clean()
+        operators = User.objects.filter(is_active=True, is_staff=True).order_by("pk").select_for_update(no_key=True)
+        stays = self.value_of("is_active") and self.value_of("is_staff")
+        if list(operators) == [self.instance] and not stays:
+            raise ValidationError("This is the last operator. Make somebody else an operator first.")
+        superusers = [one for one in operators if one.is_superuser]
+        if superusers == [self.instance] and not (stays and self.value_of("is_superuser")):
+            raise ValidationError("This is the last superuser. Make another operator a superuser first.")
+
+
+@admin.register(User)
+class UserAdmin(OperatorAdmin):
+    """People. Only superusers make operators."""
+
+    form = UserForm
+    list_display = ("email", "active", "operator", "date_joined", "last_login")
+    list_filter = ("is_active", "is_staff")
+    search_fields = ("email",)
+    ordering = ("email",)
+    readonly_fields = ("email", "operator", "superuser", "second_factor", "date_joined", "last_login")
+    inlines = (MembershipInline,)
+    may_change = True
+
+    active = yes_or_no("is_active", "active")
+    operator = yes_or_no("is_staff", "operator")
+    superuser = yes_or_no("is_superuser", "superuser")
+
+    def get_fields(self, request: HttpRequest, obj: User | None = None) -> tuple[str, ...]:
+        """An operator who is no superuser can close an account, but raise none."""
+        rights = ("is_staff", "is_superuser") if request.user.is_superuser else ("operator", "superuser")
+        return ("email", "is_active", *rights, "second_factor", "date_joined", "last_login")
+
+    def get_urls(self) -> list[URLPattern]:
+        """The reset, before the catch-all of the row's own page."""
+        view = self.admin_site.admin_view(self.reset_second_factor)
+        reset = path("<uuid:object_id>/reset-second-factor/", view, name="tenants_user_reset_second_factor")
+        return [reset, *super().get_urls()]
+
+    @admin.display
+    def second_factor(self, user: User) -> str:
+        """Whether there is one, with the way to reset it."""
+        if not Authenticator.objects.filter(user=user).exists():
+            return "Off"
+        address = reverse("admin:tenants_user_reset_second_factor", args=[user.pk])
+        return format_html('On. <a href="{}">Reset the second factor</a>', address)
+
+    def reset_second_factor(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Let a person who has lost the second factor sign in with the password alone."""
+        user = get_object_or_404(User, pk=object_id)
+
+        def reset() -> None:
+            if user.is_staff and not request.user.is_superuser:
+                raise NotPermitted("Only a superuser can reset an operator’s second factor.")
+            support.reset_second_factor(actor=operator_of(request), user=user)
+
+        return self.confirm(
+            request,
+            user,
+            reset,
+            title="Reset the second factor",
+            explanation=(
+                "First make sure that the request comes from this person, by another way than e-mail. This removes "
+                "their authenticator app, security keys and recovery codes, ends their sessions, and tells them by "
+                "mail. The password alone then opens the account."
+            ),
+            success="The second factor was reset.",
+        )

@@ -1,0 +1,74 @@
+"""The operator site's read-only pages: invitations, credentials, audit events, keys and mails."""
+
+from __future__ import annotations
+
+from django.contrib import admin
+
+from tenants.admin.base import OperatorAdmin, ReadOnlyInline
+from tenants.models import (
+    AuditEvent,
+    Credential,
+    CredentialSecret,
+    Invitation,
+    OutgoingMail,
+    SigningKey,
+)
+
+
+@admin.register(Invitation)
+class InvitationAdmin(OperatorAdmin):
+    """Offers of membership, without what would let somebody accept them."""
+
+    list_display = ("email", "organization", "role", "created_at", "expires_at", "accepted_at", "revoked_at")
+    list_filter = ("role",)
+    search_fields = ("email", "organization__name")
+    list_select_related = ("organization",)
+    exclude = ("token_digest",)
+
+
+class SecretInline(ReadOnlyInline):
+    """A credential's secrets by their beginnings; there is nothing more of them to show."""
+
+    model = CredentialSecret
+    fields = readonly_fields = ("prefix", "created_at", "last_used_at", "revoked_at")
+
+
+@admin.register(Credential)
+class CredentialAdmin(OperatorAdmin):
+    """What programs sign in with."""
+
+    list_display = ("name", "client_id", "organization", "audience", "last_used_at", "disabled_at", "revoked_at")
+    list_filter = (("audience", admin.EmptyFieldListFilter), ("revoked_at", admin.EmptyFieldListFilter))
+    search_fields = ("name", "client_id", "organization__name")
+    list_select_related = ("organization", "audience")
+    inlines = (SecretInline,)
+
+
+@admin.register(AuditEvent)
+class AuditEventAdmin(OperatorAdmin):
+    """Who did what. Nobody changes it, operators included."""
+
+    list_display = ("at", "organization", "actor_kind", "actor_label", "action", "target_kind", "target_id")
+    list_filter = ("actor_kind", "target_kind", "action")
+    search_fields = ("actor_label", "target_id", "request_id", "organization__name")
+    list_select_related = ("organization",)
+    date_hierarchy = "at"
+    ordering = ("-at", "-id")
+
+
+@admin.register(SigningKey)
+class SigningKeyAdmin(OperatorAdmin):
+    """Token keys by their ids and dates; the sealed half is never rendered."""
+
+    list_display = fields = ("kid", "created_at", "activates_at", "retires_at")
+    ordering = ("-activates_at",)
+
+
+@admin.register(OutgoingMail)
+class OutgoingMailAdmin(OperatorAdmin):
+    """Mails, sent and unsent: what about and to whom, never what stood in them."""
+
+    list_display = ("kind", "address", "created_at", "due_at", "attempts", "sent_at", "refused_at")
+    list_filter = ("kind", ("sent_at", admin.EmptyFieldListFilter))
+    search_fields = ("address",)
+    ordering = ("-created_at",)

@@ -1,0 +1,32 @@
+"""What an operator does for a person who is locked out."""
+
+from __future__ import annotations
+
+from allauth.mfa.models import Authenticator
+from allauth.usersessions.models import UserSession
+from django.db import transaction
+
+from common.errors import Conflict
+from tenants import audit
+from tenants.actor import Actor
+from tenants.models import MailKind, User
+from tenants.services.mails import queue_mail
+
+
+@transaction.atomic
+def reset_second_factor(*, actor: Actor, user: User) -> None:
+    """Remove all of a person's second factors, and tell the person by mail.
+
+    Raises:
+        Conflict: the account has none.
+    """
+    factors = Authenticator.objects.filter(user=user)
+    kinds = set(factors.values_list("type", flat=True))
+    if not kinds:
+        raise Conflict("This account has no second factor.")
+    factors.delete()
+    # The lost device may still be signed in.
+    for session in UserSession.objects.filter(user=user):
+        session.end()
+    audit.record(actor, action="operator.user.second_factor_reset", target=user, changes={"factors": (kinds, None)})
+    queue_mail(kind=MailKind.SECURITY_NOTICE, address=user.email, user=user, subject_id="second_factor_reset")

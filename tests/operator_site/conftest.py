@@ -1,0 +1,57 @@
+"""An operator's browser, and something to look at."""
+
+from __future__ import annotations
+
+import pytest
+
+from billing.models import Plan, Subscription
+from provisioning import access, services
+from provisioning.models import (
+    Announcement,
+    Cluster,
+)
+from provisioning.services import installation
+from tenants import services as tenancy
+from tenants.models import (
+    MailKind,
+    OutgoingMail,
+    User,
+)
+from tests.conftest import WebClient
+from tests.factories import Person, make_invitation, make_user
+from tests.operator_site.pages import note_find
+from tests.provisioning.conftest import ask, region
+from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.rows import make_backup
+
+__all__ = ["region"]
+
+
+@pytest.fixture
+def operator() -> User:
+    """Somebody who runs the installation."""
+    return make_user(is_staff=True)
+
+
+@pytest.fixture
+def site(operator: User) -> WebClient:
+    """The operator's browser."""
+    client = WebClient()
+    client.force_login(operator)
+    return client
+
+
+@pytest.fixture
+def cluster(alice: Person, region: PretendRegion) -> Cluster:
+    """A cluster of Acorn's, with all that belongs to it."""
+    cluster = services.create_cluster(actor=alice.actor, request=ask()).cluster
+    access.create_credential(actor=alice.actor, cluster_id=cluster.pk, name="worker")
+    make_invitation(alice.organization)
+    tenancy.ensure_signing_key()
+    Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
+    OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, address="a@example.com")
+    make_backup(cluster)
+    note_find(alice)
+    Announcement.objects.create(text="Hello")
+    installation.beat()
+    return cluster

@@ -1,0 +1,124 @@
+"""Catalogue rows that could never work are refused, and mistakes can be taken back."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from django.conf import settings
+from django.core.management import CommandError, call_command
+
+from billing.models import Plan
+from provisioning.catalogue import SIZE_RANGES
+from provisioning.models import (
+    Channel,
+    PlanType,
+    Region,
+    Release,
+)
+from tenants.admin.display import page_of
+from tenants.models import (
+    AuditEvent,
+)
+from tests.operator_site.pages import add, change, opened
+
+pytestmark = pytest.mark.django_db
+
+
+GOOD = {
+    PlanType: {
+        "slug": "new",
+        "name": "New",
+        "brokers": 1,
+        "partitions": 1,
+        "replication_factor": 1,
+        "memory_mib": 256,
+        "disk_mib": 128,
+    },
+    Release: {"version": "1.0.7-rc.1", "upgrades_from": "1.0.0, 1.0.1", "rolls_from": "1.0.1"},
+    Region: {"slug": "new", "name": "New", "backend": "kubernetes", "domain": "engines.example"},
+    Channel: {"slug": "new", "name": "New", "default_release": "1.0.0", "releases": ["1.0.0", "8.5.8", "1.10.0"]},
+    Plan: {"slug": "new", "name": "New", "max_clusters": 1, "max_members": 1, "max_credentials_per_cluster": 1},
+}
+BAD = {
+    PlanType: {
+        "brokers": [0, 3, ""],
+        "partitions": [0, 2],
+        "replication_factor": [0, 5],
+        "memory_mib": [255, 2**30],
+        "disk_mib": [127],
+    },
+    Release: {
+        "version": ["latest", "8.6.0", "1.0.7rc1", "1.0.07", ""],
+        "upgrades_from": ["8.5.8", "1.10.0", "1.0"],
+        "rolls_from": ["1.10.0"],
+    },
+    Region: {
+        "slug": ["EU_1"],
+        "domain": ["https://a.example/", "a.example:443", "*.example", "A.example", "a..example", "192.0.2.1"],
+    },
+    Channel: {"default_release": ["1.0.1", "8.5.8", "1.10.0", ""], "releases": [[]]},
+    Plan: {"max_members": [0], "max_credentials_per_cluster": [0]},
+}
+
+
+def delete(site, row):
+    return site.post(page_of(row).replace("/change/", "/delete/"), {"post": "yes"}).status_code
+
+
+@pytest.mark.parametrize("model", GOOD)
+def test_only_a_row_that_can_work_is_saved_and_it_can_be_deleted_again(site, model):
+    Release.objects.bulk_create([Release(version="8.5.8"), Release(version="1.10.0", is_offered=False)])
+    for field, values in BAD[model].items():
+        for value in values:
+            assert add(site, model, **GOOD[model] | {field: value}).keys() == {field}, value
+
+    assert not add(site, model, **GOOD[model])
+
+    rows = model.objects.filter(pk=GOOD[model][model._meta.pk.name])
+    assert delete(site, rows.get()) == 302
+    assert not rows.exists()
+    assert AuditEvent.objects.filter(action=f"operator.{model._meta.model_name}.removed").exists()
+
+
+def test_the_ranges_of_sizes_are_the_charts():
+    schema = json.loads((settings.CHART / "values.schema.json").read_text())["properties"]["size"]["properties"]
+    rules = {name.lower(): rule for name, rule in schema.items()}
+    for name, (least, most) in SIZE_RANGES.items():
+        rule = rules[name.replace("_", "")]
+        assert (least, most) == (rule["minimum"], rule.get("maximum", most))
+
+
+def test_an_older_row_can_be_renamed_and_withdrawn_but_offered_only_once_it_is_corrected(site):
+    size = PlanType.objects.create(**GOOD[PlanType] | {"brokers": 3, "replication_factor": 5})
+    region = Region.objects.create(**GOOD[Region] | {"domain": "https://a.example/"})
+    former = Release.objects.create(version="8.5.8", upgrades_from=["8.4.0"])
+    channel = Channel.objects.create(slug="old", name="Old", default_release=former)
+
+    assert not change(site, channel, name="Older", releases=["1.0.0"], default_release="1.0.0")
+    for row, flag in ((size, "is_offered"), (region, "is_open"), (former, "is_offered")):
+        assert not change(site, row, name="Renamed")
+        assert not change(site, row, **{flag: ""})
+        assert change(site, row, **{flag: "on"})
+
+    assert not change(site, size, brokers=1, replication_factor=1, is_offered="on")
+    assert not change(site, region, domain="a.example", is_open="on")
+    assert (PlanType.objects.get(pk="new").brokers, Region.objects.get(pk="new").domain) == (1, "a.example")
+
+
+def test_a_row_in_use_keeps_its_layout_and_cannot_be_deleted(site, cluster):
+    assert "domain" not in opened(site, page_of(cluster.region))
+    assert "partitions" not in opened(site, page_of(cluster.plan_type))
+    assert "memory_mib" in change(site, cluster.plan_type, memory_mib=1)
+    for row in (cluster.region, cluster.plan_type, cluster.channel, *Release.objects.all(), *Plan.objects.all()):
+        assert delete(site, row) == 403, row
+
+
+def test_a_channel_cannot_lose_its_default_release(site):
+    assert "default of the channel" in str(change(site, Release.objects.get(pk="1.0.1"), is_offered=""))
+    assert "not among" in str(change(site, Channel.objects.get(pk="next"), releases=["1.0.0"]))
+
+
+def test_bootstrap_refuses_the_same_domains():
+    with pytest.raises(CommandError, match="--region-domain: Give a DNS name"):
+        call_command("bootstrap", kubernetes_region="new", region_domain="https://a.example/")

@@ -1,0 +1,151 @@
+"""What needs an operator's attention, and the way from there to an action."""
+
+from __future__ import annotations
+
+import re
+from datetime import timedelta
+
+import pytest
+from django.db import connection
+from django.db.models.functions import Now
+from django.test.utils import CaptureQueriesContext
+from django.urls import reverse
+
+from provisioning import selectors, services
+from provisioning.models import (
+    Cluster,
+    Region,
+    Release,
+)
+from provisioning.states import Hold
+from tenants.admin.display import page_of
+from tenants.models import (
+    AuditEvent,
+)
+from tests.factories import make_organization
+from tests.operator_site.pages import page
+from tests.provisioning.conftest import ask, make_clusters
+from tests.provisioning.helpers import fresh, made, turn, turn_until_rest
+
+pytestmark = pytest.mark.django_db
+
+
+def sections(site):
+    return {one.title: one for one in site.get("/operator/").context["sections"] if one.count}
+
+
+def test_a_fleet_at_rest_needs_no_attention(site, alice, region):
+    suspended, deleted = made(alice, ask(name="a")), made(alice, ask(name="b"))
+    services.suspend_cluster(actor=alice.actor, cluster_id=suspended.pk)
+    services.request_deletion(actor=alice.actor, cluster_id=deleted.pk, purge=False)
+    turn_until_rest(suspended)
+    turn(deleted, 4)
+    made(alice, ask())
+
+    assert not sections(site)
+    assert not site.get("/operator/provisioning/operation/?unfinished=yes").context["cl"].result_count
+    for text in (page(site, "index"), page(site, "tenants_organization_changelist")):
+        assert ">0.6 GiB<" in text
+        assert ">3.0 GiB<" in text
+    assert ">Deletion scheduled<" in page(site, "provisioning_cluster_changelist")
+
+
+def test_each_concern_counts_its_clusters_and_leads_to_them(site, acorn, region):
+    concerns = {
+        "Unhealthy": {"was_healthy": True},
+        "On hold": {"hold": Hold.SET_BACK},
+        "Backup overdue": {"backup_every_hours": 1, "created_at": Now() - timedelta(hours=3)},
+        "Behind their channel": {"channel": "next"},
+        "On a former engine": {"release": Release.objects.create(version="8.5.8")},
+    }
+    *rows, ahead = make_clusters(acorn, 6)
+    Cluster.objects.filter(pk=ahead.pk).update(release="1.0.1")
+    for row, fields in zip(rows, concerns.values(), strict=True):
+        Cluster.objects.filter(pk=row.pk).update(**fields)
+    Region.objects.filter(pk="pretend").update(max_clusters=6, maintenance_since=Now(), silent_since=Now())
+
+    found = sections(site)
+
+    assert {title: one.count for title, one in found.items()} == dict.fromkeys(concerns, 1)
+    for row, title in zip(rows, concerns, strict=True):
+        listed = site.get(found[title].address)
+        assert list(listed.context["cl"].result_list) == [row]
+        assert "Region in maintenance" in listed.text
+    assert {"Maintenance", "Unreachable", "Full", "6 of 6"} <= set(re.findall(r">([^<]+)<", page(site, "index")))
+
+
+def test_an_operation_has_the_consoles_verdict_by_its_organizations_history(site, alice, cluster):
+    operation, begun = cluster.operations.get(), Now() - timedelta(hours=5)
+    cluster.operations.update(created_at=begun)
+    operation.steps.filter(kind="await_healthy").update(state="running", started_at=begun, waits_for="A volume.")
+    for text in (page(site, "index"), page(site, "provisioning_operation_changelist")):
+        assert all(part in text for part in (">Stuck<", "5\N{NO-BREAK SPACE}hours", "A volume."))
+
+    usual = {"kind": "await_healthy", "state": "done", "started_at": Now() - timedelta(hours=2), "finished_at": Now()}
+    for position in range(10, 15):
+        operation.steps.create(organization=alice.organization, position=position, **usual)
+    assert selectors.operation(alice.actor, operation.pk).verdict == "slow"
+    assert ">Slower than usual<" in page(site, "index")
+
+
+def test_more_clusters_take_no_more_queries(site, region):
+    def grow(organizations):
+        for _ in range(organizations):
+            first, *_ = make_clusters(make_organization(), 3)
+            first.operations.create(organization=first.organization, kind="resize", spec_generation=1, error_code="x")
+        Cluster.objects.update(was_healthy=True, hold=Hold.SET_BACK, channel="next")
+        with CaptureQueriesContext(connection) as queries:
+            page(site, "index")
+            for name in ("provisioning_operation", "provisioning_cluster", "tenants_organization"):
+                page(site, f"{name}_changelist")
+        return len(queries)
+
+    grow(0)  # a session's first request writes its row
+    assert grow(1) == grow(12)
+
+
+def test_an_operator_retries_and_cancels_in_the_owners_place(site, operator, cluster):
+    operation = cluster.operations.get()
+    retry, cancel = (
+        reverse(f"admin:provisioning_operation_{name}", args=[operation.pk]) for name in ("retry", "cancel")
+    )
+    assert "nothing to try again" in site.post(retry).text
+    cluster.operations.update(state="failed")
+    assert "Needs us" in page(site, "index")
+    assert retry in site.get(page_of(operation)).text
+
+    site.post(retry)
+    assert cluster.operations.get().state == "running"
+    event = AuditEvent.objects.get(action="operation.retry_requested", organization=cluster.organization)
+    assert event.actor_label == operator.email
+
+    assert "deleted for good" in site.get(cancel).text
+    assert fresh(cluster).lifecycle == "running"
+    site.post(cancel)
+    assert cluster.operations.get(kind="delete").actor_kind == "operator"
+
+
+def test_a_clusters_page_leads_to_its_owner_and_all_that_belongs_to_it(site, alice, cluster):
+    made(alice, ask(name="other"))
+    text = site.get(page_of(cluster)).text
+    assert alice.user.email in text
+    lists = re.findall(rf'href="([^"]+={cluster.pk})"', text)
+    assert [site.get(address).context["cl"].result_count for address in lists] == [1, 1, 1, 1]
+
+
+def test_without_rights_in_kubernetes_the_plan_is_the_workers_last_one(site, alice, region, settings, tmp_path):
+    cluster = made(alice, ask())
+    services.suspend_cluster(actor=alice.actor, cluster_id=cluster.pk)
+    Cluster.objects.update(hold=Hold.SET_BACK)
+    turn(cluster)
+    settings.KUBECONFIG_DIR = tmp_path
+    Region.objects.filter(pk="pretend").update(backend="kubernetes")
+
+    text = page(site, "provisioning_cluster_plan", cluster.pk)
+    assert "no rights in Kubernetes" in text
+    assert "<strong>Stop the engine, keeping its data</strong>" in text
+
+    services.resume_cluster(actor=alice.actor, cluster_id=cluster.pk)
+    assert "no worker has observed" in page(site, "provisioning_cluster_plan", cluster.pk)
+    turn(cluster)
+    assert "could not observe the cluster either" in page(site, "provisioning_cluster_plan", cluster.pk)

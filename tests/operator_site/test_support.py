@@ -1,0 +1,100 @@
+"""What operators do for people: accounts, ownership, announcements."""
+
+from __future__ import annotations
+
+import pytest
+from allauth.mfa.models import Authenticator
+from django.core.management import call_command
+from django.db.models.functions import Now
+from django.urls import reverse
+
+from provisioning.models import (
+    Announcement,
+)
+from tenants.admin.display import page_of
+from tenants.models import (
+    AuditEvent,
+    Membership,
+    OutgoingMail,
+    User,
+)
+from tests.factories import make_person, make_user
+from tests.operator_site.pages import add, change, page
+
+pytestmark = pytest.mark.django_db
+
+
+NO_INLINES = {"memberships-TOTAL_FORMS": 0, "memberships-INITIAL_FORMS": 0}
+
+
+def add_factors(user):
+    for kind in Authenticator.Type:
+        Authenticator.objects.create(user=user, type=kind, data={})
+    return Authenticator.objects.filter(user=user)
+
+
+@pytest.mark.parametrize("flag", ["is_active", "is_staff", "is_superuser"])
+def test_the_last_operator_keeps_every_right(site, operator, flag):
+    User.objects.filter(pk=operator.pk).update(is_superuser=True)
+    other = make_user(is_staff=True, is_superuser=True, is_active=False)
+    assert "This is the last" in str(change(site, operator, **NO_INLINES, **{flag: ""}))
+
+    User.objects.filter(pk=other.pk).update(is_active=True)
+    assert not change(site, operator, **NO_INLINES, **{flag: ""})
+    assert AuditEvent.objects.get(action="operator.user.changed").changes == {flag: [True, False]}
+
+
+@pytest.mark.parametrize("is_member", [True, False])
+def test_an_orphaned_organization_is_handed_over(site, operator, alice, is_member):
+    heir = make_person(alice.organization).user if is_member else make_user()
+    address = reverse("admin:tenants_organization_hand_over", args=[alice.organization.pk])
+    assert address in site.get(page_of(alice.organization)).text
+    assert "deactivate their account first" in site.post(address, {"email": heir.email}).text
+    User.objects.filter(pk=alice.user.pk).update(is_active=False)
+    for email in (alice.user.email, make_user(is_verified=False).email):
+        assert "No active account" in site.post(address, {"email": email}).text
+
+    assert site.post(address, {"email": heir.email.upper()}).status_code == 302
+
+    roles = Membership.objects.filter(organization=alice.organization).values_list("user", "role")
+    assert dict(roles) == {alice.user.pk: "admin", heir.pk: "owner"}
+    event = AuditEvent.objects.get(action="operator.organization.handed_over", organization=alice.organization)
+    assert (event.actor_label, event.changes) == (operator.email, {"owner": [alice.user.email, heir.email]})
+
+
+def test_a_lost_second_factor_is_reset(site, operator, alice, browser):
+    factors, lost_phone = add_factors(alice.user), browser(alice)
+    assert lost_phone.get(reverse("console:clusters")).status_code == 200
+    address = reverse("admin:tenants_user_reset_second_factor", args=[alice.user.pk])
+    assert address in site.get(page_of(alice.user)).text
+    assert (site.get(address).status_code, factors.count()) == (200, 3)
+
+    assert (site.post(address).status_code, factors.count()) == (302, 0)
+
+    assert lost_phone.get(reverse("console:clusters")).status_code == 302
+    assert AuditEvent.objects.get(action="operator.user.second_factor_reset").actor_label == operator.email
+    assert OutgoingMail.objects.get(user=alice.user).subject_id == "second_factor_reset"
+    assert "has no second factor" in site.post(address).text
+
+
+def test_an_operators_second_factor_takes_a_superuser_or_a_shell(site):
+    colleague = make_user(is_staff=True)
+    factors = add_factors(colleague)
+    assert "Only a superuser" in site.post(reverse("admin:tenants_user_reset_second_factor", args=[colleague.pk])).text
+    call_command("reset_second_factor", colleague.email)
+    assert not factors.exists()
+
+
+def test_the_sites_link_to_each_other_for_those_who_can_use_both(site, alice, browser):
+    assert "View site" not in page(site, "index")
+    assert "/operator/" not in browser(alice).get(reverse("console:clusters")).text
+    both = browser(make_person(is_staff=True))
+    assert "View site" in page(both, "index")
+    assert "/operator/" in both.get(reverse("console:clusters")).text
+
+
+def test_an_announcement_is_shown_in_the_console_until_it_ends(site, alice, browser):
+    assert not add(site, Announcement, text="Upgrade <today>")
+    assert "Upgrade &lt;today&gt;" in browser(alice).get(reverse("console:clusters")).text
+    Announcement.objects.update(ends_at=Now())
+    assert "today&gt;" not in browser(alice).get(reverse("console:clusters")).text
