@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
+import re
 import unicodedata
 
 from tenants.errors import InvalidName
 
 MAX_NAME_LENGTH = 50
 
-# Cc control, Cf format (right-to-left marks, zero-width joiners), Cs surrogate, Co private, Cn unassigned,
+# Cc control, Cf format (right-to-left marks, zero-width spaces), Cs surrogate, Co private, Cn unassigned,
 # Zl and Zp line and paragraph separators: all invisible or misleading in a list of names.
 _REFUSED_CATEGORIES = frozenset({"Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp"})
+
+# The zero-width non-joiner and joiner, and the Mongolian vowel separator: Persian, Indic scripts and emoji need them.
+_JOINERS = "\u200c\u200d\u180e"
+_VIRAMA_CLASS = 9
+# Flags such as Scotland's are spelt with invisible tags. The emoji blocks hold characters newer than Python's tables.
+_EMOJI = re.compile("\U0001f3f4[\U000e0061-\U000e007a]{5}\U000e007f|[\U0001f300-\U0001faff]")
 
 
 def clean_name(name: str, *, field: str = "name", max_length: int = MAX_NAME_LENGTH) -> str:
@@ -28,8 +35,9 @@ def clean_name(name: str, *, field: str = "name", max_length: int = MAX_NAME_LEN
             field=field,
             limit=max_length,
         )
-    for position, character in enumerate(cleaned, start=1):
-        if unicodedata.category(character) in _REFUSED_CATEGORIES:
+    checked = _EMOJI.sub(lambda emoji: "\N{WHITE SMILING FACE}" * len(emoji[0]), cleaned)
+    for position, character in enumerate(checked, start=1):
+        if unicodedata.category(character) in _REFUSED_CATEGORIES and not _is_spelling(checked, position - 1):
             raise InvalidName(
                 f"Character {position} of this name (U+{ord(character):04X}) is invisible or a control character. "
                 "Remove it.",
@@ -37,3 +45,14 @@ def clean_name(name: str, *, field: str = "name", max_length: int = MAX_NAME_LEN
                 position=position,
             )
     return cleaned
+
+
+def _is_spelling(name: str, index: int) -> bool:
+    """Whether this is a joiner that shapes its neighbours. In plain ASCII it would only make a look-alike name."""
+    before, character, after = f" {name} "[index : index + 3]
+    if character not in _JOINERS:
+        return False
+    if unicodedata.combining(before) == _VIRAMA_CLASS:
+        return True
+    neighbours = before + after
+    return not neighbours.isascii() and all(unicodedata.category(one)[0] not in "CZ" for one in neighbours)

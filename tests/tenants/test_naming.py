@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import unicodedata
 
 import pytest
@@ -44,5 +45,28 @@ def test_whatever_is_accepted_is_short_visible_and_stays_as_it_is(name: str) -> 
     except InvalidName:
         return
     assert 0 < len(cleaned) <= MAX_NAME_LENGTH
-    assert not any(unicodedata.category(character).startswith("C") for character in cleaned)
+    others = re.sub("[\u200c\u200d\u180e\U0001f300-\U0001faff]", "", cleaned)
+    assert not any(unicodedata.category(character).startswith("C") for character in others)
     assert clean_name(cleaned) == cleaned
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "سفارش\u200c\u0647\u0627",
+        "API\u200c\u0647\u0627",
+        "ශ්\u200dරී",
+        "അവന്\u200d",
+        "👩\u200d💻 team",
+        "🏴\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f",
+        "\U0001fabf",
+    ],
+)
+def test_joiners_and_emoji_that_belong_to_the_spelling_are_kept(name: str) -> None:
+    assert clean_name(name) == name
+
+
+@pytest.mark.parametrize("name", ["ord\u200cers", "\u200d", "\u200cش", "ش\u200c", "ش\u200c\u200cش", "a\U000e0067"])
+def test_a_joiner_that_shapes_nothing_is_refused(name: str) -> None:
+    with pytest.raises(InvalidName, match="invisible"):
+        clean_name(name)
