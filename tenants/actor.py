@@ -7,7 +7,7 @@ from enum import StrEnum
 from uuid import UUID
 
 from common.errors import NotPermitted
-from tenants.roles import Permission
+from tenants.roles import API_SCOPES, Permission
 
 
 class PrincipalKind(StrEnum):
@@ -39,13 +39,19 @@ class Actor:
     request_id: str = ""
 
     def require(self, permission: Permission) -> None:
-        """Let the actor pass, or raise `NotPermitted` naming what its role lacks."""
+        """Let the actor pass, or raise `NotPermitted` naming what its role or token lacks."""
         if permission not in self.permissions:
-            raise NotPermitted(
+            raise NotPermitted(self._explain_missing(permission), permission=str(permission))
+
+    def _explain_missing(self, permission: Permission) -> str:
+        if self.kind is not PrincipalKind.CREDENTIAL:
+            return (
                 f"Your role in this organization does not include “{permission}”. "
-                "Ask an owner or admin of the organization for it.",
-                permission=str(permission),
+                "Ask an owner or admin of the organization for it."
             )
+        if permission in API_SCOPES:
+            return f"This token lacks the scope “{permission}”. Request it with an API credential that has this scope."
+        return f"This needs “{permission}”, which no API credential can have. A person has to do it in the console."
 
     @property
     def organization(self) -> UUID:

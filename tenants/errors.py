@@ -55,6 +55,12 @@ class InvalidTarget(InvalidRequest):
     code = "invalid_target"
 
 
+class InvalidScope(InvalidRequest):
+    """A token was requested with a scope that its credential does not have."""
+
+    code = "invalid_scope"
+
+
 class InvalidToken(NotPermitted):
     """An access token is forged, expired, for another audience, or its credential is not live any more."""
 

@@ -73,18 +73,17 @@ PERMISSIONS: dict[Role, frozenset[Permission]] = {
 }
 
 # What an API credential's scopes may be: each is a permission that the REST door really checks.
-API_SCOPES: frozenset[Permission] = frozenset(
-    {
-        Permission.ORGANIZATION_READ,
-        Permission.MEMBERS_READ,
-        Permission.CLUSTERS_READ,
-        Permission.CLUSTERS_WRITE,
-        Permission.CLUSTERS_DELETE,
-        Permission.CREDENTIALS_READ,
-        Permission.CREDENTIALS_WRITE,
-        Permission.AUDIT_READ,
-    }
-)
+SCOPE_DESCRIPTIONS: dict[Permission, str] = {
+    Permission.ORGANIZATION_READ: "Read the organization and its plan.",
+    Permission.MEMBERS_READ: "List members and invitations.",
+    Permission.CLUSTERS_READ: "Read clusters, operations, backups and env files. Changes to them need this scope too.",
+    Permission.CLUSTERS_WRITE: "Create, change, suspend, resume and back up clusters.",
+    Permission.CLUSTERS_DELETE: "Delete clusters and backups, undo a deletion, and restore a backup in place.",
+    Permission.CREDENTIALS_READ: "List credentials, without their secrets. Changes to them need this scope too.",
+    Permission.CREDENTIALS_WRITE: "Create, rotate, disable and revoke the credentials of clusters.",
+    Permission.AUDIT_READ: "Read the audit log.",
+}
+API_SCOPES: frozenset[Permission] = frozenset(SCOPE_DESCRIPTIONS)
 
 
 def permissions_of(role: Role) -> frozenset[Permission]:

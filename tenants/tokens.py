@@ -13,7 +13,7 @@ import re
 import secrets
 import string
 import uuid
-from collections.abc import Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from functools import lru_cache
@@ -32,7 +32,7 @@ from joserfc.jwk import RSAKey
 from common.errors import Temporary
 from tenants.actor import Actor, PrincipalKind
 from tenants.clock import database_now
-from tenants.errors import InvalidClient, InvalidTarget, InvalidToken
+from tenants.errors import InvalidClient, InvalidScope, InvalidTarget, InvalidToken
 from tenants.models import Audience, Credential, CredentialSecret, SigningKey
 from tenants.roles import API_SCOPES, Permission
 from tenants.scoping import scope
@@ -51,6 +51,8 @@ _ALPHABET = string.ascii_letters + string.digits
 _CLIENT_ID = re.compile(r"[A-Za-z0-9_-]{1,40}")
 _KEY_ID = re.compile(r"[0-9a-f]{32}")
 SECRET_PREFIX_LENGTH = 12
+# OAuth libraries send these by habit. They name no permission, so they neither widen nor narrow a token.
+_NEUTRAL_SCOPE = re.compile(r"openid|profile|email|offline_access|Zeebe|(.*/)?\.default")
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +61,7 @@ class IssuedToken:
 
     access_token: str = field(repr=False)
     expires_in: int
+    scope: str
 
 
 # --- Secrets -------------------------------------------------------------------------------------------------------
@@ -186,22 +189,36 @@ def _public_key(kid: str) -> RSAKey:
 # --- Issuing -------------------------------------------------------------------------------------------------------
 
 
-def issue_token(*, client_id: str, client_secret: str, audience: str, source_address: str) -> IssuedToken:
+def issue_token(
+    *,
+    client_id: str,
+    client_secret: str,
+    audience: str,
+    source_address: str,
+    scopes: Collection[str] = (),
+    throttle: Callable[[str], None] | None = None,
+) -> IssuedToken:
     """Exchange a client's id and secret for an access token. Needs a transaction.
 
     Args:
         audience: a cluster's id or the REST API's URL; "" for the only one that the credential is for.
+        scopes: those that the token is to have; none for all of the credential's.
+        throttle: is called with the secret's id once the client is authenticated, and raises to refuse the token.
 
     Raises:
         InvalidClient: unknown client, wrong secret, disabled, expired or revoked; always the same words.
         InvalidTarget: the client is not for this audience, or its cluster is gone.
+        InvalidScope: the credential lacks one of the scopes.
         Temporary: the installation has no signing key yet.
     """
     secret = _authenticate(client_id, client_secret)
     credential = secret.credential
+    if throttle:
+        throttle(str(secret.pk))
     target = _target(credential, audience)
+    granted = _granted_scope(credential, scopes)
     _note_use(secret, source_address)
-    return _sign(credential, target, secret)
+    return _sign(credential, target, secret, granted)
 
 
 def _authenticate(client_id: str, client_secret: str) -> CredentialSecret:
@@ -248,6 +265,21 @@ def _target(credential: Credential, audience: str) -> str:
     raise InvalidTarget("This client gets no tokens for that audience. Leave the audience out, or name its own.")
 
 
+def _granted_scope(credential: Credential, scopes: Collection[str]) -> str:
+    """What the token's `scope` is to be; "" for an engine, which has no scopes."""
+    asked = {name for name in scopes if not _NEUTRAL_SCOPE.fullmatch(name)}
+    if credential.audience_id is not None:
+        if asked & set(Permission):
+            raise InvalidScope("A cluster's token opens its whole engine and cannot be narrowed. Leave the scope out.")
+        return ""
+    if missing := sorted(asked - set(credential.scopes)):
+        raise InvalidScope(
+            f"This credential lacks the scope '{missing[0]}'. "
+            f"Choose from these, separated by spaces: {' '.join(credential.scopes)}"
+        )
+    return " ".join(sorted(asked or credential.scopes))
+
+
 def _open_audience_value(audience_id: UUID) -> str:
     audience = Audience.objects.filter(pk=audience_id, closed_at=None).first()
     return audience.value if audience else ""
@@ -262,7 +294,7 @@ def _note_use(secret: CredentialSecret, source_address: str) -> None:
     CredentialSecret.objects.filter(stale, pk=secret.pk).update(last_used_at=Now())
 
 
-def _sign(credential: Credential, target: str, secret: CredentialSecret) -> IssuedToken:
+def _sign(credential: Credential, target: str, secret: CredentialSecret, granted: str) -> IssuedToken:
     found = _signing_keys().annotate(now=Now()).values_list("kid", "now").first()
     if found is None:
         raise Temporary("No token can be issued yet: the installation is still making its signing key.")
@@ -287,10 +319,10 @@ def _sign(credential: Credential, target: str, secret: CredentialSecret) -> Issu
     if credential.audience_id is None:
         # Our own door then knows whose rows to look at; an engine has no use for it.
         claims["org"] = str(credential.organization_id)
-    if credential.scopes:
-        claims["scope"] = " ".join(credential.scopes)
+    if granted:
+        claims["scope"] = granted
     token = jwt.encode({"alg": ALGORITHM, "kid": kid, "typ": "JWT"}, claims, _private_key(kid), algorithms=[ALGORITHM])
-    return IssuedToken(access_token=token, expires_in=lifetime_seconds)
+    return IssuedToken(access_token=token, expires_in=lifetime_seconds, scope=granted)
 
 
 # --- Verifying, at our own door ------------------------------------------------------------------------------------
@@ -322,9 +354,8 @@ def verify_api_token(token: str, *, source_address: str = "", request_id: str = 
     )
 
 
-# Times are compared with the database's, not with this host's: see `_enter`.
-_CLAIMS = jwt.JWTClaimsRegistry(
-    leeway=10**12,
+# This registry checks only that the claims are present. `_enter` compares the expiry with the database's clock.
+_CLAIMS = jwt.BaseClaimsRegistry(
     iss={"essential": True},
     aud={"essential": True},
     exp={"essential": True},
@@ -378,7 +409,8 @@ def _require_well_formed(claims: Mapping[str, Any]) -> None:
     try:
         for name in ("sid", "org"):
             UUID(str(claims.get(name) or UUID(int=0)))
-        if not (isinstance(claims.get("scope", ""), str) and _CLIENT_ID.fullmatch(claims["client_id"])):
+        has_types = isinstance(claims["exp"], int | float) and isinstance(claims.get("scope", ""), str)
+        if not (has_types and _CLIENT_ID.fullmatch(claims["client_id"])):
             raise ValueError("a claim is not what it should be")
     except (ValueError, TypeError) as error:
         raise InvalidToken(_NOT_VALID, internal="claims") from error

@@ -1,8 +1,8 @@
-"""How much of a web process one organization may have: requests of the REST door beyond that are told to come later."""
+"""Rate limits of the REST API and of the token endpoint."""
 
 from __future__ import annotations
 
-import time
+from time import monotonic
 from typing import TYPE_CHECKING, ClassVar
 
 from django.conf import settings
@@ -11,6 +11,7 @@ from rest_framework.permissions import SAFE_METHODS
 from rest_framework.request import Request
 from rest_framework.throttling import SimpleRateThrottle
 
+from common.errors import Temporary
 from tenants.actor import Actor
 
 if TYPE_CHECKING:
@@ -18,6 +19,35 @@ if TYPE_CHECKING:
     from rest_framework.views import APIView
 
 WINDOW_SECONDS = 10
+TOKEN_WINDOW_SECONDS = 60
+
+
+class TooManyTokenRequests(Temporary):
+    """A secret or an address has used up its requests for this minute."""
+
+    code = "too_many_requests"
+    http_status = 429
+
+
+def count_token(secret_id: str) -> None:
+    """Count an authenticated request. Only a secret's holders can use up its limit; a client id is not enough."""
+    _count("tokens", secret_id, "This secret has requested too many tokens. Reuse each token until it expires.")
+
+
+def count_token_failure(address: str, reason: str) -> None:
+    """Count a refused request. Valid ones never come here, so they pass from the same address."""
+    _count("token_failures", address, f"Too many token requests from this address have failed. {reason}")
+
+
+def _count(kind: str, whose: str, refusal: str) -> None:
+    if not (limit := settings.API_REQUESTS[kind]):
+        return
+    window, elapsed = divmod(monotonic(), TOKEN_WINDOW_SECONDS)
+    counts, key = caches["requests"], f"{kind}:{whose}:{window}"
+    # The cache evicts past windows when it is full.
+    counts.add(key, 0, timeout=None)
+    if counts.incr(key) > limit:
+        raise TooManyTokenRequests(refusal, retry_after_seconds=TOKEN_WINDOW_SECONDS - elapsed)
 
 
 class OrganizationThrottle(SimpleRateThrottle):
@@ -27,7 +57,7 @@ class OrganizationThrottle(SimpleRateThrottle):
     """
 
     cache = caches["requests"]
-    timer = staticmethod(time.monotonic)
+    timer = staticmethod(monotonic)
     is_for_reads: ClassVar[bool]
 
     def get_rate(self) -> str | None:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from django.urls import path
 
-from tenants.api.token_views import JwksView, TokenView
+from tenants.api.token_views import DiscoveryView, JwksView, TokenView
 
 urlpatterns = [
     path("oauth/token", TokenView.as_view(), name="token"),
     path(".well-known/jwks.json", JwksView.as_view(), name="jwks"),
+    path(".well-known/oauth-authorization-server", DiscoveryView.as_view()),
+    path(".well-known/openid-configuration", DiscoveryView.as_view()),
 ]

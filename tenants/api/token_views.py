@@ -1,46 +1,57 @@
-"""The token endpoint (RFC 6749, client credentials) and the public keys (RFC 7517), for any stock client."""
+"""The token endpoint (RFC 6749, client credentials), its metadata and the public keys (RFC 7517)."""
 
 from __future__ import annotations
 
 import base64
 import binascii
-import json
+import math
+import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import Any
 from urllib.parse import unquote_plus
 
+from django.conf import settings
 from django.http import HttpRequest, HttpResponse, JsonResponse
+from django.urls import reverse
 from django.utils.decorators import method_decorator
 from django.views import View
 from django.views.decorators.csrf import csrf_exempt
+from rest_framework.exceptions import ParseError
 
-from common.errors import Temporary
+from common.errors import ControlPlaneError, InvalidRequest, Temporary
 from tenants import tokens
+from tenants.api.json_body import decode_json
+from tenants.api.throttling import TooManyTokenRequests, count_token, count_token_failure
 from tenants.auth import source_address_of
 from tenants.errors import InvalidClient, InvalidTarget
+from tenants.roles import API_SCOPES
 
 # Engines and mirrors may keep the keys this long; a new key signs only ten minutes after it was published.
 JWKS_MAX_AGE_SECONDS = 60
 
+_STRAY_CHARACTERS = {
+    r"[\r\n]": "a line break",
+    r"\s": "white space",
+    r"[\"'`‘’“”„]": "a quotation mark",
+    r"[\u200b-\u200f\u2060\ufeff]": "an invisible character",
+}
 
-class RefusedRequest(Exception):
-    """The request is not one that RFC 6749 allows here."""
 
-    def __init__(self, error: str, description: str) -> None:
-        super().__init__(description)
-        self.error = error
-        self.description = description
+class UnsupportedGrant(InvalidRequest):
+    """The client asks for another grant than client credentials."""
+
+    code = "unsupported_grant_type"
 
 
 @dataclass(frozen=True, slots=True)
 class TokenRequest:
     """What a client asks for."""
 
-    grant_type: str
     client_id: str
     client_secret: str
     audience: str
+    scopes: list[str]
 
 
 @method_decorator(csrf_exempt, name="dispatch")
@@ -52,33 +63,35 @@ class TokenView(View):
     def post(self, request: HttpRequest) -> HttpResponse:
         """An access token for a client id and its secret."""
         try:
-            return self._issue(request)
-        except RefusedRequest as refused:
-            return _error(400, refused.error, refused.description)
-        except InvalidClient as error:
-            response = _error(401, "invalid_client", error.message)
-            response["WWW-Authenticate"] = 'Basic realm="Flowplane"'
-            return response
-        except InvalidTarget as error:
-            return _error(400, "invalid_target", error.message)
+            return _issue_or_refuse(request)
         except Temporary as error:
-            response = _error(503, "temporarily_unavailable", error.message)
-            response["Retry-After"] = str(int(error.retry_after_seconds))
+            # RFC 6749 has no code for either case at this endpoint. Clients go by the status and Retry-After.
+            code = error.code if isinstance(error, TooManyTokenRequests) else "temporarily_unavailable"
+            response = _error(error.http_status, code, error.message)
+            response["Retry-After"] = str(math.ceil(error.retry_after_seconds))
             return response
 
-    def _issue(self, request: HttpRequest) -> HttpResponse:
-        asked = read_token_request(request)
-        if asked.grant_type != "client_credentials":
-            raise RefusedRequest("unsupported_grant_type", "grant_type must be client_credentials.")
-        issued = tokens.issue_token(
-            client_id=asked.client_id,
-            client_secret=asked.client_secret,
-            audience=asked.audience,
-            source_address=source_address_of(request),
-        )
-        return _answer(
-            200, {"access_token": issued.access_token, "token_type": "Bearer", "expires_in": issued.expires_in}
-        )
+
+class DiscoveryView(View):
+    """The authorization server's metadata (RFC 8414), which OpenID Connect libraries read too."""
+
+    http_method_names = ["get", "head"]
+
+    def get(self, request: HttpRequest) -> HttpResponse:
+        """Where tokens and keys are, and what the token endpoint supports."""
+        metadata = {
+            "issuer": settings.API_URL,
+            "token_endpoint": settings.TOKEN_URL,
+            "jwks_uri": settings.API_URL + reverse("jwks"),
+            "grant_types_supported": ["client_credentials"],
+            "token_endpoint_auth_methods_supported": ["client_secret_basic", "client_secret_post"],
+            "scopes_supported": sorted(API_SCOPES),
+            # People do not sign in here, but parsers require these three members.
+            "response_types_supported": [],
+            "subject_types_supported": ["public"],
+            "id_token_signing_alg_values_supported": [tokens.ALGORITHM],
+        }
+        return JsonResponse(metadata, headers={"Cache-Control": f"public, max-age={JWKS_MAX_AGE_SECONDS}"})
 
 
 class JwksView(View):
@@ -93,21 +106,61 @@ class JwksView(View):
         return response
 
 
-def read_token_request(request: HttpRequest) -> TokenRequest:
-    """What the client asks for, from body and Authorization header. Raises `RefusedRequest`."""
+def _issue_or_refuse(request: HttpRequest) -> HttpResponse:
+    address = source_address_of(request)
+    try:
+        asked = _read_request(request)
+        issued = tokens.issue_token(**asdict(asked), source_address=address, throttle=count_token)
+    except (InvalidRequest, InvalidClient) as error:
+        count_token_failure(address, error.message)
+        response = _error(error.http_status, error.code, error.message)
+        if isinstance(error, InvalidClient):
+            response["WWW-Authenticate"] = 'Basic realm="Flowplane"'
+        return response
+    body = {"access_token": issued.access_token, "token_type": "Bearer", "expires_in": issued.expires_in}
+    # An engine's token has no scope, and pyzeebe fails if the answer names another one than it sent.
+    return _answer(200, body | ({"scope": issued.scope} if issued.scope else {}))
+
+
+def _read_request(request: HttpRequest) -> TokenRequest:
+    """What the client asks for. Unknown parameters are ignored, as RFC 6749 3.2 requires."""
     fields = _fields(request)
+    for name in ("grant_type", "client_id", "client_secret", "audience", "scope"):
+        if name in request.GET and request.GET[name] != fields.get(name):
+            raise InvalidRequest(f"Send {name} in the body, not in the query.")
+    grant_type, audience = fields.get("grant_type", ""), fields.get("audience", "")
+    if not grant_type:
+        raise InvalidRequest("grant_type is missing. Send a form, or JSON with Content-Type: application/json.")
+    _refuse_stray_characters("grant_type", grant_type, UnsupportedGrant)
+    if grant_type != "client_credentials":
+        raise UnsupportedGrant("grant_type must be client_credentials.")
+    client_id, client_secret = _credentials(request, fields)
+    _refuse_stray_characters("audience", audience, InvalidTarget)
+    return TokenRequest(client_id, client_secret, audience, fields.get("scope", "").split())
+
+
+def _credentials(request: HttpRequest, fields: Mapping[str, str]) -> tuple[str, str]:
     client_id, client_secret = _basic(request.headers.get("Authorization", ""))
     if client_id and fields.get("client_secret"):
-        raise RefusedRequest("invalid_request", "Send the secret in the Authorization header or in the body, not both.")
-    asked = TokenRequest(
-        grant_type=fields.get("grant_type", ""),
-        client_id=client_id or fields.get("client_id", ""),
-        client_secret=client_secret or fields.get("client_secret", ""),
-        audience=fields.get("audience", ""),
-    )
-    if missing := [name for name in ("grant_type", "client_id", "client_secret") if not getattr(asked, name)]:
-        raise RefusedRequest("invalid_request", f"{missing[0]} is missing.")
-    return asked
+        raise InvalidRequest("Send the secret in the Authorization header or in the body, not both.")
+    if client_id and fields.get("client_id", "") not in ("", client_id):
+        raise InvalidRequest("The Authorization header and the body name different clients.")
+    client_id = client_id or fields.get("client_id", "")
+    client_secret = client_secret or fields.get("client_secret", "")
+    for name, value in (("client_id", client_id), ("client_secret", client_secret)):
+        if not value:
+            raise InvalidClient(f"{name} is missing.")
+        _refuse_stray_characters(name, value, InvalidClient)
+    return client_id, client_secret
+
+
+def _refuse_stray_characters(name: str, value: str, error: type[ControlPlaneError]) -> None:
+    """Name what copying has added. This depends on the text alone, so it tells nothing about any credential."""
+    if value.startswith("<") and value.endswith(">"):
+        raise error(f"{name} is still a placeholder. Put the real value in its place.")
+    for pattern, what in _STRAY_CHARACTERS.items():
+        if re.search(pattern, value):
+            raise error(f"{name} contains {what}, which it never has. Check how it was copied or read from its file.")
 
 
 def _fields(request: HttpRequest) -> Mapping[str, str]:
@@ -115,18 +168,18 @@ def _fields(request: HttpRequest) -> Mapping[str, str]:
         return _json_fields(request.body)
     repeated = [name for name, values in request.POST.lists() if len(values) > 1]
     if repeated:
-        raise RefusedRequest("invalid_request", f"{repeated[0]} is given more than once.")
-    return {name: str(value) for name, value in request.POST.items()}
+        raise InvalidRequest(f"{repeated[0]} is given more than once.")
+    return {name.removeprefix("\N{BYTE ORDER MARK}"): str(value) for name, value in request.POST.items()}
 
 
 def _json_fields(body: bytes) -> Mapping[str, str]:
     try:
-        fields = json.loads(body)
-    except (ValueError, RecursionError) as error:
-        raise RefusedRequest("invalid_request", "The body is not valid JSON.") from error
-    if not isinstance(fields, dict) or not all(isinstance(value, str) for value in fields.values()):
-        raise RefusedRequest("invalid_request", "The body must be a JSON object whose values are texts.")
-    return fields
+        fields = decode_json(body)
+    except ParseError as error:
+        raise InvalidRequest(str(error.detail)) from error
+    if not isinstance(fields, dict) or not all(isinstance(value, str | None) for value in fields.values()):
+        raise InvalidRequest("The body must be a JSON object whose values are texts.")
+    return {name: value or "" for name, value in fields.items()}
 
 
 def _basic(header: str) -> tuple[str, str]:
@@ -137,9 +190,9 @@ def _basic(header: str) -> tuple[str, str]:
     try:
         client_id, separator, client_secret = base64.b64decode(encoded.strip(), validate=True).decode().partition(":")
     except (binascii.Error, UnicodeDecodeError) as error:
-        raise RefusedRequest("invalid_request", "The Authorization header is not valid HTTP Basic.") from error
+        raise InvalidRequest("The Authorization header is not valid HTTP Basic.") from error
     if not separator:
-        raise RefusedRequest("invalid_request", "The Authorization header is not valid HTTP Basic.")
+        raise InvalidRequest("The Authorization header is not valid HTTP Basic.")
     return unquote_plus(client_id), unquote_plus(client_secret)
 
 

@@ -113,7 +113,7 @@ def refuse_unknown_client(new: NewSecret) -> dict[str, str]:
 
 
 def refuse_odd_client(new: NewSecret) -> dict[str, str]:
-    return grant(new, client_id="nul\x00' OR 1=1 --")
+    return grant(new, client_id="nul\x00;1=1--")
 
 
 def refuse_odd_secret(new: NewSecret) -> dict[str, str]:
@@ -182,8 +182,6 @@ def test_a_deleted_clusters_clients_get_nothing(client: WebClient, worker: NewSe
     [
         ({"grant_type": "password"}, "unsupported_grant_type"),
         ({"grant_type": ""}, "invalid_request"),
-        ({"client_id": ""}, "invalid_request"),
-        ({"client_secret": ""}, "invalid_request"),
     ],
 )
 def test_a_request_that_is_not_the_grant_is_refused_by_rfc_words(

@@ -1,0 +1,92 @@
+"""The token endpoint's scopes, limits, hints and metadata."""
+
+import pytest
+from django.core.cache import caches
+
+from tenants import tokens
+from tenants.api import throttling
+from tests.factories import make_audience, make_credential
+
+pytestmark = pytest.mark.django_db
+BOTH = "clusters:read members:read"
+
+
+@pytest.fixture
+def ask(client, alice):
+    tokens.ensure_signing_key()
+    own = make_credential(alice, scopes=BOTH.split())
+
+    def post(new=own, address="192.0.2.1", query="", **fields):
+        grant = {"grant_type": "client_credentials", "client_id": new.credential.client_id, "client_secret": new.secret}
+        return client.post(f"/oauth/token{query}", grant | fields, REMOTE_ADDR=address)
+
+    return post
+
+
+@pytest.fixture
+def limited(settings, monkeypatch):
+    settings.API_REQUESTS = settings.API_REQUESTS | {"tokens": 3, "token_failures": 2}
+    monkeypatch.setattr(throttling, "monotonic", lambda: 15.5)
+    caches["requests"].clear()
+
+
+def test_a_token_has_the_scopes_that_were_requested(ask, anonymous):
+    for scope, granted in {"": BOTH, "x/.default": BOTH, "openid  clusters:read": "clusters:read"}.items():
+        body = ask(scope=scope).json()
+        anonymous.credentials(HTTP_AUTHORIZATION=f"Bearer {body['access_token']}")
+        assert body["scope"] == granted == " ".join(anonymous.get("/api/v1/me").json()["permissions"])
+    assert "token lacks the scope “members:read”" in anonymous.get("/api/v1/members").json()["detail"]
+    invited = anonymous.post("/api/v1/invitations", {"email": "a@example.com", "role": "viewer"}, format="json")
+    assert "no API credential can have" in invited.json()["detail"]
+
+
+def test_a_scope_that_cannot_be_honoured_is_refused(ask, alice):
+    for scope in ("clusters:write", "cluster:read", "clusters:read,members:read"):
+        assert ask(scope=scope).json()["error"] == "invalid_scope"
+    assert ask(query="?scope=clusters:read").json()["error"] == "invalid_request"
+    worker = make_credential(alice, audience_id=make_audience(alice.organization).pk)
+    assert ask(worker, scope="clusters:read").json()["error"] == "invalid_scope"
+    assert ask(worker, scope="Zeebe,Operate").json().keys() == {"access_token", "token_type", "expires_in"}
+
+
+def test_each_secret_has_its_limit_for_a_minute(ask, alice, limited, monkeypatch):
+    answers = [ask(address=f"192.0.2.{number}") for number in range(4)]
+    assert [answer.status_code for answer in answers] == [200, 200, 200, 429]
+    assert (answers[-1]["Retry-After"], answers[-1].json()["error"]) == ("45", "too_many_requests")
+    assert ask(make_credential(alice)).status_code == 200
+    monkeypatch.setattr(throttling, "monotonic", lambda: 60.5)
+    assert ask().status_code == 200
+
+
+def test_wrong_secrets_are_limited_and_lock_nobody_out(ask, limited):
+    assert [ask(client_secret="wrong").status_code for _ in range(4)] == [401, 401, 429, 429]
+    assert ask(client_secret="wrong", address="192.0.2.2").status_code == 401
+    assert ask().status_code == 200
+
+
+def test_what_copying_adds_is_named(ask):
+    hints = {
+        "x\r": "line break",
+        "x ": "white space",
+        "'x'": "quotation",
+        "\ufeffx": "invisible",
+        "<a b>": "placeholder",
+    }
+    for name, status in (("client_id", 401), ("client_secret", 401), ("audience", 400)):
+        for value, hint in hints.items():
+            answer = ask(**{name: value})
+            assert answer.status_code == status
+            assert answer.json()["error_description"].startswith(name)
+            assert hint in answer.json()["error_description"]
+
+
+def test_missing_credentials_are_an_invalid_client(ask):
+    for answer in (ask(client_id=""), ask(client_secret="")):
+        assert (answer.status_code, answer.json()["error"]) == (401, "invalid_client")
+
+
+@pytest.mark.parametrize("name", ["oauth-authorization-server", "openid-configuration"])
+def test_discovery_leads_to_tokens_and_keys(client, settings, name):
+    found = client.get(f"/.well-known/{name}").json()
+    assert (found["issuer"], found["token_endpoint"]) == (settings.API_URL, settings.TOKEN_URL)
+    assert client.get(found["jwks_uri"]).json() == tokens.public_jwks()
