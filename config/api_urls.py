@@ -6,10 +6,16 @@ from django.urls import include, path
 from drf_spectacular.views import SpectacularJSONAPIView
 
 from billing.entitlements import plan_of
+from tenants.api.strict import StrictView
 from tenants.api.urls import routes
+
+
+class OpenApiView(StrictView, SpectacularJSONAPIView):
+    """The OpenAPI document."""
+
 
 urlpatterns = [
     *routes(plan_of=plan_of),
     path("", include("provisioning.api.urls")),
-    path("openapi.json", SpectacularJSONAPIView.as_view(), name="openapi"),
+    path("openapi.json", OpenApiView.as_view(), name="openapi"),
 ]

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from drf_spectacular.extensions import OpenApiAuthenticationExtension
+from django.conf import settings
+from drf_spectacular.extensions import OpenApiAuthenticationExtension, OpenApiSerializerExtension
+from rest_framework.serializers import CharField
 
 from config.problems import CONTENT_TYPE
+from tenants.roles import SCOPE_DESCRIPTIONS
 
 _WRITES = ("post", "put", "patch", "delete")
 
@@ -33,9 +36,11 @@ _IDEMPOTENCY_PARAMETER = {
     "name": "Idempotency-Key",
     "in": "header",
     "required": False,
-    "schema": {"type": "string", "minLength": 1, "maxLength": 255},
+    "schema": {"type": "string", "minLength": 1, "maxLength": 255, "pattern": "^[ -~]+$"},
     "description": "Repeats of this request under the same key are answered with the first answer, for two days.",
 }
+
+_RETRY_AFTER = {"schema": {"type": "integer"}, "description": "Seconds to wait before the next request."}
 
 _ALWAYS = {"400": "The request can not work as it was put.", "401": "Not signed in.", "403": "Not allowed."}
 _WITH_ID = {"404": "Nothing here by that id."}
@@ -72,14 +77,32 @@ class SessionScheme(OpenApiAuthenticationExtension):  # type: ignore[no-untyped-
         return {"type": "apiKey", "in": "cookie", "name": "sessionid"}
 
 
+class StrictBody(OpenApiSerializerExtension):  # type: ignore[no-untyped-call]
+    """States what the server checks of every request body."""
+
+    target_class = "tenants.api.base.StrictSerializer"
+    match_subclasses = True
+
+    def map_serializer(self, auto_schema: Any, direction: Any) -> dict[str, Any]:
+        """No unknown members and no empty texts. Required members are required in a PATCH too."""
+        schema: dict[str, Any] = auto_schema._map_serializer(self.target, direction, bypass_extensions=True)
+        for name, field in self.target.fields.items():
+            if type(field) is CharField and not field.allow_blank:
+                schema["properties"][name]["minLength"] = 1
+        if required := sorted(name for name, field in self.target.fields.items() if field.required):
+            schema["required"] = required
+        return schema | {"additionalProperties": False}
+
+
 def only_our_api(endpoints: list[tuple[Any, ...]], **_: Any) -> list[tuple[Any, ...]]:
     """What the document covers: everything below /api/, and not what a third party mounts elsewhere."""
     return [endpoint for endpoint in endpoints if endpoint[0].startswith("/api/")]
 
 
 def describe_problems(result: dict[str, Any], **_: Any) -> dict[str, Any]:
-    """Add the problem responses and the idempotency header to every operation."""
+    """Add what operations have in common: problem responses, headers, and the way to a token."""
     result.setdefault("components", {}).setdefault("schemas", {})["Problem"] = _PROBLEM_SCHEMA
+    result["components"]["securitySchemes"]["oauth2"] = _oauth_scheme()
     for path, operations in result["paths"].items():
         for method, operation in operations.items():
             is_write = method in _WRITES
@@ -88,7 +111,23 @@ def describe_problems(result: dict[str, Any], **_: Any) -> dict[str, Any]:
                 operation["responses"].setdefault(status, _response(description))
             if is_write:
                 operation.setdefault("parameters", []).append(_IDEMPOTENCY_PARAMETER)
+            _complete(operation, result["components"]["schemas"])
     return result
+
+
+def _oauth_scheme() -> dict[str, Any]:
+    scopes = {str(scope): text for scope, text in SCOPE_DESCRIPTIONS.items()}
+    return {"type": "oauth2", "flows": {"clientCredentials": {"tokenUrl": settings.TOKEN_URL, "scopes": scopes}}}
+
+
+def _complete(operation: dict[str, Any], schemas: dict[str, Any]) -> None:
+    if {"bearer": []} in operation.get("security", ()):
+        operation["security"].append({"oauth2": []})
+    for status in operation["responses"].keys() & {"202", "429", "503"}:
+        operation["responses"][status]["headers"] = {"Retry-After": _RETRY_AFTER}
+    if body := operation.get("requestBody"):
+        name = body["content"]["application/json"]["schema"]["$ref"].rpartition("/")[2]
+        body["required"] = "required" in schemas[name]
 
 
 def _response(description: str) -> dict[str, Any]:

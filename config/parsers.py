@@ -11,6 +11,8 @@ from rest_framework import status
 from rest_framework.exceptions import APIException, ParseError
 from rest_framework.parsers import BaseParser
 
+from tenants.api.json_body import decode_json
+
 
 class PayloadTooLarge(APIException):
     """The body is larger than any request of ours needs."""
@@ -21,7 +23,7 @@ class PayloadTooLarge(APIException):
 
 
 class BoundedJSONParser(BaseParser):
-    """Reads UTF-8 JSON; refuses what is too long, too deep, not a number, or not text."""
+    """Reads JSON; refuses what is too long, too deep, not a number, or not text."""
 
     media_type = "application/json"
 
@@ -33,19 +35,12 @@ class BoundedJSONParser(BaseParser):
         raw = stream.read(limit + 1)
         if len(raw) > limit:
             raise PayloadTooLarge
+        value = decode_json(raw)
         try:
-            text = raw.decode()
-            value = json.loads(text, parse_constant=_refuse_constant)
             # A lone surrogate ("\\ud800") is valid JSON and no text: nothing could store or show it.
             json.dumps(value, ensure_ascii=False).encode()
-        except RecursionError as error:
-            raise ParseError("The body is nested too deeply.") from error
         except UnicodeError as error:
             raise ParseError("The body is not valid UTF-8 text.") from error
-        except ValueError as error:
-            raise ParseError(f"The body is not valid JSON: {error}") from error
+        except RecursionError as error:
+            raise ParseError("The body is nested too deeply.") from error
         return value
-
-
-def _refuse_constant(name: str) -> None:
-    raise ValueError(f"{name} is not a JSON number")

@@ -12,7 +12,8 @@ from uuid import UUID
 from django.conf import settings
 
 from billing import entitlements
-from provisioning import envfile, selectors
+from common.errors import Temporary
+from provisioning import envfile, selectors, trust
 from provisioning.errors import AlreadyDeleting, NoEndpointYet, ThrowAwayCopy
 from provisioning.models import Cluster
 from provisioning.spec import Endpoint, Lifecycle
@@ -75,8 +76,8 @@ def revoke_credential(*, actor: Actor, cluster_id: UUID, credential_id: UUID) ->
     tenancy.revoke_credential(actor=actor, credential_id=credential_id, audience_id=row.audience_id)
 
 
-def environment(actor: Actor, cluster_id: UUID, *, client_id: str = "", client_secret: str = "") -> dict[str, str]:
-    """All that a stock client needs, as variables; placeholders stand for what is not given.
+def connection(actor: Actor, cluster_id: UUID, *, client_id: str = "", client_secret: str = "") -> envfile.Access:
+    """All that goes into a cluster's env files.
 
     Raises:
         NotFound: no such cluster.
@@ -85,17 +86,30 @@ def environment(actor: Actor, cluster_id: UUID, *, client_id: str = "", client_s
     row = selectors.cluster(actor, cluster_id).row
     if not row.endpoint_grpc:
         raise NoEndpointYet("This cluster has no address yet. Wait until it is healthy, then ask again.")
-    return envfile.variables(
-        envfile.Access(
-            cluster_id=row.pk,
-            region=row.region_id,
-            endpoint=Endpoint(row.endpoint_grpc, row.endpoint_rest),
-            token_url=settings.TOKEN_URL,
-            ca_file=str(settings.CA_CERT_FILE),
-            client_id=client_id,
-            client_secret=client_secret,
-        )
+    names = envfile.TrustPaths(trust.AUTHORITY, trust.BUNDLE, trust.TRUST_STORE)
+    folder, alone = trust.published_folder(settings.CA_CERT_FILE), str(settings.CA_CERT_FILE)
+    return envfile.Access(
+        cluster_id=row.pk,
+        region=row.region_id,
+        endpoint=Endpoint(row.endpoint_grpc, row.endpoint_rest),
+        token_url=settings.TOKEN_URL,
+        authority=trust.read_certificates(settings.CA_CERT_FILE),
+        local_paths=names.below(str(folder)) if folder else envfile.TrustPaths(alone, alone),
+        downloads=names,
+        download_url=f"{settings.PUBLIC_URL}/api/v1/trust",
+        client_id=client_id,
+        client_secret=client_secret,
     )
+
+
+def trust_file(name: str) -> bytes:
+    """One of the files in `trust`. Raises `Temporary` if this process cannot read the authority's certificate."""
+    if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):
+        raise Temporary(
+            "Flowplane cannot read its authority’s certificate. An operator has to check FLOWPLANE_CA_CERT_FILE.",
+            retry_after_seconds=60,
+        )
+    return trust.build_files(authority)[name]
 
 
 def _reachable(actor: Actor, cluster_id: UUID) -> Cluster:

@@ -1,14 +1,17 @@
-"""What a stock client needs to reach an engine, as environment variables. Pure.
+"""What the official clients need to reach an engine, as variables and as files for the places where they run. Pure.
 
-The names are those that Camunda's own clients, pyzeebe and zbctl read; nothing but these variables is needed, and no
-switch that turns a check off.
+No setting turns a check off. A variable that replaces a program's trusted authorities names a bundle that holds the
+public ones too.
 """
 
 from __future__ import annotations
 
+import hashlib
+import json
 import shlex
-from collections.abc import Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
+from importlib.resources import files
 from uuid import UUID
 
 from provisioning.spec import Endpoint
@@ -17,22 +20,67 @@ from provisioning.spec import Endpoint
 CLIENT_ID_PLACEHOLDER = "<your client id>"
 SECRET_PLACEHOLDER = "<your client secret>"  # noqa: S105 - not one
 
+_DOWNLOAD_FOLDER = "flowplane-trust"
+_MOUNT = "/etc/flowplane-trust"
+
+
+@dataclass(frozen=True, slots=True)
+class TrustPaths:
+    """Where a client finds our authority alone, bundled with the public ones, and that bundle for Java, if at all."""
+
+    authority: str
+    bundle: str
+    trust_store: str = ""
+
+    def below(self, folder: str) -> TrustPaths:
+        """These file names inside a folder."""
+        return TrustPaths(f"{folder}/{self.authority}", f"{folder}/{self.bundle}", f"{folder}/{self.trust_store}")
+
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """One client's way to one engine; id and secret are empty where they are not known."""
+    """One client's way to one engine; id and secret are empty where they are not known.
+
+    Attributes:
+        authority: the installation's certificate authority as PEM; "" if the web process cannot read it.
+        local_paths: the trust files on Flowplane's own host.
+        downloads: the names of the trust files below `download_url`.
+    """
 
     cluster_id: UUID
     region: str
     endpoint: Endpoint
     token_url: str
-    ca_file: str
+    authority: str
+    local_paths: TrustPaths
+    downloads: TrustPaths
+    download_url: str
     client_id: str = ""
     client_secret: str = ""
 
 
-def variables(access: Access) -> dict[str, str]:
+@dataclass(frozen=True, slots=True)
+class Format:
+    """One kind of env file."""
+
+    title: str
+    file_name: str
+    write_lines: Callable[[Access], Iterator[str]]
+
+    def render(self, access: Access) -> str:
+        """The file's text. Its first lines say how to use it."""
+        lines = list(self.write_lines(access))
+        if not access.client_secret:
+            lines.insert(0, "# The secret was shown once, when it was made: put it in place of the placeholder below.")
+        return "\n".join(lines) + "\n"
+
+
+def variables(access: Access, paths: TrustPaths) -> dict[str, str]:
     """Name -> value, in the order a reader would look for them."""
+    return _connection_variables(access) | _trust_variables(paths)
+
+
+def _connection_variables(access: Access) -> dict[str, str]:
     return {
         "ZEEBE_ADDRESS": access.endpoint.grpc,
         "ZEEBE_GRPC_ADDRESS": f"grpcs://{access.endpoint.grpc}",
@@ -46,23 +94,149 @@ def variables(access: Access) -> dict[str, str]:
         "CAMUNDA_CREDENTIALS_SCOPES": "Zeebe",
         "CAMUNDA_OAUTH_URL": access.token_url,
         "CAMUNDA_AUTH_STRATEGY": "OAUTH",
-        # One file, four names: zbctl and Java clients, gRPC's core, requests, and Go's or OpenSSL's defaults.
-        "ZEEBE_CA_CERTIFICATE_PATH": access.ca_file,
-        "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": access.ca_file,
-        "REQUESTS_CA_BUNDLE": access.ca_file,
-        "SSL_CERT_FILE": access.ca_file,
+        # From 8.8 on, the Java client uses REST unless it is told otherwise.
+        "CAMUNDA_PREFER_REST": "false",
+        **_as_variables(_spring_connection(access)),
     }
 
 
-def render(values: Mapping[str, str]) -> str:
-    """The variables as a file for `source` in any POSIX shell; every value is quoted."""
-    lines = [f"export {name}={_quoted(value)}" for name, value in values.items()]
-    if values.get("ZEEBE_CLIENT_SECRET") == SECRET_PLACEHOLDER:
-        lines.insert(0, "# The secret was shown once, when it was made: put it in place of the placeholder below.")
-    return "\n".join(lines) + "\n"
+def _trust_variables(paths: TrustPaths) -> dict[str, str]:
+    java = {"JAVA_TOOL_OPTIONS": f"-Djavax.net.ssl.trustStore={shlex.quote(paths.trust_store)}"}
+    return {
+        # The clients for Go, Java and Spring check only the engine against these.
+        "ZEEBE_CA_CERTIFICATE_PATH": paths.authority,
+        **_as_variables(_spring_trust(paths)),
+        "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": paths.bundle,
+        "REQUESTS_CA_BUNDLE": paths.bundle,
+        "SSL_CERT_FILE": paths.bundle,
+        "NODE_EXTRA_CA_CERTS": paths.bundle,
+        # Node reads the line above only at its start, too early for dotenv. Its two clients read these later.
+        **(
+            {"CAMUNDA_CUSTOM_ROOT_CERT_PATH": paths.bundle, "ZEEBE_CLIENT_SSL_ROOT_CERTS_PATH": paths.bundle}
+            if paths.bundle != paths.authority
+            else {}
+        ),
+        **(java if paths.trust_store else {}),
+    }
 
 
-def _quoted(value: str) -> str:
-    """In single quotes, whatever is inside."""
+def _spring_connection(access: Access) -> dict[str, str]:
+    """Properties below `camunda.client`. Starters before 8.8 read `auth.issuer` and those below `zeebe`."""
+    return {
+        "mode": "self-managed",
+        "prefer-rest-over-grpc": "false",
+        **dict.fromkeys(("grpc-address", "zeebe.grpc-address"), f"https://{access.endpoint.grpc}"),
+        **dict.fromkeys(("auth.token-url", "auth.issuer"), access.token_url),
+        **dict.fromkeys(("auth.audience", "zeebe.audience"), str(access.cluster_id)),
+    }
+
+
+def _spring_trust(paths: TrustPaths) -> dict[str, str]:
+    return dict.fromkeys(("ca-certificate-path", "zeebe.ca-certificate-path"), paths.authority)
+
+
+def _as_variables(properties: Mapping[str, str]) -> dict[str, str]:
+    spelling = str.maketrans(".", "_", "-")
+    return {f"CAMUNDA_CLIENT_{name.translate(spelling).upper()}": value for name, value in properties.items()}
+
+
+def _shell(access: Access) -> Iterator[str]:
+    yield "# Load this file in sh, bash or zsh:  . ./cluster.env"
+    yield from _script(access, "trust.sh", _export, 'export {}="{}"')
+
+
+def _powershell(access: Access) -> Iterator[str]:
+    def assign(name: str, value: str) -> str:
+        return "$env:{} = '{}'".format(name, value.replace("'", "''"))
+
+    yield "# Load this file in PowerShell:  Get-Content -Raw ./cluster.ps1 | Invoke-Expression"
+    yield from _script(access, "trust.ps1", assign, "  $env:{} = {}")
+
+
+def _script(access: Access, template: str, assign: Callable[[str, str], str], assign_path: str) -> Iterator[str]:
+    """A script that carries the authority's certificate, and builds the trust files on the client's machine."""
+    values = _connection_variables(access) if access.authority else variables(access, access.local_paths)
+    yield from (assign(name, value) for name, value in values.items())
+    if not access.authority:
+        yield "# Flowplane could not read its authority's certificate. Ask an operator for the file named above."
+        return
+    paths = _trust_variables(TrustPaths("$flowplane_authority", "$flowplane_bundle"))
+    script = (files("provisioning") / "env_scripts" / template).read_text(encoding="ascii")
+    yield ""
+    yield (
+        script.replace("@ID@", hashlib.sha256(access.authority.encode()).hexdigest()[:16])
+        .replace("@EXPORTS@", "\n".join(assign_path.format(*pair) for pair in paths.items()))
+        .replace("@AUTHORITY@", access.authority)
+        .rstrip()
+    )
+
+
+def _dotenv(access: Access) -> Iterator[str]:
+    yield "# Shells, dotenv libraries and `node --env-file` read this file. Its paths are on Flowplane's own host."
+    if not access.local_paths.trust_store:
+        yield "# That host has no bundle, so as printed they REPLACE the authorities that your program trusts."
+    yield "# The shell format (?format=shell) works on any machine. To use this one there, change its paths:"
+    yield _download_advice(access)
+    yield from (_export(name, value) for name, value in variables(access, access.local_paths).items())
+
+
+def _docker(access: Access) -> Iterator[str]:
+    yield _download_advice(access)
+    yield f'#   docker run --env-file docker.env --volume "$PWD/{_DOWNLOAD_FOLDER}:{_MOUNT}:ro" IMAGE'
+    yield from (f"{name}={value}" for name, value in variables(access, access.downloads.below(_MOUNT)).items())
+
+
+def _kubernetes(access: Access) -> Iterator[str]:
+    secret = f"flowplane-{access.cluster_id}"
+    yield _download_advice(access)
+    yield f"#   kubectl create configmap flowplane-trust --from-file={_DOWNLOAD_FOLDER}"
+    yield "#   kubectl apply --filename secret.yaml"
+    yield "# Add to your pod:"
+    yield "#   volumes: [{name: flowplane-trust, configMap: {name: flowplane-trust}}]"
+    yield "# Add to its container:"
+    yield f"#   envFrom: [{{secretRef: {{name: {secret}}}}}]"
+    yield f"#   volumeMounts: [{{name: flowplane-trust, mountPath: {_MOUNT}, readOnly: true}}]"
+    yield from ("apiVersion: v1", "kind: Secret", "metadata:", f"  name: {secret}", "stringData:")
+    yield from _yaml_members(variables(access, access.downloads.below(_MOUNT)))
+
+
+def _spring(access: Access) -> Iterator[str]:
+    paths = access.downloads.below(_DOWNLOAD_FOLDER)
+    authentication = {
+        "auth.client-id": access.client_id or CLIENT_ID_PLACEHOLDER,
+        "auth.client-secret": access.client_secret or SECRET_PLACEHOLDER,
+        "auth.truststore-path": f"file:{paths.trust_store}",
+    }
+    yield _download_advice(access)
+    yield "# Put that folder and this file into the application's working directory."
+    yield f"# A starter before 8.8 also needs:  java -Djavax.net.ssl.trustStore={paths.trust_store}"
+    yield "camunda.client:"
+    yield from _yaml_members(_spring_connection(access) | authentication | _spring_trust(paths))
+
+
+def _download_advice(access: Access) -> str:
+    names = access.downloads
+    return (
+        f"# Save {names.authority}, {names.bundle} and {names.trust_store} in a folder named {_DOWNLOAD_FOLDER}.\n"
+        f"# They are on the cluster's Connect page, and at {access.download_url}/NAME"
+    )
+
+
+def _yaml_members(values: Mapping[str, str]) -> Iterator[str]:
+    return (f"  {name}: {json.dumps(value)}" for name, value in values.items())
+
+
+def _export(name: str, value: str) -> str:
+    """Always in single quotes, whatever is inside."""
     quoted = shlex.quote(value)
-    return quoted if quoted.startswith("'") else f"'{value}'"
+    return f"export {name}={quoted}" if quoted.startswith("'") else f"export {name}='{value}'"
+
+
+FORMATS = {
+    "shell": Format("Shell", "cluster.env", _shell),
+    "powershell": Format("PowerShell", "cluster.ps1", _powershell),
+    "docker": Format("Docker", "docker.env", _docker),
+    "kubernetes": Format("Kubernetes", "secret.yaml", _kubernetes),
+    "spring": Format("Spring Boot", "application.yaml", _spring),
+    "dotenv": Format("dotenv", "dotenv.env", _dotenv),
+}

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
-from functools import cache
+from functools import cache, lru_cache
+from itertools import islice
 from typing import Any, cast
 from uuid import UUID
 
@@ -18,7 +19,17 @@ from django.db.models.functions import Now
 from common.errors import NotFound
 from provisioning import conditions, features, placement, statements, verdicts
 from provisioning.errors import InMaintenance, Unmanaged
-from provisioning.models import Backup, Channel, Cluster, Operation, OperationStep, PlanType, Region, Release
+from provisioning.models import (
+    Announcement,
+    Backup,
+    Channel,
+    Cluster,
+    Operation,
+    OperationStep,
+    PlanType,
+    Region,
+    Release,
+)
 from provisioning.spec import (
     MANAGED_RELEASES,
     BackupRef,
@@ -52,7 +63,7 @@ from provisioning.states import (
     summarize,
 )
 from tenants.actor import Actor, PrincipalKind
-from tenants.paging import Page, Slice, position_of, slice_newest_first, slice_of
+from tenants.paging import MAX_LIMIT, Page, Slice, position_of, slice_newest_first, slice_of
 from tenants.roles import Permission
 
 # Finished steps that say how long a step takes here; more would only say how long it once took.
@@ -293,14 +304,29 @@ def has_size(region: Region, size: PlanType) -> bool:
 
 
 def clusters_of(actor: Actor, page: Page) -> Slice[ClusterView]:
-    """The organization's clusters, newest first. One prepared statement."""
+    """The organization's clusters, newest first. One prepared statement, unless they are filtered by phase."""
     actor.require(Permission.CLUSTERS_READ)
+    phase = page.filters.get("phase")
+    # The phase is derived on read, so that filter scans in larger batches until the page is full.
+    rows = _listed_clusters(actor, page, batch=(MAX_LIMIT if phase else page.limit) + 1)
+    matching = (row for row in rows if not phase or phase_of(row) == phase)
+    found = slice_of(list(islice(matching, page.limit + 1)), page)
+    return Slice([_cluster_view(row) for row in found.items], found.next_cursor)
+
+
+def _listed_clusters(actor: Actor, page: Page, *, batch: int) -> Iterator[Cluster]:
+    fields = Cluster._meta.concrete_fields
+    columns = {field.attname: page.filters[field.name] for field in fields if field.name in page.filters}
     after = position_of(page)
-    statement = _list_statement(page.limit + 1, is_first=after is None)
-    created_at, cluster_id = after or (None, None)
-    known = {"organization_id": actor.organization, "created_at": created_at, "id": cluster_id}
-    rows = slice_of([_viewed(values) for values in statements.fetch_all(statement, known)], page)
-    return Slice([_cluster_view(row) for row in rows.items], rows.next_cursor)
+    while True:
+        statement = _list_statement(batch, tuple(columns), is_first=after is None)
+        created_at, cluster_id = after or (None, None)
+        known = {**columns, "organization_id": actor.organization, "created_at": created_at, "id": cluster_id}
+        rows = [_viewed(values) for values in statements.fetch_all(statement, known)]
+        yield from rows
+        if len(rows) < batch:
+            return
+        after = rows[-1].created_at, rows[-1].pk
 
 
 def cluster(actor: Actor, cluster_id: UUID) -> ClusterView:
@@ -464,6 +490,12 @@ def unexplained_removals(row: Cluster) -> Removals | None:
     return Removals(*counts, allowed) if counts[0] > allowed else None
 
 
+def announcements() -> list[str]:
+    """What operators are telling everybody now. One query."""
+    current = Announcement.objects.exclude(ends_at__lte=Now()).order_by("ends_at", "text")
+    return list(current.values_list("text", flat=True))
+
+
 def regions() -> list[Region]:
     """All regions. One query."""
     return list(Region.objects.order_by("slug"))
@@ -613,9 +645,9 @@ def _view_statement() -> str:
     return statements.view_statement(statements.columns_of(_VIEWED))
 
 
-@cache
-def _list_statement(limit: int, *, is_first: bool) -> str:
-    return statements.list_statement(statements.columns_of(_VIEWED), limit=limit, is_first=is_first)
+@lru_cache(maxsize=256)
+def _list_statement(limit: int, matching: tuple[str, ...], *, is_first: bool) -> str:
+    return statements.list_statement(statements.columns_of(_VIEWED), limit=limit, is_first=is_first, matching=matching)
 
 
 def _viewed(values: Sequence[Any]) -> Cluster:
@@ -718,14 +750,18 @@ def _by_number(version: str) -> list[int]:
     return [int(number) for number in re.findall(r"\d+", version)]
 
 
-def _paces(organization_id: UUID, operations: Iterable[Operation]) -> Mapping[StepKind, verdicts.Pace | None]:
-    """How long each kind of step takes for this organization, or by the priors. One query when anything is open."""
+def paces_of(organization_id: UUID) -> Mapping[StepKind, verdicts.Pace | None]:
+    """How long each kind of step takes for this organization, or by the priors. One query."""
     seconds: dict[StepKind, list[float]] = defaultdict(list)
-    if any(row.state in OPEN_STATES for row in operations):
-        history = statements.history_statement(HISTORY_ROWS)
-        for kind, duration in statements.fetch_all(history, {"organization_id": organization_id}):
-            seconds[StepKind(kind)].append(duration.total_seconds())
+    history = statements.history_statement(HISTORY_ROWS)
+    for kind, duration in statements.fetch_all(history, {"organization_id": organization_id}):
+        seconds[StepKind(kind)].append(duration.total_seconds())
     return {kind: verdicts.pace_of(kind, seconds[kind]) for kind in StepKind}
+
+
+def _paces(organization_id: UUID, operations: Iterable[Operation]) -> Mapping[StepKind, verdicts.Pace | None]:
+    """Only open operations are worth the query."""
+    return paces_of(organization_id) if any(row.state in OPEN_STATES for row in operations) else verdicts.PRIORS
 
 
 def _step_view(step: OperationStep, now: datetime) -> StepView:
@@ -780,7 +816,7 @@ def _operation_view(
             finished=behind,
             step_seconds=running_seconds,
         ),
-        waits_for=current.waits_for if current else ("" if state not in OPEN_STATES else "A worker has to take it up."),
+        waits_for=_waits_for(row, current),
         spec_generation=row.spec_generation,
         actor_kind=row.actor_kind,
         actor_label=row.actor_label,
@@ -795,6 +831,14 @@ def _operation_view(
         can_retry=can_retry(row),
         can_force=can_force(row),
     )
+
+
+def _waits_for(row: Operation, current: StepView | None) -> str:
+    if row.state not in OPEN_STATES:
+        return current.waits_for if current else ""
+    if current is None:
+        return row.error_message or "A worker has to take it up."
+    return current.waits_for or row.error_message
 
 
 def begun_steps(row: Operation) -> list[StepKind]:

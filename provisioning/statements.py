@@ -194,12 +194,14 @@ def view_statement(columns: str) -> str:
     return _VIEW.format(columns=columns, which="id = %(cluster_id)s", **_ENGINES)
 
 
-def list_statement(columns: str, *, limit: int, is_first: bool) -> str:
+def list_statement(columns: str, *, limit: int, is_first: bool, matching: Iterable[str] = ()) -> str:
     """Read so many clusters of an organization, newest first; see `selectors.clusters_of`.
 
-    The limit stands in the text: not knowing it, the server would take it for a tenth of all rows.
+    The limit stands in the text: not knowing it, the server would take it for a tenth of all rows. Each column in
+    `matching` has to equal the parameter of its name.
     """
-    which = _NEWEST_FIRST.format(after="" if is_first else _AFTER, limit=limit)
+    which = "".join(f"{column} = %({column})s AND " for column in matching)
+    which += _NEWEST_FIRST.format(after="" if is_first else _AFTER, limit=limit)
     return _VIEW.format(columns=columns, which=which, **_ENGINES)
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -25,6 +26,7 @@ from tenants.errors import IdempotencyMismatch
 from tenants.models import IdempotencyRecord
 
 MAX_KEY_LENGTH = 255
+_QUOTED = re.compile(r'"((?:[^"\\]|\\["\\])*)"')
 
 # Longer than any client goes on retrying; Stripe, whose clients ours resemble, keeps keys for a day.
 KEEP_FOR = timedelta(days=2)
@@ -45,6 +47,16 @@ def fingerprint(method: str, path: str, body: Any) -> str:
     return hashlib.sha256(meaning.encode()).hexdigest()
 
 
+def parse_key(header: str) -> str:
+    """The key in a header, given bare or as a quoted string (RFC 8941). Raises `InvalidRequest`."""
+    key = re.sub(r"\\(.)", r"\1", quoted[1]) if (quoted := _QUOTED.fullmatch(header)) else header
+    if not (0 < len(key) <= MAX_KEY_LENGTH and key.isascii() and key.isprintable()):
+        raise InvalidRequest(
+            f"An idempotency key has 1 to {MAX_KEY_LENGTH} printable ASCII characters.", field="Idempotency-Key"
+        )
+    return key
+
+
 def begin(*, actor: Actor, key: str, fingerprint: str) -> UUID | Answer:
     """Reserve the key, or return the answer that was given under it. Waits while another request holds it.
 
@@ -54,15 +66,10 @@ def begin(*, actor: Actor, key: str, fingerprint: str) -> UUID | Answer:
         InvalidRequest: empty, too long, or not plain printable characters.
         IdempotencyMismatch: the key was used for another request.
     """
-    if not (0 < len(key) <= MAX_KEY_LENGTH and key.isascii() and key.isprintable()):
-        raise InvalidRequest(
-            f"An idempotency key has 1 to {MAX_KEY_LENGTH} printable ASCII characters.", field="Idempotency-Key"
-        )
-    place: dict[str, Any] = {
-        "organization_id": actor.organization_id,
-        "principal_id": actor.principal_id,
-        "key": key,
-    }
+    place: dict[str, Any] = {"organization_id": actor.organization_id, "principal_id": actor.principal_id, "key": key}
+    # The previous release stored a quoted key with its quotes, and a retry may span the upgrade.
+    if (plain := parse_key(key)) != key and not IdempotencyRecord.objects.filter(**place).exists():
+        place["key"] = plain
     mine = IdempotencyRecord(id=uuid.uuid4(), fingerprint=fingerprint, **place)
     IdempotencyRecord.objects.bulk_create([mine], ignore_conflicts=True)
     found = IdempotencyRecord.objects.get(**place)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import base64
 import binascii
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Generic, TypeVar
 from uuid import UUID
@@ -23,10 +23,11 @@ _Item = TypeVar("_Item")
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """Which part of a list is asked for: at most `limit` rows, after `cursor`."""
+    """Which part of a list is asked for: at most `limit` rows that match all `filters`, after `cursor`."""
 
     limit: int = DEFAULT_LIMIT
     cursor: str = ""
+    filters: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +63,7 @@ def parse_page(limit: str, cursor: str) -> Page:
 
 def slice_newest_first(rows: QuerySet[_Row, _Row], page: Page, *, time_field: str = "created_at") -> Slice[_Row]:
     """One page of `rows`, newest first. One query, served by an index on (…, -time, -id)."""
-    ordered = rows.order_by(f"-{time_field}", "-pk")
+    ordered = rows.filter(**page.filters).order_by(f"-{time_field}", "-pk")
     if after := position_of(page):
         at, pk = after
         # The first condition is implied by the second; it lets the index skip everything newer.

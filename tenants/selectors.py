@@ -13,7 +13,7 @@ from django.db.models import Prefetch, Q, QuerySet
 from django.db.models.functions import Coalesce, Now
 from django.utils import timezone
 
-from common.errors import NotFound
+from common.errors import InvalidRequest, NotFound
 from tenants import tokens
 from tenants.actor import Actor, PrincipalKind
 from tenants.models import AuditEvent, Credential, CredentialSecret, Invitation, Membership, Organization
@@ -62,6 +62,17 @@ def organizations_of(actor: Actor) -> list[OrganizationEntry]:
         OrganizationEntry(one.organization_id, one.organization.name, one.role, one.organization.created_at)
         for one in memberships.order_by("organization__name", "organization_id")
     ]
+
+
+def page_of_organizations(actor: Actor, page: Page) -> Slice[OrganizationEntry]:
+    """A part of `organizations_of`. A person is in few, so the cursor is the id of the next one. One query."""
+    entries = [entry for entry in organizations_of(actor) if page.filters.get("name") in (None, entry.name)]
+    ids = [str(entry.id) for entry in entries]
+    if page.cursor and page.cursor not in ids:
+        raise InvalidRequest("This cursor is not valid any more. Start again without it.", field="cursor")
+    start = ids.index(page.cursor) if page.cursor else 0
+    end = start + page.limit
+    return Slice(entries[start:end], ids[end] if end < len(ids) else "")
 
 
 def organization(actor: Actor) -> Organization:

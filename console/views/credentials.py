@@ -7,23 +7,26 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from datetime import timedelta
 from functools import partial
-from types import ModuleType
 from typing import Any
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from django.conf import settings
+from django.contrib import messages
+from django.db import transaction
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.urls import reverse
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
+from common.errors import ControlPlaneError, NotFound
 from console.forms import ApiCredentialForm, CredentialForm, ExpiryForm
 from console.views.doors import act_and_return, attempt, never_kept, organization_page, status_of
-from provisioning import access, envfile
+from provisioning import access, envfile, trust
 from provisioning import selectors as clusters
 from provisioning.errors import NoEndpointYet
-from tenants import selectors
+from tenants import idempotency, selectors
 from tenants import services as tenancy
 from tenants.actor import Actor
 from tenants.roles import API_SCOPES, Permission
@@ -38,15 +41,11 @@ class Place:
     cluster_id: UUID | None
     cluster: clusters.ClusterView | None
 
-    @property
-    def services(self) -> ModuleType:
-        """Whose verbs to use; both modules have the same ones."""
-        return access if self.cluster_id else tenancy
-
-    @property
-    def where(self) -> dict[str, UUID]:
-        """What the verbs need to know besides the actor."""
-        return {"cluster_id": self.cluster_id} if self.cluster_id else {}
+    def bind(self, for_cluster: Callable[..., Any], for_api: Callable[..., Any], **arguments: Any) -> Callable[[], Any]:
+        """The service that applies here, with its arguments."""
+        if self.cluster_id:
+            return partial(for_cluster, actor=self.actor, cluster_id=self.cluster_id, **arguments)
+        return partial(for_api, actor=self.actor, audience_id=None, **arguments)
 
     @property
     def may_write(self) -> bool:
@@ -55,19 +54,11 @@ class Place:
         return needed in self.actor.permissions
 
     @property
-    def page(self) -> str:
-        """The list's name."""
-        return "console:credentials" if self.cluster_id else "console:api_credentials"
-
-    @property
-    def arguments(self) -> tuple[UUID, ...]:
-        """What the list's address needs."""
-        return (self.cluster_id,) if self.cluster_id else ()
-
-    @property
     def url(self) -> str:
         """The list's address; each credential's pages lie below it."""
-        return reverse(self.page, args=self.arguments)
+        if self.cluster_id:
+            return reverse("console:credentials", args=[self.cluster_id])
+        return reverse("console:api_credentials")
 
 
 @require_http_methods(["GET", "POST"])
@@ -77,12 +68,13 @@ def credential_list(request: HttpRequest, actor: Actor, cluster_id: UUID | None 
     """The credentials of a cluster or of the API; the form makes one more and shows its secret, once."""
     place = _place(actor, cluster_id)
     form = _creation_form(request, place)
-    if form.is_valid() and (made := attempt(form, _creation(place, form))):
-        return _secret_page(request, place, made)
+    if form.is_valid() and (page := attempt(form, partial(_show_secret_once, request, place, _creation(place, form)))):
+        return page
     context = {
         "place": place,
         "cluster": place.cluster,
         "form": form if place.may_write else None,
+        "submission": uuid4(),
         "credentials": selectors.credentials_of(actor, cluster_id).items,
     }
     return render(request, "console/credentials.html", context, status=status_of(form))
@@ -95,18 +87,23 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
     """One credential: its secrets with their last use, its end, and its exits."""
     place = _place(actor, cluster_id)
     row = selectors.credential(actor, credential_id, cluster_id)
-    form = ExpiryForm(request.POST or None, initial={"expires_on": row.expires_at})
+    # The form names the last valid day, and an expiry at midnight belongs to the day before.
+    last_day = row.expires_at and row.expires_at - timedelta(microseconds=1)
+    form = ExpiryForm(request.POST or None, initial={"expires_on": last_day})
     if form.is_valid():
-        change = partial(
-            place.services.update_credential, actor=actor, credential_id=credential_id, **place.where,
+        change = place.bind(
+            access.update_credential,
+            tenancy.update_credential,
+            credential_id=credential_id,
             expires_at=form.expires_at(),
-        )  # fmt: skip
+        )
         if attempt(form, change):
             return redirect(f"{place.url}/{credential_id}")
     context = {
         "place": place,
         "cluster": place.cluster,
         "credential": row,
+        "submission": uuid4(),
         "form": form if place.may_write else None,
     }
     return render(request, "console/credential.html", context, status=status_of(form))
@@ -118,28 +115,28 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
 def secret_add(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None) -> HttpResponse:
     """Rotate: make a second live secret and show it, once."""
     place = _place(actor, cluster_id)
-    made: list[NewSecret] = []
+    add = place.bind(access.add_secret, tenancy.add_secret, credential_id=credential_id)
+    try:
+        return _show_secret_once(request, place, add, is_rotation=True)
+    except NotFound:
+        raise
+    except ControlPlaneError as error:
+        messages.error(request, error.message)
+        return redirect(f"{place.url}/{credential_id}")
 
-    def add() -> None:
-        made.append(place.services.add_secret(actor=actor, credential_id=credential_id, **place.where))
 
-    response = act_and_return(request, add, "Both secrets are live now.", place.page, *place.arguments)
-    if made:
-        return _secret_page(request, place, made[0], is_rotation=True)
-    return response
-
-
-@require_POST
+@require_http_methods(["GET", "POST"])
 @organization_page
 def secret_revoke(
     request: HttpRequest, actor: Actor, credential_id: UUID, secret_id: UUID, cluster_id: UUID | None = None
 ) -> HttpResponse:
-    """Make one secret worthless."""
+    """Ask for confirmation, then revoke one secret."""
     place = _place(actor, cluster_id)
-    revoke = partial(
-        place.services.revoke_secret, actor=actor, credential_id=credential_id, secret_id=secret_id, **place.where
-    )
-    return _back_to_list(request, place, revoke, "The secret was revoked: it gets no token any more.")
+    if request.method == "GET":
+        return _confirmation_page(request, place, credential_id, secret_id)
+    revoke = place.bind(access.revoke_secret, tenancy.revoke_secret, credential_id=credential_id, secret_id=secret_id)
+    success = "The secret was revoked: it gets no token any more."
+    return act_and_return(request, revoke, success, f"{place.url}/{credential_id}")
 
 
 @require_POST
@@ -150,23 +147,24 @@ def credential_disable(
     """Switch a credential off or on again."""
     place = _place(actor, cluster_id)
     is_disabled = request.POST.get("is_disabled") == "true"
-    change = partial(
-        place.services.update_credential,
-        actor=actor, credential_id=credential_id, **place.where, is_disabled=is_disabled,
-    )  # fmt: skip
+    change = place.bind(
+        access.update_credential, tenancy.update_credential, credential_id=credential_id, is_disabled=is_disabled
+    )
     success = "The credential is disabled: it gets no token." if is_disabled else "The credential is enabled again."
-    return _back_to_list(request, place, change, success)
+    return act_and_return(request, change, success, f"{place.url}/{credential_id}")
 
 
-@require_POST
+@require_http_methods(["GET", "POST"])
 @organization_page
 def credential_revoke(
     request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None
 ) -> HttpResponse:
-    """End a credential for good."""
+    """Ask for confirmation, then delete a credential."""
     place = _place(actor, cluster_id)
-    revoke = partial(place.services.revoke_credential, actor=actor, credential_id=credential_id, **place.where)
-    return _back_to_list(request, place, revoke, "The credential was deleted: it gets no token any more.")
+    if request.method == "GET":
+        return _confirmation_page(request, place, credential_id)
+    revoke = place.bind(access.revoke_credential, tenancy.revoke_credential, credential_id=credential_id)
+    return act_and_return(request, revoke, "The credential was deleted: it gets no token any more.", place.url)
 
 
 @require_GET
@@ -174,7 +172,7 @@ def credential_revoke(
 def connect(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
     """How to reach a cluster: the environment file and the first lines of a client."""
     place = _place(actor, cluster_id)
-    return render(request, "console/connect.html", {"cluster": place.cluster, "env_file": _env_file(place)})
+    return render(request, "console/connect.html", {"cluster": place.cluster, **_client_files(place)})
 
 
 def _place(actor: Actor, cluster_id: UUID | None) -> Place:
@@ -191,14 +189,41 @@ def _creation(place: Place, form: CredentialForm) -> Callable[[], NewSecret]:
     wish: dict[str, Any] = {"name": form.cleaned_data["name"], "expires_at": form.expires_at()}
     if "scopes" in form.cleaned_data:
         wish["scopes"] = form.cleaned_data["scopes"]
-    return partial(place.services.create_credential, actor=place.actor, **wish, **place.where)
+    return place.bind(access.create_credential, tenancy.create_credential, **wish)
 
 
-def _back_to_list(request: HttpRequest, place: Place, act: Callable[[], Any], success: str) -> HttpResponse:
-    return act_and_return(request, act, success, place.page, *place.arguments)
+def _confirmation_page(
+    request: HttpRequest, place: Place, credential_id: UUID, secret_id: UUID | None = None
+) -> HttpResponse:
+    row: Any = selectors.credential(place.actor, credential_id, place.cluster_id)
+    secret = next((one for one in row.live_secrets if one.pk == secret_id), None)
+    if secret_id and secret is None:
+        raise NotFound("This credential has no such live secret. It may have been revoked already.")
+    context = {"place": place, "cluster": place.cluster, "credential": row, "secret": secret, "target": secret or row}
+    return render(request, "console/credential_revoke.html", context)
 
 
-def _secret_page(request: HttpRequest, place: Place, made: NewSecret, *, is_rotation: bool = False) -> HttpResponse:
+@transaction.atomic
+def _show_secret_once(
+    request: HttpRequest, place: Place, make: Callable[[], NewSecret], *, is_rotation: bool = False
+) -> HttpResponse:
+    """Make a secret and show it. A reload sends the same form again, and leads to the credential instead."""
+    fields = {name: values for name, values in request.POST.lists() if name != "csrfmiddlewaretoken"}
+    key = idempotency.fingerprint("POST", request.path, {"submission": str(uuid4())} | fields)
+    begun = idempotency.begin(actor=place.actor, key=key, fingerprint=key)
+    if isinstance(begun, idempotency.Answer):
+        messages.info(
+            request,
+            "The secret was shown once and cannot be shown again. Nothing was changed. "
+            "If you did not store it, revoke it here and make a new one.",
+        )
+        return redirect(begun.headers["Location"])
+    made = make()
+    idempotency.finish(begun, idempotency.Answer(302, "", {"Location": f"{place.url}/{made.credential.pk}"}))
+    return _secret_page(request, place, made, is_rotation=is_rotation)
+
+
+def _secret_page(request: HttpRequest, place: Place, made: NewSecret, *, is_rotation: bool) -> HttpResponse:
     """The only page that ever shows a secret: an answer to a post, so no address leads to it again."""
     context = {
         "place": place,
@@ -206,19 +231,26 @@ def _secret_page(request: HttpRequest, place: Place, made: NewSecret, *, is_rota
         "credential": made.credential,
         "secret": made.secret,
         "is_rotation": is_rotation,
-        "env_file": _env_file(place, made.credential.client_id, made.secret),
+        "authority": trust.read_certificates(settings.CA_CERT_FILE),
+        **_client_files(place, made.credential.client_id, made.secret),
         "token_url": settings.TOKEN_URL,
         "api_url": settings.API_URL,
     }
     return render(request, "console/secret.html", context)
 
 
-def _env_file(place: Place, client_id: str = "", client_secret: str = "") -> str:
-    """The file's text; "" while the cluster has no address yet, and for the REST API."""
+def _client_files(place: Place, client_id: str = "", client_secret: str = "") -> dict[str, Any]:
+    """What the page offers for download; nothing while the cluster has no address yet, and for the REST API."""
     if place.cluster_id is None:
-        return ""
+        return {}
     try:
-        values = access.environment(place.actor, place.cluster_id, client_id=client_id, client_secret=client_secret)
+        found = access.connection(place.actor, place.cluster_id, client_id=client_id, client_secret=client_secret)
     except NoEndpointYet:
-        return ""
-    return envfile.render(values)
+        return {}
+    return {
+        "env_files": [
+            {"id": "env-file" if name == "shell" else f"env-file-{name}", "format": one, "text": one.render(found)}
+            for name, one in envfile.FORMATS.items()
+        ],
+        "trust_files": list(trust.MEDIA_TYPES),
+    }

@@ -14,19 +14,19 @@ from provisioning.api import represent
 from provisioning.api import serializers as shapes
 from provisioning.api.base import (
     ACCEPTED,
-    CHANGE,
-    DRY_RUN,
+    IF_MATCH,
     OPERATION,
-    PAGE,
     PREVIEW,
     ActorView,
     ClusterActionView,
     WriteView,
     described,
 )
-from tenants.api.base import page_in, page_response, page_shape, read_body
+from provisioning.api.queries import BackupQuery, DryRunQuery
+from tenants.api.base import page_response, page_shape, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.serializers import EmptyBody
+from tenants.api.strict import accepts
 
 _BACKUP_PAGE = page_shape("Backup", shapes.BackupSchema)
 
@@ -34,21 +34,20 @@ _BACKUP_PAGE = page_shape("Backup", shapes.BackupSchema)
 class ClusterBackupsView(WriteView):
     """One cluster's backups."""
 
-    @extend_schema(
-        operation_id="list_cluster_backups", summary="List a cluster's backups", parameters=PAGE, responses=_BACKUP_PAGE
-    )
+    @extend_schema(operation_id="list_cluster_backups", summary="List a cluster's backups", responses=_BACKUP_PAGE)
+    @accepts(BackupQuery)
     def get(self, request: Request, cluster_id: UUID) -> Response:
         """Newest first."""
         selectors.cluster(self.actor, cluster_id)
-        return page_response(selectors.backups_of(self.actor, page_in(request), cluster_id), represent.backup)
+        return page_response(selectors.backups_of(self.actor, self.page, cluster_id), represent.backup)
 
     @extend_schema(
         operation_id="back_up_cluster",
         summary="Take a backup now",
-        parameters=CHANGE,
         request=None,
         responses=ACCEPTED,
     )
+    @accepts(DryRunQuery, IF_MATCH)
     @idempotent()
     def post(self, request: Request, cluster_id: UUID) -> Response:
         """The engine goes on serving; the operation is done when the backup is complete."""
@@ -73,10 +72,11 @@ class RestoreBackupView(ClusterActionView):
 class BackupsView(ActorView):
     """The organization's backups."""
 
-    @extend_schema(operation_id="list_backups", summary="List all backups", parameters=PAGE, responses=_BACKUP_PAGE)
+    @extend_schema(operation_id="list_backups", summary="List all backups", responses=_BACKUP_PAGE)
+    @accepts(BackupQuery)
     def get(self, request: Request) -> Response:
         """Newest first; those of clusters that are gone, too."""
-        return page_response(selectors.backups_of(self.actor, page_in(request)), represent.backup)
+        return page_response(selectors.backups_of(self.actor, self.page), represent.backup)
 
 
 class BackupView(WriteView):
@@ -90,13 +90,13 @@ class BackupView(WriteView):
     @extend_schema(
         operation_id="delete_backup",
         summary="Delete a backup",
-        parameters=[DRY_RUN],
         request=None,
         responses={
             202: OpenApiResponse(shapes.BackupSchema, "Accepted; it is being removed from the store."),
             200: PREVIEW,
         },
     )
+    @accepts(DryRunQuery)
     @idempotent()
     def delete(self, request: Request, backup_id: UUID) -> Response:
         """It cannot be undone. Refused while a cluster is being started on it."""
@@ -113,10 +113,10 @@ class DrillView(WriteView):
     @extend_schema(
         operation_id="drill_backup",
         summary="Prove a backup",
-        parameters=[DRY_RUN],
         request=None,
         responses={202: OPERATION, 200: PREVIEW},
     )
+    @accepts(DryRunQuery)
     @idempotent()
     def post(self, request: Request, backup_id: UUID) -> Response:
         """A throw-away copy is started on it, measured and removed; the operation is the copy's.

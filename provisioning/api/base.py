@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from typing import Any, ClassVar
+from typing import Any
 from uuid import UUID
 
 from django.urls import reverse
@@ -20,25 +20,20 @@ from common.errors import InvalidRequest
 from provisioning import selectors, services
 from provisioning.api import represent
 from provisioning.api import serializers as shapes
+from provisioning.api.queries import DryRunQuery
 from tenants.actor import Actor
 from tenants.api.base import actor_in, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.serializers import EmptyBody
+from tenants.api.strict import StrictView, accepts
 
-PAGE = [
-    OpenApiParameter("limit", int, description="1 to 100, 50 by default."),
-    OpenApiParameter("cursor", str, description="`next_cursor` of the page before."),
-]
-DRY_RUN = OpenApiParameter("dry_run", bool, description="true: say what would happen, and do nothing.")
-CHANGE = [
-    DRY_RUN,
-    OpenApiParameter(
-        "If-Match",
-        str,
-        OpenApiParameter.HEADER,
-        description="The cluster's ETag, that is its spec_generation in quotes; refused with 412 when it has moved on.",
-    ),
-]
+IF_MATCH = OpenApiParameter(
+    "If-Match",
+    str,
+    OpenApiParameter.HEADER,
+    pattern=r'^(\*|"[0-9]{1,9}")$',
+    description="The cluster's ETag, that is its spec_generation in quotes; refused with 412 when it has moved on.",
+)
 PREVIEW = OpenApiResponse(shapes.PreviewSchema, "The answer to a dry run.")
 OPERATION = OpenApiResponse(shapes.OperationSchema, "Accepted; `Location` names the operation.")
 ACCEPTED = {
@@ -50,7 +45,7 @@ ACCEPTED = {
 _STRONG_ETAG = re.compile(r'"(\d{1,9})"')
 
 
-class ActorView(APIView):
+class ActorView(StrictView):
     """A view that only an actor gets into."""
 
     @property
@@ -60,25 +55,12 @@ class ActorView(APIView):
 
 
 class WriteView(ActorView):
-    """A view that asks for a change, or for what a change would do.
-
-    `has_dry_run` is False where nobody could say beforehand, see `idempotent`.
-    """
-
-    has_dry_run: ClassVar[bool] = True
-
-    def initial(self, request: Request, *args: Any, **kwargs: Any) -> None:
-        """After the usual checks, refuse a `dry_run` that is neither true nor false."""
-        super().initial(request, *args, **kwargs)
-        _ = self.is_dry_run
+    """A view that asks for a change, or for what a change would do."""
 
     @property
     def is_dry_run(self) -> bool:
-        """Whether the caller only wants to know."""
-        given = self.request.query_params.get("dry_run", "false")
-        if given not in ("true", "false"):
-            raise InvalidRequest("dry_run is either true or false.", field="dry_run")
-        return given == "true"
+        """Whether the caller only wants to know; for handlers that accept a `DryRunQuery`."""
+        return bool(self.query["dry_run"])
 
     @property
     def expected_generation(self) -> int | None:
@@ -119,7 +101,6 @@ def described(
         operation_id=operation_id,
         summary=summary,
         description=description,
-        parameters=CHANGE,
         request=body,
         responses=ACCEPTED,
     )
@@ -132,6 +113,7 @@ class ClusterActionView(WriteView):
     service: Callable[..., Any]
     body: type[Serializer[Any]] = EmptyBody
 
+    @accepts(DryRunQuery, IF_MATCH)
     @idempotent()
     def post(self, request: Request, cluster_id: UUID) -> Response:
         """Ask for it; accepted at once."""

@@ -141,6 +141,7 @@ def preview(what: Preview) -> dict[str, Any]:
         "reversible": what.is_reversible,
         "way_back": what.way_back,
         "expected_seconds": round(what.expected_seconds, 1),
+        "waits_for": what.waits_for,
         "interrupts_engine": what.interrupts_engine,
     }
 

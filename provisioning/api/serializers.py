@@ -7,6 +7,8 @@ from typing import Any
 from drf_spectacular.utils import extend_schema_serializer
 from rest_framework import serializers
 
+from provisioning.placement import LABEL, MAX_LABELS
+from provisioning.services.rules import SCHEDULE_BOUNDS
 from provisioning.spec import Gateway, Lifecycle
 from provisioning.states import (
     BackupReason,
@@ -23,10 +25,22 @@ from provisioning.states import (
 from provisioning.verdicts import Verdict
 from tenants.actor import PrincipalKind
 from tenants.api.base import StrictSerializer
+from tenants.api.fields import ExpiryField, NameField, documented, one_of
 from tenants.api.serializers import NewCredentialShape, NewSecretShape
 
 # Longer than anything valid: rules and their sentences are the services'; here only absurd sizes are cut off.
 _MAX_TEXT = 1000
+
+_Stage = one_of(Stage)
+_Labels = documented(
+    serializers.ListField, type="array", maxItems=MAX_LABELS, items={"type": "string", "pattern": f"^{LABEL.pattern}$"}
+)
+
+
+def _schedule_field(name: str, help_text: str) -> serializers.IntegerField:
+    low, high = SCHEDULE_BOUNDS[name]
+    bounded = documented(serializers.IntegerField, type="integer", minimum=low, maximum=high)
+    return bounded(required=False, help_text=help_text)
 
 
 # --- Requests --------------------------------------------------------------------------------------------------------
@@ -35,8 +49,8 @@ _MAX_TEXT = 1000
 class ClusterCreation(StrictSerializer):
     """A wish for a cluster; `release` is the channel's default when it is left out, or the backup's with a backup."""
 
-    name = serializers.CharField(max_length=_MAX_TEXT, trim_whitespace=False)
-    stage = serializers.CharField(max_length=_MAX_TEXT)
+    name = NameField(allow_blank=False)
+    stage = _Stage(max_length=_MAX_TEXT)
     region = serializers.CharField(
         max_length=_MAX_TEXT,
         required=False,
@@ -44,7 +58,7 @@ class ClusterCreation(StrictSerializer):
         allow_blank=True,
         help_text="Left out: the open region with all of the labels that is filled least; a backup's own if it can be.",
     )
-    labels = serializers.ListField(
+    labels = _Labels(
         child=serializers.CharField(max_length=_MAX_TEXT),
         required=False,
         default=list,
@@ -64,15 +78,15 @@ class ClusterCreation(StrictSerializer):
 class ClusterChange(StrictSerializer):
     """What can be changed about a cluster."""
 
-    name = serializers.CharField(max_length=_MAX_TEXT, required=False, trim_whitespace=False)
-    stage = serializers.CharField(max_length=_MAX_TEXT, required=False)
+    name = NameField(required=False, allow_blank=False)
+    stage = _Stage(max_length=_MAX_TEXT, required=False)
     is_protected = serializers.BooleanField(required=False)
-    backup_every_hours = serializers.IntegerField(
-        required=False, help_text="0: only when somebody asks. A new schedule begins with a backup at once."
+    backup_every_hours = _schedule_field(
+        "backup_every_hours", "0: only when somebody asks. A new schedule begins with a backup at once."
     )
-    backups_kept = serializers.IntegerField(required=False, help_text="How many of the scheduled ones are kept.")
-    drill_every_days = serializers.IntegerField(
-        required=False, help_text="How often the newest backup is proven; 0: only when somebody asks."
+    backups_kept = _schedule_field("backups_kept", "How many of the scheduled ones are kept.")
+    drill_every_days = _schedule_field(
+        "drill_every_days", "How often the newest backup is proven; 0: only when somebody asks."
     )
 
 
@@ -110,8 +124,8 @@ class BackupRestore(StrictSerializer):
 class CredentialCreation(StrictSerializer):
     """A credential for one cluster."""
 
-    name = serializers.CharField(max_length=_MAX_TEXT, trim_whitespace=False)
-    expires_at = serializers.DateTimeField(required=False, allow_null=True, default=None)
+    name = NameField(allow_blank=False)
+    expires_at = ExpiryField()
 
 
 # --- Answers ---------------------------------------------------------------------------------------------------------
@@ -337,7 +351,10 @@ class PreviewSchema(serializers.Serializer[Any]):
     way_back = serializers.CharField(
         allow_blank=True, help_text="How it can be undone, and until when; empty when nothing would change."
     )
-    expected_seconds = serializers.FloatField()
+    expected_seconds = serializers.FloatField(help_text="How long the steps usually take, after any wait.")
+    waits_for = serializers.CharField(
+        allow_blank=True, help_text="Why the steps would not begin now, such as a maintenance; usually empty."
+    )
     interrupts_engine = serializers.BooleanField()
 
 
@@ -408,7 +425,12 @@ class _Environment(serializers.Serializer[Any]):
     env = serializers.DictField(
         child=serializers.CharField(allow_null=True),
         allow_null=True,
-        help_text="All that a stock client needs, as environment variables; null while there is no address yet.",
+        help_text="A client's variables, with paths of Flowplane's own host; null while there is no address yet.",
+    )
+    env_files = serializers.DictField(
+        child=serializers.CharField(),
+        allow_null=True,
+        help_text="Format -> the env file with this secret in it; null without an address, and in a repeated answer.",
     )
     notice = serializers.CharField(
         required=False, help_text="Only in the answer to a repeated request: why the secret is left out."

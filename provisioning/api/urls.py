@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from django.urls import path
 
-from provisioning.api import backups, views
+from provisioning.api import backups, files, views
 
 _CLUSTER = "clusters/<uuid:cluster_id>"
 _CREDENTIAL = f"{_CLUSTER}/credentials/<uuid:credential_id>"
 
 urlpatterns = [
     path("catalogue", views.CatalogueView.as_view(), name="catalogue"),
+    *(path(f"trust/{view.file_name}", view.as_view()) for view in files.TRUST_VIEWS),
     path("clusters", views.ClustersView.as_view(), name="clusters"),
     path(_CLUSTER, views.ClusterView.as_view(), name="cluster"),
     path(f"{_CLUSTER}/suspend", views.SuspendView.as_view(), name="cluster-suspend"),
@@ -25,7 +26,7 @@ urlpatterns = [
     path(f"{_CLUSTER}/backups", backups.ClusterBackupsView.as_view(), name="cluster-backups"),
     path(f"{_CLUSTER}/restore-backup", backups.RestoreBackupView.as_view(), name="cluster-restore-backup"),
     path(f"{_CLUSTER}/operations", views.ClusterOperationsView.as_view(), name="cluster-operations"),
-    path(f"{_CLUSTER}/env-file", views.EnvironmentFileView.as_view(), name="cluster-env-file"),
+    path(f"{_CLUSTER}/env-file", files.EnvironmentFileView.as_view(), name="cluster-env-file"),
     path(f"{_CLUSTER}/credentials", views.CredentialsView.as_view(), name="cluster-credentials"),
     path(_CREDENTIAL, views.CredentialView.as_view(), name="cluster-credential"),
     path(f"{_CREDENTIAL}/secrets", views.SecretsView.as_view(), name="cluster-credential-secrets"),

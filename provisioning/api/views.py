@@ -5,23 +5,18 @@ from __future__ import annotations
 from typing import Any
 from uuid import UUID
 
-from django.http import HttpResponse
-from drf_spectacular.types import OpenApiTypes
-from drf_spectacular.utils import OpenApiParameter, OpenApiResponse, extend_schema
+from drf_spectacular.utils import OpenApiResponse, extend_schema
 from rest_framework import status
 from rest_framework.request import Request
 from rest_framework.response import Response
 
-from common.errors import InvalidRequest
 from provisioning import access, envfile, selectors, services
 from provisioning.api import represent
 from provisioning.api import serializers as shapes
 from provisioning.api.base import (
     ACCEPTED,
-    CHANGE,
-    DRY_RUN,
+    IF_MATCH,
     OPERATION,
-    PAGE,
     PREVIEW,
     ActorView,
     ClusterActionView,
@@ -30,17 +25,20 @@ from provisioning.api.base import (
     etag_of,
     operation_url,
 )
+from provisioning.api.queries import ClusterQuery, DeletionQuery, DryRunQuery, OperationQuery
 from provisioning.errors import NoEndpointYet
 from provisioning.spec import ClusterRequest
-from tenants.api.base import page_in, page_response, page_shape, read_body
+from tenants.api.base import page_response, page_shape, read_body
 from tenants.api.idempotency import idempotent
+from tenants.api.queries import NameQuery
 from tenants.api.serializers import CredentialChangeBody, CredentialShape, EmptyBody, NewSecretShape
+from tenants.api.strict import accepts
 from tenants.services import NewSecret
 
 _OPERATION_PAGE = page_shape("Operation", shapes.OperationSchema)
 
 # What a replayed answer leaves out.
-_SECRET_FIELDS = ("client_secret", "env.ZEEBE_CLIENT_SECRET")
+_SECRET_FIELDS = ("client_secret", "env.ZEEBE_CLIENT_SECRET", "env_files")
 
 # No browser and no proxy keeps an answer with a secret.
 _UNKEPT = {"Cache-Control": "no-store"}
@@ -65,23 +63,23 @@ class ClustersView(WriteView):
     @extend_schema(
         operation_id="list_clusters",
         summary="List clusters",
-        parameters=PAGE,
         responses=page_shape("Cluster", shapes.ClusterSchema),
     )
+    @accepts(ClusterQuery)
     def get(self, request: Request) -> Response:
         """Newest first."""
-        return page_response(selectors.clusters_of(self.actor, page_in(request)), represent.cluster)
+        return page_response(selectors.clusters_of(self.actor, self.page), represent.cluster)
 
     @extend_schema(
         operation_id="create_cluster",
         summary="Create a cluster",
-        parameters=[DRY_RUN],
         request=shapes.ClusterCreation,
         responses={
             202: OpenApiResponse(shapes.CreatedClusterSchema, "Accepted; `Location` names the operation."),
             200: PREVIEW,
         },
     )
+    @accepts(DryRunQuery)
     @idempotent()
     def post(self, request: Request) -> Response:
         """Accepted at once; the operation tells how far it is."""
@@ -113,10 +111,10 @@ class ClusterView(WriteView):
     @extend_schema(
         operation_id="update_cluster",
         summary="Change a cluster",
-        parameters=CHANGE,
         request=shapes.ClusterChange,
         responses=ACCEPTED,
     )
+    @accepts(DryRunQuery, IF_MATCH)
     @idempotent()
     def patch(self, request: Request, cluster_id: UUID) -> Response:
         """Rename it, move it to another stage, switch its deletion protection, set when it is backed up and proven."""
@@ -126,24 +124,14 @@ class ClusterView(WriteView):
     @extend_schema(
         operation_id="delete_cluster",
         summary="Delete a cluster",
-        parameters=[
-            *CHANGE,
-            OpenApiParameter(
-                "purge",
-                bool,
-                description="true: skip the undo window and remove its backups, too; nothing can be restored.",
-            ),
-        ],
         request=None,
         responses=ACCEPTED,
     )
+    @accepts(DeletionQuery, IF_MATCH)
     @idempotent()
     def delete(self, request: Request, cluster_id: UUID) -> Response:
         """The engine stops now; its data is removed when the undo window closes. Its backups stay until deleted."""
-        given = request.query_params.get("purge", "false")
-        if given not in ("true", "false"):
-            raise InvalidRequest("purge is either true or false.", field="purge")
-        return self.change(cluster_id, services.request_deletion, purge=given == "true")
+        return self.change(cluster_id, services.request_deletion, purge=self.query["purge"])
 
 
 @described("suspend_cluster", "Suspend a cluster", "Stop the engine and keep its data.")
@@ -247,24 +235,23 @@ class ClusterOperationsView(ActorView):
     @extend_schema(
         operation_id="list_cluster_operations",
         summary="List a cluster's operations",
-        parameters=PAGE,
         responses=_OPERATION_PAGE,
     )
+    @accepts(OperationQuery)
     def get(self, request: Request, cluster_id: UUID) -> Response:
         """Newest first."""
         selectors.cluster(self.actor, cluster_id)
-        return page_response(selectors.operations_of(self.actor, page_in(request), cluster_id), represent.operation)
+        return page_response(selectors.operations_of(self.actor, self.page, cluster_id), represent.operation)
 
 
 class OperationsView(ActorView):
     """The organization's operations."""
 
-    @extend_schema(
-        operation_id="list_operations", summary="List operations", parameters=PAGE, responses=_OPERATION_PAGE
-    )
+    @extend_schema(operation_id="list_operations", summary="List operations", responses=_OPERATION_PAGE)
+    @accepts(OperationQuery)
     def get(self, request: Request) -> Response:
         """Newest first."""
-        return page_response(selectors.operations_of(self.actor, page_in(request)), represent.operation)
+        return page_response(selectors.operations_of(self.actor, self.page), represent.operation)
 
 
 class OperationView(ActorView):
@@ -278,8 +265,6 @@ class OperationView(ActorView):
 
 class RetryView(WriteView):
     """Another try."""
-
-    has_dry_run = False
 
     @extend_schema(
         operation_id="retry_operation",
@@ -300,10 +285,10 @@ class CancelView(WriteView):
     @extend_schema(
         operation_id="cancel_operation",
         summary="Call an operation off",
-        parameters=[DRY_RUN],
         request=None,
         responses=ACCEPTED,
     )
+    @accepts(DryRunQuery)
     @idempotent()
     def post(self, request: Request, operation_id: UUID) -> Response:
         """Answers with the operation that undoes it."""
@@ -313,8 +298,6 @@ class CancelView(WriteView):
 
 class ForceView(WriteView):
     """An end by force."""
-
-    has_dry_run = False
 
     @extend_schema(
         operation_id="force_operation",
@@ -338,12 +321,12 @@ class CredentialsView(ActorView):
     @extend_schema(
         operation_id="list_cluster_credentials",
         summary="List a cluster's credentials",
-        parameters=PAGE,
         responses=page_shape("ClusterCredential", CredentialShape),
     )
+    @accepts(NameQuery)
     def get(self, request: Request, cluster_id: UUID) -> Response:
         """Newest first."""
-        return page_response(access.credentials_of(self.actor, cluster_id, page_in(request)), _show_credential)
+        return page_response(access.credentials_of(self.actor, cluster_id, self.page), _show_credential)
 
     @extend_schema(
         operation_id="create_cluster_credential",
@@ -359,7 +342,7 @@ class CredentialsView(ActorView):
         body = self._show(cluster_id, new.credential.pk) | {
             "client_secret": new.secret,
             "secret_prefix": new.secret_row.prefix,
-            "env": _environment(self, cluster_id, new),
+            **_environment(self, cluster_id, new),
         }
         return Response(body, status.HTTP_201_CREATED, headers=_UNKEPT)
 
@@ -417,7 +400,7 @@ class SecretsView(ActorView):
         """Both secrets work until one of them is revoked."""
         read_body(EmptyBody, request)
         new = access.add_secret(actor=self.actor, cluster_id=cluster_id, credential_id=credential_id)
-        body = dict(NewSecretShape(new).data) | {"env": _environment(self, cluster_id, new)}
+        body = dict(NewSecretShape(new).data) | _environment(self, cluster_id, new)
         return Response(body, status.HTTP_201_CREATED, headers=_UNKEPT)
 
 
@@ -437,39 +420,16 @@ class SecretView(ActorView):
         return Response(status=status.HTTP_204_NO_CONTENT)
 
 
-class EnvironmentFileView(ActorView):
-    """The file that a client's shell reads."""
-
-    @extend_schema(
-        operation_id="get_env_file",
-        summary="What a stock client needs, as a file for a shell",
-        parameters=[OpenApiParameter("credential", UUID, description="Whose client id to put in.")],
-        responses={(200, "text/plain"): OpenApiTypes.STR},
-    )
-    def get(self, request: Request, cluster_id: UUID) -> HttpResponse:
-        """`export NAME='value'` lines; a placeholder stands for the secret."""
-        values = access.environment(self.actor, cluster_id, client_id=self._client_id(cluster_id))
-        return HttpResponse(envfile.render(values), content_type="text/plain; charset=utf-8")
-
-    def _client_id(self, cluster_id: UUID) -> str:
-        given = self.request.query_params.get("credential")
-        if not given:
-            return ""
-        try:
-            wanted = UUID(given)
-        except ValueError as error:
-            raise InvalidRequest(
-                "credential is the id of one of this cluster's credentials.", field="credential"
-            ) from error
-        return access.credential_of(self.actor, cluster_id, wanted).client_id
-
-
 def _show_credential(row: Any) -> dict[str, Any]:
     return dict(CredentialShape(row).data)
 
 
-def _environment(view: ActorView, cluster_id: UUID, new: NewSecret) -> dict[str, str] | None:
+def _environment(view: ActorView, cluster_id: UUID, new: NewSecret) -> dict[str, Any]:
     try:
-        return access.environment(view.actor, cluster_id, client_id=new.credential.client_id, client_secret=new.secret)
+        found = access.connection(view.actor, cluster_id, client_id=new.credential.client_id, client_secret=new.secret)
     except NoEndpointYet:
-        return None
+        return {"env": None, "env_files": None}
+    return {
+        "env": envfile.variables(found, found.local_paths),
+        "env_files": {name: one.render(found) for name, one in envfile.FORMATS.items()},
+    }

@@ -44,6 +44,7 @@ from provisioning.states import (
 from tenants import services as tenancy
 from tenants.actor import Actor
 from tenants.clock import database_now
+from tenants.errors import NameTaken
 from tenants.naming import clean_name
 from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
@@ -229,8 +230,8 @@ def require_free_name(organization_id: UUID, name: str) -> None:
         raise _name_taken(name)
 
 
-def _name_taken(name: str) -> InvalidSpec:
-    return InvalidSpec(f"You have a cluster named “{name}” already. Choose another name.", field="name")
+def _name_taken(name: str) -> NameTaken:
+    return NameTaken(f"You have a cluster named “{name}” already. Choose another name.", field="name")
 
 
 def foresee_creation(row: Cluster) -> tuple[StepKind, ...]:

@@ -12,7 +12,7 @@ from django.db.models.functions import Now
 
 from common.errors import NotFound
 from provisioning import selectors as read
-from provisioning import verdicts, wakeups
+from provisioning import wakeups
 from provisioning.errors import (
     AlreadyDeleting,
     NotCancellable,
@@ -77,7 +77,7 @@ class Preview:
     """What a change would do, had it been asked for in earnest.
 
     `expected_seconds` sums the steps' usual times; `interrupts_engine` says that clients will notice; `way_back` says
-    how it can be undone and until when, "" when nothing would change.
+    how it can be undone and until when, "" when nothing would change; `waits_for` says what would delay the steps.
     """
 
     steps: Sequence[StepKind]
@@ -86,6 +86,7 @@ class Preview:
     interrupts_engine: bool = False
     expected_seconds: float = 0.0
     way_back: str = ""
+    waits_for: str = ""
 
 
 def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
@@ -98,11 +99,14 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
     kind = OperationKind(operation.kind)
     if (stored := Operation.objects.filter(pk=operation.pk).first()) is not None:
         if stored.state == operation.state:
-            # A change that changes nothing answers with an earlier operation, which is not what it would do.
+            # A change that changes nothing may answer with an earlier operation, which is not what it would do.
             return Preview((), {}, is_reversible=True)
         ended = {"state": [stored.state, operation.state]}
         return Preview((), ended, is_reversible=False, way_back="Ask for it again. What it has begun is removed.")
-    paces = [verdicts.pace_of(step, ()) for step in steps]
+    if not steps and not operation.changes:
+        return Preview((), {}, is_reversible=True)
+    usual = read.paces_of(operation.organization_id)
+    paces = [usual[step] for step in steps]
     return Preview(
         steps=steps,
         changes=operation.changes,
@@ -110,7 +114,19 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         interrupts_engine=not is_drill and not INTERRUPTING_STEPS.isdisjoint(steps),
         expected_seconds=sum(pace.median for pace in paces if pace),
         way_back=WAY_OUT_OF_DRILL if is_drill else way_back(kind, steps),
+        waits_for=_obstacle(operation.cluster) if steps else "",
     )
+
+
+def _obstacle(row: Cluster) -> str:
+    """Why the reconciler would not act on this cluster now; "" if it would."""
+    region = row.region
+    if region.maintenance_since is not None:
+        sentence = f"The region “{region.name}” is in maintenance. This change waits until an operator ends it."
+        return f"{sentence} {region.maintenance_note}".rstrip()
+    if region.silent_since is not None:
+        return f"The region “{region.name}” is unreachable. This change waits until it responds again."
+    return "Changes to this cluster are paused until an operator has reviewed it." if row.hold else ""
 
 
 def preview_backup_deletion(*, actor: Actor, backup_id: UUID) -> Preview:
@@ -127,7 +143,7 @@ def create_cluster(*, actor: Actor, request: ClusterRequest) -> Operation:
     """Record the wish for a cluster (the operation's `cluster`); the reconciler makes it real.
 
     Raises:
-        InvalidName, InvalidSpec: the name cannot be used, or something named is not on offer.
+        InvalidName, NameTaken, InvalidSpec: the name cannot be used, or something named is not on offer.
         LimitReached: the plan's clusters are used up.
         NoPlace: the region is full, or no region fits.
         NotAvailableYet: the size has several nodes or partitions.
@@ -390,11 +406,11 @@ def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
 
 def _require_for(actor: Actor, operation: Operation) -> None:
     """Whoever ends a change, or has it tried again, needs the right to begin it."""
-    if operation.kind in _NEEDS_DELETE and operation.cluster.drill_of_id is None:
+    if operation.kind in NEEDS_DELETE and operation.cluster.drill_of_id is None:
         actor.require(Permission.CLUSTERS_DELETE)
 
 
-_NEEDS_DELETE = frozenset(
+NEEDS_DELETE = frozenset(
     {OperationKind.DELETE, OperationKind.RESTORE, OperationKind.RESTORE_BACKUP, *ABOUT_FORMER_ENGINE}
 )
 
@@ -414,7 +430,7 @@ def _accept(
     *,
     former_rule: WishRule | None = None,
 ) -> Operation:
-    """Check a change under the row's lock and write it; one that changes nothing answers with the latest operation.
+    """Check a change under the row's lock and write it.
 
     For a cluster on a former engine, `former_rule` replaces `rule`. Without one the change is refused.
     """
@@ -422,7 +438,7 @@ def _accept(
     row = _locked(actor, cluster_id, expected_generation)
     wish = _validate(row, rule, former_rule)
     if not wish.changes:
-        return _latest(actor, row)
+        return _answer_unchanged(actor, row, wish.kind)
     for name, value in wish.fields.items():
         setattr(row, name, value)
     row.spec_generation += 1
@@ -458,10 +474,19 @@ def _validate(row: Cluster, rule: WishRule, former_rule: WishRule | None) -> Wis
     return wish
 
 
-def _latest(actor: Actor, row: Cluster) -> Operation:
-    """The answer to a change that changes nothing; of a cluster that was adopted nothing was asked before."""
-    latest = Operation.objects.filter(cluster=row).order_by("-created_at").first()
-    return latest or _record(actor, row, OperationKind.UPDATE, (), {})
+def _answer_unchanged(actor: Actor, row: Cluster, kind: OperationKind) -> Operation:
+    """The operation that is still bringing about what was asked for, or else a completed one without changes."""
+    current = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation).order_by("-created_at")
+    unfinished = current.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).exclude(kind=OperationKind.BACK_UP)
+    if kind is not OperationKind.UPDATE and (found := unfinished.first()):
+        return found
+    # A tool that applies the same state again and again must not fill the history.
+    earlier = current.filter(kind=OperationKind.UPDATE, changes={}, actor_label=actor.label).first()
+    return earlier or open_operation(actor, row, OperationKind.UPDATE, (), {}, **_completed())
+
+
+def _completed() -> dict[str, Any]:
+    return {"state": OperationState.SUCCEEDED.value, "started_at": Now(), "finished_at": Now()}
 
 
 def _locked(actor: Actor, cluster_id: UUID, expected_generation: int | None) -> Cluster:
@@ -484,9 +509,7 @@ def _locked(actor: Actor, cluster_id: UUID, expected_generation: int | None) -> 
 def _record(actor: Actor, row: Cluster, kind: OperationKind, steps: Sequence[StepKind], changes: Changes) -> Operation:
     """Write the operation that stands for an accepted change, and its audit entry."""
     # An update asks nothing of the region: it is over at once, and what is under way goes on.
-    over: dict[str, Any] = {}
-    if kind is OperationKind.UPDATE or row.is_left_alone:
-        over = {"state": OperationState.SUCCEEDED.value, "started_at": Now(), "finished_at": Now()}
+    over = _completed() if kind is OperationKind.UPDATE or row.is_left_alone else {}
     if kind is OperationKind.UPDATE:
         ongoing = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation - 1)
         ongoing.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).update(spec_generation=row.spec_generation)

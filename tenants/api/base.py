@@ -10,7 +10,7 @@ from rest_framework.request import Request
 from rest_framework.response import Response
 
 from tenants.actor import Actor
-from tenants.paging import Page, Slice, parse_page
+from tenants.paging import Slice
 
 
 class StrictSerializer(serializers.Serializer[Any]):
@@ -39,11 +39,6 @@ def read_body(shape: type[serializers.Serializer[Any]], request: Request) -> dic
     body = shape(data=request.data)
     body.is_valid(raise_exception=True)
     return dict(body.validated_data)
-
-
-def page_in(request: Request) -> Page:
-    """The page that `?limit=` and `?cursor=` ask for; raises `InvalidRequest`."""
-    return parse_page(request.query_params.get("limit", ""), request.query_params.get("cursor", ""))
 
 
 def page_response(found: Slice[Any], show: Callable[[Any], dict[str, Any]]) -> Response:

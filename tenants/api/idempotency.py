@@ -12,12 +12,11 @@ from django.http import HttpResponse
 from rest_framework.renderers import JSONRenderer
 from rest_framework.request import Request
 from rest_framework.response import Response
-from rest_framework.views import APIView
 
-from common.errors import InvalidRequest
 from tenants import idempotency
 from tenants.actor import PrincipalKind
 from tenants.api.base import actor_in
+from tenants.api.strict import StrictView
 from tenants.idempotency import Answer
 
 KEY_HEADER = "Idempotency-Key"
@@ -37,8 +36,6 @@ Handler = Callable[..., Any]
 def idempotent(*, secret_fields: Sequence[str] = (), is_personal: bool = False) -> Callable[[Handler], Handler]:
     """Let a write handler run once for each key; without the header, or for a dry run, it just runs.
 
-    A dry run of what has none is refused before anything is done: a view says with `has_dry_run` that it has one.
-
     Args:
         secret_fields: dotted paths in the answer that are neither kept nor given again; `notice` says so instead.
         is_personal: a person's key holds whatever organization it acts in: the first answer may be what brought it
@@ -47,12 +44,12 @@ def idempotent(*, secret_fields: Sequence[str] = (), is_personal: bool = False) 
 
     def decorate(handler: Handler) -> Handler:
         @functools.wraps(handler)
-        def once(view: APIView, request: Request, *args: Any, **kwargs: Any) -> HttpResponse:
+        def once(view: StrictView, request: Request, *args: Any, **kwargs: Any) -> HttpResponse:
             key = request.headers.get(KEY_HEADER)
-            is_dry = request.query_params.get("dry_run", "false") != "false"
-            if is_dry and not getattr(view, "has_dry_run", False):
-                raise InvalidRequest("This cannot be tried out: there is no dry run of it.", field="dry_run")
-            if key is None or is_dry:
+            if key is not None:
+                # A dry run refuses the same keys as the real request.
+                idempotency.parse_key(key)
+            if key is None or view.query.get("dry_run"):
                 response: HttpResponse = handler(view, request, *args, **kwargs)
                 return response
             mark = idempotency.fingerprint(str(request.method), request.get_full_path(), request.data)

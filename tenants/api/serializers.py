@@ -7,17 +7,16 @@ from typing import Any
 from rest_framework import serializers
 
 from tenants.api.base import StrictSerializer
-from tenants.roles import Role
+from tenants.api.fields import ExpiryField, NameField, documented, one_of
+from tenants.roles import API_SCOPES, Role
 
 Shape = serializers.Serializer[Any]
 _ROLES = [role.value for role in Role]
-
-
-class _NameField(serializers.CharField):
-    """A name as typed."""
-
-    def __init__(self, **options: Any) -> None:
-        super().__init__(trim_whitespace=False, allow_blank=True, **options)
+_GrantableRole = one_of(role for role in Role if role is not Role.OWNER)
+_Email = documented(serializers.CharField, type="string", format="email")
+_Scopes = documented(
+    serializers.ListField, type="array", minItems=1, items={"type": "string", "enum": sorted(map(str, API_SCOPES))}
+)
 
 
 # --- Bodies -----------------------------------------------------------------------------------------------------------
@@ -26,13 +25,13 @@ class _NameField(serializers.CharField):
 class OrganizationBody(StrictSerializer):
     """A new organization, or a new name for one."""
 
-    name = _NameField()
+    name = NameField()
 
 
 class RoleBody(StrictSerializer):
     """A member's new role."""
 
-    role = serializers.CharField()
+    role = _GrantableRole()
 
 
 class TransferBody(StrictSerializer):
@@ -44,8 +43,8 @@ class TransferBody(StrictSerializer):
 class InvitationBody(StrictSerializer):
     """Whom to invite, and as what."""
 
-    email = serializers.CharField(max_length=254)
-    role = serializers.CharField()
+    email = _Email(max_length=254)
+    role = _GrantableRole()
 
 
 class AcceptBody(StrictSerializer):
@@ -57,17 +56,17 @@ class AcceptBody(StrictSerializer):
 class ApiCredentialBody(StrictSerializer):
     """A new credential for this API."""
 
-    name = _NameField()
-    scopes = serializers.ListField(child=serializers.CharField(max_length=40), max_length=40)
-    expires_at = serializers.DateTimeField(required=False, allow_null=True)
+    name = NameField()
+    scopes = _Scopes(child=serializers.CharField(max_length=40), max_length=40)
+    expires_at = ExpiryField()
 
 
 class CredentialChangeBody(StrictSerializer):
     """What changes about a credential; what is left out stays. `expires_at` null: never."""
 
-    name = _NameField(required=False)
+    name = NameField(required=False)
     is_disabled = serializers.BooleanField(required=False)
-    expires_at = serializers.DateTimeField(required=False, allow_null=True)
+    expires_at = ExpiryField()
 
 
 class EmptyBody(StrictSerializer):

@@ -7,23 +7,18 @@ from typing import Any, Protocol
 from uuid import UUID
 
 from django.core.exceptions import ImproperlyConfigured
-from drf_spectacular.types import OpenApiTypes
-from drf_spectacular.utils import OpenApiParameter, extend_schema
+from drf_spectacular.utils import extend_schema
 from rest_framework import status
 from rest_framework.request import Request
 from rest_framework.response import Response
-from rest_framework.views import APIView
 
 from tenants import selectors, services
 from tenants.api import serializers as shapes
-from tenants.api.base import actor_in, page_in, page_response, page_shape, read_body
+from tenants.api.base import actor_in, page_response, page_shape, read_body
 from tenants.api.idempotency import idempotent
+from tenants.api.queries import AuditQuery, InvitationQuery, MemberQuery, NameQuery
+from tenants.api.strict import StrictView, accepts
 from tenants.services import NewSecret
-
-PAGE_PARAMETERS = [
-    OpenApiParameter("limit", OpenApiTypes.INT, description="1 to 100; 50 unless told."),
-    OpenApiParameter("cursor", OpenApiTypes.STR, description="`next_cursor` of the page before."),
-]
 
 
 class PlanTerms(Protocol):
@@ -54,13 +49,13 @@ class Plans:
         return int(self.plan_of(organization_id).max_members)
 
 
-class PlanView(APIView):
+class PlanView(StrictView):
     """A view that has to know the organization's plan."""
 
     plans = Plans(_not_mounted)
 
 
-class MeView(APIView):
+class MeView(StrictView):
     """Who is asking."""
 
     @extend_schema(operation_id="get_me", responses=shapes.MeShape)
@@ -77,16 +72,17 @@ class MeView(APIView):
         )
 
 
-class OrganizationsView(APIView):
+class OrganizationsView(StrictView):
     """The person's organizations."""
 
     @extend_schema(
         operation_id="list_organizations", responses=page_shape("OrganizationEntry", shapes.OrganizationEntryShape)
     )
+    @accepts(NameQuery)
     def get(self, request: Request) -> Response:
-        """All of them, by name: a person is in few, so there is one page."""
-        entries = selectors.organizations_of(actor_in(request))
-        return Response({"items": shapes.OrganizationEntryShape(entries, many=True).data, "next_cursor": None})
+        """By name."""
+        found = selectors.page_of_organizations(actor_in(request), self.page)
+        return page_response(found, lambda entry: dict(shapes.OrganizationEntryShape(entry).data))
 
     @extend_schema(
         operation_id="create_organization",
@@ -129,7 +125,7 @@ class CurrentOrganizationView(PlanView):
         return Response(shapes.OrganizationShape(shown).data)
 
 
-class TransferView(APIView):
+class TransferView(StrictView):
     """The ownership of the organization acted in."""
 
     @extend_schema(operation_id="transfer_organization", request=shapes.TransferBody, responses={204: None})
@@ -141,19 +137,18 @@ class TransferView(APIView):
         return _nothing()
 
 
-class MembersView(APIView):
+class MembersView(StrictView):
     """Who is in the organization."""
 
-    @extend_schema(
-        operation_id="list_members", parameters=PAGE_PARAMETERS, responses=page_shape("Member", shapes.MemberShape)
-    )
+    @extend_schema(operation_id="list_members", responses=page_shape("Member", shapes.MemberShape))
+    @accepts(MemberQuery)
     def get(self, request: Request) -> Response:
         """Members, newest first."""
-        found = selectors.members_of(actor_in(request), page_in(request))
+        found = selectors.members_of(actor_in(request), self.page)
         return page_response(found, lambda member: dict(shapes.MemberShape(member).data))
 
 
-class MemberView(APIView):
+class MemberView(StrictView):
     """One member."""
 
     @extend_schema(operation_id="change_role", request=shapes.RoleBody, responses=shapes.MemberShape)
@@ -177,12 +172,12 @@ class InvitationsView(PlanView):
 
     @extend_schema(
         operation_id="list_invitations",
-        parameters=PAGE_PARAMETERS,
         responses=page_shape("Invitation", shapes.InvitationShape),
     )
+    @accepts(InvitationQuery)
     def get(self, request: Request) -> Response:
         """Open invitations, newest first."""
-        found = selectors.invitations_of(actor_in(request), page_in(request))
+        found = selectors.invitations_of(actor_in(request), self.page)
         return page_response(found, lambda invitation: dict(shapes.InvitationShape(invitation).data))
 
     @extend_schema(operation_id="invite_member", request=shapes.InvitationBody, responses={201: shapes.InvitationShape})
@@ -194,7 +189,7 @@ class InvitationsView(PlanView):
         return Response(shapes.InvitationShape(made).data, status=status.HTTP_201_CREATED)
 
 
-class InvitationView(APIView):
+class InvitationView(StrictView):
     """One open invitation."""
 
     @extend_schema(operation_id="revoke_invitation", request=None, responses={204: None})
@@ -205,7 +200,7 @@ class InvitationView(APIView):
         return _nothing()
 
 
-class ResendInvitationView(APIView):
+class ResendInvitationView(StrictView):
     """The mail of an open invitation."""
 
     @extend_schema(operation_id="resend_invitation", request=shapes.EmptyBody, responses={200: shapes.InvitationShape})
@@ -231,31 +226,31 @@ class AcceptInvitationView(PlanView):
         return Response(shapes.OrganizationEntryShape(entry).data)
 
 
-class AuditEventsView(APIView):
+class AuditEventsView(StrictView):
     """What was done in the organization."""
 
     @extend_schema(
         operation_id="list_audit_events",
-        parameters=PAGE_PARAMETERS,
         responses=page_shape("AuditEvent", shapes.AuditEventShape),
     )
+    @accepts(AuditQuery)
     def get(self, request: Request) -> Response:
         """Events, newest first."""
-        found = selectors.audit_events_of(actor_in(request), page_in(request))
+        found = selectors.audit_events_of(actor_in(request), self.page)
         return page_response(found, lambda event: dict(shapes.AuditEventShape(event).data))
 
 
-class ApiCredentialsView(APIView):
+class ApiCredentialsView(StrictView):
     """Credentials for this API."""
 
     @extend_schema(
         operation_id="list_api_credentials",
-        parameters=PAGE_PARAMETERS,
         responses=page_shape("Credential", shapes.CredentialShape),
     )
+    @accepts(NameQuery)
     def get(self, request: Request) -> Response:
         """Live credentials, newest first."""
-        found = selectors.credentials_of(actor_in(request), None, page_in(request))
+        found = selectors.credentials_of(actor_in(request), None, self.page)
         return page_response(found, lambda credential: dict(shapes.CredentialShape(credential).data))
 
     @extend_schema(
@@ -271,7 +266,7 @@ class ApiCredentialsView(APIView):
         return Response(show_new_credential(actor_in(request), made), status=status.HTTP_201_CREATED)
 
 
-class ApiCredentialView(APIView):
+class ApiCredentialView(StrictView):
     """One credential for this API."""
 
     @extend_schema(operation_id="get_api_credential", responses=shapes.CredentialShape)
@@ -297,7 +292,7 @@ class ApiCredentialView(APIView):
         return _nothing()
 
 
-class ApiCredentialSecretsView(APIView):
+class ApiCredentialSecretsView(StrictView):
     """The secrets of one credential."""
 
     @extend_schema(
@@ -311,7 +306,7 @@ class ApiCredentialSecretsView(APIView):
         return Response(shapes.NewSecretShape(made).data, status=status.HTTP_201_CREATED)
 
 
-class ApiCredentialSecretView(APIView):
+class ApiCredentialSecretView(StrictView):
     """One secret."""
 
     @extend_schema(operation_id="revoke_api_credential_secret", request=None, responses={204: None})

@@ -17,8 +17,10 @@ from rest_framework.test import APIClient
 
 from provisioning import services
 from provisioning.models import Cluster
+from tenants.roles import API_SCOPES
 from tests.conftest import RestClient
 from tests.factories import Person
+from tests.provisioning.api.conftest import wish
 from tests.provisioning.conftest import ask
 from tests.provisioning.pretend import PretendRegion
 from tests.provisioning.rows import make_backup
@@ -102,7 +104,7 @@ def test_answers_look_as_documented(
         address = path
         for name, value in filled.items():
             address = address.replace(name, value)
-        if "get" not in operations or "{" in address or address.endswith("env-file"):
+        if "get" not in operations or "{" in address or address.endswith("env-file") or "/trust/" in address:
             continue
         answer = client.get(address)
         assert answer.status_code == 200, (address, answer.content)
@@ -124,3 +126,23 @@ def closed(schema: Any) -> Any:
     if plain.pop("nullable", False):
         plain = {"anyOf": [plain, {"type": "null"}]}
     return plain
+
+
+def test_the_document_says_how_to_get_a_token(document: dict[str, Any], settings: Any) -> None:
+    flow = document["components"]["securitySchemes"]["oauth2"]["flows"]["clientCredentials"]
+    assert (flow["tokenUrl"], set(flow["scopes"])) == (settings.TOKEN_URL, API_SCOPES)
+    assert {"oauth2": []} in document["paths"]["/api/v1/clusters"]["get"]["security"]
+
+
+def test_the_schemas_of_bodies_refuse_what_the_server_refuses(document: dict[str, Any]) -> None:
+    def is_valid(method: str, path: str, body: dict[str, Any]) -> bool:
+        schema = document["paths"][f"/api/v1/{path}"][method]["requestBody"]["content"]["application/json"]["schema"]
+        return bool(jsonschema.Draft202012Validator(schema | {"components": document["components"]}).is_valid(body))
+
+    assert is_valid("post", "clusters", wish(labels=["country=de"]))
+    for name, value in {"name": "n" * 51, "stage": "odd", "channel": "", "labels": ["a b"], "unknown": 1}.items():
+        assert not is_valid("post", "clusters", wish(**{name: value})), name
+    assert not is_valid("patch", "organizations/current", {})
+    assert not is_valid("patch", "clusters/{cluster_id}", {"backups_kept": 0})
+    assert not is_valid("patch", "members/{member_id}", {"role": "owner"})
+    assert not is_valid("post", "api-credentials", {"name": "x", "scopes": ["members:write"]})

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from datetime import timedelta
+from urllib.parse import unquote
 
 import pytest
 from django.urls import reverse
@@ -147,3 +149,44 @@ def test_a_reader_sees_api_credentials_but_makes_none(browser: Browser, alice: P
     assert session.post(page("api_credentials"), {"name": "x", "scopes": ["clusters:read"]}).status_code == 422
     assert session.post(page("api_credential_revoke", made.pk), follow=True).status_code == 200
     assert Credential.objects.get(pk=made.pk).revoked_at is None
+
+
+def test_every_env_file_can_be_downloaded_with_the_secret(browser, alice, orders):
+    Cluster.objects.filter(pk=orders.row.pk).update(endpoint_grpc="orders.nowhere.example:26500")
+    answer = browser(alice).post(page("credentials", orders.row.pk), {"name": "order workers"})
+    files = [unquote(text) for text in re.findall(r'href="data:application/octet-stream,([^"]*)"', answer.text)]
+    assert files == [file["text"] for file in answer.context["env_files"]]
+    assert [answer.context["secret"] in text for text in files] == [True] * 6
+
+
+def test_reloading_the_page_with_a_secret_explains_and_makes_nothing(browser, alice, orders):
+    session, address = browser(alice), page("credentials", orders.row.pk)
+
+    def submit_twice(form_address, action, **fields):
+        fields["submission"] = re.search(r'name="submission" value="(.+?)"', session.get(form_address).text)[1]
+        secret = session.post(action, fields).context["secret"]
+        again = session.post(action, fields, follow=True)
+        assert "The secret was shown once" in again.text
+        assert secret not in again.text
+        return again.redirect_chain[0][0]
+
+    own_page = submit_twice(address, address, name="order workers")
+    assert submit_twice(own_page, f"{own_page}/secrets") == own_page
+    assert CredentialSecret.objects.filter(organization=alice.organization).count() == 2
+
+
+def test_revoking_asks_first_and_returns_to_the_credential(browser, alice, orders, credential):
+    session, own_page = browser(alice), page("credential", orders.row.pk, credential.pk)
+    credential.secrets.update(last_used_at=timezone.now())
+    revoke, delete = re.findall(r'href="([^"]*/revoke)"', session.get(own_page).text)
+    for sentence in ("A program last got a token", "only secret"):
+        assert sentence in session.get(revoke).text
+    assert "You cannot undo this" in session.get(delete).text
+    assert credential.secrets.get().revoked_at is None
+    assert session.post(revoke).url == own_page
+    assert credential.secrets.get().revoked_at is not None
+
+
+def test_the_expiry_form_shows_the_day_that_was_saved(browser, alice, orders, credential):
+    address = page("credential", orders.row.pk, credential.pk)
+    assert 'value="2127-03-31"' in browser(alice).post(address, {"expires_on": "2127-03-31"}, follow=True).text

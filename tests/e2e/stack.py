@@ -55,10 +55,10 @@ class Customer(Visitor):
         )
         return "\r\n".join([*lines, "", ""]).encode()
 
-    def press(self, path: str) -> str:
+    def press(self, path: str, **fields: str) -> str:
         """Press a button that is a form of its own; the page that one comes to."""
         answer = self._session.post(
-            f"{self.public_url}{path}", data={"csrfmiddlewaretoken": self._csrf_token}, timeout=60
+            f"{self.public_url}{path}", data={"csrfmiddlewaretoken": self._csrf_token, **fields}, timeout=60
         )
         assert answer.ok, answer.text
         return answer.text

@@ -1,6 +1,11 @@
 """Who gets into a running engine: a stock client with its env file, while keys and issuers change."""
 
+import html
+import json
+import os
+import re
 import subprocess
+from urllib.parse import unquote
 from uuid import uuid4
 
 import pytest
@@ -15,8 +20,12 @@ pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
 
 @pytest.fixture(scope="module")
-def variables(stack):
-    customer = stack.customer()
+def customer(stack):
+    return stack.customer()
+
+
+@pytest.fixture(scope="module")
+def variables(stack, customer):
     made = customer.create_cluster()
     cluster_id = made["cluster"]["id"]
     assert customer.finished(made["operation"])["state"] == "succeeded"
@@ -36,6 +45,30 @@ def test_zbctl_needs_nothing_but_the_env_file_either(variables, tmp_path):
 
     assert b"Partition 1 : Leader, Healthy" in status().stdout
     assert status(ZEEBE_TOKEN_AUDIENCE=str(uuid4())).returncode != 0
+
+
+def run_script(script, folder, **variables):
+    machine = {"PATH": f"{VENV}/bin:{os.defpath}", "HOME": folder, **variables}
+    done = subprocess.run(["sh", "-euc", script], cwd=folder, env=machine, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def test_the_shell_file_needs_no_file_of_the_installation(stack, customer, variables, tmp_path):
+    made = customer.api("POST", f"/clusters/{variables['CAMUNDA_CLUSTER_ID']}/credentials", {"name": "shell"})
+    script, zbctl = made["env_files"]["shell"], build_go_tool(CHECKOUT / "engine/tests/clients/zbctl")
+    assert str(stack.home.root) not in script
+    assert "Leader, Healthy" in run_script(script + '"$ZBCTL" status', tmp_path, ZBCTL=zbctl)
+
+
+def test_the_api_examples_of_console_and_manual_run(customer, tmp_path):
+    page = customer.press("/api-credentials", name="script", scopes="clusters:read")
+    shown = html.unescape(re.search(r'id="api-sample"[^>]*>(.*?)</pre>', page, re.DOTALL)[1])
+    assert json.loads(run_script(shown, tmp_path))["permissions"] == ["clusters:read"]
+
+    (tmp_path / "credential.env").write_text(unquote(re.search(r'octet-stream,([^"]*)"', page)[1]))
+    manual = re.search(r"```sh\n(.*?)```", (CHECKOUT / "docs/api.md").read_text(), re.DOTALL)[1]
+    assert json.loads(run_script(manual, tmp_path, CURL_CA_BUNDLE="flowplane-ca-bundle.pem"))["items"] == []
 
 
 def test_a_rotated_key_keeps_its_tokens_and_a_withdrawn_one_loses_them(stack, variables):

@@ -374,9 +374,8 @@ def test_blocked_paths_are_refused(alice: Person, healthy: Cluster, release: str
     older.save(force_insert=True)
     Channel.objects.get(pk="next").releases.add(older)
     if not code:
-        before = Operation.objects.filter(cluster=healthy).count()
-        services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=release)
-        assert Operation.objects.filter(cluster=healthy).count() == before
+        answer = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=release)
+        assert (answer.state, answer.changes, answer.spec_generation) == ("succeeded", {}, healthy.spec_generation)
         return
     refused = refusal(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release=release)
     assert refused.code == code

@@ -2,30 +2,40 @@
 
 from __future__ import annotations
 
+import os
+import ssl
 import subprocess
 from dataclasses import replace
+from pathlib import Path
 from uuid import UUID
 
 import pytest
+import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from provisioning.envfile import SECRET_PLACEHOLDER, Access, render, variables
+from embedded.certificates import ensure_certificates
+from embedded.home import Home
+from provisioning.envfile import FORMATS, SECRET_PLACEHOLDER, Access, TrustPaths, variables
 from provisioning.spec import Endpoint
 
+NAMES = TrustPaths("ca.pem", "ca-bundle.pem", "truststore.p12")
 ACCESS = Access(
     cluster_id=UUID(int=7),
     region="local",
     endpoint=Endpoint("engine.example:26500", "https://engine.example:26501"),
     token_url="https://api.example/oauth/token",
-    ca_file="/etc/flowplane/ca.crt",
+    authority="",
+    local_paths=NAMES.below("/home"),
+    downloads=NAMES,
+    download_url="https://api.example/api/v1/trust",
     client_id="fpc_1",
     client_secret="fps_1",
 )
 
 
 def test_every_name_that_a_stock_client_reads_is_there() -> None:
-    assert variables(ACCESS) == {
+    assert variables(ACCESS, NAMES) == {
         "ZEEBE_ADDRESS": "engine.example:26500",
         "ZEEBE_GRPC_ADDRESS": "grpcs://engine.example:26500",
         "ZEEBE_REST_ADDRESS": "https://engine.example:26501",
@@ -38,35 +48,109 @@ def test_every_name_that_a_stock_client_reads_is_there() -> None:
         "CAMUNDA_CREDENTIALS_SCOPES": "Zeebe",
         "CAMUNDA_OAUTH_URL": "https://api.example/oauth/token",
         "CAMUNDA_AUTH_STRATEGY": "OAUTH",
-        "ZEEBE_CA_CERTIFICATE_PATH": "/etc/flowplane/ca.crt",
-        "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": "/etc/flowplane/ca.crt",
-        "REQUESTS_CA_BUNDLE": "/etc/flowplane/ca.crt",
-        "SSL_CERT_FILE": "/etc/flowplane/ca.crt",
+        "CAMUNDA_PREFER_REST": "false",
+        "CAMUNDA_CLIENT_MODE": "self-managed",
+        "CAMUNDA_CLIENT_PREFERRESTOVERGRPC": "false",
+        "CAMUNDA_CLIENT_GRPCADDRESS": "https://engine.example:26500",
+        "CAMUNDA_CLIENT_ZEEBE_GRPCADDRESS": "https://engine.example:26500",
+        "CAMUNDA_CLIENT_AUTH_TOKENURL": "https://api.example/oauth/token",
+        "CAMUNDA_CLIENT_AUTH_ISSUER": "https://api.example/oauth/token",
+        "CAMUNDA_CLIENT_AUTH_AUDIENCE": str(UUID(int=7)),
+        "CAMUNDA_CLIENT_ZEEBE_AUDIENCE": str(UUID(int=7)),
+        "ZEEBE_CA_CERTIFICATE_PATH": "ca.pem",
+        "CAMUNDA_CLIENT_CACERTIFICATEPATH": "ca.pem",
+        "CAMUNDA_CLIENT_ZEEBE_CACERTIFICATEPATH": "ca.pem",
+        "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH": "ca-bundle.pem",
+        "REQUESTS_CA_BUNDLE": "ca-bundle.pem",
+        "SSL_CERT_FILE": "ca-bundle.pem",
+        "NODE_EXTRA_CA_CERTS": "ca-bundle.pem",
+        "CAMUNDA_CUSTOM_ROOT_CERT_PATH": "ca-bundle.pem",
+        "ZEEBE_CLIENT_SSL_ROOT_CERTS_PATH": "ca-bundle.pem",
+        "JAVA_TOOL_OPTIONS": "-Djavax.net.ssl.trustStore=truststore.p12",
     }
 
 
-def test_a_release_without_rest_has_no_rest_address() -> None:
-    assert "ZEEBE_REST_ADDRESS" not in variables(replace(ACCESS, endpoint=Endpoint("engine.example:26500")))
+def render(name, **changes):
+    return FORMATS[name].render(replace(ACCESS, **changes))
 
 
-def test_a_file_without_the_secret_says_what_to_do() -> None:
-    text = render(variables(replace(ACCESS, client_secret="")))
+def settings_in(text):
+    return [line for line in text.splitlines() if not line.startswith("#")]
+
+
+def test_a_release_without_rest_has_no_rest_address():
+    assert "ZEEBE_REST_ADDRESS" not in render("dotenv", endpoint=Endpoint("engine.example:26500"))
+
+
+@pytest.mark.parametrize("name", FORMATS)
+def test_a_file_without_the_secret_says_what_to_do(name):
+    text = render(name, client_secret="")
     assert text.startswith("# The secret was shown once")
-    assert f"export ZEEBE_CLIENT_SECRET='{SECRET_PLACEHOLDER}'\n" in text
+    assert text.count(SECRET_PLACEHOLDER) == 1
 
 
-def test_each_line_exports_a_quoted_value() -> None:
-    lines = render(variables(ACCESS)).splitlines()
+def test_each_line_of_the_default_format_exports_a_quoted_value():
+    lines = settings_in(render("dotenv"))
     assert lines[0] == "export ZEEBE_ADDRESS='engine.example:26500'"
     assert all(line.startswith("export ") and line.endswith("'") for line in lines)
 
 
-@pytest.mark.parametrize("value", ["it's", "$(touch /tmp/x)", "a\nb", "`id`", "\\", "''", '"'])
-def test_a_shell_reads_back_just_what_was_written(value: str) -> None:
-    script = render({"ODD": value}) + 'printf %s "$ODD"'
+def test_a_file_without_a_bundle_warns_and_leaves_java_alone():
+    text = render("dotenv", local_paths=TrustPaths("ca.pem", "ca.pem"))
+    assert "REPLACE the authorities" in text
+    assert "JAVA_TOOL_OPTIONS" not in text
+
+
+def test_containers_get_plain_values_with_the_paths_of_their_mount():
+    expected = variables(ACCESS, NAMES.below("/etc/flowplane-trust"))
+    assert dict(line.split("=", 1) for line in settings_in(render("docker"))) == expected
+    assert yaml.safe_load(render("kubernetes"))["stringData"] == expected
+
+
+def test_spring_gets_its_properties():
+    properties = yaml.safe_load(render("spring"))["camunda.client"]
+    assert properties["auth.client-secret"] == "fps_1"
+    assert properties["auth.truststore-path"] == "file:flowplane-trust/truststore.p12"
+
+
+def test_powershell_gets_quoted_values_and_the_certificate():
+    text = render("powershell", region="it's $x", authority="PEM")
+    assert "$env:CAMUNDA_CLUSTER_REGION = 'it''s $x'\n" in text
+    assert "Save-Pem 'PEM'" in text
+    assert "$env:SSL_CERT_FILE = $flowplane_bundle\n" in text
+
+
+def authorities(file):
+    return set(ssl.create_default_context(cafile=file).get_ca_certs(binary_form=True))
+
+
+@pytest.mark.parametrize(("shell", "home"), [("sh", "my home"), ("bash", "/dev/null")])
+def test_the_shell_file_adds_to_what_the_machine_trusts(shell, home, tmp_path, settings):
+    company = Home(tmp_path / "company", tmp_path / "cache")
+    company.secrets.mkdir(parents=True)
+    company.certificate.parent.mkdir()
+    ensure_certificates(company)
+    text = render("shell", authority=settings.CA_CERT_FILE.read_text()) + 'echo "$REQUESTS_CA_BUNDLE"\n'
+    machine = {"PATH": os.defpath, "HOME": tmp_path / home, "TMPDIR": tmp_path, "JAVA_HOME": tmp_path / "absent"}
+    done = subprocess.run(
+        [shell, "-euc", text * 2],
+        env=machine | {"SSL_CERT_FILE": company.certificate},
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    first, second = map(Path, done.stdout.splitlines())
+    for source in (settings.CA_CERT_FILE, company.certificate, *Path("/etc/ssl/certs").glob("ca-certificates.crt")):
+        assert authorities(first) >= authorities(source)
+    assert (first.read_text(), done.stderr) == (second.read_text(), "")
+
+
+@pytest.mark.parametrize("value", ["it's", "$(echo x)", "a\nb", "`id`", "\\", "''", '"'])
+def test_a_shell_reads_back_just_what_was_written(value):
+    script = render("dotenv", region=value) + 'printf %s "$CAMUNDA_CLUSTER_REGION"'
     assert subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout == value
 
 
 @given(st.text(st.characters(exclude_characters="'", codec="utf-8")))
-def test_without_an_apostrophe_a_value_stands_in_the_quotes_as_it_is(value: str) -> None:
-    assert render({"NAME": value}) == f"export NAME='{value}'\n"
+def test_without_an_apostrophe_a_value_stands_in_the_quotes_as_it_is(value):
+    assert f"\nexport CAMUNDA_CLUSTER_REGION='{value}'\n" in render("dotenv", region=value)

@@ -18,6 +18,7 @@ from provisioning.errors import BackupNotUsable, InvalidSpec, Unmanaged
 from provisioning.models import Backup, Cluster, Leftover, Operation
 from provisioning.services import installation, leftovers, schedules
 from provisioning.states import BackupReason
+from tenants.errors import NameTaken
 from tenants.paging import parse_page
 from tests.conftest import RestClient, WebClient
 from tests.factories import Person
@@ -125,7 +126,7 @@ def test_nothing_is_done_to_its_engine(
 
 
 def test_its_name_can_be_changed_so_that_a_new_cluster_can_have_it(alice: Person, old: Cluster) -> None:
-    with pytest.raises(InvalidSpec, match="already"):
+    with pytest.raises(NameTaken, match="already"):
         services.create_cluster(actor=alice.actor, request=ask(name="old"))
     services.update_cluster(actor=alice.actor, cluster_id=old.pk, name="older")
     services.create_cluster(actor=alice.actor, request=ask(name="old"))

@@ -98,7 +98,7 @@ def test_two_clusters_renamed_alike_at_once(committed: Person) -> None:
                 for one in made
             ]
         )
-        assert {result.code for result in results if result} == {"invalid_spec"}
+        assert {result.code for result in results if result} == {"name_taken"}
         assert results.count(None) == 1
 
 

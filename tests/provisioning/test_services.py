@@ -21,7 +21,7 @@ from provisioning.errors import (
 )
 from provisioning.models import Cluster, Operation, OperationStep, PlanType, Region
 from provisioning.states import OperationKind, StepKind
-from tenants.errors import InvalidName
+from tenants.errors import InvalidName, NameTaken
 from tenants.models import Audience, AuditEvent
 from tenants.roles import Role
 from tests.factories import Person, make_person
@@ -112,7 +112,7 @@ def test_the_plan_limits_clusters_and_a_deletion_frees_its_place_at_once(alice: 
 
 
 def test_a_name_is_taken_only_while_its_cluster_is_wished(alice: Person, cluster: Cluster) -> None:
-    with pytest.raises(InvalidSpec, match="already"):
+    with pytest.raises(NameTaken, match="already"):
         services.create_cluster(actor=alice.actor, request=ask())
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk)
     services.create_cluster(actor=alice.actor, request=ask())
@@ -160,8 +160,10 @@ def test_a_stale_generation_is_refused(alice: Person, cluster: Cluster) -> None:
 
 def test_a_change_that_changes_nothing_is_no_change(alice: Person, cluster: Cluster) -> None:
     before = rows_of(alice)
-    services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name=cluster.name)
+    answer = services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name=cluster.name)
     services.resume_cluster(actor=alice.actor, cluster_id=cluster.pk)
+    assert answer.changes == {}
+    answer.delete()
     assert rows_of(alice) == before
     assert Cluster.objects.get(pk=cluster.pk).spec_generation == 1
 

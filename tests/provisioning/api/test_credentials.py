@@ -12,7 +12,7 @@ from django.conf import settings
 from rest_framework.test import APIClient
 
 from billing.plans import FREE
-from provisioning import services
+from provisioning import envfile, services, trust
 from provisioning.models import Cluster
 from tenants.models import IdempotencyRecord
 from tests.factories import Person
@@ -121,6 +121,7 @@ def test_a_cluster_that_is_being_deleted_gets_no_new_credential(api: Api, alice:
 def test_the_file_sets_what_stock_clients_read(api: Api, alice: Person, cluster: Cluster) -> None:
     place(cluster)
     client = api(alice)
+    trust.publish(settings.CA_CERT_FILE)
     credential = made(client, cluster).json()
     answer = client.get(f"{CLUSTERS}/{cluster.pk}/env-file?credential={credential['id']}")
     assert answer["Content-Type"].startswith("text/plain")
@@ -130,5 +131,21 @@ def test_the_file_sets_what_stock_clients_read(api: Api, alice: Person, cluster:
     assert seen["ZEEBE_ADDRESS"] == "localhost:26500"
     assert seen["ZEEBE_CLIENT_ID"] == credential["client_id"]
     assert seen["ZEEBE_AUTHORIZATION_SERVER_URL"] == settings.TOKEN_URL
-    assert seen["SSL_CERT_FILE"] == seen["REQUESTS_CA_BUNDLE"] == str(settings.CA_CERT_FILE)
+    assert (
+        seen["SSL_CERT_FILE"]
+        == seen["REQUESTS_CA_BUNDLE"]
+        == str(settings.CA_CERT_FILE.with_name("flowplane-trust") / "ca-bundle.pem")
+    )
     assert credential["client_secret"] not in answer.content.decode()
+
+
+def test_every_format_comes_with_the_secret_once_and_as_a_download(api: Api, alice: Person, cluster: Cluster) -> None:
+    place(cluster)
+    client = api(alice)
+    new = made(client, cluster).json()
+    for name, one in envfile.FORMATS.items():
+        query = {"credential": new["id"], "format": name}
+        answer = client.get(f"{CLUSTERS}/{cluster.pk}/env-file", query, headers={"Accept": "text/plain"})
+        assert answer["Content-Disposition"] == f'attachment; filename="{one.file_name}"'
+        filled = answer.content.decode().replace(envfile.SECRET_PLACEHOLDER, new["client_secret"])
+        assert filled.partition("\n")[2] == new["env_files"][name]

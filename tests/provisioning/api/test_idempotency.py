@@ -40,7 +40,7 @@ def test_the_spelling_of_a_body_does_not_matter(api: Api, alice: Person, region:
     assert client.post(CLUSTERS, turned, format="json", headers=KEY)["Idempotent-Replay"] == "true"
 
 
-@pytest.mark.parametrize("path", [CLUSTERS, f"{CLUSTERS}?x=1"])
+@pytest.mark.parametrize("path", [CLUSTERS, f"{CLUSTERS}?dry_run=false"])
 def test_a_key_for_another_request_is_refused(api: Api, alice: Person, region: PretendRegion, path: str) -> None:
     client = api(alice)
     client.post(CLUSTERS, wish(), format="json", headers=KEY)

@@ -1,0 +1,88 @@
+"""The files with which clients trust the installation's certificate authority in addition to the public ones."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import re
+import ssl
+import warnings
+from functools import lru_cache
+from pathlib import Path
+from uuid import uuid4
+
+import certifi
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import NoEncryption, pkcs12
+from cryptography.utils import CryptographyDeprecationWarning
+
+logger = logging.getLogger(__name__)
+
+AUTHORITY = "ca.pem"
+BUNDLE = "ca-bundle.pem"
+TRUST_STORE = "truststore.p12"
+MEDIA_TYPES = {
+    AUTHORITY: "application/x-pem-file",
+    BUNDLE: "application/x-pem-file",
+    TRUST_STORE: "application/x-pkcs12",
+}
+
+_FOLDER = "flowplane-trust"
+_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----\n[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----")
+
+
+def read_certificates(file: Path) -> str:
+    """The certificates of a PEM file, without a key that it may also hold; "" if it cannot be read."""
+    try:
+        return _distinct(file.read_text(encoding="ascii", errors="replace"))
+    except OSError:
+        return ""
+
+
+@lru_cache(maxsize=2)
+def build_files(authority: str) -> dict[str, bytes]:
+    """File name -> content. This host's authorities are included, because one of them may sign the token endpoint."""
+    sources = filter(None, (certifi.where(), ssl.get_default_verify_paths().cafile))
+    bundle = _distinct(authority + "".join(read_certificates(Path(source)) for source in sources))
+    return {BUNDLE: bundle.encode(), TRUST_STORE: _java_trust_store(bundle), AUTHORITY: authority.encode()}
+
+
+def publish(authority_file: Path) -> None:
+    """Write the files beside the authority's certificate, for clients on this host. A read-only folder is no error."""
+    if not (authority := read_certificates(authority_file)):
+        return
+    folder = authority_file.with_name(_FOLDER)
+    try:
+        folder.mkdir(exist_ok=True)
+        folder.chmod(0o755)
+        # The authority comes last, so `published_folder` never names an incomplete set.
+        for name, content in build_files(authority).items():
+            draft = folder / f".{uuid4().hex}"
+            draft.write_bytes(content)
+            draft.chmod(0o644)
+            draft.replace(folder / name)
+    except OSError as error:
+        logger.info("clients on this host have to download their trust files: %s", error)
+
+
+def published_folder(authority_file: Path) -> Path | None:
+    """Where `publish` has written the files of the current authority, if it has."""
+    folder = authority_file.with_name(_FOLDER)
+    published = read_certificates(folder / AUTHORITY)
+    return folder if published and published == read_certificates(authority_file) else None
+
+
+def _distinct(text: str) -> str:
+    return "".join(f"{certificate}\n" for certificate in dict.fromkeys(_CERTIFICATE.findall(text)))
+
+
+def _java_trust_store(bundle: str) -> bytes:
+    entries = []
+    # Some public roots that are still in use have the serial number zero.
+    with warnings.catch_warnings(action="ignore", category=CryptographyDeprecationWarning):
+        for number, text in enumerate(_CERTIFICATE.findall(bundle)):
+            # One malformed certificate on this host must not cost clients all the others.
+            with contextlib.suppress(ValueError, x509.InvalidVersion):
+                certificate = x509.load_pem_x509_certificate(text.encode())
+                entries.append(pkcs12.PKCS12Certificate(certificate, f"authority-{number}".encode()))
+    return pkcs12.serialize_java_truststore(entries, NoEncryption())

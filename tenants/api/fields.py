@@ -1,0 +1,56 @@
+"""Fields that several request bodies share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import UTC, date, datetime, time, timedelta
+from typing import Any, TypeVar
+
+from django.utils.dateparse import parse_date
+from drf_spectacular.utils import extend_schema_field
+from rest_framework import serializers
+
+from tenants.naming import MAX_NAME_LENGTH
+
+_Field = TypeVar("_Field", bound=serializers.Field[Any, Any, Any, Any])
+
+
+def documented(field: type[_Field], **schema: Any) -> type[_Field]:
+    """A field whose OpenAPI schema states limits that a service checks, with the service's own code and message."""
+    described: type[_Field] = extend_schema_field(schema)(type(field.__name__, (field,), {}))
+    return described
+
+
+def one_of(words: Iterable[str]) -> type[serializers.CharField]:
+    """A text field for which a service accepts only these words."""
+    return documented(serializers.CharField, type="string", enum=[str(word) for word in words])
+
+
+@extend_schema_field({"type": "string", "minLength": 1, "maxLength": MAX_NAME_LENGTH})
+class NameField(serializers.CharField):
+    """A name as typed; `clean_name` checks it."""
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**{"trim_whitespace": False, "allow_blank": True, **options})
+
+
+@extend_schema_field({"type": "string", "anyOf": [{"format": "date-time"}, {"format": "date"}]})
+class ExpiryField(serializers.DateTimeField):
+    """When a credential expires. A plain date includes that whole day, as in the console."""
+
+    def __init__(self) -> None:
+        forms = (
+            "Give a time such as 2030-03-31T18:00:00+02:00 (UTC without an offset), a date such as 2030-03-31 "
+            "(valid through that day, UTC), or null for never."
+        )
+        super().__init__(required=False, allow_null=True, help_text=forms, error_messages={"invalid": forms})
+
+    def to_internal_value(self, value: Any) -> datetime:
+        """The first moment at which the credential is no longer valid."""
+        try:
+            day = parse_date(value)
+        except (TypeError, ValueError):
+            self.fail("invalid")
+        if day is None:
+            return super().to_internal_value(value)
+        return datetime.combine(day if day == date.max else day + timedelta(days=1), time(), UTC)

@@ -1,0 +1,126 @@
+"""The base of every REST view: whatever a request says is either honoured or refused by name."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Any, TypeVar
+
+from drf_spectacular.utils import OpenApiParameter, extend_schema
+from rest_framework import status
+from rest_framework.negotiation import DefaultContentNegotiation
+from rest_framework.permissions import SAFE_METHODS
+from rest_framework.renderers import BaseRenderer
+from rest_framework.request import Request
+from rest_framework.response import Response
+from rest_framework.settings import APISettings
+from rest_framework.views import APIView
+
+from common.errors import InvalidRequest, NotFound
+from tenants.actor import Actor
+from tenants.api.queries import Query
+from tenants.auth import ORGANIZATION_HEADER
+from tenants.paging import Page
+
+_Handler = TypeVar("_Handler", bound=Callable[..., Any])
+
+# Most operations take a few seconds.
+POLL_SECONDS = 1
+
+# HTTP requires unknown headers to be ignored. These are the ones by which callers try to restrain or redirect a write.
+_RESTRAINING_HEADERS = (
+    "If-Match",
+    "If-None-Match",
+    "If-Unmodified-Since",
+    "Dry-Run",
+    "X-Dry-Run",
+    "X-HTTP-Method-Override",
+    "X-Idempotency-Key",
+)
+
+
+def accepts(query: type[Query], *headers: OpenApiParameter) -> Callable[[_Handler], _Handler]:
+    """Declare a handler's query parameters and precondition headers, for validation and for the OpenAPI document."""
+
+    def declare(handler: _Handler) -> _Handler:
+        vars(handler).update(query=query, headers={header.name for header in headers})
+        return extend_schema(parameters=[query, *headers])(handler)
+
+    return declare
+
+
+class _ByAcceptHeader(DefaultContentNegotiation):
+    """Leaves `?format=` to the handler's query; the framework would answer 404 to a value that it does not know."""
+
+    settings = APISettings({"URL_FORMAT_OVERRIDE": None})
+
+
+class AnyMediaType(DefaultContentNegotiation):
+    """For views that answer with a file, whose type no renderer knows."""
+
+    def select_renderer(
+        self, request: Request, renderers: Iterable[BaseRenderer], format_suffix: str | None = None
+    ) -> tuple[BaseRenderer, str]:
+        """The first renderer, whatever the caller accepts."""
+        first = next(iter(renderers))
+        return first, first.media_type
+
+
+class StrictView(APIView):
+    """Checks query, headers and an unexpected body before the handler runs; `query` holds the valid parameters."""
+
+    content_negotiation_class: Any = _ByAcceptHeader
+    query: dict[str, Any]
+
+    def initial(self, request: Request, *args: Any, **kwargs: Any) -> None:
+        """Authenticate and throttle first, then refuse what the handler would ignore."""
+        super().initial(request, *args, **kwargs)
+        if request.method not in self.allowed_methods:
+            return
+        handler = getattr(self, str(request.method).lower())
+        self.query = getattr(handler, "query", Query).read(request.query_params)
+        _refuse_other_organization(request)
+        if request.method not in SAFE_METHODS:
+            _refuse_headers(request, getattr(handler, "headers", set()))
+        if request.method in (*SAFE_METHODS, "DELETE"):
+            _refuse_body(request)
+
+    def finalize_response(self, request: Request, response: Response, *args: Any, **kwargs: Any) -> Response:
+        """Tell the caller of an accepted change when to poll."""
+        if response.status_code == status.HTTP_202_ACCEPTED:
+            response["Retry-After"] = str(POLL_SECONDS)
+        return super().finalize_response(request, response, *args, **kwargs)
+
+    @property
+    def page(self) -> Page:
+        """What a handler that accepts a `PageQuery` is asked for."""
+        filters = dict(self.query)
+        return Page(filters.pop("limit"), filters.pop("cursor"), filters)
+
+
+def _refuse_other_organization(request: Request) -> None:
+    """A token belongs to one organization, and a change meant for another one must not land there."""
+    named = request.headers.get(ORGANIZATION_HEADER)
+    if named and isinstance(request.auth, Actor) and named.lower() != str(request.auth.organization_id):
+        raise NotFound(
+            f"{ORGANIZATION_HEADER} names another organization than this token’s.", field=ORGANIZATION_HEADER
+        )
+
+
+def _refuse_headers(request: Request, known: set[str]) -> None:
+    for name in _RESTRAINING_HEADERS:
+        value = request.headers.get(name)
+        # `If-Match: *` only asks that the object exists, which every handler checks.
+        if value is not None and name not in known and (name, value) != ("If-Match", "*"):
+            raise InvalidRequest(f"This request does not support the header {name}. Nothing was changed.", field=name)
+
+
+def _refuse_body(request: Request) -> None:
+    body: Any = request.data
+    if isinstance(body, dict):
+        for name in body:
+            raise InvalidRequest(
+                f"A {request.method} request takes no body, so “{name}” is refused. Options go into the query.",
+                field=name,
+            )
+    elif body is not None:
+        raise InvalidRequest(f"A {request.method} request takes no body.")

@@ -1,0 +1,109 @@
+"""No route of the REST API ignores a part of a request. The routes come from the resolver."""
+
+import json
+import re
+
+import pytest
+from drf_spectacular.generators import SchemaGenerator
+
+from tests.architecture.conftest import imprint
+from tests.architecture.routes import all_routes
+
+pytestmark = pytest.mark.django_db
+
+
+@pytest.fixture(scope="module")
+def paths():
+    return SchemaGenerator().get_schema(public=True)["paths"]
+
+
+@pytest.fixture
+def requests(acorns, paths):
+    """Method, address and documented parameters of every route. Nothing may have changed afterwards."""
+    found = []
+    for route in all_routes("/api/"):
+        operations = paths.get(re.sub(r"<\w+:(\w+)>", r"{\1}", route.pattern), {})
+        for method in route.methods:
+            known = {one["name"]: one["in"] for one in operations.get(method, {}).get("parameters", ())}
+            found.append((method.upper(), route.address(acorns.ids_for(route.pattern)), known))
+    assert len(found) > 60
+    before = imprint(acorns.owner.organization)
+    yield found
+    assert imprint(acorns.owner.organization) == before
+
+
+@pytest.fixture
+def refuses(api, alice):
+    client = api(alice)
+
+    def check(name, method, address, body="", **headers):
+        answer = client.generic(method, address, body, content_type="application/json", headers=headers)
+        assert (answer.status_code, answer.json().get("field")) == (400, name), (method, address, answer.content)
+        assert name in answer.json()["detail"]
+
+    return check
+
+
+def test_an_undocumented_parameter_is_refused_by_name(requests, refuses):
+    for method, address, known in requests:
+        for name in {"dryRun", "dry_run", "format"} - known.keys():
+            refuses(name, method, f"{address}?{name}=true")
+
+
+def test_an_empty_or_repeated_parameter_is_refused_by_name(requests, refuses):
+    for method, address, known in requests:
+        for name in (name for name, place in known.items() if place == "query"):
+            refuses(name, method, f"{address}?{name}=true&{name}=false")
+            refuses(name, method, f"{address}?{name}={'odd' if name == 'cursor' else ''}")
+
+
+def test_an_unknown_member_is_refused_with_every_method(requests, refuses):
+    for method, address, _ in requests:
+        refuses("dry_run", method, address, json.dumps({"dry_run": True}))
+
+
+def test_a_precondition_that_is_not_checked_is_refused(requests, refuses):
+    for method, address, known in requests:
+        if method != "GET":
+            name = "If-Unmodified-Since" if "If-Match" in known else "If-Match"
+            refuses(name, method, address, **{name: '"1"'})
+
+
+def test_no_odd_spelling_of_a_dry_run_deletes(requests, acorns, api, alice):
+    client, address = api(alice), f"/api/v1/clusters/{acorns.cluster.pk}"
+    for query in ("dry_run", "dry_run=1", "DRY_RUN=true", "dry_run[]=true", "?dry_run=true", "=true", "%00", "%ff=1"):
+        assert client.delete(f"{address}?{query}").status_code == 400, query
+    assert client.delete(address, ["dry_run"], format="json").status_code == 400
+    assert client.delete(address, "dry_run=true", content_type="application/x-www-form-urlencoded").status_code == 415
+    assert client.delete(address, headers={"X-Dry-Run": "true"}).status_code == 400
+
+
+def test_what_is_true_anyway_is_accepted(acorns, api, alice):
+    address = f"/api/v1/invitations/{acorns.ids['invitation_id']}?dry_run=false&format=json"
+    assert api(alice).delete(address, {}, format="json", headers={"If-Match": "*"}).status_code == 204
+
+
+def test_a_token_does_not_act_when_another_organization_is_named(alice, birch, bearer):
+    client = bearer(alice, "clusters:read")
+    for organization, status in ((birch, 404), (alice.organization, 200)):
+        assert client.get("/api/v1/clusters", headers={"X-Organization": str(organization.pk)}).status_code == status
+
+
+def test_every_documented_filter_narrows_its_list(acorns, paths, api, alice):
+    client, seen = api(alice), 0
+    for path, operations in paths.items():
+        schemas = {
+            p["name"]: p["schema"] for p in operations.get("get", {}).get("parameters", ()) if p["in"] == "query"
+        }
+        if "limit" not in schemas:
+            continue
+        address = path.format(**acorns.ids)
+        items = client.get(address).json()["items"]
+        for name in schemas.keys() - {"limit", "cursor"}:
+            values = [item[name] if name in item else item[name.removesuffix("_id")]["id"] for item in items]
+            other = next(word for word in schemas[name].get("enum", ["no@example.com"]) if word != values[0])
+            for asked in (values[0], other):
+                expected = [item["id"] for item, value in zip(items, values, strict=True) if value == asked]
+                assert [item["id"] for item in client.get(address, {name: asked}).json()["items"]] == expected, name
+            seen += 1
+    assert seen >= 25

@@ -1,0 +1,110 @@
+"""What the API tells a program about waiting, about changes without effect, and about its input."""
+
+import json
+
+import pytest
+from django.db.models.functions import Now
+
+from billing.models import Plan, Subscription
+from provisioning import selectors, services
+from provisioning.models import Operation, Region
+from tenants.models import IdempotencyRecord
+from tests.provisioning.api.conftest import CLUSTERS, wish
+from tests.provisioning.conftest import ask
+
+pytestmark = pytest.mark.django_db
+JSON = "application/json"
+
+
+@pytest.fixture
+def rest(api, alice, region):
+    return api(alice)
+
+
+@pytest.mark.parametrize(("column", "word"), [("maintenance_since", "maintenance"), ("silent_since", "unreachable")])
+def test_a_dry_run_says_what_it_would_wait_for(rest, cluster, column, word):
+    address = f"{CLUSTERS}/{cluster.pk}?dry_run=true"
+    assert rest.delete(address).json()["waits_for"] == ""
+    Region.objects.update(**{column: Now()})
+    assert word in rest.delete(address).json()["waits_for"]
+    assert word in rest.post(f"{CLUSTERS}?dry_run=true", wish(name="new"), format="json").json()["waits_for"]
+    assert rest.patch(address, {"name": "renamed"}, format="json").json()["waits_for"] == ""
+
+
+def test_an_operation_that_has_not_begun_names_the_cause(rest, cluster):
+    location = rest.delete(f"{CLUSTERS}/{cluster.pk}")["Location"]
+    Operation.objects.update(error_code="in_maintenance", error_message="The region is in maintenance.")
+    assert rest.get(location).json()["waits_for"] == "The region is in maintenance."
+
+
+def test_a_change_without_effect_never_answers_with_an_unrelated_operation(rest, cluster):
+    address = f"{CLUSTERS}/{cluster.pk}"
+    suspension = rest.post(f"{address}/suspend").json()
+    first, again = (rest.patch(address, {"name": cluster.name}, format="json").json() for _ in range(2))
+    assert (first["kind"], first["state"], first["changes"], first["id"]) == ("update", "succeeded", {}, again["id"])
+    assert rest.post(f"{address}/suspend").json()["id"] == suspension["id"]
+
+
+def test_a_taken_name_is_a_conflict(rest, cluster):
+    answer = rest.post(CLUSTERS, wish(name=cluster.name), format="json")
+    assert (answer.status_code, answer.json()["code"], answer.json()["field"]) == (409, "name_taken", "name")
+
+
+def test_a_quoted_key_is_the_same_key_and_both_answers_say_when_to_poll(rest):
+    first, again = (rest.post(CLUSTERS, wish(), format="json", headers={"Idempotency-Key": k}) for k in ("a", '"a"'))
+    assert (first["Retry-After"], again["Retry-After"], again["Idempotent-Replay"]) == ("1", "1", "true")
+    IdempotencyRecord.objects.update(key='"old"')
+    assert rest.post(CLUSTERS, wish(), format="json", headers={"Idempotency-Key": '"old"'})["Idempotent-Replay"]
+
+
+def test_a_dry_run_refuses_a_bad_key(rest):
+    answer = rest.post(f"{CLUSTERS}?dry_run=true", wish(), format="json", headers={"Idempotency-Key": "k" * 256})
+    assert answer.json()["field"] == "Idempotency-Key"
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_body_is_read_as_windows_saves_it(rest, encoding):
+    body = json.dumps(wish(name="Aufträge"), ensure_ascii=False).encode(encoding)
+    assert rest.post(CLUSTERS, body, content_type=JSON).json()["cluster"]["name"] == "Aufträge"
+
+
+def test_bad_json_gets_its_cause(rest):
+    causes = {'{"a":1,"a":2}': "more than once", "```json\n{}": "Markdown", "// x\n{}": "comment", '{"a":1,}': "comma"}
+    for body, cause in causes.items():
+        assert cause in rest.post(CLUSTERS, body, content_type=JSON).json()["detail"]
+
+
+def test_a_plain_date_is_valid_through_that_day(rest, cluster):
+    def create(value):
+        body = {"name": str(value), "expires_at": value}
+        return rest.post(f"{CLUSTERS}/{cluster.pk}/credentials", body, format="json").json()
+
+    for wrong in ("31.03.2127", "2127-02-30", 5):
+        assert "a date such as" in create(wrong)["detail"]
+    assert create("2127-03-31")["expires_at"] == "2127-04-01T00:00:00Z"
+    assert create("2127-03-31T02:00:00+02:00")["expires_at"] == "2127-03-31T00:00:00Z"
+    assert create("9999-12-31")["expires_at"] == "9999-12-31T00:00:00Z"
+
+
+def names_on_pages(rest, address, **filters):
+    pages, cursor = [], ""
+    while cursor is not None:
+        page = rest.get(address, {"limit": 1, "cursor": cursor, **filters}).json()
+        pages.append([item["name"] for item in page["items"]])
+        cursor = page["next_cursor"]
+    return pages
+
+
+def test_the_filter_by_phase_looks_past_the_first_batch(rest, alice, monkeypatch):
+    monkeypatch.setattr(selectors, "MAX_LIMIT", 1)
+    Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
+    for name in "abcd":
+        made = services.create_cluster(actor=alice.actor, request=ask(name=name))
+        if name in "cd":
+            services.request_deletion(actor=alice.actor, cluster_id=made.cluster_id)
+    assert names_on_pages(rest, CLUSTERS, phase="creating") == [["b"], ["a"]]
+
+
+def test_organizations_are_paged_like_every_list(rest):
+    rest.post("/api/v1/organizations", {"name": "Elm"}, format="json")
+    assert names_on_pages(rest, "/api/v1/organizations") == [["Acorn"], ["Elm"]]
