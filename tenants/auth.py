@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, ClassVar, cast
 from uuid import UUID
 
 from allauth.account.adapter import DefaultAccountAdapter
@@ -21,9 +21,10 @@ from rest_framework.permissions import BasePermission
 from rest_framework.request import Request
 
 from common.errors import NotFound
-from tenants import tokens
+from tenants import selectors, tokens
 from tenants.actor import Actor, PrincipalKind
 from tenants.errors import InvalidToken, SignInNeeded
+from tenants.mail import INVITATION_PATH
 from tenants.models import MailKind, Membership, User
 from tenants.roles import Role, permissions_of
 from tenants.scoping import scope
@@ -38,6 +39,7 @@ log = logging.getLogger(__name__)
 ORGANIZATION_KEY = "organization_id"
 ORGANIZATION_HEADER = "X-Organization"
 MAX_ADDRESS_LENGTH = 254
+REQUEST_ORGANIZATION_KEY = "flowplane.organization_id"
 REQUEST_ID_KEY = "flowplane.request_id"
 
 
@@ -56,7 +58,14 @@ def actor_of(request: HttpRequest | Request) -> Actor:
     authenticated = getattr(request, "auth", None)
     if isinstance(authenticated, Actor):
         return authenticated
-    return _person(request, request.session.get(ORGANIZATION_KEY, ""))
+    return _person(request, request.META.get(REQUEST_ORGANIZATION_KEY) or request.session.get(ORGANIZATION_KEY, ""))
+
+
+def act_in(request: HttpRequest, organization: UUID | str) -> Actor:
+    """Let this one request act in another of the person's organizations. Raises `NotFound`, `SignInNeeded`."""
+    actor = _person(request, str(organization), is_strict=True)
+    request.META[REQUEST_ORGANIZATION_KEY] = str(organization)
+    return actor
 
 
 def switch_organization(request: HttpRequest, organization_id: UUID) -> None:
@@ -66,7 +75,7 @@ def switch_organization(request: HttpRequest, organization_id: UUID) -> None:
 
 
 def source_address_of(request: HttpRequest | Request) -> str:
-    """The address of the peer that connected; a proxy in front has to be transparent, or it is the proxy's."""
+    """The client's network address."""
     return str(request.META.get("REMOTE_ADDR", ""))
 
 
@@ -166,6 +175,13 @@ class IsAuthenticatedActor(BasePermission):
 class AccountAdapter(DefaultAccountAdapter):
     """allauth's hooks: mails are queued as ids, and every change of an account leaves an audit event."""
 
+    error_messages: ClassVar[dict[str, Any]] = DefaultAccountAdapter.error_messages | {
+        "email_password_mismatch": "The address or the password is not correct. Try again, or reset your password.",
+        "enter_current_password": "This is not your current password. Try again, or reset it.",
+        "incorrect_password": "This password is not correct. Try again.",
+        "too_many_login_attempts": "Too many attempts have failed. Wait five minutes, then try again.",
+    }
+
     def clean_email(self, email: str) -> str:
         """The address as it is kept. Longer ones would be cut to fit, and so become somebody else's."""
         if len(email) > MAX_ADDRESS_LENGTH:
@@ -185,6 +201,9 @@ class AccountAdapter(DefaultAccountAdapter):
             answer = cast(HttpResponse, self.respond_email_verification_sent(request, None))
             raise ImmediateHttpResponse(answer) from error
         self._record(request, saved, "account.created", email=(None, saved.email))
+        if _is_invited(request, saved.email):
+            self.stash_verified_email(request, saved.email)
+            self._record(request, saved, "account.address_confirmed", email=(None, saved.email))
         return saved
 
     def confirm_email(self, request: HttpRequest, email_address: EmailAddress) -> bool:
@@ -218,6 +237,8 @@ class AccountAdapter(DefaultAccountAdapter):
         """Queue the mail with the reset link."""
         queue_mail(kind=MailKind.RESET_PASSWORD, address=email, user=cast(User, user))
 
+    # allauth calls this from on-commit hooks too, after the request's transaction and its scope have ended.
+    @transaction.atomic
     def send_notification_mail(
         self,
         template_prefix: str,
@@ -242,3 +263,15 @@ class AccountAdapter(DefaultAccountAdapter):
 
     def _record(self, request: HttpRequest, user: User, action: str, **changes: tuple[Any, Any]) -> None:
         record_account_change(actor=_actor(request, user), user=user, action=action, changes=changes)
+
+
+def _is_invited(request: HttpRequest, address: str) -> bool:
+    """Whether a sign-up comes from the link of a pending invitation to this address, which proves the mailbox."""
+    path = request.POST.get("next") or request.GET.get("next", "")
+    if not path.startswith(INVITATION_PATH):
+        return False
+    try:
+        invitation = selectors.presented_invitation(path.removeprefix(INVITATION_PATH))
+    except NotFound:
+        return False
+    return invitation.state == "pending" and invitation.email == address.lower()

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import logging
+import re
 from dataclasses import dataclass
 from datetime import timedelta
 from enum import Enum, auto
-from smtplib import SMTPDataError, SMTPRecipientsRefused, SMTPSenderRefused
+from smtplib import SMTPDataError, SMTPRecipientsRefused
 from uuid import UUID
 
 from allauth.account import app_settings as account_settings
@@ -14,7 +15,8 @@ from allauth.account.models import EmailAddress, EmailConfirmationHMAC
 from allauth.account.utils import user_pk_to_url_str
 from django.conf import settings
 from django.core.mail import EmailMessage
-from django.db.models import F
+from django.core.mail.message import sanitize_address
+from django.db.models import Exists, F, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
 from django.template.loader import render_to_string
 from django.urls import reverse
@@ -25,6 +27,8 @@ from tenants.models import MailKind, OutgoingMail
 
 log = logging.getLogger(__name__)
 
+INVITATION_PATH = "/invitations/"
+
 MAX_ATTEMPTS = 8
 # 10 s, 40 s, 2.7 min, 11 min, 43 min, 2.8 h, 11 h: about 15 hours of trying, longer than most mail servers are away.
 FIRST_RETRY = timedelta(seconds=10)
@@ -32,9 +36,13 @@ RETRY_FACTOR = 4
 # The message rung at commit comes first; only what it missed is left to the sweep.
 SWEEP_GRACE = timedelta(seconds=5)
 
-
-# What a server that works says of one mail; every other failure is the server's, and the next mail would meet it too.
-_REFUSALS = (SMTPDataError, SMTPRecipientsRefused, SMTPSenderRefused)
+# Many servers wait for the recipient before they refuse the client: they are closing, or want a login.
+_CODES_ABOUT_US = frozenset({421, 454, 530, 534, 535, 538})
+# These share their codes with refusals of one mailbox, so only the text tells them apart.
+_REPLY_ABOUT_US = re.compile(
+    rb"relay(ing)? (access )?(denied|not permitted)|unable to relay|(sender address|client host) rejected", re.I
+)
+_FIRST_PERMANENT_CODE = 500
 
 
 class Outcome(Enum):
@@ -42,8 +50,9 @@ class Outcome(Enum):
 
     SENT = auto()
     NOTHING_TO_SEND = auto()  # not due, taken by somebody else, or its reason is gone
-    REFUSED = auto()
-    SERVER_AWAY = auto()
+    DEFERRED = auto()  # the server asks us to try this recipient later
+    REFUSED = auto()  # for good: RFC 5321, 4.2.1 forbids repeating the request
+    SERVER_AWAY = auto()  # or it refuses our login or sender, so the next mail would fail too
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +87,17 @@ def deliver_overdue(limit: int) -> int:
     return sent
 
 
+def backlog() -> QuerySet[OutgoingMail]:
+    """Unsent mails whose age shows that delivery is broken.
+
+    Anybody can type an address that the server refuses, so those mails do not count. Neither does a mail that waits
+    for a retry while others have gone out since.
+    """
+    sent_since = OutgoingMail.objects.filter(sent_at__gt=OuterRef("created_at"))
+    unsent = OutgoingMail.objects.filter(due_at__isnull=False, sent_at=None, refused_at=None)
+    return unsent.filter(Q(attempts=0) | ~Exists(sent_since))
+
+
 def render(row: OutgoingMail) -> RenderedMail | None:
     """The mail's text, or None when its reason is gone: address confirmed, invitation withdrawn, account deleted."""
     link = _LINKS.get(MailKind(row.kind), _no_link)(row)
@@ -103,8 +123,12 @@ def _attempt(mail_id: UUID) -> Outcome:
         return Outcome.NOTHING_TO_SEND
     rendered = render(row)
     outcome = Outcome.NOTHING_TO_SEND if rendered is None else _send(rendered, row)
-    if outcome in (Outcome.SENT, Outcome.NOTHING_TO_SEND):
-        OutgoingMail.objects.filter(pk=mail_id).update(due_at=None, sent_at=Now() if rendered else None)
+    is_retried = outcome in (Outcome.DEFERRED, Outcome.SERVER_AWAY)
+    OutgoingMail.objects.filter(pk=mail_id, sent_at=None).update(
+        due_at=F("due_at") if is_retried else None,
+        sent_at=Now() if outcome is Outcome.SENT else None,
+        refused_at=Now() if outcome in (Outcome.DEFERRED, Outcome.REFUSED) else None,
+    )
     return outcome
 
 
@@ -120,16 +144,37 @@ def _claim(mail_id: UUID) -> OutgoingMail | None:
 
 
 def _send(rendered: RenderedMail, row: OutgoingMail) -> Outcome:
+    try:
+        sanitize_address(rendered.address, settings.DEFAULT_CHARSET)
+    except ValueError:
+        log.warning("mail %s (%s): given up, because SMTP cannot carry its address", row.pk, row.kind)
+        return Outcome.REFUSED
     message = EmailMessage(rendered.subject, rendered.body, settings.DEFAULT_FROM_EMAIL, [rendered.address])
     try:
-        message.send()
+        with message.get_connection():  # `send` alone leaves the socket open after a refused login
+            message.send()
     except OSError as error:  # smtplib's own errors are among them
+        outcome, code = _classify(error)
         attempt = row.attempts + 1
-        log.warning("mail %s (%s): attempt %d failed: %s", row.pk, row.kind, attempt, type(error).__name__)
+        # The reply's text is not logged: it repeats the address.
+        reason = f"{type(error).__name__} {code or ''}".strip()
+        log.warning("mail %s (%s): attempt %d failed: %s", row.pk, row.kind, attempt, reason)
         if attempt >= MAX_ATTEMPTS:
             log.error("mail %s (%s): given up after %d attempts", row.pk, row.kind, attempt)
-        return Outcome.REFUSED if isinstance(error, _REFUSALS) else Outcome.SERVER_AWAY
+        return outcome
     return Outcome.SENT
+
+
+def _classify(error: OSError) -> tuple[Outcome, int | None]:
+    """Whether a failure concerns this mail or all mail, with the server's reply code if it gave one."""
+    if isinstance(error, SMTPRecipientsRefused):
+        ((code, reply),) = error.recipients.values()
+        if code in _CODES_ABOUT_US or _REPLY_ABOUT_US.search(reply):
+            return Outcome.SERVER_AWAY, code
+        return Outcome.REFUSED if code >= _FIRST_PERMANENT_CODE else Outcome.DEFERRED, code
+    if isinstance(error, SMTPDataError) and error.smtp_code not in _CODES_ABOUT_US:
+        return Outcome.REFUSED if error.smtp_code >= _FIRST_PERMANENT_CODE else Outcome.SERVER_AWAY, error.smtp_code
+    return Outcome.SERVER_AWAY, getattr(error, "smtp_code", None)
 
 
 # --- Links: from ids and our own keys ---------------------------------------------------------------------------------
@@ -170,7 +215,7 @@ def _invitation_link(row: OutgoingMail) -> str | None:
     invitation = row.invitation
     if invitation is None or invitation.accepted_at or invitation.revoked_at:
         return None
-    return _absolute(f"/invitations/{tokens.invitation_token(invitation.pk, invitation.expires_at)}")
+    return _absolute(INVITATION_PATH + tokens.invitation_token(invitation.pk, invitation.expires_at))
 
 
 _LINKS = {
@@ -189,6 +234,7 @@ _NOTICES = {
     "password_reset": "your password was reset",
     "password_set": "a password was set",
     "recovery_codes_generated": "new recovery codes were made",
+    "second_factor_reset": "an operator removed your second factor",
     "totp_activated": "an authenticator app was added",
     "totp_deactivated": "the authenticator app was removed",
     "webauthn_added": "a security key or passkey was added",

@@ -92,6 +92,9 @@ class Membership(OwnedByOrganization):
             ),
         ]
 
+    def __str__(self) -> str:
+        return f"{self.user} in {self.organization}"
+
 
 class Invitation(OwnedByOrganization):
     """An offer of membership, bound to one e-mail address. The token itself is only in the mail."""
@@ -100,6 +103,7 @@ class Invitation(OwnedByOrganization):
     email = models.EmailField()
     role = models.CharField(max_length=16, choices=[(role.value, role.value) for role in Role])
     token_digest = models.CharField(max_length=64, unique=True)
+    invited_by = models.CharField(max_length=254, blank=True, db_default="")
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     expires_at = models.DateTimeField()
     accepted_at = models.DateTimeField(null=True, blank=True)
@@ -115,6 +119,9 @@ class Invitation(OwnedByOrganization):
             )
         ]
 
+    def __str__(self) -> str:
+        return f"Invitation for {self.email}"
+
 
 class Audience(OwnedByOrganization):
     """Something that tokens can be asked for: one row for each engine cluster, under the cluster's own id.
@@ -126,6 +133,9 @@ class Audience(OwnedByOrganization):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     epoch = models.PositiveIntegerField(default=1)
     closed_at = models.DateTimeField(null=True, blank=True)
+
+    def __str__(self) -> str:
+        return f"Cluster {self.id}"
 
     @property
     def value(self) -> str:
@@ -159,6 +169,9 @@ class Credential(OwnedByOrganization):
             )
         ]
 
+    def __str__(self) -> str:
+        return self.name
+
 
 class CredentialSecret(OwnedByOrganization):
     """One of at most two live secrets of a credential, kept as a keyed HMAC."""
@@ -170,6 +183,9 @@ class CredentialSecret(OwnedByOrganization):
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     revoked_at = models.DateTimeField(null=True, blank=True)
     last_used_at = models.DateTimeField(null=True, blank=True)
+
+    def __str__(self) -> str:
+        return f"{self.prefix}…"
 
 
 class SigningKey(models.Model):
@@ -186,6 +202,9 @@ class SigningKey(models.Model):
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     activates_at = models.DateTimeField()
     retires_at = models.DateTimeField(null=True, blank=True)
+
+    def __str__(self) -> str:
+        return self.kid
 
 
 class AuditEvent(models.Model):
@@ -214,6 +233,9 @@ class AuditEvent(models.Model):
             models.Index(fields=["organization", "-at", "-id"], name="audit_newest_first"),
             models.Index(fields=["at"], name="audit_at"),
         ]
+
+    def __str__(self) -> str:
+        return f"{self.action} by {self.actor_label}"
 
 
 class IdempotencyRecord(models.Model):
@@ -265,6 +287,23 @@ class OutgoingMail(models.Model):
     due_at = models.DateTimeField(null=True, db_default=Now())
     attempts = models.PositiveSmallIntegerField(default=0)
     sent_at = models.DateTimeField(null=True, blank=True)
+    # Set if the last attempt reached a working server that refused this one mail.
+    refused_at = models.DateTimeField(null=True, blank=True)
 
     class Meta:
         indexes = [models.Index(fields=["due_at"], condition=Q(due_at__isnull=False), name="mail_due")]
+
+    def __str__(self) -> str:
+        return f"{self.get_kind_display()} to {self.address}"
+
+
+class CacheEntry(models.Model):
+    """The table of Django's database cache, where allauth keeps sign-in limits and used one-time codes.
+
+    A request writes here in its own transaction. Requests that count against the same limit therefore wait for each
+    other, in whichever process they run. A wrong password or code is an ordinary answer, so its count is committed.
+    """
+
+    cache_key = models.CharField(max_length=255, primary_key=True)
+    value = models.TextField()
+    expires = models.DateTimeField()

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from allauth.usersessions.models import UserSession
+from django.db import transaction
+
 from tenants import audit
 from tenants.actor import Actor
 from tenants.audit import Changes
@@ -9,6 +12,7 @@ from tenants.models import User
 from tenants.scoping import scope
 
 
+@transaction.atomic
 def record_account_change(*, actor: Actor, user: User, action: str, changes: Changes | None = None) -> None:
     """Write that a person signed up, confirmed an address, changed a password and the like.
 
@@ -16,3 +20,11 @@ def record_account_change(*, actor: Actor, user: User, action: str, changes: Cha
     """
     scope(user_id=user.pk)
     audit.record(actor, action=action, target=user, changes=changes)
+
+
+@transaction.atomic
+def end_session(*, actor: Actor, session_id: int) -> None:
+    """Sign the person out of one browser. A session that has ended, or is another person's, is ignored."""
+    session = UserSession.objects.filter(pk=session_id, user_id=actor.principal_id).first()
+    if session is not None:
+        session.end()

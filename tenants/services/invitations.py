@@ -46,7 +46,12 @@ def invite_member(*, actor: Actor, email: str, role: str, member_limit: MemberLi
     _require_seat(organization, member_limit, pending=_pending(organization.pk).count())
     expires_at = database_now() + INVITATION_LIFETIME
     invitation = Invitation(
-        id=uuid4(), organization=organization, email=address, role=wanted.value, expires_at=expires_at
+        id=uuid4(),
+        organization=organization,
+        email=address,
+        role=wanted.value,
+        invited_by=actor.label,
+        expires_at=expires_at,
     )
     invitation.token_digest = tokens.digest(tokens.invitation_token(invitation.pk, expires_at))
     invitation.save(force_insert=True)

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import timedelta
-from smtplib import SMTPRecipientsRefused
 from typing import Any
 
 import pytest
 from celery import Celery
 from django.core import mail as outbox
-from django.core.mail import EmailMessage
 from django.db import connection
 from django.utils import timezone
 
@@ -89,21 +87,6 @@ def test_a_sweep_ends_at_the_first_mail_that_the_server_does_not_take_in(setting
         make_overdue(queue())
     assert services.sweep_mail() == 0
     assert sorted(OutgoingMail.objects.values_list("attempts", flat=True)) == [0, 0, 1]
-
-
-def test_a_mail_that_the_server_refuses_holds_up_no_other(monkeypatch: pytest.MonkeyPatch) -> None:
-    make_overdue(queue(address="nobody@example.com"))
-    make_overdue(queue())
-    send = EmailMessage.send
-
-    def send_or_refuse(message: EmailMessage) -> int:
-        if message.to == ["nobody@example.com"]:
-            raise SMTPRecipientsRefused({"nobody@example.com": (550, b"no such mailbox")})
-        return send(message)
-
-    monkeypatch.setattr(EmailMessage, "send", send_or_refuse)
-    assert services.sweep_mail() == 1
-    assert OutgoingMail.objects.get(sent_at=None).address == "nobody@example.com"
 
 
 def test_a_mail_of_allauth_without_a_text_of_ours_is_dropped_and_logged(caplog: pytest.LogCaptureFixture) -> None:

@@ -19,6 +19,7 @@ from provisioning.statements import is_away
 from provisioning.sweeper import Sweeper, keep_registers, publish_keys, take_inventories, tidy_stores
 from tenants import idempotency
 from tenants import services as tenancy
+from tenants.services import retention
 
 logger = logging.getLogger(__name__)
 
@@ -29,6 +30,7 @@ REGISTER_EVERY_SECONDS = 10.0
 STORES_EVERY_SECONDS = 10.0
 SCHEDULES_EVERY_SECONDS = 30.0
 INVENTORY_EVERY_SECONDS = 60.0
+RETENTION_EVERY_SECONDS = 300.0
 TIDY_EVERY_SECONDS = 3600.0
 
 
@@ -54,6 +56,7 @@ class Command(BaseCommand):
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_drills),
             (INVENTORY_EVERY_SECONDS, schedules.end_stale_drills),
             (INVENTORY_EVERY_SECONDS, take_inventories),
+            (RETENTION_EVERY_SECONDS, retention.delete_expired),
             (TIDY_EVERY_SECONDS, idempotency.forget_old),
         ]
         due = [0.0] * len(chores)

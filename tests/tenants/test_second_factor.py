@@ -1,0 +1,81 @@
+"""Second factors and sign-in limits, with requests that really commit as the web process's role."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+from allauth.mfa.totp.internal import auth as totp
+from django.core.cache import cache
+from django.db import connection
+from django.test import Client
+
+from tenants.models import CacheEntry, OutgoingMail, User
+from tests.factories import make_user
+from tests.tenants.test_accounts import PASSWORD, actions_of
+from tests.tenants.test_races import committed
+
+
+@pytest.fixture
+def user(
+    django_db_setup: None, django_db_blocker: Any, monkeypatch: pytest.MonkeyPatch, settings: Any
+) -> Iterator[User]:
+    # No code expires during a test.
+    monkeypatch.setattr(totp, "yield_hotp_counters_from_time", lambda: [1])
+    settings.MFA_TOTP_PERIOD = 3600
+    with django_db_blocker.unblock():
+        yield committed(lambda: make_user(password=PASSWORD))
+        cache.clear()
+        connection.close()
+
+
+def code_of(secret: str) -> dict[str, str]:
+    return {"code": totp.format_hotp_value(totp.hotp_value(secret, 1))}
+
+
+def enter_password(user: User) -> Client:
+    client = Client()
+    client.post("/accounts/login/", {"login": user.email, "password": PASSWORD})
+    return client
+
+
+def post_at_once(clients: list[Client], path: str, fields: dict[str, str]) -> list[Any]:
+    def post(client: Client) -> Any:
+        try:
+            return client.post(path, fields)
+        finally:
+            connection.close()
+
+    with ThreadPoolExecutor(len(clients)) as pool:
+        return list(pool.map(post, clients))
+
+
+def test_every_change_of_the_second_factor_is_shown_audited_and_mailed(user: User) -> None:
+    client = enter_password(user)
+    client.post("/accounts/reauthenticate/", {"password": PASSWORD})
+    secret = client.get("/accounts/2fa/totp/activate/").context["form"].secret
+    for path in ("totp/activate", "recovery-codes/generate"):
+        answer = client.post(f"/accounts/2fa/{path}/", code_of(secret), follow=True)
+        assert answer.context["unused_codes"][0] in answer.content.decode()
+    assert client.post("/accounts/2fa/totp/deactivate/").status_code == 302
+    notices = {"totp_activated", "recovery_codes_generated", "totp_deactivated"}
+    assert committed(lambda: {row.subject_id for row in OutgoingMail.objects.filter(user=user)}) == notices
+    assert {f"account.{notice}" for notice in notices} <= set(committed(lambda: actions_of(user)))
+
+
+def test_a_code_signs_in_once_across_connections(user: User) -> None:
+    totp.TOTP.activate(user, secret := totp.generate_totp_secret())
+    clients = [enter_password(user) for _ in range(3)]
+    answers = post_at_once(clients, "/accounts/2fa/authenticate/", code_of(secret))
+    assert sorted(answer.status_code for answer in answers) == [200, 200, 302]
+    assert CacheEntry.objects.filter(cache_key__contains="totp.used").count() == 1
+
+
+def test_wrong_passwords_are_counted_exactly_across_connections(user: User) -> None:
+    clients = [Client(REMOTE_ADDR=f"192.0.2.{number}") for number in range(8)]
+    answers = post_at_once(clients, "/accounts/login/", {"login": user.email, "password": "wrong"})
+    assert sum(b"not correct" in answer.content for answer in answers) == 5
+    assert sum(b"Too many" in answer.content for answer in answers) == 3
+    assert CacheEntry.objects.filter(cache_key__contains="login_failed").exists()
