@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from django.conf import settings
@@ -13,6 +14,7 @@ from django.urls import reverse
 from django.utils import timezone
 from django.utils.functional import SimpleLazyObject
 
+from provisioning import selectors as fleet
 from tenants import selectors
 from tenants.auth import actor_of
 from tenants.roles import Permission
@@ -48,12 +50,17 @@ class Frame:
         # allauth's pages are rendered after the request's transaction has ended, and with it who asks.
         with transaction.atomic():
             self.actor = actor_of(request)
-            self.organizations = list(selectors.organizations_of(self.actor))
+            self.organizations = _tell_apart(selectors.organizations_of(self.actor))
 
     @property
     def organization(self) -> Any:
         """The organization the person acts in, or None."""
         return next((row for row in self.organizations if row.id == self.actor.organization_id), None)
+
+    @property
+    def announcements(self) -> Sequence[str]:
+        """What operators are telling everybody."""
+        return fleet.announcements()
 
     @property
     def navigation(self) -> Sequence[Destination]:
@@ -65,6 +72,15 @@ class Frame:
             for title, icon, page, permission, prefixes in _NAVIGATION
             if permission in self.actor.permissions
         ]
+
+
+def _tell_apart(organizations: list[selectors.OrganizationEntry]) -> list[selectors.OrganizationEntry]:
+    """Add the person's role and the start of the id to names that occur twice."""
+    counts = Counter(row.name.casefold() for row in organizations)
+    return [
+        replace(row, name=f"{row.name} ({row.role}, {row.id.hex[:6]})") if counts[row.name.casefold()] > 1 else row
+        for row in organizations
+    ]
 
 
 def frame(request: HttpRequest) -> dict[str, Any]:

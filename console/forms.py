@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 
 from django import forms
 
-from console.words import ROLE_NOTES, STAGE_NOTES, every_days, every_hours, layout, wording_of
+from console.words import ROLE_NOTES, STAGE_NOTES, every_days, every_hours, layout, version_key, wording_of
 from provisioning.selectors import BackupView
 from provisioning.spec import ClusterRequest
 from tenants.naming import MAX_NAME_LENGTH
@@ -55,7 +55,7 @@ class ClusterForm(forms.Form):
         super().__init__(*args, **kwargs)
         fits = _Fitting(backup)
         self._choose("region", _places(offer.regions))
-        self._choose("plan_type", [(row.slug, size_label(row)) for row in offer.plan_types if fits.size(row)])
+        self._choose("plan_type", size_choices(filter(fits.size, offer.plan_types)))
         self._choose("release", list(_releases(offer.channels, fits)))
         for name, value in fits.initial.items():
             options = [option for option, _ in getattr(self.fields[name], "choices", ())]
@@ -141,6 +141,12 @@ def _waiting(region: Any) -> str:
     return " (does not answer at present: the cluster waits)" if region.silent_since is not None else ""
 
 
+def size_choices(sizes: Iterable[Any]) -> list[tuple[str, str]]:
+    """Sizes in rising order: single nodes first, then by memory."""
+    ordered = sorted(sizes, key=lambda row: (row.brokers > 1, row.brokers * row.memory_mib, row.partitions, row.slug))
+    return [(row.slug, size_label(row)) for row in ordered]
+
+
 def size_label(row: Any) -> str:
     """A size with all that it is: for each broker, where there are several."""
     each = " each" if row.brokers > 1 else ""
@@ -149,13 +155,17 @@ def size_label(row: Any) -> str:
 
 
 def _releases(channels: Iterable[Any], fits: _Fitting) -> Iterable[tuple[str, str]]:
-    """Channel and release as one choice; each channel's default first."""
-    for channel in channels:
-        default = channel.default_release_id
-        for release in sorted(channel.releases.all(), key=lambda row: (row.version != default, row.version)):
-            if fits.release(release):
-                word = " (default)" if release.version == default else fits.note(release)
-                yield f"{channel.slug}/{release.version}", f"{channel.name}: {release.version}{word}"
+    """Channel and release as one choice: each channel's own release first, then the others from new to old."""
+    for position, channel in enumerate(channels):
+        own = channel.default_release_id
+        releases = filter(fits.release, channel.releases.all())
+        for release in sorted(releases, key=lambda row: (row.version == own, version_key(row.version)), reverse=True):
+            note = fits.note(release)
+            if position == 0 and release.version == own:
+                note = f" (default){note}"
+            elif version_key(release.version) < version_key(own):
+                note = f" (older){note}"
+            yield f"{channel.slug}/{release.version}", f"{channel.name}: {release.version}{note}"
 
 
 class ClusterSettingsForm(forms.Form):
@@ -225,7 +235,6 @@ class ScheduleForm(ConfirmForm):
     backup_every_hours = forms.TypedChoiceField(label="Back up", coerce=int)
     backups_kept = forms.IntegerField(
         label="Keep",
-        min_value=1,
         help_text="How many scheduled backups are kept; older ones are removed. Those you ask for stay.",
         widget=forms.NumberInput(attrs={"inputmode": "numeric"}),
     )
@@ -320,7 +329,7 @@ class ApiCredentialForm(CredentialForm):
         super().__init__(*args, **kwargs)
         field = self.fields["scopes"]
         assert isinstance(field, forms.MultipleChoiceField)
-        field.choices = [(scope.value, scope.value) for scope in scopes]
+        field.choices = [(scope.value, wording_of(scope).word) for scope in scopes]
 
 
 class ExpiryForm(forms.Form):
@@ -362,3 +371,9 @@ class RoleForm(forms.Form):
     """A member's new role."""
 
     role = forms.ChoiceField(choices=[(role.value, wording_of(role).word) for role in Role])
+
+
+class SessionForm(forms.Form):
+    """One of a person's sessions."""
+
+    session = forms.IntegerField()

@@ -19,6 +19,7 @@ urlpatterns = [
     path("organizations/switch", account.organization_switch, name="organization_switch"),
     path("invitations/<str:token>", account.invitation, name="invitation"),
     path("invitations/<str:token>/accept", account.invitation_accept, name="invitation_accept"),
+    path("accounts/sessions/end", account.session_end, name="session_end"),
     path("mailbox", mailbox.mailbox, name="mailbox"),
     path("clusters", clusters.cluster_list, name="clusters"),
     path("clusters/new", clusters.cluster_new, name="cluster_new"),

@@ -1,14 +1,17 @@
-"""The words and hues in which states are shown: one vocabulary for all pages. Pure.
+"""The words and hues in which states are shown: one vocabulary for all pages.
 
 Hues: good, busy (on its way), slow, bad, you (the reader must act), calm (at rest).
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+import re
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any
 
+from provisioning.errors import InMaintenance
+from provisioning.selectors import BackupView, ClusterView, OperationView
 from provisioning.states import (
     BackupReason,
     BackupState,
@@ -21,7 +24,7 @@ from provisioning.states import (
     Truth,
 )
 from provisioning.verdicts import Verdict
-from tenants.roles import Role
+from tenants.roles import Permission, Role
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,13 +57,13 @@ WORDINGS: dict[str, Wording] = {
     OperationState.RUNNING: Wording("Running", "busy"),
     OperationState.SUCCEEDED: Wording("Done", "good"),
     OperationState.FAILED: Wording("Failed", "bad"),
-    OperationState.CANCELLED: Wording("Called off", "calm"),
+    OperationState.CANCELLED: Wording("Cancelled", "calm"),
     OperationKind.CREATE: Wording("Create"),
     OperationKind.UPDATE: Wording("Change"),
     OperationKind.SUSPEND: Wording("Suspend"),
     OperationKind.RESUME: Wording("Resume"),
     OperationKind.DELETE: Wording("Delete"),
-    OperationKind.RESTORE: Wording("Restore"),
+    OperationKind.RESTORE: Wording("Undo deletion"),
     OperationKind.REVOKE_ACCESS: Wording("Revoke access"),
     OperationKind.RESIZE: Wording("Resize"),
     OperationKind.UPGRADE: Wording("Upgrade"),
@@ -81,6 +84,14 @@ WORDINGS: dict[str, Wording] = {
     Role.DEVELOPER: Wording("Developer"),
     Role.BILLING: Wording("Billing"),
     Role.VIEWER: Wording("Viewer"),
+    Permission.ORGANIZATION_READ: Wording("View the organization"),
+    Permission.MEMBERS_READ: Wording("View members"),
+    Permission.CLUSTERS_READ: Wording("View clusters"),
+    Permission.CLUSTERS_WRITE: Wording("Create and change clusters"),
+    Permission.CLUSTERS_DELETE: Wording("Delete clusters and their data"),
+    Permission.CREDENTIALS_READ: Wording("View credentials"),
+    Permission.CREDENTIALS_WRITE: Wording("Manage cluster credentials"),
+    Permission.AUDIT_READ: Wording("View the audit trail"),
 }
 
 # Steps share their words with no other state: a running operation has a verdict, a running step has a clock.
@@ -107,6 +118,8 @@ _FIELDS = {
     "drill_every_days": "Days between drills",
 }
 
+_EMPTY: tuple[object, ...] = (None, "", [])
+
 ROLE_NOTES = {
     Role.OWNER: "Everything, and handing the organization over. Exactly one.",
     Role.ADMIN: "Everything except handing the organization over.",
@@ -124,10 +137,45 @@ STAGE_NOTES = {
 
 
 def wording_of(value: Any) -> Wording:
-    """The wording of a state, verdict, kind or role; an unknown word stands for itself."""
+    """The wording of a state, verdict, kind, role or scope; an unknown word stands for itself.
+
+    A cluster, an operation or a backup stands for its status.
+    """
+    if isinstance(value, ClusterView):
+        is_planned = value.phase is Phase.UNHEALTHY and value.row.region.maintenance_since is not None
+        return Wording("In maintenance", "slow") if is_planned else wording_of(value.phase)
+    if isinstance(value, OperationView):
+        is_planned = waits_for_maintenance(value)
+        return Wording("Paused for maintenance", "slow") if is_planned else wording_of(value.verdict or value.state)
+    if isinstance(value, BackupView):
+        return wording_of(OperationState.CANCELLED if value.is_cancelled else value.row.state)
     if isinstance(value, StepState):
         return _STEPS[value]
     return WORDINGS.get(str(value)) or Wording(str(value).replace("_", " ").capitalize())
+
+
+def waits_for_maintenance(operation: OperationView) -> bool:
+    """Whether an operation continues by itself when its region's maintenance ends."""
+    return operation.is_open and operation.error_code == InMaintenance.code
+
+
+def rollback_title(kind: OperationKind, changes: Mapping[str, Sequence[Any]]) -> str:
+    """The title of the operation that follows a cancelled upgrade or restore; "" for any other.
+
+    It has the cancelled operation's kind. Nothing else ever moves a release or a data epoch backwards.
+    """
+    if kind is OperationKind.UPGRADE and "release" in changes:
+        before, after = map(version_key, changes["release"])
+        return "Roll back the cancelled upgrade" if after < before else ""
+    if kind is OperationKind.RESTORE_BACKUP and "data_epoch" in changes:
+        epochs = changes["data_epoch"]
+        return "Roll back the cancelled restore" if int(epochs[1]) < int(epochs[0]) else ""
+    return ""
+
+
+def version_key(version: str) -> list[int]:
+    """Sorts 1.10.0 after 1.9.0."""
+    return [int(number) for number in re.findall(r"\d+", version)]
 
 
 def title_of(kind: OperationKind, *, is_drill: bool) -> str:
@@ -140,11 +188,24 @@ def changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, str]]:
     return [(title, _before_and_after(*changes[name])) for name, title in _FIELDS.items() if name in changes]
 
 
+def audited_changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, str]]:
+    """Title and "before → after" of every field in an audit event that had or has a value."""
+    return [
+        (_FIELDS.get(name) or name.removeprefix("is_").replace("_", " ").capitalize(), _before_and_after(*pair))
+        for name, pair in changes.items()
+        if any(value not in _EMPTY for value in pair)
+    ]
+
+
 def _before_and_after(before: Any, after: Any) -> str:
     return _plain(after) if before is None else f"{_plain(before)} → {_plain(after)}"
 
 
 def _plain(value: Any) -> str:
+    if value in _EMPTY:
+        return "none"
+    if isinstance(value, list):
+        return ", ".join(wording_of(item).word if item in list(Permission) else str(item) for item in value)
     return ("yes" if value else "no") if isinstance(value, bool) else str(value)
 
 
@@ -211,9 +272,13 @@ _QUESTIONS: dict[ConditionType, tuple[str, str, str, str]] = {
 _NEGATIVE = (ConditionType.STALLED, ConditionType.DELETING)
 
 
-def facts_of(conditions: Sequence[Condition]) -> list[Fact]:
-    """The conditions as a reader wants them: what holds, and why not."""
-    return [_fact(condition) for condition in conditions]
+def facts_of(conditions: Sequence[Condition], already_said: Collection[str] = ()) -> list[Fact]:
+    """The conditions as a reader wants them: what holds, and why not. No sentence is repeated."""
+    facts, said = [], set(already_said)
+    for fact in map(_fact, conditions):
+        facts.append(replace(fact, detail="") if fact.detail in said else fact)
+        said.add(fact.detail)
+    return facts
 
 
 def _fact(condition: Condition) -> Fact:

@@ -116,15 +116,9 @@ class Newcomer:
         expect(link).to_be_visible()
 
     def confirm(self) -> None:
-        """Follow the link and press the button behind it."""
+        """Follow the link and press the button behind it, which also signs in."""
         self.page.locator(f"article:has-text('{self.email}') a[href*='/confirm-email/']").first.click()
         self._press("Yes, confirm it")
-
-    def sign_in(self) -> None:
-        """Fill in the sign-in form."""
-        self.page.get_by_label("Email").fill(self.email)
-        self.page.get_by_label("Password").fill(PASSWORD)
-        self._press("Sign in")
 
     def create_organization(self, name: str) -> None:
         """Make the first organization."""
@@ -194,7 +188,6 @@ def take_pictures(public_url: str, folder: Path) -> None:
         ada.sign_up()
         ada.read_mail()
         ada.confirm()
-        ada.sign_in()
         ada.create_organization("Harbour Coffee")
         ada.plan_cluster("orders")
         camera.shoot(ada.page, "new-cluster", DESKTOP)

@@ -14,11 +14,29 @@ from django.utils.html import format_html, format_html_join
 from django.utils.safestring import SafeString
 from django.utils.timesince import timesince
 
-from console.words import Wording, changes_of, duration, every_days, every_hours, layout, title_of, wording_of
+from console import offers
+from console.browsers import browser_name
+from console.words import (
+    Wording,
+    audited_changes_of,
+    changes_of,
+    duration,
+    every_days,
+    every_hours,
+    layout,
+    rollback_title,
+    title_of,
+    waits_for_maintenance,
+    wording_of,
+)
 from provisioning.selectors import OperationView
 from provisioning.states import STEP_TITLES, StepKind
 
 register = template.Library()
+register.filter(browser_name)
+register.filter(waits_for_maintenance)
+register.filter("audited", audited_changes_of)
+register.simple_tag(offers.for_operation, name="operation_offers")
 
 _ADDRESS = re.compile(r"(https?://[^\s<>\"]+)")
 
@@ -35,7 +53,7 @@ def icon(name: str) -> SafeString:
 
 @register.simple_tag
 def status(value: Any) -> SafeString:
-    """A state as a coloured word; `value` is a phase, a verdict, or the state of an operation or step."""
+    """A state as a coloured word; `value` is anything that `wording_of` takes."""
     wording: Wording = wording_of(value)
     return format_html('<span class="status-word hue-{}">{}</span>', wording.hue, wording.word)
 
@@ -49,7 +67,8 @@ def word(value: Any) -> str:
 @register.filter
 def operation_title(operation: OperationView) -> str:
     """What an operation is called: by more than its kind, for a drill is no creation to whoever asked for it."""
-    return title_of(operation.kind, is_drill=operation.drill_of is not None)
+    rollback = rollback_title(operation.kind, operation.changes)
+    return rollback or title_of(operation.kind, is_drill=operation.drill_of is not None)
 
 
 @register.filter
@@ -111,6 +130,7 @@ def field(bound: BoundField) -> dict[str, Any]:
     return {
         "bound": bound,
         "widget": bound.as_widget(attrs={"class": classes}),
+        "is_hint_repeated": any(str(error.code).startswith("password_") for error in bound.errors.as_data()),
         "is_check": is_check,
         "is_group": is_group,
     }

@@ -11,17 +11,20 @@ from django.shortcuts import redirect, render
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, NotFound
-from console.forms import OrganizationForm
+from console.forms import OrganizationForm, SessionForm
 from console.views.doors import attempt, never_kept, person_page, status_of
 from console.views.organization import member_limit
 from tenants import auth, selectors, services
 from tenants.actor import Actor
+from tenants.services.accounts import end_session
 
 
 @require_GET
 @person_page
 def home(_request: HttpRequest, actor: Actor) -> HttpResponse:
-    """Where a person lands: the clusters, or making the first organization."""
+    """Where a person lands: the clusters, an invitation that waits, or making the first organization."""
+    if actor.organization_id is None and (tokens := selectors.invitation_tokens_of(actor)):
+        return redirect("console:invitation", tokens[0])
     return redirect("console:clusters" if actor.organization_id else "console:organization_new")
 
 
@@ -35,7 +38,8 @@ def organization_new(request: HttpRequest, actor: Actor) -> HttpResponse:
         if organization := attempt(form, make):
             auth.switch_organization(request, organization.pk)
             return redirect("console:clusters")
-    context = {"form": form, "is_first": not selectors.organizations_of(actor)}
+    invitations = {token: selectors.presented_invitation(token) for token in selectors.invitation_tokens_of(actor)}
+    context = {"form": form, "invitations": invitations, "is_first": not selectors.organizations_of(actor)}
     return render(request, "console/organization_new.html", context, status=status_of(form))
 
 
@@ -54,7 +58,9 @@ def organization_switch(request: HttpRequest, _actor: Actor) -> HttpResponse:
 @never_kept
 def invitation(request: HttpRequest, token: str) -> HttpResponse:
     """What an invitation offers, signed in or not. The link alone changes nothing: mail scanners follow links too."""
-    return render(request, "console/invitation.html", {"invitation": selectors.presented_invitation(token)})
+    is_own = request.user.is_authenticated and token in selectors.invitation_tokens_of(auth.actor_of(request))
+    context = {"invitation": selectors.presented_invitation(token), "is_own": is_own}
+    return render(request, "console/invitation.html", context)
 
 
 @require_POST
@@ -72,3 +78,13 @@ def invitation_accept(request: HttpRequest, actor: Actor, token: str) -> HttpRes
     auth.switch_organization(request, organization.pk)
     messages.success(request, f"Welcome to {organization.name}.")
     return redirect("console:clusters")
+
+
+@require_POST
+@person_page
+def session_end(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """Sign out of one other browser."""
+    form = SessionForm(request.POST)
+    if form.is_valid():
+        end_session(actor=actor, session_id=form.cleaned_data["session"])
+    return redirect("usersessions_list")

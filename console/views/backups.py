@@ -9,14 +9,14 @@ from uuid import UUID
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
-from django.urls import reverse
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, NotFound
+from console import offers
 from console.forms import RestoreForm, ScheduleForm
 from console.views.doors import act_and_return, attempt, foresee, organization_page, renew_generation, status_of
 from provisioning import selectors, services
-from provisioning.selectors import BackupView, ClusterView
+from provisioning.selectors import ClusterView
 from provisioning.spec import Lifecycle
 from tenants.actor import Actor
 from tenants.paging import parse_page
@@ -27,7 +27,7 @@ from tenants.roles import Permission
 @organization_page
 def backup_list(request: HttpRequest, actor: Actor) -> HttpResponse:
     """All backups of the organization, those of clusters that are gone among them."""
-    context = _listed(request, actor) | {"with_cluster": True, "rows_url": reverse("console:backups")}
+    context = _listed(request, actor) | {"with_cluster": True}
     template = "console/parts/backup_rows.html" if "rows" in request.GET else "console/backups.html"
     return render(request, template, context)
 
@@ -36,11 +36,11 @@ def backup_list(request: HttpRequest, actor: Actor) -> HttpResponse:
 @organization_page
 def cluster_backups(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
     """One cluster's backups, what the last drill measured, and the schedule."""
+    # The list is read first: once it shows a backup as complete, so does the summary.
+    context = _listed(request, actor, cluster_id)
     view = selectors.cluster(actor, cluster_id)
-    context = _listed(request, actor, cluster_id) | {"rows_url": reverse("console:cluster_backups", args=[cluster_id])}
-    if "rows" in request.GET:
-        return render(request, "console/parts/backup_rows.html", context)
-    return render(request, "console/cluster_backups.html", context | _cluster_context(view, actor, _schedule(view)))
+    template = "console/parts/cluster_backups_live.html" if "rows" in request.GET else "console/cluster_backups.html"
+    return render(request, template, context | _cluster_context(view, actor, _schedule(view)))
 
 
 @require_POST
@@ -70,8 +70,7 @@ def cluster_schedule(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
             messages.success(request, "Saved.")
             return redirect("console:cluster_backups", cluster_id)
         renew_generation(form, view.row.spec_generation)
-    context = _listed(request, actor, cluster_id) | {"rows_url": reverse("console:cluster_backups", args=[cluster_id])}
-    context |= _cluster_context(view, actor, form)
+    context = _listed(request, actor, cluster_id) | _cluster_context(view, actor, form)
     return render(request, "console/cluster_backups.html", context, status=status_of(form))
 
 
@@ -157,22 +156,9 @@ def _schedule(view: ClusterView, request: HttpRequest | None = None) -> Schedule
 def _cluster_context(view: ClusterView, actor: Actor, form: ScheduleForm) -> dict[str, Any]:
     is_open = view.row.lifecycle != Lifecycle.DELETED and view.row.drill_of_id is None and view.is_managed
     may_write = is_open and Permission.CLUSTERS_WRITE in actor.permissions
-    return {"cluster": view, "form": form if may_write else None, "may_take": may_write and view.is_available}
+    return {"cluster": view, "form": form if may_write else None, "refusal": offers.why_no_backup(view)}
 
 
 def _backup_context(actor: Actor, backup_id: UUID) -> dict[str, Any]:
     view = selectors.backup(actor, backup_id)
-    return {"backup": view, "offers": _offers(view, actor)}
-
-
-def _offers(view: BackupView, actor: Actor) -> frozenset[str]:
-    """What makes sense now and the actor may do."""
-    may_write = Permission.CLUSTERS_WRITE in actor.permissions
-    may_delete = Permission.CLUSTERS_DELETE in actor.permissions
-    sensible = {
-        "drill": view.is_usable and view.drill_id is None and may_write,
-        "copy": view.is_usable and may_write,
-        "restore": view.is_usable and may_delete and view.row.cluster.lifecycle != Lifecycle.DELETED,
-        "delete": view.is_deletable and may_delete,
-    }
-    return frozenset(name for name, holds in sensible.items() if holds)
+    return {"backup": view, "offers": offers.for_backup(view, actor)}

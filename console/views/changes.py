@@ -12,7 +12,16 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_http_methods, require_POST
 
-from console.forms import ChoiceForm, ConfirmForm, FormerDataForm, ResizeForm, TypedNameForm, UpgradeForm, size_label
+from console.forms import (
+    ChoiceForm,
+    ConfirmForm,
+    FormerDataForm,
+    ResizeForm,
+    TypedNameForm,
+    UpgradeForm,
+    size_choices,
+    size_label,
+)
 from console.views.doors import attempt, foresee, organization_page, renew_generation, status_of
 from provisioning import selectors, services
 from provisioning.selectors import ClusterView
@@ -48,7 +57,7 @@ CHANGES = {
         Permission.CLUSTERS_WRITE, services.resume_cluster,
     ),
     "restore": Change(
-        "Restore", "Restore the cluster",
+        "Undo deletion", "Undo the deletion",
         "The deletion is undone. A cluster that was running starts again on its data; one that was suspended comes "
         "back suspended. It counts against your plan again.",
         Permission.CLUSTERS_DELETE, services.restore_cluster,
@@ -106,7 +115,7 @@ class Choice(Change):
 
 
 def _sizes(view: ClusterView) -> Iterable[tuple[str, str]]:
-    return [(row.slug, size_label(row)) for row in selectors.sizes_for(view.row)]
+    return size_choices(selectors.sizes_for(view.row))
 
 
 def _sizes_on_new_engine(view: ClusterView) -> Iterable[tuple[str, str]]:

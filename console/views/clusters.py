@@ -14,14 +14,13 @@ from django.urls import reverse
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import NotFound
+from console import offers
 from console.forms import ClusterForm, ClusterSettingsForm, DeletionForm
-from console.views.changes import CHANGES, CHOICES
 from console.views.doors import attempt, foresee, organization_page, renew_generation, status_of
 from console.words import facts_of
 from provisioning import selectors, services
 from provisioning.selectors import BackupView, ClusterView, OperationView
-from provisioning.spec import Lifecycle
-from provisioning.states import Phase, StepKind, StepState
+from provisioning.states import StepKind, StepState
 from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
@@ -88,15 +87,18 @@ def cluster_page(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRe
 
 
 @require_GET
-@organization_page
-def cluster_live(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+def cluster_live(request: HttpRequest, cluster_id: UUID) -> HttpResponse:
     """The moving part of the cluster's page, asked for again and again."""
     try:
-        context = _cluster_context(actor, cluster_id)
+        return _live_part(request, cluster_id=cluster_id)
     except NotFound:
         messages.info(request, "The cluster is gone: its engine and its data were removed.")
         return HttpResponse(status=404, headers={"HX-Redirect": reverse("console:clusters")})
-    return render(request, "console/parts/cluster_live.html", context)
+
+
+@organization_page
+def _live_part(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    return render(request, "console/parts/cluster_live.html", _cluster_context(actor, cluster_id))
 
 
 @require_http_methods(["GET", "POST"])
@@ -170,14 +172,18 @@ def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
     """Everything the cluster's page shows."""
     view = selectors.cluster(actor, cluster_id)
     history = selectors.operations_of(actor, parse_page("6", ""), cluster_id).items
-    operation = history[0] if history and _is_news(history[0]) else None
+    in_progress = next((entry for entry in history if entry.is_open), None)
+    if view.current_operation_id != (in_progress.id if in_progress else None):
+        # An operation began or ended between the two reads, and the page would contradict itself.
+        view = selectors.cluster(actor, cluster_id)
+    operation = in_progress or (history[0] if history and history[0].error_code else None)
     return {
         "cluster": view,
-        "facts": facts_of(view.conditions),
+        "facts": facts_of(view.conditions, already_said=_already_said(view, operation)),
         "operation": operation,
         "history": [entry for entry in history if entry is not operation],
         "poll_seconds": poll_seconds(operation),
-        "offers": _offers(view, actor),
+        "offers": offers.for_cluster(view, actor),
     }
 
 
@@ -190,48 +196,9 @@ def poll_seconds(operation: OperationView | None) -> int:
     return RESTING_SECONDS if is_resting else LIVE_SECONDS
 
 
-def _is_news(operation: OperationView) -> bool:
-    """Whether the newest operation still deserves the top of the page."""
-    return operation.is_open or bool(operation.error_code)
-
-
-def _offers(view: ClusterView, actor: Actor) -> frozenset[str]:
-    """The changes that make sense now and that the actor may make. One query."""
-    needs = {name: change.permission for name, change in (CHANGES | CHOICES).items()} | {
-        "settings": Permission.CLUSTERS_WRITE,
-        "delete": Permission.CLUSTERS_DELETE,
-    }
-    sensible = _sensible_on_own_engine(view) if view.is_managed else _sensible_on_former_engine(view)
-    if view.former_engine and view.former_engine.is_data_deletable and view.row.lifecycle != Lifecycle.DELETED:
-        sensible.add("delete-former-data")
-    return frozenset(name for name in sensible if needs[name] in actor.permissions)
-
-
-def _sensible_on_former_engine(view: ClusterView) -> set[str]:
-    row = view.row
-    is_kept = row.lifecycle != Lifecycle.DELETED
-    sensible = {
-        "start-on-new-engine": is_kept and row.drill_of_id is None,
-        "stop-former-engine": is_kept and row.is_left_alone and row.former_engine_runs is not False,
-        "restore": view.phase is Phase.DELETION_SCHEDULED,
-        "delete": is_kept or row.is_deletion_paused,
-    }
-    return {name for name, holds in sensible.items() if holds}
-
-
-def _sensible_on_own_engine(view: ClusterView) -> set[str]:
-    row, lifecycle = view.row, Lifecycle(view.row.lifecycle)
-    if row.drill_of_id is not None:
-        return set()
-    sensible = {
-        Lifecycle.RUNNING: {"suspend", "revoke-access", "resize", "settings", "delete"},
-        Lifecycle.SUSPENDED: {"resume", "revoke-access", "resize", "settings", "delete"},
-        Lifecycle.DELETED: {"restore"} if view.phase is Phase.DELETION_SCHEDULED else set(),
-    }[lifecycle]
-    if row.is_on_trial or row.former_release_id is not None:
-        sensible -= {"suspend", "resume", "revoke-access", "resize"}
-    if view.upgrades and view.is_available and lifecycle is Lifecycle.RUNNING:
-        sensible.add("upgrade")
-    if "resize" in sensible and not selectors.sizes_for(row):
-        sensible.remove("resize")
-    return sensible
+def _already_said(view: ClusterView, operation: OperationView | None) -> list[str]:
+    """Sentences that the operation's card or the region's notice covers."""
+    said = [operation.waits_for, operation.error_message] if operation else []
+    if view.row.region.maintenance_since:
+        said += [condition.message for condition in view.conditions if "in maintenance" in condition.message]
+    return said

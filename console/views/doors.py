@@ -15,7 +15,8 @@ from django.http import HttpRequest, HttpResponse, QueryDict
 from django.shortcuts import redirect
 from django.utils.cache import patch_cache_control
 
-from common.errors import ControlPlaneError, NotFound
+from common.errors import ControlPlaneError, NotFound, NotPermitted
+from console.views.links import follow_form, follow_link
 from provisioning import services
 from tenants.actor import Actor
 from tenants.auth import actor_of
@@ -49,9 +50,16 @@ def organization_page(view: ActorView[_P]) -> PlainView[_P]:
     @person_page
     @wraps(view)
     def inside(request: HttpRequest, actor: Actor, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
+        actor = follow_form(request, actor)
         if actor.organization_id is None:
-            return redirect("console:organization_new")
-        return view(request, actor, *args, **kwargs)
+            found = follow_link(request, actor, kwargs)
+            return view(request, found, *args, **kwargs) if found else redirect("console:organization_new")
+        try:
+            return view(request, actor, *args, **kwargs)
+        except (NotFound, NotPermitted):
+            if (found := follow_link(request, actor, kwargs)) is None:
+                raise
+        return view(request, found, *args, **kwargs)
 
     return inside
 
@@ -75,8 +83,14 @@ def attempt(form: BaseForm, act: Callable[[], _T]) -> _T | None:
     except NotFound:
         raise
     except ControlPlaneError as error:
-        field = error.details.get("field")
-        form.add_error(field if field in form.fields else None, error.message)
+        field = str(error.details.get("field"))
+        if field in form.fields:
+            # Services name a field as the REST API spells it; people know it by its label.
+            form.add_error(
+                field, error.message.replace(field, f"“{form[field].label}”") if "_" in field else error.message
+            )
+        else:
+            form.add_error(None, error.message)
         return None
 
 

@@ -55,7 +55,7 @@ def operation_cancel(request: HttpRequest, actor: Actor, operation_id: UUID) -> 
     """Call it off: the opposite is wished instead."""
     operation = selectors.operation(actor, operation_id)
     cancel = partial(services.cancel_operation, actor=actor, operation_id=operation_id)
-    success = "Called off. What was begun is being undone."
+    success = "Cancelled. What was begun is being undone."
     page = ("console:backup", operation.drill_of) if operation.drill_of else ("console:cluster", operation.cluster_id)
     return act_and_return(request, cancel, success, *page)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 from allauth.account.models import EmailAddress, EmailConfirmationHMAC
+from allauth.usersessions.models import UserSession
 from django.urls import reverse
 
 from tenants.models import User
@@ -13,7 +14,7 @@ from tests.factories import make_user
 PASSWORD = "a quiet harbour 7"
 
 
-def test_signing_up_leads_to_the_mailbox_and_the_link_to_sign_in(client: WebClient) -> None:
+def test_signing_up_leads_to_the_mailbox_and_the_link_signs_in(client: WebClient) -> None:
     assert "Create your account" in client.get(reverse("account_signup")).content.decode()
     wish = {"email": "ada@example.com", "password1": PASSWORD}
     text = client.post(reverse("account_signup"), wish, follow=True).content.decode()
@@ -22,8 +23,7 @@ def test_signing_up_leads_to_the_mailbox_and_the_link_to_sign_in(client: WebClie
     key = EmailConfirmationHMAC(EmailAddress.objects.get(email="ada@example.com")).key
     link = reverse("account_confirm_email", args=[key])
     assert "Is this your address?" in client.get(link).content.decode()
-    assert "Sign in" in client.post(link, follow=True).content.decode()
-    answer = client.post(reverse("account_login"), {"login": "ada@example.com", "password": PASSWORD}, follow=True)
+    answer = client.post(link, follow=True)
     assert answer.redirect_chain[-1][0] == reverse("console:organization_new")
     assert "This link does not work any more" in client.get(link).content.decode()
 
@@ -83,3 +83,35 @@ def test_the_pages_of_the_account_wear_our_look(client: WebClient, name: str, wo
     text = client.get(reverse(name)).content.decode()
     assert words in text
     assert "console/mark.svg" in text
+
+
+def test_a_person_ends_one_of_their_own_sessions_and_no_other() -> None:
+    ada, clients = make_user(), [WebClient(HTTP_USER_AGENT="Mozilla/5.0 (X11; Linux) Firefox/140.0") for _ in range(3)]
+    for client, user in zip(clients, (ada, ada, make_user()), strict=True):
+        client.force_login(user)
+        assert b">Firefox on Linux<" in client.get(reverse("usersessions_list")).content
+    for session in UserSession.objects.exclude(session_key=clients[0].session.session_key):
+        clients[0].post(reverse("console:session_end"), {"session": session.pk})
+    assert [client.get(reverse("usersessions_list")).status_code for client in clients] == [200, 302, 200]
+
+
+def test_only_a_further_address_can_be_removed(client: WebClient) -> None:
+    client.force_login(make_user())
+    address = reverse("account_email")
+    text = client.get(address).content.decode()
+    assert f'href="{address}"' in text
+    assert "action_remove" not in text
+    assert "action_primary" not in text
+    answer = client.post(address, {"email": "more@example.com", "action_add": ""}, follow=True)
+    assert answer.content.count(b"action_remove") == 1
+
+
+@pytest.mark.parametrize("is_staff", [True, False])
+def test_operators_get_a_link_to_their_site(client: WebClient, is_staff: bool) -> None:
+    client.force_login(make_user(is_staff=is_staff))
+    assert (b'href="/operator/"' in client.get("/", follow=True).content) is is_staff
+
+
+def test_a_broken_password_rule_is_shown_once(client: WebClient) -> None:
+    answer = client.post(reverse("account_signup"), {"email": "ada@example.com", "password1": "short"})
+    assert b'id="id_password1_helptext" hidden' in answer.content

@@ -139,8 +139,8 @@ def test_a_rhythm_set_elsewhere_is_kept(browser: Browser, alice: Person, healthy
 @pytest.mark.parametrize(
     ("change", "sentence"),
     [
-        ({"backups_kept": 0}, "greater than or equal to 1"),
-        ({"backups_kept": 1000}, "backups_kept is a number from 1 to 100"),
+        ({"backups_kept": 0}, "“Keep” is a number from 1 to 100; 0 is not"),
+        ({"backups_kept": 1000}, "“Keep” is a number from 1 to 100"),
         ({"backup_every_hours": "often"}, "often is not one of the available choices"),
         ({"generation": 9}, "has changed since you read it"),
     ],
@@ -176,7 +176,7 @@ def test_a_drill_is_called_off_with_a_button(browser: Browser, alice: Person, ba
     operation = services.drill_backup(actor=alice.actor, backup_id=backup.pk)
     answer = browser(alice).post(page("operation_cancel", operation.pk), follow=True)
     assert answer.redirect_chain == [(page("backup", backup.pk), 302)]
-    assert "Called off" in answer.content.decode()
+    assert "Cancelled" in answer.content.decode()
     assert Cluster.objects.get(drill_of=backup).lifecycle == "deleted"
 
 
@@ -215,7 +215,7 @@ def test_a_new_cluster_from_a_backup_is_filled_in(browser: Browser, alice: Perso
     assert "Medium" not in text
     form = answer.context["form"]
     assert [choice for choice, _ in form.fields["plan_type"].choices] == ["micro", "small", "small-plus", "single-4g"]
-    assert ("next/1.0.1", "Next: 1.0.1 (default)") in form.fields["release"].choices
+    assert ("next/1.0.1", "Next: 1.0.1, to try the upgrade out") in form.fields["release"].choices
     assert form.initial["release"] == "stable/1.0.0"
     wish = {"name": "copy", "stage": "dev", "region": "nowhere", "plan_type": "small", "release": "stable/1.0.0"}
     wish |= {"from_backup": str(backup.pk)}

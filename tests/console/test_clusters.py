@@ -96,8 +96,8 @@ def offered(session: WebClient) -> list[str]:
     ("fields", "sentence"),
     [
         ({"maintenance_since": Now(), "maintenance_note": "Until noon."}, "UTC. Until noon. Changes are accepted"),
-        ({"silent_since": Now()}, "Nowhere has not answered since"),
-        ({"draining_since": Now()}, "Nowhere is being emptied"),
+        ({"silent_since": Now()}, "“Nowhere” has not answered since"),
+        ({"draining_since": Now()}, "“Nowhere” is being emptied"),
     ],
 )
 def test_what_is_so_of_a_region_is_said_on_the_list_and_on_the_clusters_page(
@@ -278,7 +278,7 @@ def test_settings_keep_what_was_typed_when_refused(browser: Browser, alice: Pers
 
 def test_an_operation_is_called_off_with_a_button(browser: Browser, alice: Person, orders: ClusterView) -> None:
     answer = browser(alice).post(page("operation_cancel", orders.current_operation_id), follow=True)
-    assert "Called off" in answer.content.decode()
+    assert "Cancelled" in answer.content.decode()
     assert clusters(alice).get().lifecycle == "deleted"
 
 

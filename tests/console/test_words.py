@@ -8,6 +8,7 @@ import pytest
 
 from console.words import (
     WORDINGS,
+    audited_changes_of,
     changes_of,
     duration,
     every_days,
@@ -31,7 +32,7 @@ from provisioning.states import (
     Truth,
 )
 from provisioning.verdicts import PRIORS, Verdict
-from tenants.roles import Role
+from tenants.roles import API_SCOPES, Role
 
 HUES = {"good", "busy", "slow", "bad", "you", "calm"}
 
@@ -53,7 +54,7 @@ def test_a_word_from_a_row_is_as_good_as_the_enumerations_member() -> None:
 
 def test_no_state_goes_without_a_word_of_its_own() -> None:
     known = {str(value) for value in STATES if not isinstance(value, StepState)}
-    assert known == set(WORDINGS)
+    assert known | API_SCOPES == set(WORDINGS)
 
 
 @pytest.mark.parametrize("step", list(StepKind))
@@ -134,3 +135,8 @@ def test_conditions_become_facts(kind: ConditionType, status: Truth, hue: str) -
     assert (fact.hue, fact.detail) == (hue, "a sentence")
     assert fact.title
     assert fact.answer
+
+
+def test_audited_changes_show_no_raw_names() -> None:
+    assert audited_changes_of({"is_protected": [True, False], "scopes": [None, []]}) == [("Protected", "yes → no")]
+    assert audited_changes_of({"scopes": [None, ["clusters:read"]]}) == [("Scopes", "View clusters")]

@@ -29,8 +29,6 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         require_fit(ada)
         ada.confirm()
         require_fit(ada)
-        ada.sign_in()
-        require_fit(ada)
         ada.create_organization("Harbour Coffee")
         require_fit(ada)
         ada.plan_cluster("orders")
@@ -46,6 +44,7 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         ada.watch_until("healthy")
         expect(ada.page.locator("#endpoint-grpc")).to_be_visible()
         require_fit(ada)
+        require_selection_survives_refresh(ada)
         env_file = ada.create_credential("order workers")
         require_fit(ada)
         assert re.search(r"^export ZEEBE_ADDRESS='\S+:\d+'$", env_file, re.MULTILINE)
@@ -53,6 +52,25 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         assert re.search(r"^export ZEEBE_CLIENT_SECRET='fps_\w+'$", env_file, re.MULTILINE)
         walk_the_other_pages(ada, cluster_id)
         assert ada.complaints == []
+        require_error_clears_on_typing(ada)
+
+
+def require_selection_survives_refresh(newcomer: Newcomer) -> None:
+    page, endpoint = newcomer.page, newcomer.page.locator("#endpoint-grpc")
+    page.evaluate("getSelection().selectAllChildren(document.getElementById('endpoint-grpc'))")
+    page.evaluate("htmx.ajax('GET', `${location.pathname}/live`, {target: '#live', swap: 'outerHTML'})")
+    assert page.evaluate("getSelection().toString()").strip() == endpoint.inner_text()
+    expect(page.get_by_role("button", name="Copy the endpoint")).to_be_visible()
+
+
+def require_error_clears_on_typing(newcomer: Newcomer) -> None:
+    newcomer.open("/clusters/new")
+    page, errors = newcomer.page, newcomer.page.locator(".invalid-feedback, .is-invalid")
+    page.get_by_role("button", name="Create the cluster").click()
+    expect(errors).to_have_count(2)
+    page.wait_for_load_state()
+    page.get_by_label("Name").fill("payments")
+    expect(errors).to_have_count(0)
 
 
 def walk_the_other_pages(newcomer: Newcomer, cluster_id: str) -> None:
@@ -77,6 +95,7 @@ def walk_the_other_pages(newcomer: Newcomer, cluster_id: str) -> None:
         "/organization",
         "/organizations/new",
         "/accounts/password/change/",
+        "/accounts/email/",
         "/accounts/sessions/",
         "/accounts/2fa/",
     ):

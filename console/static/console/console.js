@@ -30,6 +30,23 @@
     setTimeout(() => { label.textContent = "Copy"; }, 4000);
   });
 
+  // An error is about the value that was sent, so it goes when the value changes.
+  document.addEventListener("input", ({ target }) => {
+    target.classList.remove("is-invalid");
+    target.removeAttribute("aria-invalid");
+    const field = target.closest(".mb-3");
+    field?.querySelectorAll(".invalid-feedback").forEach((error) => error.remove());
+    field?.querySelector(".form-hint")?.removeAttribute("hidden");
+  });
+
+  // A refresh would remove the reader's selection, so it waits until nothing in its part is selected.
+  document.addEventListener("htmx:beforeSwap", (event) => {
+    const { target } = event.detail;
+    const selection = window.getSelection();
+    if (!target.hasAttribute("data-poll") || selection.isCollapsed) return;
+    if (selection.getRangeAt(0).intersectsNode(target)) event.detail.shouldSwap = false;
+  });
+
   // A page nobody looks at asks for nothing.
   document.addEventListener("htmx:beforeRequest", (event) => {
     if (document.hidden && event.detail.elt.hasAttribute("data-poll")) event.preventDefault();

@@ -1,0 +1,65 @@
+"""Static files, compressed and cached for good, with no build step and no writable folder."""
+
+from __future__ import annotations
+
+import gzip
+import hashlib
+import re
+from functools import cache
+from http import HTTPStatus
+from pathlib import Path
+from typing import Any
+
+from django.contrib.staticfiles import finders
+from django.contrib.staticfiles.storage import StaticFilesStorage
+from django.http import FileResponse, HttpRequest
+from django.utils.cache import patch_vary_headers
+from whitenoise.middleware import WhiteNoiseMiddleware
+
+_COMPRESSIBLE = (".css", ".js", ".svg")
+_ACCEPTS_GZIP = re.compile(r"\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))")
+
+
+class FingerprintedStorage(StaticFilesStorage):
+    """Puts a hash of each file's content into its URL."""
+
+    def url(self, name: str | None) -> str:
+        """The URL, which changes whenever the file does."""
+        fingerprint = _fingerprint(name) if name else ""
+        return super().url(name) + (f"?v={fingerprint}" if fingerprint else "")
+
+
+class StaticFilesMiddleware(WhiteNoiseMiddleware):
+    """Adds what WhiteNoise itself only does after `collectstatic`."""
+
+    def serve(self, static_file: Any, request: HttpRequest) -> FileResponse:
+        """Answer a request for a file that exists."""
+        response: FileResponse = super().serve(static_file, request)
+        name = request.path_info.removeprefix(self.static_prefix)
+        # During a rolling upgrade, a page of one release may get the file of another. A browser must not keep that.
+        if response.has_header("Cache-Control") and request.GET.get("v") == _fingerprint(name):
+            response["Cache-Control"] = "public, max-age=31536000, immutable"
+        if not name.endswith(_COMPRESSIBLE):
+            return response
+        patch_vary_headers(response, ["Accept-Encoding"])
+        if response.status_code == HTTPStatus.OK and _ACCEPTS_GZIP.search(request.headers.get("Accept-Encoding", "")):
+            body = _compress(name)
+            response.streaming_content = [body] if request.method == "GET" else []
+            response["Content-Encoding"], response["Content-Length"] = "gzip", len(body)
+        return response
+
+
+@cache
+def _fingerprint(name: str) -> str:
+    content = _read(name)
+    return hashlib.sha256(content).hexdigest()[:12] if content else ""
+
+
+@cache
+def _compress(name: str) -> bytes:
+    return gzip.compress(_read(name), mtime=0)
+
+
+def _read(name: str) -> bytes:
+    path = finders.find(name)
+    return Path(path).read_bytes() if path and Path(path).is_file() else b""

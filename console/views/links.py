@@ -1,0 +1,52 @@
+"""Addresses do not name an organization. This finds the one that a link or a form was meant for."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from typing import Any
+from uuid import UUID
+
+from django.contrib import messages
+from django.http import HttpRequest
+
+from common.errors import NotFound, NotPermitted
+from provisioning import selectors
+from tenants import auth
+from tenants import selectors as tenancy
+from tenants.actor import Actor
+
+_FINDERS: dict[str, Callable[[Actor, UUID], object]] = {
+    "cluster_id": selectors.cluster,
+    "backup_id": selectors.backup,
+    "operation_id": selectors.operation,
+    "credential_id": tenancy.credential,
+}
+
+
+def follow_form(request: HttpRequest, actor: Actor) -> Actor:
+    """Act in the organization in which a form was opened, even if another tab has switched since."""
+    named = request.POST.get("in_organization")
+    return _enter(request, auth.act_in(request, named)) if named and named != str(actor.organization_id) else actor
+
+
+def follow_link(request: HttpRequest, actor: Actor, parameters: Mapping[str, Any]) -> Actor | None:
+    """Act in another of the person's organizations if the address names an object of that one; else None."""
+    name = next((name for name in _FINDERS if name in parameters), None)
+    if name is None:
+        return None
+    for organization in tenancy.organizations_of(actor):
+        if organization.id != actor.organization_id:
+            candidate = auth.act_in(request, organization.id)
+            with suppress(NotFound, NotPermitted):
+                _FINDERS[name](candidate, parameters[name])
+                return _enter(request, candidate)
+    return None
+
+
+def _enter(request: HttpRequest, actor: Actor) -> Actor:
+    # A page that refreshes itself in one window must not switch the organization of the others.
+    if "HX-Request" not in request.headers:
+        auth.switch_organization(request, actor.organization)
+        messages.info(request, f"You are now in the organization “{tenancy.organization(actor).name}”.")
+    return actor

@@ -1,0 +1,26 @@
+"""Static files are compressed, and cached for good under the URL that names their content."""
+
+from __future__ import annotations
+
+import gzip
+
+from django.templatetags.static import static
+
+from tests.conftest import WebClient
+
+
+def test_only_the_current_fingerprint_is_cached_for_good(client: WebClient) -> None:
+    url = static("console/console.css")
+    assert "immutable" in client.head(url)["Cache-Control"]
+    assert "immutable" not in client.head(f"{url}0")["Cache-Control"]
+
+
+def test_a_browser_that_accepts_gzip_gets_it(client: WebClient) -> None:
+    url = static("tabler/css/tabler.min.css")
+    plain = client.get(url, headers={"Accept-Encoding": "gzip;q=0"}).getvalue()
+    answer = client.get(url, headers={"Accept-Encoding": "gzip, br"})
+    body = answer.getvalue()
+    assert gzip.decompress(body) == plain
+    assert int(answer["Content-Length"]) == len(body) < len(plain) / 5
+    assert (answer["Content-Encoding"], answer["Vary"]) == ("gzip", "Accept-Encoding")
+    assert client.get(url, headers={"Accept-Encoding": "gzip", "If-None-Match": answer["ETag"]}).status_code == 304

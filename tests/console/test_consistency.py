@@ -1,0 +1,104 @@
+"""Pages agree with themselves and with the services."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from provisioning import selectors, services
+from provisioning.errors import ChangeUnderWay
+from provisioning.models import Cluster, Operation
+from provisioning.selectors import ClusterView
+from provisioning.spec import ClusterRequest
+from tests.console.conftest import REGION
+from tests.console.test_changes import text_of
+from tests.console.test_pages import Browser, page
+from tests.factories import Person
+from tests.provisioning.rows import make_backup, make_healthy
+
+
+@pytest.fixture
+def healthy(alice: Person) -> Cluster:
+    request = ClusterRequest("orders", "dev", REGION, "small", "next", "1.0.0")
+    return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
+
+
+def begin(kind: str, person: Person, cluster: Cluster) -> Operation:
+    if kind == "restore":
+        return services.restore_backup(actor=person.actor, cluster_id=cluster.pk, backup_id=make_backup(cluster).pk)
+    if kind == "upgrade":
+        return services.upgrade_cluster(actor=person.actor, cluster_id=cluster.pk, release="1.0.1")
+    return services.back_up_cluster(actor=person.actor, cluster_id=cluster.pk)
+
+
+@pytest.mark.parametrize("kind", ["restore", "upgrade"])
+def test_a_change_on_trial_hides_what_it_blocks(browser: Browser, alice: Person, healthy: Cluster, kind: str) -> None:
+    session, backup = browser(alice), make_backup(healthy)
+    begin(kind, alice, healthy)
+    assert session.get(page("cluster", healthy.pk)).context["offers"] == {"settings", "delete"}
+    assert "restore" not in session.get(page("backup", backup.pk)).context["offers"]
+    with pytest.raises(ChangeUnderWay) as refusal:
+        begin("backup", alice, healthy)
+    text = text_of(session, page("cluster_backups", healthy.pk))
+    assert refusal.value.message in text
+    assert 'id="back-up"' not in text
+
+
+def test_only_a_person_who_may_cancel_sees_the_button(
+    browser: Browser, alice: Person, bob: Person, healthy: Cluster
+) -> None:
+    address = page("operation", begin("restore", alice, healthy).pk)
+    assert [f"{address}/cancel" in text_of(browser(person), address) for person in (alice, bob)] == [True, False]
+
+
+@pytest.mark.parametrize("kind", ["restore", "upgrade"])
+def test_a_cancelled_change_does_not_read_as_done(browser: Browser, alice: Person, healthy: Cluster, kind: str) -> None:
+    services.cancel_operation(actor=alice.actor, operation_id=begin(kind, alice, healthy).pk)
+    text = text_of(browser(alice), page("cluster", make_healthy(healthy).pk))
+    assert text.count(f"Roll back the cancelled {kind}") == text.count(">Cancelled<") == 1
+
+
+@pytest.mark.parametrize("kind", ["backup", "upgrade"])
+def test_a_cancelled_backup_does_not_read_as_failed(
+    browser: Browser, alice: Person, healthy: Cluster, kind: str
+) -> None:
+    make_backup(healthy, state="failed", error_message="The store is full.")
+    services.cancel_operation(actor=alice.actor, operation_id=begin(kind, alice, healthy).pk)
+    text = text_of(browser(alice), page("backups"))
+    assert text.count(">Cancelled<") == text.count(">Failed<") == 1
+
+
+def test_the_summary_of_backups_is_refreshed_with_the_list(browser: Browser, alice: Person, healthy: Cluster) -> None:
+    make_backup(healthy)
+    assert "Newest backup</dt><dd><time" in text_of(browser(alice), page("cluster_backups", healthy.pk) + "?rows=1")
+
+
+def test_a_creation_that_ends_between_two_reads_is_shown_as_ended(
+    browser: Browser, alice: Person, orders: ClusterView, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    read = selectors.operations_of
+
+    def finish_and_read(*arguments: Any) -> Any:
+        make_healthy(orders.row)
+        return read(*arguments)
+
+    monkeypatch.setattr(selectors, "operations_of", finish_and_read)
+    assert 'data-phase="healthy"' in text_of(browser(alice), page("cluster", orders.row.pk))
+
+
+def test_a_deletion_has_one_button_that_undoes_it(browser: Browser, alice: Person, healthy: Cluster) -> None:
+    services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
+    text = text_of(browser(alice), page("cluster", healthy.pk))
+    assert "Undo deletion" in text
+    assert "/cancel" not in text
+
+
+def test_sizes_rise_and_one_release_is_the_default(browser: Browser, alice: Person) -> None:
+    fields = browser(alice).get(page("cluster_new")).context["form"].fields
+    assert [slug for slug, _ in fields["plan_type"].choices][-3:] == ["resilient", "resilient-4", "large"]
+    assert [label for _, label in fields["release"].choices] == [
+        "Stable: 1.0.0 (default)",
+        "Next: 1.0.1",
+        "Next: 1.0.0 (older)",
+    ]
