@@ -14,7 +14,7 @@ import psycopg
 import pytest
 
 from embedded import database
-from embedded.database import superuser_address
+from embedded.database import provide_roles, superuser_address
 from embedded.doors import wait_for
 from embedded.home import Home
 from embedded.machine import running
@@ -66,7 +66,16 @@ def clock_and_stack(monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[DatabaseC
         def on_its_clock(home: Home, parts: Parts) -> list[str]:
             return clock.around(right(home, parts))
 
+        def without_idle_timeout(home: Home, parts: Parts) -> None:
+            # libfaketime shows the true time to a signal handler that interrupts epoll_wait. With the clock an hour
+            # behind, any alarm would then take this timeout for expired and end a transaction that has just begun.
+            provide_roles(home, parts)
+            with psycopg.connect(superuser_address(home)) as admin:
+                for role in ("flowplane_app", "flowplane_system"):
+                    admin.execute(f"ALTER ROLE {role} RESET idle_in_transaction_session_timeout")
+
         monkeypatch.setattr(database, "server_command", on_its_clock)
+        monkeypatch.setattr(database, "provide_roles", without_idle_timeout)
         with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
             yield clock, Stack(machine, supervisor)
 
