@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from ipaddress import IPv4Network, IPv6Network, ip_network
 from pathlib import Path
 from typing import TypeVar, overload
 from urllib.parse import urlsplit
@@ -95,6 +96,14 @@ class Environment:
         wanted = "addresses such as https://flowplane.example, separated by commas"
         return self._parsed(name, "", parse, wanted, lambda addresses: all(map(_is_web_address, addresses)))
 
+    def networks(self, name: str) -> tuple[IPv4Network | IPv6Network, ...]:
+        """IP addresses or networks, separated by commas or spaces; () when the variable is not set."""
+
+        def parse(text: str) -> tuple[IPv4Network | IPv6Network, ...]:
+            return tuple(ip_network(one, strict=False) for one in text.replace(",", " ").split())
+
+        return self._parsed(name, "", parse, "IP addresses or networks such as 127.0.0.1,10.0.0.0/8", lambda _: True)
+
     def fernet_keys(self, name: str) -> tuple[str, ...]:
         """One Fernet key or several, separated by commas. A refusal does not repeat them."""
         keys = tuple(key.strip() for key in self.text(name).split(","))
@@ -135,6 +144,8 @@ class Environment:
                 return value
         except ValueError:
             pass
+        if "@" in text:
+            raise ImproperlyConfigured(f"{PREFIX}{name} must be {wanted}, without a user or password.")
         raise ImproperlyConfigured(f"{PREFIX}{name} is “{text}”, but must be {wanted}.")
 
 

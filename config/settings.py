@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 from pathlib import Path
 from typing import Any
-from urllib.parse import parse_qs, unquote, urlsplit
 
-from django.core.exceptions import ImproperlyConfigured
-
+from config.connections.broker import read_broker_url
+from config.connections.database import read_database_url
+from config.connections.mail import read_mail_url
 from config.env import Environment
 from provisioning.spec import Lifecycle
 from provisioning.states import ConditionType, OperationKind, OperationState, Phase, Stage, StepKind, StepState, Truth
@@ -33,7 +33,8 @@ FORMER_API_URLS = env.web_addresses("FORMER_API_URLS")
 TOKEN_URL = f"{API_URL}/oauth/token"
 API_AUDIENCE = API_URL
 _is_https = PUBLIC_URL.startswith("https://")
-ALLOWED_HOSTS = env.text("ALLOWED_HOSTS").split(",")
+ALLOWED_HOSTS = [host.strip() for host in env.text("ALLOWED_HOSTS").split(",")]
+TRUSTED_PROXIES = env.networks("TRUSTED_PROXIES")
 CSRF_TRUSTED_ORIGINS = sorted({PUBLIC_URL, API_URL})
 SESSION_COOKIE_SECURE = CSRF_COOKIE_SECURE = _is_https
 SESSION_COOKIE_HTTPONLY = True
@@ -45,40 +46,22 @@ CSRF_FAILURE_VIEW = "config.problems.on_csrf_failure"
 APPEND_SLASH = False
 
 # --- Database --------------------------------------------------------------------------------------------------------
-
-
-def _database(url: str) -> dict[str, Any]:
-    """`postgresql://role:password@host:port/name?host=/socket/folder`, as Django wants it."""
-    parts = urlsplit(url)
-    if parts.scheme != "postgresql" or not parts.path.strip("/"):
-        raise ImproperlyConfigured("FLOWPLANE_DATABASE_URL must look like postgresql://role@host/database.")
-    host = parse_qs(parts.query).get("host", [parts.hostname or ""])[0]
-    return {
-        "ENGINE": "django.db.backends.postgresql",
-        "NAME": parts.path.strip("/"),
-        "USER": unquote(parts.username or ""),
-        "PASSWORD": unquote(parts.password or ""),
-        "HOST": host,
-        "PORT": str(parts.port or ""),
-        "ATOMIC_REQUESTS": True,
-        "CONN_MAX_AGE": 60,
-        "CONN_HEALTH_CHECKS": True,
-        "OPTIONS": {"connect_timeout": 5},
-    }
-
-
-DATABASES = {"default": _database(env.text("DATABASE_URL"))}
+DATABASES = {"default": read_database_url(env.text("DATABASE_URL"))}
 # Where pg_dump and pg_restore lie, when not on the PATH.
 POSTGRES_BIN = Path(folder) if (folder := env.text("POSTGRES_BIN", "")) else None
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 
 # --- Celery: a doorbell, not a ledger --------------------------------------------------------------------------------
-CELERY_BROKER_URL = env.text("BROKER_URL")
+_broker = read_broker_url(env.text("BROKER_URL"))
+CELERY_BROKER_URL = _broker.url
+CELERY_BROKER_USE_SSL = _broker.tls
+CELERY_BROKER_TRANSPORT_OPTIONS = _broker.transport_options
 CELERY_TASK_IGNORE_RESULT = True
 CELERY_TASK_SERIALIZER = "json"
 CELERY_ACCEPT_CONTENT = ["json"]
 CELERY_BROKER_CONNECTION_RETRY_ON_STARTUP = True
-CELERY_BROKER_TRANSPORT_OPTIONS = {"socket_connect_timeout": 1, "socket_timeout": 2, "max_retries": 0}
+# A worker waits for Redis for ever. By default it would end after 47 minutes.
+CELERY_BROKER_CONNECTION_MAX_RETRIES = None
 CELERY_WORKER_PREFETCH_MULTIPLIER = 1
 CELERY_WORKER_HIJACK_ROOT_LOGGER = False
 CELERY_TASK_DEFAULT_QUEUE = "flowplane"
@@ -106,10 +89,11 @@ INSTALLED_APPS = [
 ]
 MIDDLEWARE = [
     "config.observability.RequestMiddleware",
+    "config.proxies.TrustedProxyMiddleware",
     "django.middleware.security.SecurityMiddleware",
-    "whitenoise.middleware.WhiteNoiseMiddleware",
+    "console.assets.StaticFilesMiddleware",
     "django.contrib.sessions.middleware.SessionMiddleware",
-    "django.middleware.common.CommonMiddleware",
+    "config.health.HostCheckMiddleware",
     "django.middleware.csrf.CsrfViewMiddleware",
     "django.contrib.auth.middleware.AuthenticationMiddleware",
     "django.contrib.messages.middleware.MessageMiddleware",
@@ -141,6 +125,7 @@ STATICFILES_DIRS = [
     ("tabler", FRONTEND_DIR / "node_modules/@tabler/core/dist"),
     ("htmx", FRONTEND_DIR / "node_modules/htmx.org/dist"),
 ]
+STORAGES = {"staticfiles": {"BACKEND": "console.assets.FingerprintedStorage"}}
 WHITENOISE_USE_FINDERS = True
 WHITENOISE_AUTOREFRESH = False
 
@@ -162,7 +147,8 @@ ACCOUNT_USER_MODEL_USERNAME_FIELD = None
 ACCOUNT_EMAIL_VERIFICATION = "mandatory"
 ACCOUNT_CONFIRM_EMAIL_ON_GET = False
 ACCOUNT_EMAIL_CONFIRMATION_EXPIRE_DAYS = 3
-ACCOUNT_LOGIN_ON_EMAIL_CONFIRMATION = False
+# allauth does this only in the browser that signed up.
+ACCOUNT_LOGIN_ON_EMAIL_CONFIRMATION = True
 ACCOUNT_PREVENT_ENUMERATION = True
 ACCOUNT_EMAIL_NOTIFICATIONS = True
 ACCOUNT_SESSION_REMEMBER = True
@@ -173,27 +159,32 @@ MFA_PASSKEY_LOGIN_ENABLED = bool(MFA_SUPPORTED_TYPES)
 MFA_WEBAUTHN_ALLOW_INSECURE_ORIGIN = not _is_https
 
 # --- Mail: smtp://, or a folder that the mailbox page shows ----------------------------------------------------------
-_mail = urlsplit(env.text("EMAIL_URL"))
-MAILBOX_DIR = Path(_mail.path) if _mail.scheme == "mailbox" else None
-if MAILBOX_DIR:
+_mail = read_mail_url(env.text("EMAIL_URL"))
+MAILBOX_DIR = _mail if isinstance(_mail, Path) else None
+if isinstance(_mail, Path):
     EMAIL_BACKEND = "django.core.mail.backends.filebased.EmailBackend"
-    EMAIL_FILE_PATH = str(MAILBOX_DIR)
-elif _mail.scheme in ("smtp", "smtps"):
-    EMAIL_HOST, EMAIL_PORT = _mail.hostname or "", _mail.port or 587
-    EMAIL_HOST_USER, EMAIL_HOST_PASSWORD = unquote(_mail.username or ""), unquote(_mail.password or "")
-    EMAIL_USE_SSL = _mail.scheme == "smtps"
-    EMAIL_USE_TLS = not EMAIL_USE_SSL
-    EMAIL_TIMEOUT = 10
+    EMAIL_FILE_PATH = str(_mail)
 else:
-    raise ImproperlyConfigured("FLOWPLANE_EMAIL_URL must begin with smtp://, smtps:// or mailbox:///.")
+    EMAIL_HOST, EMAIL_PORT = _mail.host, _mail.port
+    EMAIL_HOST_USER, EMAIL_HOST_PASSWORD = _mail.user, _mail.password
+    EMAIL_USE_SSL, EMAIL_USE_TLS = _mail.encryption == "implicit", _mail.encryption == "starttls"
+    EMAIL_TIMEOUT = 10
 DEFAULT_FROM_EMAIL = SERVER_EMAIL = env.text("EMAIL_FROM")
 
 # --- REST door -------------------------------------------------------------------------------------------------------
 # Of one organization at one web process, within ten seconds; 0: as many as come.
 API_REQUESTS = {"reads": env.number("API_READS", 600), "writes": env.number("API_WRITES", 200)}
-# Each process's own, and nothing but counts of requests: Redis may be away.
+# At one web process within a minute: tokens for one secret, and failed token requests from one address.
+API_REQUESTS |= {"tokens": env.number("TOKEN_REQUESTS", 1000), "token_failures": env.number("TOKEN_FAILURES", 30)}
+# Neither is in Redis, which may be away.
 CACHES = {
-    "default": {"BACKEND": "django.core.cache.backends.locmem.LocMemCache"},
+    # Sign-in limits and used one-time codes hold across processes. A full cache would drop live ones.
+    "default": {
+        "BACKEND": "django.core.cache.backends.db.DatabaseCache",
+        "LOCATION": "tenants_cacheentry",
+        "OPTIONS": {"MAX_ENTRIES": 1_000_000},
+    },
+    # Each process counts API requests for itself.
     "requests": {
         "BACKEND": "django.core.cache.backends.locmem.LocMemCache",
         "LOCATION": "requests",
@@ -243,6 +234,7 @@ SPECTACULAR_SETTINGS = {
         "ConditionTypeEnum": [word.value for word in ConditionType],
         "PrincipalKindEnum": [word.value for word in PrincipalKind],
         "VerdictEnum": [word.value for word in Verdict],
+        "GrantableRoleEnum": [role.value for role in Role if role is not Role.OWNER],
         "RoleEnum": [role.value for role in Role],
     },
 }
@@ -252,6 +244,7 @@ DATA_UPLOAD_MAX_MEMORY_SIZE = 1_000_000
 HOME_DIR = Path(env.text("HOME"))
 # Earlier releases needed these for the engine that they ran.
 SETTINGS_WITHOUT_EFFECT = env.accept_without_effect("OFFERING", "CAMUNDA_LICENSE_KEY", "JAVA_HOME", "EDGE_REST_PORT")
+SETTINGS_WITHOUT_EFFECT += () if isinstance(_mail, Path) else _mail.ignored
 # The local region's engine releases: folders, separated by commas, whose names begin with the release's version.
 # A bare name is one below the cache, where `make engine-release` installs them.
 _RELEASES_DIR = Path(env.text("CACHE")) / "engine"
@@ -299,6 +292,7 @@ METRICS_TOKEN = env.text("METRICS_TOKEN", "")
 # Where worker, clock and watch leave their pulse for a probe (common/pulse.py).
 PULSE_FILE = Path(file) if (file := env.text("PULSE_FILE", "")) else None
 LOG_FORMAT = env.one_of("LOG_FORMAT", ("text", "json"), "text")
+LOG_REQUESTS = env.flag("LOG_REQUESTS", "off")
 LOGGING = {
     "version": 1,
     "disable_existing_loggers": False,

@@ -17,7 +17,6 @@ import hypothesis
 import pytest
 from django.conf import settings
 from django.contrib.auth.hashers import PBKDF2PasswordHasher
-from django.core.cache import cache
 from django.db import connection, transaction
 from django.test import Client
 from pytest_django.plugin import DjangoDbBlocker
@@ -120,12 +119,6 @@ def static_files_listed_once() -> None:
         middleware.files.update(listed)
 
     WhiteNoiseMiddleware.add_files_from_finders = add_files
-
-
-@pytest.fixture(autouse=True)
-def fresh_cache() -> None:
-    """Forget rate limits that an earlier test used up."""
-    cache.clear()
 
 
 def set_role(role: str) -> None:

@@ -142,6 +142,19 @@ def test_an_address_has_a_scheme_and_a_host(value: str) -> None:
         environment(URL=value).web_address("URL")
 
 
+def test_an_address_with_a_password_is_not_repeated():
+    with pytest.raises(ImproperlyConfigured, match="without a user or password") as refusal:
+        environment(URL="https://key:can/ary@s3.example").web_address("URL")
+    assert "ary" not in str(refusal.value)
+
+
+def test_networks_are_read_as_people_list_them():
+    networks = environment(PROXIES="127.0.0.1, 10.1.2.3/8\nfd00::/8,").networks("PROXIES")
+    assert [str(one) for one in networks] == ["127.0.0.1/32", "10.0.0.0/8", "fd00::/8"]
+    with pytest.raises(ImproperlyConfigured, match="must be IP addresses or networks"):
+        environment(PROXIES="nginx").networks("PROXIES")
+
+
 def test_master_keys_are_fernet_keys() -> None:
     keys = (Fernet.generate_key().decode(), Fernet.generate_key().decode())
     assert environment(KEYS=f"{keys[0]}, {keys[1]}").fernet_keys("KEYS") == keys
@@ -155,11 +168,11 @@ def test_a_key_that_is_none_stops_the_start_and_is_not_repeated(spoilt: str) -> 
     assert key not in str(refusal.value)
 
 
-@pytest.mark.parametrize("name", ["MASTER_KEYS", "PUBLIC_URL", "API_URL"])
+@pytest.mark.parametrize("name", ["MASTER_KEYS", "PUBLIC_URL", "API_URL", "BROKER_URL"])
 def test_the_settings_refuse_to_start_and_name_the_variable(name: str) -> None:
     variables = {key: value for key, value in os.environ.items() if key != f"FLOWPLANE_{name}_FILE"}
     start = subprocess.run(
-        [sys.executable, "-c", "import config.settings"],
+        [sys.executable, "manage.py", "bootstrap"],
         env={**variables, f"FLOWPLANE_{name}": "wrong"},
         cwd=Path(__file__).parents[2],
         capture_output=True,
@@ -168,4 +181,4 @@ def test_the_settings_refuse_to_start_and_name_the_variable(name: str) -> None:
         check=False,
     )
     assert start.returncode != 0
-    assert f"ImproperlyConfigured: FLOWPLANE_{name} " in start.stderr
+    assert start.stderr.startswith(f"ImproperlyConfigured: FLOWPLANE_{name} ")

@@ -1,0 +1,1 @@
+"""The settings that name other servers by URL: PostgreSQL, Redis and the mail server."""

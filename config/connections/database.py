@@ -1,0 +1,90 @@
+"""FLOWPLANE_DATABASE_URL: a PostgreSQL connection URI, whose parameters reach every connection that we make."""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Mapping
+from typing import Any
+
+from psycopg import pq
+
+from config.connections.url import Url, split_url
+
+_EXAMPLE = "postgresql://role:password@host:5432/flowplane?sslmode=verify-full"
+# libpq's names for Django's own keys. All other parameters are Django's OPTIONS.
+_KEYWORDS = {"NAME": "dbname", "USER": "user", "PASSWORD": "password", "HOST": "host", "PORT": "port"}
+# libpq checks values only when it connects, where a typing error would look like an outage.
+_CHOICES = {
+    "sslmode": ("disable", "allow", "prefer", "require", "verify-ca", "verify-full"),
+    "sslnegotiation": ("postgres", "direct"),
+    "channel_binding": ("disable", "prefer", "require"),
+    "gssencmode": ("disable", "prefer", "require"),
+    "load_balance_hosts": ("disable", "random"),
+    "target_session_attrs": ("any", "read-write", "primary"),
+    "client_encoding": ("UTF8", "utf8", "UTF-8", "utf-8"),
+}
+_NUMBERS = ("connect_timeout", "keepalives", "tcp_user_timeout")
+
+
+def read_database_url(text: str) -> dict[str, Any]:
+    """Return an entry of Django's DATABASES.
+
+    Raises:
+        ImproperlyConfigured: the URL or one of its parameters cannot be used.
+    """
+    url = split_url("FLOWPLANE_DATABASE_URL", text, schemes=("postgresql", "postgres"), example=_EXAMPLE)
+    _check_parameters(url)
+    parameters = {
+        "dbname": url.path.strip("/"),
+        "user": url.user,
+        "password": url.password,
+        "host": ",".join(host for host, _ in url.hosts),
+        "port": ",".join(str(port or "") for _, port in url.hosts),
+        "connect_timeout": "5",
+        **{name: value for name, value in url.parameters.items() if name != "ssl"},
+        **_complete_tls(url),
+    }
+    if not parameters["dbname"]:
+        raise url.error(f"names no database. It must look like {_EXAMPLE}.")
+    if "," in parameters["host"]:
+        # libpq's default would settle for a standby.
+        parameters.setdefault("target_session_attrs", "primary")
+    return {
+        "ENGINE": "django.db.backends.postgresql",
+        **{key: parameters[keyword] for key, keyword in _KEYWORDS.items()},
+        "OPTIONS": {name: value for name, value in parameters.items() if name not in _KEYWORDS.values()},
+        "ATOMIC_REQUESTS": True,
+        "CONN_MAX_AGE": 60,
+        "CONN_HEALTH_CHECKS": True,
+    }
+
+
+def to_libpq(database: Mapping[str, Any]) -> dict[str, Any]:
+    """Return libpq's parameters for an entry of Django's DATABASES, for connections that Django does not make."""
+    return {**database["OPTIONS"], **{keyword: database[key] for key, keyword in _KEYWORDS.items() if database[key]}}
+
+
+def _check_parameters(url: Url) -> None:
+    # libpq marks secrets and debugging options. Only the password can reach pg_dump outside its command line.
+    ordinary = (option.keyword.decode() for option in pq.Conninfo.parse(b"") if not option.dispchar)
+    url.refuse_other_parameters({*ordinary, "password", "ssl"})
+    for name, allowed in _CHOICES.items():
+        url.require_one_of(name, allowed)
+    for name, value in url.parameters.items():
+        if name.startswith(_NUMBERS) and not value.isdecimal():
+            raise url.error(f"has an invalid {name}. Use a whole number.")
+    # libpq goes on without a file that is missing, and so without the check that it was meant for.
+    url.require_files("sslcert", "sslkey", "sslcrl", "passfile")
+    if url.parameters.get("sslrootcert") != "system":
+        url.require_files("sslrootcert")
+
+
+def _complete_tls(url: Url) -> dict[str, str]:
+    if url.parameters.get("sslrootcert") == "system":
+        url.require_one_of("sslmode", ("verify-full",))
+        # The OpenSSL in psycopg's wheel does not know where this system keeps its authorities.
+        return {"sslmode": "verify-full", "sslrootcert": ssl.get_default_verify_paths().cafile or "system"}
+    if url.read_flag("ssl", default=False):
+        url.require_one_of("sslmode", ("require", "verify-ca", "verify-full"))
+        return {"sslmode": url.parameters.get("sslmode", "require")}
+    return {}

@@ -1,0 +1,49 @@
+"""FLOWPLANE_EMAIL_URL: an SMTP server, or a folder that the mailbox page shows."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Literal
+from urllib.parse import urlsplit
+
+from config.connections.url import split_url
+
+Encryption = Literal["implicit", "starttls", "none"]
+
+_EXAMPLE = "smtp://user:password@host:587"
+_PORTS: dict[Encryption, int] = {"implicit": 465, "starttls": 587, "none": 25}
+
+
+@dataclass(frozen=True)
+class MailServer:
+    """An SMTP server. `ignored` names the URL's parameters that have no effect."""
+
+    host: str
+    port: int
+    encryption: Encryption
+    user: str
+    password: str = field(repr=False)
+    ignored: tuple[str, ...]
+
+
+def read_mail_url(text: str) -> MailServer | Path:
+    """Return the server, or the mailbox's folder.
+
+    Raises:
+        ImproperlyConfigured: the URL cannot be used.
+    """
+    if text.startswith("mailbox:"):
+        return Path(urlsplit(text).path)
+    url = split_url("FLOWPLANE_EMAIL_URL", text, schemes=("smtp", "smtps", "mailbox"), example=_EXAMPLE)
+    (host, port), *others = url.hosts
+    # An @ in the query is the end of a password with an unescaped question mark.
+    if not host or others or any("@" in value for value in url.parameters.values()):
+        raise url.error(f"must name one host, as in {_EXAMPLE}, with user and password percent-encoded.")
+    encryption: Encryption = "starttls" if url.read_flag("tls", default=True) else "none"
+    if url.scheme == "smtps" or port == _PORTS["implicit"]:
+        encryption = "implicit"
+    if encryption == "none" and url.password:
+        raise url.error("would send its password in clear text. Remove tls=false or the password.")
+    ignored = tuple(f"{name} in {url.variable}" for name in url.parameters if name != "tls")
+    return MailServer(host, port or _PORTS[encryption], encryption, url.user, url.password, ignored)

@@ -1,0 +1,108 @@
+"""FLOWPLANE_DATABASE_URL means what it means to psql, for every connection of ours."""
+
+import traceback
+from contextlib import closing
+
+import certifi
+import pytest
+from django.core.exceptions import ImproperlyConfigured
+from django.db import OperationalError, connections
+from django.db.utils import ConnectionHandler
+
+from config.archive import Refusal
+from config.connections.database import read_database_url, to_libpq
+from config.database_server import database_server
+from config.postgres_tools import find_tools
+from embedded.scratch import free_port
+from tests.config.postgres import PROGRAMS
+
+
+@pytest.fixture
+def ask(django_db_blocker):
+    def ask(address, question="SELECT 1"):
+        made = ConnectionHandler({"default": read_database_url(f"postgresql://flowplane_app@{address}")})["default"]
+        with django_db_blocker.unblock(), closing(made), made.cursor() as cursor:
+            return cursor.execute(question).fetchone()[0]
+
+    return ask
+
+
+@pytest.fixture
+def plain(relay, home):
+    return f"127.0.0.1:{relay(home.postgres / '.s.PGSQL.5432')}"
+
+
+@pytest.mark.parametrize("parameter", ["sslmode=require", "ssl=true", "sslrootcert=system"])
+def test_a_server_without_tls_is_refused_when_tls_is_demanded(ask, plain, parameter):
+    assert ask(f"{plain}/flowplane") == 1
+    with pytest.raises(OperationalError, match="SSL was required"):
+        ask(f"{plain}/flowplane?{parameter}")
+
+
+def test_the_servers_certificate_is_checked(ask, relay, home, tls, monkeypatch):
+    def accept(client):
+        client.recv(8)  # PostgreSQL's request for TLS
+        client.sendall(b"S")
+        return tls.wrap_socket(client, server_side=True)
+
+    address = f"127.0.0.1:{relay(home.postgres / '.s.PGSQL.5432', accept)}/flowplane?sslmode=verify-full&sslrootcert="
+    assert ask(f"{address}{home.certificate}") == 1
+    for authorities in (certifi.where(), "system"):
+        with pytest.raises(OperationalError, match="certificate verify failed"):
+            ask(f"{address}{authorities}")
+    monkeypatch.setenv("SSL_CERT_FILE", str(home.certificate))
+    assert ask(f"{address}system") == 1
+
+
+def test_backup_and_restore_demand_tls_as_well(plain, monkeypatch):
+    database = read_database_url(f"postgresql://flowplane_owner@{plain}/flowplane?sslmode=require")
+    with pytest.raises(Refusal, match="SSL"), find_tools(PROGRAMS, server_major=16).dumping(database, "1-1") as dump:
+        list(dump)
+    monkeypatch.setattr(connections["default"], "settings_dict", database)
+    with pytest.raises(Refusal, match="SSL was required"), database_server():
+        pass
+
+
+def test_the_next_host_is_tried_and_options_arrive(ask, plain):
+    address = f"127.0.0.1:{free_port()},{plain}/flowplane?options=-c%20work_mem=7MB"
+    assert ask(address, "SHOW work_mem") == "7MB"
+
+
+@pytest.mark.parametrize(
+    ("url", "expected"),
+    [
+        ("postgres://u:a%2Fb%23@db/f\n", {"password": "a/b#", "host": "db", "dbname": "f", "connect_timeout": "5"}),
+        ("postgresql://u@corp:p@s:s[w]+o;r,d 1%@db/f", {"user": "u@corp", "password": "p@s:s[w]+o;r,d 1%"}),
+        ("postgresql://u@[::1]:1,b/f", {"host": "::1,b", "port": "1,", "target_session_attrs": "primary"}),
+        ("postgresql://%2Frun%2Fpg/f?connect_timeout=9", {"host": "/run/pg", "connect_timeout": "9"}),
+        ("postgresql://?dbname=f&user=u@x&password=a+b&port=1", {"user": "u@x", "password": "a+b", "port": "1"}),
+    ],
+)
+def test_urls_are_read_as_providers_and_people_write_them(url, expected):
+    assert to_libpq(read_database_url(url)).items() >= expected.items()
+
+
+@pytest.mark.parametrize(
+    ("url", "problem"),
+    [
+        ("postgresql://u:canary/canary@db/f", "write / as %2F"),
+        ("postgresql://u:12/canary@db/f", "write / as %2F"),
+        ("postgresql://u:canary#canary@db/f", "# as %23"),
+        ("postgresql://u:canary?canary@db/f", "as %3F"),
+        ("postgresql://u:12/a?canary=b@db/f", "not percent-encoded"),
+        ("postgresql://u:canary@db:99999/f", "must look like"),
+        ("postgresql://u:canary@db", "names no database"),
+        ("jdbc:postgresql://u:canary@db/f", "must begin with postgresql://"),
+        ("host=db password=canary", "must begin with postgresql://"),
+        ("postgresql://u:canary@db/f?sslMode=require", "not supported: sslMode"),
+        ("postgresql://u@db/f?sslpassword=canary", "not supported: sslpassword"),
+        ("postgresql://u:canary@db/f?sslmode=required", "invalid sslmode"),
+        ("postgresql://u:canary@db/f?ssl=true&sslmode=disable", "invalid sslmode"),
+        ("postgresql://u:canary@db/f?connect_timeout=5s", "invalid connect_timeout"),
+        ("postgresql://u:canary@db/f?sslmode=require&sslrootcert=/absent", "file in sslrootcert"),
+    ],
+)
+def test_a_refusal_names_the_variable_and_shows_no_secret(url, problem):
+    with pytest.raises(ImproperlyConfigured, match=f"^FLOWPLANE_DATABASE_URL .*{problem}") as refusal:
+        read_database_url(url)
+    assert "canary" not in "".join(traceback.format_exception(refusal.value))

@@ -1,0 +1,37 @@
+"""FLOWPLANE_EMAIL_URL."""
+
+import pytest
+from django.core.exceptions import ImproperlyConfigured
+
+from config.connections.mail import read_mail_url
+
+
+@pytest.mark.parametrize(
+    ("url", "port", "encryption"),
+    [
+        ("smtp://u:p@host", 587, "starttls"),
+        ("smtp://host:25", 25, "starttls"),
+        ("smtps://u:p@host", 465, "implicit"),
+        ("smtp://u:p@host:465", 465, "implicit"),
+        ("smtp://relay?tls=false", 25, "none"),
+        ("smtp://relay:1025/?tls=Off", 1025, "none"),
+    ],
+)
+def test_port_and_encryption_follow_each_other(url, port, encryption):
+    server = read_mail_url(url)
+    assert (server.port, server.encryption) == (port, encryption)
+
+
+def test_an_address_as_user_works_and_other_parameters_are_named():
+    server = read_mail_url("smtp://ops@corp.example:a%2Fb+c@host?timeout=3")
+    assert (server.user, server.password, server.host) == ("ops@corp.example", "a/b+c", "host")
+    assert server.ignored == ("timeout in FLOWPLANE_EMAIL_URL",)
+
+
+@pytest.mark.parametrize(
+    "url", ["smtp://u:canary/x@host", "smtp://u:1?canary=x@host", "smtp://u:canary@host?tls=false", "smtp://", "host"]
+)
+def test_a_refusal_names_the_variable_and_shows_no_secret(url):
+    with pytest.raises(ImproperlyConfigured, match=r"^FLOWPLANE_EMAIL_URL ") as refusal:
+        read_mail_url(url)
+    assert "canary" not in str(refusal.value)
