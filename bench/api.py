@@ -38,6 +38,7 @@ from embedded.errors import SetupError
 from embedded.processes import end_session
 from embedded.scratch import free_port
 from embedded.setup import CHECKOUT, VENV
+from embedded.supervision import HYPERCORN
 from embedded.testbench import Testbench
 
 ROWS, PAIRS = 1_000_000, 9
@@ -291,8 +292,7 @@ def _hurried(port: int, load: _Load) -> list[float]:
 def _served(bench: Testbench) -> Iterator[int]:
     """The web process as `embedded.supervision` starts it, without TLS; its port."""
     port = free_port()
-    argv = [str(VENV / "bin" / "hypercorn"), "--workers", "0", "--graceful-timeout", "5"]
-    argv += ["--bind", f"127.0.0.1:{port}", "config.wsgi:application"]
+    argv = [*HYPERCORN, "--graceful-timeout", "5", "--bind", f"127.0.0.1:{port}", "config.asgi:application"]
     with (bench.home.logs / "web.log").open("wb") as log:
         child = subprocess.Popen(
             argv,

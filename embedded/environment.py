@@ -45,13 +45,15 @@ CHOOSABLE = tuple(
         "UNDO_WINDOW_SECONDS",
         "TOKEN_LIFETIME_SECONDS",
         "MFA",
+        "TRUSTED_PROXIES",
         "LOG_FORMAT",
+        "LOG_REQUESTS",
         "METRICS_TOKEN",
         "METRICS_TOKEN_FILE",
     )
 )
 # libpq's variables would lead our processes to somebody else's server; Django's to somebody else's settings.
-FOREIGN_PREFIXES = ("FLOWPLANE_", "PG", "DJANGO_")
+FOREIGN_PREFIXES = ("FLOWPLANE_", "PG", "DJANGO_SETTINGS_MODULE")
 
 
 @dataclass(frozen=True)

@@ -39,6 +39,7 @@ STORES = ("postgres", "redis", "store")
 PRODUCT = ("web", "worker", "clock", "watch")
 # Django's system checks load every page's code. The worker makes them, and once is enough.
 SKIP_CHECKS = "--skip-checks"
+HYPERCORN = (str(VENV / "bin" / "python"), "-m", "hypercorn", "--config", "python:config.hypercorn")
 
 
 @dataclass(frozen=True)
@@ -76,13 +77,20 @@ def product(home: Home, ports: Ports, *, checkout: Path = CHECKOUT) -> tuple[Pro
     """
     binaries = VENV / "bin"
     manage = [str(binaries / "python"), "manage.py"]
-    # No worker process of hypercorn's own (-w 0): one process with a pool of threads, at half the memory.
-    web = [str(binaries / "hypercorn"), "--workers", "0", "--graceful-timeout", "10"]
+    web = [*HYPERCORN, "--graceful-timeout", "10"]
     web += ["--bind", f"127.0.0.1:{ports.tls}", "--insecure-bind", f"127.0.0.1:{ports.plain}"]
     web += ["--certfile", str(certificates.server_certificate_file(home))]
-    web += ["--keyfile", str(certificates.server_key_file(home)), "config.wsgi:application"]
-    worker = [str(binaries / "celery"), "-A", "config.celery", "worker", "--pool", "threads", "--concurrency", "4"]
-    worker += ["--loglevel", "INFO", "--without-gossip", "--without-mingle", "--without-heartbeat"]
+    web += ["--keyfile", str(certificates.server_key_file(home)), "config.asgi:application"]
+    worker = [str(binaries / "celery"), "--quiet", "-A", "config.celery", "worker", "--pool", "threads"]
+    worker += [
+        "--concurrency",
+        "4",
+        "--loglevel",
+        "INFO",
+        "--without-gossip",
+        "--without-mingle",
+        "--without-heartbeat",
+    ]
     return (
         Program("web", _as("app", web), 30, folder=checkout),
         Program("worker", _as("system", worker), 40, stop_seconds=20, folder=checkout),
