@@ -4,21 +4,28 @@ from __future__ import annotations
 
 import json
 import logging
+import re
 import time
 import uuid
 from collections.abc import Callable
 from contextvars import ContextVar
 from datetime import UTC, datetime
 
+from django.conf import settings
+from django.core.exceptions import DisallowedHost
 from django.http import HttpRequest, HttpResponse
-from prometheus_client import Histogram
+from prometheus_client import Histogram, disable_created_metrics
 
 REQUEST_ID_HEADER = "X-Request-Id"
 # Where the apps find it: among the request's own facts.
 REQUEST_ID_KEY = "flowplane.request_id"
+# The ids of common proxies, among them UUIDs. The audit trail keeps 64 characters.
+_REQUEST_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:=/+-]{0,63}")
 
+logger = logging.getLogger(__name__)
 request_id_var: ContextVar[str] = ContextVar("request_id", default="")
 
+disable_created_metrics()  # type: ignore[no-untyped-call]
 REQUEST_SECONDS = Histogram(
     "flowplane_http_request_seconds",
     "Time to answer, by route (never by path, which would name objects).",
@@ -50,7 +57,8 @@ class LineFormatter(logging.Formatter):
             "request_id": request_id_var.get() or _request_id_of(record),
         }
         fields |= {name: str(getattr(record, name)) for name in _CONTEXT_FIELDS if hasattr(record, name)}
-        if record.exc_info:
+        # Any stranger can send a wrong Host, and the message says all about it.
+        if record.exc_info and not isinstance(record.exc_info[1], DisallowedHost):
             fields["exception"] = self.formatException(record.exc_info)
         if self._as_json:
             return json.dumps(fields)
@@ -68,20 +76,27 @@ class RequestMiddleware:
     def __call__(self, request: HttpRequest) -> HttpResponse:
         """Answer with the id in a header, so that a person can quote it."""
         given = request.headers.get(REQUEST_ID_HEADER, "")
-        request_id = given if given.isascii() and given.isalnum() and len(given) <= 64 else uuid.uuid4().hex
+        request_id = given if _REQUEST_ID.fullmatch(given) else uuid.uuid4().hex
         request.META[REQUEST_ID_KEY] = request_id  # the apps below may not import this module
         token = request_id_var.set(request_id)
         started = time.monotonic()
         try:
             response = self._get_response(request)
+            _record(request, response.status_code, time.monotonic() - started)
         finally:
             request_id_var.reset(token)
-        route = request.resolver_match.route if request.resolver_match else "none"
-        # A made-up method would make a series of its own each time.
-        method = request.method if request.method in _METHODS else "other"
-        REQUEST_SECONDS.labels(method, route, str(response.status_code)).observe(time.monotonic() - started)
         response[REQUEST_ID_HEADER] = request_id
         return response
+
+
+def _record(request: HttpRequest, status: int, seconds: float) -> None:
+    """Measure and log by route: a path may hold a secret, such as an invitation's token."""
+    route = request.resolver_match.route if request.resolver_match else "none"
+    # A made-up method would make a series of its own each time, and so would each of the operator site's pages.
+    method = request.method if request.method in _METHODS else "other"
+    REQUEST_SECONDS.labels(method, "operator/" if route.startswith("operator/") else route, status).observe(seconds)
+    if settings.LOG_REQUESTS:
+        logger.info("%s %s %d", method, route, status, extra={"seconds": round(seconds, 3)})
 
 
 def _request_id_of(record: logging.LogRecord) -> str:

@@ -85,6 +85,13 @@ def forget_watch(region_slug: str) -> None:
         _asked(producer, lambda redis: redis.delete(WATCHED.format(region_slug)))
 
 
+def is_broker_reachable() -> bool:
+    """Whether the broker answers a ping."""
+    with suppress(OperationalError), current_app.producer_or_acquire() as producer:
+        return bool(_asked(producer, lambda redis: redis.ping()))
+    return False
+
+
 def is_watched(region_slug: str) -> bool:
     """Whether a process hears of a region's changes; False when the broker does not answer."""
     with suppress(OperationalError), current_app.producer_or_acquire() as producer:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import gzip
 import math
 import re
 from datetime import UTC, datetime, timedelta
+from ipaddress import ip_network
 from typing import Any
 from uuid import uuid4
 
 import pytest
+from celery import Celery
 from django.db import connection
 from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
@@ -54,7 +57,15 @@ def test_a_living_process_says_so_without_the_database(client: WebClient) -> Non
 def test_ready_means_that_nothing_waits_too_long(client: WebClient) -> None:
     answer = client.get("/readyz")
     assert answer.status_code == 200, answer.content
-    assert set(answer.json()["checks"]) == {"database", "migrations", "turns", "mail", "installation", "regions"}
+    assert set(answer.json()["checks"]) == {
+        "database",
+        "migrations",
+        "turns",
+        "mail",
+        "installation",
+        "broker",
+        "regions",
+    }
     assert all(check["ok"] and check["message"].endswith(".") for check in answer.json()["checks"].values())
 
 
@@ -243,6 +254,34 @@ def test_a_database_set_back_stays_ready_and_says_so(client: WebClient, cluster:
 
 def test_metrics_without_a_token_are_for_this_machine(client: WebClient) -> None:
     assert client.get("/metrics", REMOTE_ADDR="192.0.2.7").status_code == 403
+
+
+def test_a_proxy_on_this_machine_does_not_open_the_metrics(client, settings):
+    settings.TRUSTED_PROXIES = [ip_network("127.0.0.1")]
+    assert client.get("/metrics", headers={"X-Forwarded-For": "127.0.0.1"}).status_code == 403
+
+
+@pytest.mark.parametrize("host", ["10.42.0.17:8000", "[fd00::17]:8000", "web.flowplane.svc"])
+def test_only_probes_and_metrics_answer_under_any_host(client, host):
+    paths = ("/healthz", "/readyz", "/metrics", "/accounts/login/", "/api/v1/clusters")
+    assert [client.get(path, headers={"Host": host}).status_code for path in paths] == [200, 200, 200, 400, 400]
+
+
+def test_metrics_are_compressed_and_have_no_needless_series(client):
+    client.get("/operator/provisioning/cluster/")
+    text = gzip.decompress(client.get("/metrics", headers={"Accept-Encoding": "gzip"}).content).decode()
+    assert set(re.findall(r'route="(operator[^"]*)', text)) == {"operator/"}
+    assert "_created" not in text
+
+
+def test_readiness_reports_redis_without_depending_on_it(client, monkeypatch):
+    assert client.get("/readyz").json()["checks"]["broker"]["message"] == "Redis answers."
+    with Celery(broker="redis+socket:///nonexistent", set_as_current=False, fixups=[]) as unreachable:
+        unreachable.conf.broker_transport_options = {"max_retries": 0}
+        monkeypatch.setattr(wakeups, "current_app", unreachable)
+        answer = client.get("/readyz")
+    assert answer.status_code == 200
+    assert "Redis does not answer" in answer.json()["checks"]["broker"]["message"]
 
 
 def test_metrics_with_a_token_are_for_its_holder(client: WebClient, settings: Settings) -> None:

@@ -57,12 +57,39 @@ def test_an_error_brings_its_traceback() -> None:
 
 @pytest.mark.django_db
 @pytest.mark.parametrize(
-    ("given", "is_kept"), [("abc123", True), ("a" * 65, False), ("a b", False), ("a\u00e9", False), ("", False)]
+    ("given", "is_kept"),
+    [
+        ("abc123", True),
+        ("3f2b6c1e-7c1a-4d6e-9b1f-0a1b2c3d4e5f", True),
+        ("Root=1-67_a.b", True),
+        ("a\n", False),
+        ("a" * 65, False),
+        ("a b", False),
+        ("a\u00e9", False),
+        ("", False),
+    ],
 )
 def test_a_plain_request_id_of_the_callers_is_kept(client: WebClient, given: str, is_kept: bool) -> None:
     answered = client.get("/healthz", headers={"X-Request-Id": given})["X-Request-Id"]
     assert (answered == given) is is_kept
-    assert answered.isalnum()
+    assert is_kept or answered.isalnum()
+
+
+@pytest.mark.django_db
+def test_requests_are_logged_on_demand_by_route(client, settings, caplog):
+    client.get("/healthz")
+    settings.LOG_REQUESTS = True
+    client.get(f"/api/v1/clusters/{uuid4()}?secret=canary")
+    lines = [line.message for line in caplog.records if line.name == "config.observability"]
+    assert lines == ["GET api/v1/clusters/<uuid:cluster_id> 401"]
+
+
+@pytest.mark.django_db
+def test_a_wrong_host_is_logged_in_one_line(client, caplog):
+    client.get("/", headers={"Host": "stranger.example"})
+    (line,) = (LineFormatter(as_json=False).format(one) for one in caplog.records)
+    assert "stranger.example" in line
+    assert "\n" not in line
 
 
 @pytest.mark.django_db
