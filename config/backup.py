@@ -16,6 +16,7 @@ from django.db import connection, transaction
 from config import archive, installation
 from config.archive import Manifest, Refusal
 from config.postgres_tools import find_tools
+from config.postgres_version import server_major
 from tenants import audit
 from tenants.actor import SYSTEM
 
@@ -34,7 +35,7 @@ def back_up(path: Path, recipients: Sequence[str]) -> tuple[Manifest, int]:
     keys = archive.recipients_from(recipients)
     installation.require_owner()
     secrets = _secrets()
-    tools = find_tools(settings.POSTGRES_BIN, server_major=installation.server_major())
+    tools = find_tools(settings.POSTGRES_BIN, server_major=server_major())
     with _snapshot() as (name, taken_at):
         manifest = _manifest(taken_at, tuple(secrets))
         with tools.dumping(connection.settings_dict, name) as dump:
@@ -81,7 +82,7 @@ def _manifest(taken_at: datetime, secrets: tuple[str, ...]) -> Manifest:
         created_at=taken_at,
         version=project["version"],
         commit=_commit(),
-        postgres_major=installation.server_major(),
+        postgres_major=server_major(),
         migrations=installation.applied_migrations(),
         rows=installation.rows_by_table(),
         secrets=secrets,

@@ -15,11 +15,11 @@ from psycopg import errors, sql
 from psycopg.pq import TransactionStatus
 
 from config.archive import Refusal
+from config.connections.database import to_libpq
+from config.postgres_version import OLDEST_MAJOR
 
 # Every server has it, and nobody works in it.
 MAINTENANCE_DATABASE = "postgres"
-# Before 15 the schema `public` of a new database belongs to the server's administrator: we could not restore it.
-OLDEST_MAJOR = 15
 # PostgreSQL's limit is 63 bytes; the longest of our endings takes 25.
 MAX_NAME_LENGTH = 38
 # A process that has just ended stays visible for a moment, on a busy server for longer. PostgreSQL waits as long when
@@ -188,16 +188,9 @@ def database_server() -> Iterator[DatabaseServer]:
 
 
 def _connect(address: dict[str, Any]) -> psycopg.Connection[Any]:
-    keywords = {"USER": "user", "PASSWORD": "password", "HOST": "host", "PORT": "port"}
-    given = {keyword: address[name] for name, keyword in keywords.items() if address[name]}
+    parameters = {**to_libpq(address), "dbname": MAINTENANCE_DATABASE, "application_name": "flowplane restore"}
     try:
-        return psycopg.connect(
-            dbname=MAINTENANCE_DATABASE,
-            autocommit=True,
-            application_name="flowplane restore",
-            connect_timeout=5,
-            **given,
-        )
+        return psycopg.connect(autocommit=True, **parameters)
     except psycopg.OperationalError as error:
         raise Refusal(
             f"{address['USER']} cannot enter the server's database {MAINTENANCE_DATABASE}, which restoring needs "

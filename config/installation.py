@@ -68,10 +68,3 @@ def rows_by_table() -> dict[str, int]:
             cursor.execute(sql.SQL("SELECT count(*) FROM public.{}").format(sql.Identifier(table)))
             counts[table] = cursor.fetchone()[0]
     return counts
-
-
-def server_major() -> int:
-    """Of the PostgreSQL that the settings lead to."""
-    with connection.cursor() as cursor:
-        cursor.execute("SHOW server_version_num")
-        return int(cursor.fetchone()[0]) // 10000

@@ -13,13 +13,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
 
+from psycopg.conninfo import make_conninfo
+
 from config.archive import PIECE_BYTES, Refusal
+from config.connections.database import to_libpq
 
 _MAJOR = re.compile(r"\(PostgreSQL\) (\d+)")
 # Enough of their words to see the cause.
 SHOWN_LINES = 5
-# How libpq calls what Django's settings call so.
-_LIBPQ = {"NAME": "PGDATABASE", "USER": "PGUSER", "PASSWORD": "PGPASSWORD", "HOST": "PGHOST", "PORT": "PGPORT"}
+_REFUSED_TIMEOUT = re.compile(r"^Command was: SET \w+_timeout = 0;$", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -28,6 +30,7 @@ class Tools:
 
     dump: Path
     restore: Path
+    is_restore_newer: bool
 
     @contextlib.contextmanager
     def dumping(self, database: Mapping[str, Any], snapshot: str) -> Iterator[Iterator[bytes]]:
@@ -35,17 +38,19 @@ class Tools:
 
         Never with --enable-row-security: without it, pg_dump fails where a policy would hide rows from it.
         """
-        argv = [str(self.dump), "--format=custom", "--no-password", f"--snapshot={snapshot}"]
+        argv = [str(self.dump), "--format=custom", "--no-password", f"--snapshot={snapshot}", _address(database)]
         with _running(argv, _environment(database), stdout=subprocess.PIPE) as child:
             yield child.pieces()
 
     def fill(self, database: Mapping[str, Any], dump: Iterator[bytes]) -> None:
-        """Restore a dump into an empty database, in one transaction.
+        """Restore a dump into an empty database. After a failure the caller drops that database.
 
         Raises:
             Refusal: pg_restore failed; its words are passed on.
         """
-        argv = [str(self.restore), "--single-transaction", "--no-password", f"--dbname={database['NAME']}"]
+        argv = [str(self.restore), "--no-password", _address(database)]
+        # A newer pg_restore switches off timeouts that the server does not know, which would abort the transaction.
+        argv += [] if self.is_restore_newer else ["--single-transaction"]
         with _running(argv, _environment(database), stdin=subprocess.PIPE) as child:
             child.feed(dump)
 
@@ -65,10 +70,12 @@ def find_tools(folder: Path | None, *, server_major: int) -> Tools:
     Raises:
         Refusal: a program is missing, does not run, or is older than the server.
     """
-    return Tools(*(_find(name, folder, server_major) for name in ("pg_dump", "pg_restore")))
+    dump, _ = _find("pg_dump", folder, server_major)
+    restore, restore_major = _find("pg_restore", folder, server_major)
+    return Tools(dump, restore, is_restore_newer=restore_major > server_major)
 
 
-def _find(name: str, folder: Path | None, server_major: int) -> Path:
+def _find(name: str, folder: Path | None, server_major: int) -> tuple[Path, int]:
     where = f"in {folder} (FLOWPLANE_POSTGRES_BIN)" if folder else "on the PATH"
     remedy = f"Install PostgreSQL's client programs, {server_major} or newer, or set FLOWPLANE_POSTGRES_BIN to theirs."
     found = shutil.which(name, path=str(folder) if folder else None)
@@ -81,14 +88,20 @@ def _find(name: str, folder: Path | None, server_major: int) -> Path:
         raise Refusal(f"{found} does not say of which PostgreSQL it is. {remedy}")
     if int(major[1]) < server_major:
         raise Refusal(f"{found} is of PostgreSQL {major[1]}, and the server of {server_major}. {remedy}")
-    return Path(found)
+    return Path(found), int(major[1])
+
+
+def _address(database: Mapping[str, Any]) -> str:
+    """The argument with all parameters of the connection except the password, which a process list would show."""
+    return "--dbname=" + make_conninfo(**{**to_libpq(database), "password": None})
 
 
 def _environment(database: Mapping[str, Any]) -> dict[str, str]:
-    """What a child is started with: the address, and what libpq reads beside it (TLS), but no setting of ours."""
+    """What a child is started with: the password and libpq's own variables, but no setting of ours."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith("FLOWPLANE_")}
-    address = {variable: str(database[name]) for name, variable in _LIBPQ.items() if database.get(name)}
-    return {**kept, "PGAPPNAME": "flowplane backup", **address}
+    password = {"PGPASSWORD": database["PASSWORD"]} if database.get("PASSWORD") else {}
+    # We read its messages, so they must not be translated.
+    return {**kept, "PGAPPNAME": "flowplane backup", "LC_ALL": "C", **password}
 
 
 @contextlib.contextmanager
@@ -140,6 +153,11 @@ class _Child:
         if self.process.wait() == 0:
             return
         self.words.seek(0)
+        output = self.words.read().decode(errors="replace").strip()
+        if output.endswith(f"errors ignored on restore: {len(_REFUSED_TIMEOUT.findall(output))}"):
+            return  # it ran to its end, and the server refused nothing else
         # Lines of its own only: what the server adds may quote a row.
-        said = [line for line in self.words.read().decode(errors="replace").splitlines() if self.name in line]
-        raise Refusal(f"{self.name} failed. " + " ".join(said[:SHOWN_LINES]))
+        said = [line for line in output.splitlines() if self.name in line][:SHOWN_LINES]
+        if "unsupported version" in output:
+            said.append("(a newer pg_dump wrote this backup: set FLOWPLANE_POSTGRES_BIN to programs at least as new)")
+        raise Refusal(f"{self.name} failed. " + " ".join(said))

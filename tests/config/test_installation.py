@@ -28,6 +28,7 @@ from config.database_server import PROCESSES
 from embedded import certificates, keyring
 from embedded.setup import CHECKOUT
 from embedded.testbench import Testbench
+from tests.config.postgres import NEWER_PROGRAMS
 from tests.e2e.canaries import spellings
 
 pytestmark = pytest.mark.timeout(600)
@@ -580,6 +581,14 @@ def test_an_older_schema_is_migrated_forward(installation: Installation, tidy: N
 
 
 # --- A restore that is refused changes nothing ---
+
+
+def test_programs_newer_than_the_server_restore_it_whole(installation: Installation, tidy: None) -> None:
+    schema, clusters = installation.schema(), installation.clusters()
+    path = installation.back_up(POSTGRES_BIN=str(NEWER_PROGRAMS))
+    done = installation.run(*installation.restoring(path), POSTGRES_BIN=str(NEWER_PROGRAMS))
+    assert done.status == 0, done.said
+    assert (installation.schema(), installation.clusters()) == (schema, clusters)
 
 
 def test_a_newer_schema_is_refused(installation: Installation, before: Any) -> None:

@@ -1,0 +1,87 @@
+"""PostgreSQL as others run it: without a superuser for us, with newer programs, upgraded from 14."""
+
+import subprocess
+from contextlib import closing
+
+import psycopg
+import pytest
+from django.apps import apps
+from django.core.management import CommandError, call_command
+from django.core.management.sql import emit_post_migrate_signal
+from django.db import connection
+
+from config import postgres_version
+from config.archive import Refusal
+from config.connections.database import read_database_url
+from config.postgres_tools import find_tools
+from embedded import database
+from embedded.setup import CHECKOUT
+from embedded.testbench import Testbench
+from tests.config.postgres import NEWER_PROGRAMS, PROGRAMS
+
+
+def provide_roles_as_managed_administrator(home, _parts):
+    with psycopg.connect(database.superuser_address(home), autocommit=True) as superuser:
+        superuser.execute("CREATE ROLE administrator CREATEROLE CREATEDB")
+    # The option also holds after the file's \connect.
+    address = f"{database.superuser_address(home)} options=-crole=administrator"
+    for _ in range(2):
+        subprocess.run([PROGRAMS / "psql", "-Xq", address, "-f", CHECKOUT / "config/sql/roles.sql"], check=True)
+
+
+@pytest.fixture(scope="module")
+def url():
+    bench = Testbench()
+    try:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(database, "provide_roles", provide_roles_as_managed_administrator)
+            bench.start()
+        url = bench.environment("owner")["FLOWPLANE_DATABASE_URL"]
+        with psycopg.connect(url) as owner:
+            owner.execute("CREATE TABLE words (word text)")
+        yield url
+    finally:
+        bench.stop()
+
+
+@pytest.fixture(scope="module")
+def newer_dump(url):
+    return subprocess.run([NEWER_PROGRAMS / "pg_dump", "-Fc", url], capture_output=True, check=True).stdout
+
+
+def test_an_administrator_who_is_no_superuser_sets_the_roles_up(url):
+    with psycopg.connect(url.replace("flowplane_owner", "flowplane_app")) as web:
+        web.execute("INSERT INTO words VALUES ('granted')")
+        with pytest.raises(psycopg.errors.InsufficientPrivilege):
+            web.execute("CREATE TABLE mine ()")
+
+
+def test_a_newer_pg_restore_is_forgiven_nothing_but_its_timeouts(url, newer_dump):
+    with pytest.raises(Refusal, match='"words" already exists'):
+        find_tools(NEWER_PROGRAMS, server_major=16).fill(read_database_url(url), iter([newer_dump]))
+
+
+def test_an_older_pg_restore_asks_for_newer_programs(newer_dump):
+    with pytest.raises(Refusal, match="a newer pg_dump wrote this backup"):
+        find_tools(PROGRAMS, server_major=16).check(iter([newer_dump]))
+
+
+@pytest.mark.django_db
+def test_migrate_refuses_a_server_that_is_too_old(monkeypatch):
+    monkeypatch.setattr(postgres_version, "OLDEST_MAJOR", 17)
+    with pytest.raises(CommandError, match="is PostgreSQL 16, and Flowplane needs 17 or newer"):
+        call_command("migrate", verbosity=0)
+
+
+def test_constraints_that_postgresql_14_left_out_are_added(monkeypatch, django_db_blocker):
+    definitions = "SELECT indexdef FROM pg_indexes WHERE indexdef LIKE '%NULLS NOT DISTINCT%' ORDER BY 1"
+    owner = connection.copy()
+    owner.settings_dict["USER"] = "flowplane_owner"
+    monkeypatch.setattr(postgres_version, "connection", owner)
+    with django_db_blocker.unblock(), closing(owner), owner.cursor() as cursor:
+        before = cursor.execute(definitions).fetchall()
+        cursor.execute("DROP INDEX credential_name_once")
+        cursor.execute("ALTER TABLE tenants_idempotencyrecord DROP CONSTRAINT idempotency_key_once")
+        for _ in range(2):
+            emit_post_migrate_signal(0, False, "default", apps=apps)
+            assert cursor.execute(definitions).fetchall() == before
