@@ -17,7 +17,7 @@ from provisioning.spec import BackupRef, DesiredData, Work
 LIMITS = Limits(connect=1.0, read=2.0)
 
 DAMAGED_EXIT = 6
-DAMAGE = "The engine cannot read its data: files of it are damaged on the region's disk."
+DAMAGE = "The engine cannot read its data: files of it are damaged or missing on the region's disk."
 # A node's exit status, the code that ends its last line, and the cause.
 EXITS = {
     2: ("invalid_setting", "its certificate, the region's token keys or another setting cannot be used"),

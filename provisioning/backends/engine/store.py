@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 from uuid import UUID
 
 import urllib3
-from urllib3.exceptions import HTTPError
+from urllib3.exceptions import HTTPError, SSLError
 
 from common.errors import Temporary
 from provisioning.backends.engine.names import parse_id
@@ -135,9 +135,20 @@ def _answering() -> Iterator[None]:
 
 
 def _explain(error: Exception) -> str:
-    from minio.error import S3Error
+    from minio.error import S3Error, ServerError
 
+    if isinstance(error, SSLError):
+        return (
+            "TLS with the backup store failed. Check FLOWPLANE_BACKUP_S3_ENDPOINT, and that SSL_CERT_FILE or the "
+            "system trusts the store's certificate authority."
+        )
     status = found[1] if (found := STATUS.search(str(error))) else ""
+    if isinstance(error, S3Error):
+        status = str(error.response.status)
+    if isinstance(error, ServerError):
+        status = str(error.status_code)
+    if status.startswith("5") or status in ("408", "429"):
+        return f"The backup store is overloaded or failing (HTTP {status}). Flowplane tries again."
     if status == "404" or (isinstance(error, S3Error) and error.code in NOT_THERE):
         return "The backup store has no such bucket. Check FLOWPLANE_BACKUP_S3_BUCKET, or make the bucket."
     if status.startswith("4") or isinstance(error, S3Error):

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import io
+import threading
 from dataclasses import replace
 from uuid import uuid4
+from wsgiref.simple_server import make_server
 
 import pytest
 from minio import Minio
@@ -71,6 +73,8 @@ def test_a_store_that_refuses_or_is_silent_or_not_there_is_told_apart(
         drop(secret_key="another-secret")
     with pytest.raises(Temporary, match=r"does not answer\. Check that it runs"):
         drop(endpoint=f"http://127.0.0.1:{free_port()}")
+    with pytest.raises(Temporary, match="TLS with the backup store failed"):
+        drop(endpoint=backup_store.endpoint.replace("http:", "https:"))
     with pytest.raises(Temporary, match=r"no such bucket\. Check FLOWPLANE_BACKUP_S3_BUCKET"):
         drop(bucket="not-made-yet")
     with pytest.raises(Permanent, match="The region has no backup store"):
@@ -94,6 +98,22 @@ def test_backups_of_which_nothing_else_is_left_are_in_the_inventory_and_a_silent
     assert found[ref.cluster_id].parts == ("Backups in the region's store.",)
     assert found[ref.cluster_id].since is None
     assert without == {cluster.cluster_id}
+
+
+@pytest.mark.parametrize(
+    ("status", "body"),
+    [(503, "<Error><Code>SlowDown</Code></Error>"), (500, "<Error><Code>InternalError</Code></Error>"), (502, "")],
+)
+def test_a_busy_store_is_not_blamed_on_our_keys(status, body):
+    def answer(_environ, start):
+        start(f"{status} Busy", [("Content-Type", "application/xml")])
+        return [body.encode()]
+
+    with make_server("127.0.0.1", 0, answer) as server:
+        threading.Thread(target=server.handle_request, daemon=True).start()
+        busy = BackupStore(f"http://127.0.0.1:{server.server_port}", "here", "backups", "key", "secret")
+        with pytest.raises(Temporary, match=f"overloaded or failing .HTTP {status}"):
+            Store(busy).cluster_ids()
 
 
 def test_engines_get_the_stores_address_without_a_path(backup_store: BackupStore) -> None:
