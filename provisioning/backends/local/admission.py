@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import shutil
 import socket
 from collections.abc import Iterator
@@ -14,14 +13,13 @@ from uuid import UUID
 
 from provisioning.backends.local.files import read_json
 from provisioning.backends.local.layout import PORTS_PER_ENGINE, ClusterFolder, Ports, RegionFolder
+from provisioning.backends.local.memory import read_available_mib
 from provisioning.backends.local.process import BYTES_PER_MIB, Identity
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.errors import NoCapacity, PortTaken, RegionUnreachable
 from provisioning.spec import DesiredCluster, is_managed
 
 LOOPBACK = "127.0.0.1"
-MEMINFO = Path("/proc/meminfo")
-CONTROL_GROUP = Path("/sys/fs/cgroup")
 # What is always left free besides: a full disk hurts more than one engine.
 DISK_WATERMARK_MIB = 512
 # An engine's data is some hundred files. What lies beyond is not counted, so more disk is kept free than needed.
@@ -62,7 +60,7 @@ def read_ports(note: Path) -> Ports | None:
 def _require_memory(needed_mib: int, region: RegionFolder, budget_mib: int | None, *, freed_mib: int = 0) -> None:
     reserved = list(_reservations(region))
     if budget_mib is None:
-        free_mib = _available_mib() - sum(max(0, mib - used.resident_mib()) for mib, used in reserved)
+        free_mib = read_available_mib() - sum(max(0, mib - used.resident_mib()) for mib, used in reserved)
     else:
         free_mib = budget_mib - sum(mib for mib, _ in reserved)
     free_mib += freed_mib
@@ -85,26 +83,6 @@ def _reservations(region: RegionFolder, *, within: Path | None = None) -> Iterat
             identity = Identity.from_record(record)
             if identity is not None and identity.is_alive() and note.is_relative_to(within or region.path):
                 yield int(record["memory_mib"]), identity
-
-
-def _available_mib() -> int:
-    """Return what programs can still have, on this machine and within our control group."""
-    found = re.search(r"^MemAvailable:\s+(\d+) kB", MEMINFO.read_text(), re.MULTILINE)
-    assert found is not None
-    machine_mib = int(found[1]) // 1024
-    group_mib = _control_group_mib()
-    return machine_mib if group_mib is None else min(machine_mib, group_mib)
-
-
-def _control_group_mib() -> int | None:
-    """Return what is left of a container's memory limit, None without one. File cache counts as free: it gives way."""
-    with suppress(OSError, ValueError):
-        limit = int((CONTROL_GROUP / "memory.max").read_text())
-        used = int((CONTROL_GROUP / "memory.current").read_text())
-        statistics = (CONTROL_GROUP / "memory.stat").read_text()
-        cache = sum(int(size) for size in re.findall(r"^(?:in)?active_file (\d+)", statistics, re.MULTILINE))
-        return (limit - used + cache) // BYTES_PER_MIB
-    return None
 
 
 def _require_disk(disk_mib: int, cluster: ClusterFolder, region: RegionFolder) -> None:
