@@ -198,13 +198,15 @@ def test_a_schedule_takes_backups_and_the_store_keeps_only_the_newest(stack, cus
 
 def test_lost_data_is_reported_and_only_a_backup_takes_its_place(customer, cluster):
     backup = cluster.back_up()
-    shutil.rmtree(cluster.data)
+    cluster.data.rename(cluster.data.with_name("lost"))
     assert "data is missing" in str(customer.until(cluster.id, "unhealthy"))
 
     # The rollback of a failed restore finds a new, empty folder.
     hidden = cluster.stored.rename(cluster.stored.with_suffix(".hidden"))
     assert cluster.fail("restore-backup", backup=backup).startswith("restore_failed")
     cluster.change("suspend")
+    (cluster.data / "snapshots").mkdir(exist_ok=True)  # as a node does that has outlived its files
+    shutil.chown(cluster.data / "snapshots", cluster.data.stat().st_uid)
     assert cluster.fail("resume").startswith("data_damaged")
 
     hidden.rename(cluster.stored)

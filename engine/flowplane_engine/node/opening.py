@@ -28,7 +28,7 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
     with explaining_errors(folder.path):
         folder.lock()
         versions.recover()
-        if settings.requires_data and versions.is_empty:
+        if settings.requires_data and not versions.was_opened:
             message = f"The folder {folder.path} is empty. Bring its volume back, or restore without --require-data."
             raise CannotRun(Problem.DATA_DAMAGED, message)
         if settings.origin is not None and not versions.present.is_same_data(settings.origin):

@@ -103,6 +103,11 @@ class DataVersions:
         return not any((self._path / name).exists() for name in _ENTRIES)
 
     @property
+    def was_opened(self) -> bool:
+        """Tell whether a start has left its notes. A node whose files are deleted under it remakes only folders."""
+        return any((self._path / name).is_file() for name in _ENTRIES)
+
+    @property
     def keeps_previous(self) -> bool:
         """Tell whether `delete_previous` has anything to delete."""
         return self._previous.exists() or self.fetched.exists()
