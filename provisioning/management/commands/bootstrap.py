@@ -12,6 +12,7 @@ from django.db import transaction
 
 from billing.models import Plan
 from billing.plans import STARTING_PLANS
+from provisioning import trust
 from provisioning.backends.local.layout import create_region
 from provisioning.catalogue import (
     CHANNELS,
@@ -50,6 +51,7 @@ class Command(BaseCommand):
             _fill(region)
             tenancy.ensure_signing_key()
         publish_keys()
+        trust.publish(settings.CA_CERT_FILE)
         if Release.objects.exclude(version__startswith=MANAGED_RELEASES).exists():
             logger.warning(WITHOUT_EFFECT)
 
