@@ -70,7 +70,7 @@ def condition_table(row: Cluster) -> SafeString:
     """Return all conditions, each with its message and the time of its last change."""
     lines = format_html_join(
         "",
-        "<tr><td>{}</td><td>{}</td><td>{}</td></tr>",
+        "<tr><td>{}</td><td>{}</td><td class='nowrap'>{}</td></tr>",
         ((_of_condition(fact), fact.message, _since(fact)) for fact in conditions.from_json(row.conditions)),
     )
     return format_html("<table>{}</table>", lines) if lines else badge("Not observed yet")

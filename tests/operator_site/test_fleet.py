@@ -43,7 +43,7 @@ def test_a_fleet_at_rest_needs_no_attention(site, alice, region):
     made(alice, ask())
 
     assert not sections(site)
-    assert not site.get("/operator/provisioning/operation/?unfinished=yes").context["cl"].result_count
+    assert not site.get("/operator/provisioning/operation/?unfinished=yes&_facets=1").context["cl"].result_count
     for text in (page(site, "index"), page(site, "tenants_organization_changelist")):
         assert ">0.6 GiB<" in text
         assert ">3.0 GiB<" in text
@@ -71,6 +71,7 @@ def test_each_concern_counts_its_clusters_and_leads_to_them(site, acorn, region)
         listed = site.get(found[title].address)
         assert list(listed.context["cl"].result_list) == [row]
         assert "Region in maintenance" in listed.text
+    assert "Backup overdue (1)" in site.get("/operator/provisioning/cluster/?_facets=1").text
     assert {"Maintenance", "Unreachable", "Full", "6 of 6"} <= set(re.findall(r">([^<]+)<", page(site, "index")))
 
 
