@@ -32,9 +32,9 @@ class FingerprintedStorage(StaticFilesStorage):
 class StaticFilesMiddleware(WhiteNoiseMiddleware):
     """Adds what WhiteNoise itself only does after `collectstatic`."""
 
-    def serve(self, static_file: Any, request: HttpRequest) -> FileResponse:
+    def serve(self, static_file: Any, request: HttpRequest) -> FileResponse:  # type: ignore[override]
         """Answer a request for a file that exists."""
-        response: FileResponse = super().serve(static_file, request)
+        response: FileResponse = super().serve(static_file, request)  # type: ignore[no-untyped-call]
         name = request.path_info.removeprefix(self.static_prefix)
         # During a rolling upgrade, a page of one release may get the file of another. A browser must not keep that.
         if response.has_header("Cache-Control") and request.GET.get("v") == _fingerprint(name):

@@ -8,8 +8,8 @@ from typing import Any, ClassVar
 
 from django import forms
 
-from console.words import ROLE_NOTES, STAGE_NOTES, every_days, every_hours, layout, version_key, wording_of
-from provisioning.selectors import BackupView
+from console.words import ROLE_NOTES, STAGE_NOTES, every_days, every_hours, layout, wording_of
+from provisioning.selectors import BackupView, version_key
 from provisioning.spec import ClusterRequest
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.roles import Permission, Role

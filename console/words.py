@@ -5,13 +5,12 @@ Hues: good, busy (on its way), slow, bad, you (the reader must act), calm (at re
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 from provisioning.errors import InMaintenance
-from provisioning.selectors import BackupView, ClusterView, OperationView
+from provisioning.selectors import BackupView, ClusterView, OperationView, version_key
 from provisioning.states import (
     BackupReason,
     BackupState,
@@ -171,11 +170,6 @@ def rollback_title(kind: OperationKind, changes: Mapping[str, Sequence[Any]]) ->
         epochs = changes["data_epoch"]
         return "Roll back the cancelled restore" if int(epochs[1]) < int(epochs[0]) else ""
     return ""
-
-
-def version_key(version: str) -> list[int]:
-    """Sorts 1.10.0 after 1.9.0."""
-    return [int(number) for number in re.findall(r"\d+", version)]
 
 
 def title_of(kind: OperationKind, *, is_drill: bool) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from typing import TYPE_CHECKING, Any, ClassVar, cast
+from typing import TYPE_CHECKING, Any, cast
 from uuid import UUID
 
 from allauth.account.adapter import DefaultAccountAdapter
@@ -175,7 +175,7 @@ class IsAuthenticatedActor(BasePermission):
 class AccountAdapter(DefaultAccountAdapter):
     """allauth's hooks: mails are queued as ids, and every change of an account leaves an audit event."""
 
-    error_messages: ClassVar[dict[str, Any]] = DefaultAccountAdapter.error_messages | {
+    error_messages = DefaultAccountAdapter.error_messages | {
         "email_password_mismatch": "The address or the password is not correct. Try again, or reset your password.",
         "enter_current_password": "This is not your current password. Try again, or reset it.",
         "incorrect_password": "This password is not correct. Try again.",

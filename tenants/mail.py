@@ -14,7 +14,7 @@ from allauth.account import app_settings as account_settings
 from allauth.account.models import EmailAddress, EmailConfirmationHMAC
 from allauth.account.utils import user_pk_to_url_str
 from django.conf import settings
-from django.core.mail import EmailMessage
+from django.core.mail import EmailMessage, get_connection
 from django.core.mail.message import sanitize_address
 from django.db.models import Exists, F, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
@@ -151,8 +151,8 @@ def _send(rendered: RenderedMail, row: OutgoingMail) -> Outcome:
         return Outcome.REFUSED
     message = EmailMessage(rendered.subject, rendered.body, settings.DEFAULT_FROM_EMAIL, [rendered.address])
     try:
-        with message.get_connection():  # `send` alone leaves the socket open after a refused login
-            message.send()
+        with get_connection() as server:  # `message.send` alone leaves the socket open after a refused login
+            server.send_messages([message])
     except OSError as error:  # smtplib's own errors are among them
         outcome, code = _classify(error)
         attempt = row.attempts + 1
