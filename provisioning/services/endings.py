@@ -97,7 +97,7 @@ def way_back(kind: OperationKind, steps: Sequence[StepKind]) -> str:
         case OperationKind.DELETE if StepKind.UNDO_WINDOW in steps and StepKind.STOP_FORMER in steps:
             return "Flowplane cannot start the former engine again. To keep its data, undo the deletion in time."
         case OperationKind.DELETE if StepKind.UNDO_WINDOW in steps:
-            return "Restore the cluster while its undo window is open."
+            return "Undo the deletion while its undo window is open."
         case OperationKind.DELETE:
             return "Its data and any backups are removed at once."
         case OperationKind.UPGRADE:
