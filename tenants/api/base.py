@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from django.http import QueryDict
 from rest_framework import serializers
 from rest_framework.request import Request
 from rest_framework.response import Response
@@ -36,7 +37,8 @@ def actor_in(request: Request) -> Actor:
 
 def read_body(shape: type[serializers.Serializer[Any]], request: Request) -> dict[str, Any]:
     """The request's body in this shape; raises `ValidationError`."""
-    body = shape(data=request.data)
+    # An empty form arrives as a QueryDict, in which the framework would read every missing switch as false.
+    body = shape(data={} if isinstance(request.data, QueryDict) else request.data)
     body.is_valid(raise_exception=True)
     return dict(body.validated_data)
 

@@ -108,3 +108,9 @@ def test_the_filter_by_phase_looks_past_the_first_batch(rest, alice, monkeypatch
 def test_organizations_are_paged_like_every_list(rest):
     rest.post("/api/v1/organizations", {"name": "Elm"}, format="json")
     assert names_on_pages(rest, "/api/v1/organizations") == [["Acorn"], ["Elm"]]
+
+
+def test_an_empty_form_switches_nothing_off(rest, cluster):
+    address = f"{CLUSTERS}/{cluster.pk}"
+    rest.patch(address, {"is_protected": True}, format="json")
+    assert rest.generic("PATCH", address, content_type="application/x-www-form-urlencoded").json()["changes"] == {}
