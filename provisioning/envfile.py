@@ -141,7 +141,7 @@ def _as_variables(properties: Mapping[str, str]) -> dict[str, str]:
 
 
 def _shell(access: Access) -> Iterator[str]:
-    yield "# Load this file in sh, bash or zsh:  . ./cluster.env"
+    yield "# Load this file in a POSIX shell:  . ./cluster.env"
     yield from _script(access, "trust.sh", _export, 'export {}="{}"')
 
 

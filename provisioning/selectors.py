@@ -723,7 +723,7 @@ def _cluster_view(row: Cluster) -> ClusterView:
         phase=phase_of(row),
         conditions=conditions.from_json(row.conditions),
         current_operation_id=found.open_operation_id,
-        upgrades=sorted(found.upgrades, key=_by_number) if may_upgrade else (),
+        upgrades=sorted(found.upgrades, key=version_key) if may_upgrade else (),
         backed_up_at=found.backed_up_at,
         proof=found.proof,
         former_engine=former_engine_of(row, found.former_backups),
@@ -745,7 +745,7 @@ def former_engine_of(row: Cluster, backups: int) -> FormerEngineView | None:
     )
 
 
-def _by_number(version: str) -> list[int]:
+def version_key(version: str) -> list[int]:
     """8.10.0 comes after 8.9.0."""
     return [int(number) for number in re.findall(r"\d+", version)]
 
@@ -834,11 +834,9 @@ def _operation_view(
 
 
 def _waits_for(row: Operation, current: StepView | None) -> str:
-    if row.state not in OPEN_STATES:
-        return current.waits_for if current else ""
-    if current is None:
-        return row.error_message or "A worker has to take it up."
-    return current.waits_for or row.error_message
+    if current is not None:
+        return current.waits_for
+    return (row.error_message or "A worker has to take it up.") if row.state in OPEN_STATES else ""
 
 
 def begun_steps(row: Operation) -> list[StepKind]:

@@ -49,7 +49,7 @@ def clean_name(name: str, *, field: str = "name", max_length: int = MAX_NAME_LEN
 
 def _is_spelling(name: str, index: int) -> bool:
     """Whether this is a joiner that shapes its neighbours. In plain ASCII it would only make a look-alike name."""
-    before, character, after = f" {name} "[index : index + 3]
+    before, character, after = tuple(f" {name} "[index : index + 3])
     if character not in _JOINERS:
         return False
     if unicodedata.combining(before) == _VIRAMA_CLASS:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from drf_spectacular.utils import OpenApiParameter, extend_schema
 from rest_framework import status
@@ -51,7 +51,7 @@ def accepts(query: type[Query], *headers: OpenApiParameter) -> Callable[[_Handle
 class _ByAcceptHeader(DefaultContentNegotiation):
     """Leaves `?format=` to the handler's query; the framework would answer 404 to a value that it does not know."""
 
-    settings = APISettings({"URL_FORMAT_OVERRIDE": None})
+    settings: Any = APISettings(cast(Any, {"URL_FORMAT_OVERRIDE": None}))
 
 
 class AnyMediaType(DefaultContentNegotiation):
