@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -18,6 +17,7 @@ from django.db.models.functions import Now
 
 from common.errors import NotFound
 from provisioning import conditions, features, placement, statements, verdicts
+from provisioning.catalogue import version_order
 from provisioning.errors import InMaintenance, Unmanaged
 from provisioning.models import (
     Announcement,
@@ -723,7 +723,7 @@ def _cluster_view(row: Cluster) -> ClusterView:
         phase=phase_of(row),
         conditions=conditions.from_json(row.conditions),
         current_operation_id=found.open_operation_id,
-        upgrades=sorted(found.upgrades, key=version_key) if may_upgrade else (),
+        upgrades=sorted(found.upgrades, key=version_order) if may_upgrade else (),
         backed_up_at=found.backed_up_at,
         proof=found.proof,
         former_engine=former_engine_of(row, found.former_backups),
@@ -743,11 +743,6 @@ def former_engine_of(row: Cluster, backups: int) -> FormerEngineView | None:
         places=row.former_engine_places,
         backups=backups,
     )
-
-
-def version_key(version: str) -> list[int]:
-    """8.10.0 comes after 8.9.0."""
-    return [int(number) for number in re.findall(r"\d+", version)]
 
 
 def paces_of(organization_id: UUID) -> Mapping[StepKind, verdicts.Pace | None]:
