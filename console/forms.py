@@ -9,7 +9,8 @@ from typing import Any, ClassVar
 from django import forms
 
 from console.words import ROLE_NOTES, STAGE_NOTES, every_days, every_hours, layout, wording_of
-from provisioning.selectors import BackupView, version_key
+from provisioning.catalogue import version_order
+from provisioning.selectors import BackupView
 from provisioning.spec import ClusterRequest
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.roles import Permission, Role
@@ -159,11 +160,11 @@ def _releases(channels: Iterable[Any], fits: _Fitting) -> Iterable[tuple[str, st
     for position, channel in enumerate(channels):
         own = channel.default_release_id
         releases = filter(fits.release, channel.releases.all())
-        for release in sorted(releases, key=lambda row: (row.version == own, version_key(row.version)), reverse=True):
+        for release in sorted(releases, key=lambda row: (row.version == own, version_order(row.version)), reverse=True):
             note = fits.note(release)
             if position == 0 and release.version == own:
                 note = f" (default){note}"
-            elif version_key(release.version) < version_key(own):
+            elif version_order(release.version) < version_order(own):
                 note = f" (older){note}"
             yield f"{channel.slug}/{release.version}", f"{channel.name}: {release.version}{note}"
 

@@ -9,8 +9,9 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from provisioning.catalogue import version_order
 from provisioning.errors import InMaintenance
-from provisioning.selectors import BackupView, ClusterView, OperationView, version_key
+from provisioning.selectors import BackupView, ClusterView, OperationView
 from provisioning.states import (
     BackupReason,
     BackupState,
@@ -164,7 +165,7 @@ def rollback_title(kind: OperationKind, changes: Mapping[str, Sequence[Any]]) ->
     It has the cancelled operation's kind. Nothing else ever moves a release or a data epoch backwards.
     """
     if kind is OperationKind.UPGRADE and "release" in changes:
-        before, after = map(version_key, changes["release"])
+        before, after = map(version_order, changes["release"])
         return "Roll back the cancelled upgrade" if after < before else ""
     if kind is OperationKind.RESTORE_BACKUP and "data_epoch" in changes:
         epochs = changes["data_epoch"]

@@ -51,6 +51,9 @@ def organization_page(view: ActorView[_P]) -> PlainView[_P]:
     @wraps(view)
     def inside(request: HttpRequest, actor: Actor, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
         actor = follow_form(request, actor)
+        if request.method == "POST" and actor.organization_id and "in_organization" not in request.POST:
+            # A button's view shows a refusal instead of raising it, so the organization is found first.
+            return view(request, follow_link(request, actor, kwargs) or actor, *args, **kwargs)
         if actor.organization_id is None:
             found = follow_link(request, actor, kwargs)
             return view(request, found, *args, **kwargs) if found else redirect("console:organization_new")

@@ -35,12 +35,14 @@ def follow_link(request: HttpRequest, actor: Actor, parameters: Mapping[str, Any
     name = next((name for name in _FINDERS if name in parameters), None)
     if name is None:
         return None
-    for organization in tenancy.organizations_of(actor):
-        if organization.id != actor.organization_id:
-            candidate = auth.act_in(request, organization.id)
-            with suppress(NotFound, NotPermitted):
-                _FINDERS[name](candidate, parameters[name])
-                return _enter(request, candidate)
+    others = [one.id for one in tenancy.organizations_of(actor) if one.id != actor.organization_id]
+    for organization_id in others:
+        candidate = auth.act_in(request, organization_id)
+        with suppress(NotFound, NotPermitted):
+            _FINDERS[name](candidate, parameters[name])
+            return _enter(request, candidate)
+    if others and actor.organization_id:
+        auth.act_in(request, actor.organization_id)  # the search has moved the scope of row-level security
     return None
 
 

@@ -13,7 +13,7 @@ from tenants.models import Organization
 from tests.conftest import WebClient
 from tests.console.test_changes import text_of
 from tests.console.test_pages import Browser, page
-from tests.factories import Person, make_credential, make_membership, make_organization
+from tests.factories import Person, make_credential, make_invitation, make_membership, make_organization
 from tests.provisioning.rows import make_backup
 
 
@@ -62,3 +62,23 @@ def test_a_form_acts_where_it_was_opened(
     assert browser(charlie).post(page("cluster_new"), wish).status_code == 404
     elsewhere.post(page("cluster_new"), wish)
     assert Cluster.objects.get().organization == alice.organization
+
+
+@pytest.mark.parametrize("has_switched_back", [False, True])
+def test_a_button_is_judged_by_the_role_in_its_organization(
+    elsewhere: WebClient, alice: Person, orders: ClusterView, has_switched_back: bool
+) -> None:
+    backup = make_backup(orders.row)
+    if has_switched_back:
+        elsewhere.post(page("organization_switch"), {"organization": alice.organization.pk})
+    elsewhere.post(page("backup_drill", backup.pk))
+    assert Cluster.objects.filter(drill_of=backup).exists()
+
+
+def test_the_members_page_acts_where_it_was_opened(elsewhere: WebClient, browser: Browser, alice: Person) -> None:
+    invitation, _ = make_invitation(alice.organization)
+    action = page("invitation_revoke", invitation.pk)
+    form = text_of(browser(alice), page("members")).partition(action)[2].partition("</form>")[0]
+    elsewhere.post(action, dict(re.findall(r'name="(.+?)" value="(.+?)"', form)))
+    invitation.refresh_from_db()
+    assert invitation.revoked_at

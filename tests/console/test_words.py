@@ -15,6 +15,7 @@ from console.words import (
     every_hours,
     facts_of,
     layout,
+    rollback_title,
     title_of,
     wording_of,
 )
@@ -140,3 +141,9 @@ def test_conditions_become_facts(kind: ConditionType, status: Truth, hue: str) -
 def test_audited_changes_show_no_raw_names() -> None:
     assert audited_changes_of({"is_protected": [True, False], "scopes": [None, []]}) == [("Protected", "yes → no")]
     assert audited_changes_of({"scopes": [None, ["clusters:read"]]}) == [("Scopes", "View clusters")]
+
+
+@pytest.mark.parametrize("versions", [["1.9.0", "1.10.0"], ["1.1.0-rc.1", "1.1.0"], ["1.1.0-beta.2", "1.1.0-rc.1"]])
+def test_only_a_step_to_an_earlier_release_is_a_rollback(versions: list[str]) -> None:
+    assert not rollback_title(OperationKind.UPGRADE, {"release": versions})
+    assert rollback_title(OperationKind.UPGRADE, {"release": versions[::-1]})
