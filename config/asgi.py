@@ -6,7 +6,9 @@ adapter keeps its threads, but by itself it also runs a request whose client lef
 
 from __future__ import annotations
 
+import asyncio
 import string
+from contextlib import AsyncExitStack
 from urllib.parse import quote
 
 from hypercorn.middleware import AsyncioWSGIMiddleware
@@ -17,6 +19,9 @@ from config.parsers import PayloadTooLarge
 from config.problems import CONTENT_TYPE, Problem, to_json
 
 _django = AsyncioWSGIMiddleware(wsgi.application, wsgi.MAX_BODY_BYTES)
+# Account forms hash passwords and wait for each other's sign-in limits. A burst of them must leave threads for tokens
+# and probes, so it queues here. The pool has at least five threads.
+_account_forms = asyncio.Semaphore(2)
 
 
 async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISendCallable) -> None:
@@ -25,6 +30,8 @@ async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISend
         await _django(scope, receive, send)
         return
     received_bytes = 0
+    is_account_form = scope["method"] != "GET" and scope["path"].startswith("/accounts/")
+    held = AsyncExitStack()
 
     async def receive_checked() -> ASGIReceiveEvent:
         nonlocal received_bytes
@@ -34,10 +41,13 @@ async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISend
         received_bytes += len(event["body"])
         if received_bytes > wsgi.MAX_BODY_BYTES:
             raise PayloadTooLarge
+        if is_account_form and not event.get("more_body"):  # a slow upload holds up nobody
+            await held.enter_async_context(_account_forms)
         return event
 
     try:
-        await _django(_normalize(scope), receive_checked, send)
+        async with held:
+            await _django(_normalize(scope), receive_checked, send)
     except EOFError:
         pass  # the client has left, and half a request must not take effect
     except PayloadTooLarge as error:

@@ -178,12 +178,8 @@ API_REQUESTS = {"reads": env.number("API_READS", 600), "writes": env.number("API
 API_REQUESTS |= {"tokens": env.number("TOKEN_REQUESTS", 1000), "token_failures": env.number("TOKEN_FAILURES", 30)}
 # Neither is in Redis, which may be away.
 CACHES = {
-    # Sign-in limits and used one-time codes hold across processes. A full cache would drop live ones.
-    "default": {
-        "BACKEND": "django.core.cache.backends.db.DatabaseCache",
-        "LOCATION": "tenants_cacheentry",
-        "OPTIONS": {"MAX_ENTRIES": 1_000_000},
-    },
+    # Sign-in limits and used one-time codes hold across processes.
+    "default": {"BACKEND": "tenants.cache.SignInCache"},
     # Each process counts API requests for itself.
     "requests": {
         "BACKEND": "django.core.cache.backends.locmem.LocMemCache",

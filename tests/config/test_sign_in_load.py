@@ -1,0 +1,48 @@
+"""Sign-ins in a burst, and on a database that cannot count them."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+from django.db import connection, transaction
+from django.test import Client
+
+from config import asgi
+
+
+def test_a_burst_of_sign_ins_leaves_threads_for_other_requests(monkeypatch):
+    running, may_end = [], asyncio.Event()
+
+    async def django(scope, receive, _send):
+        if not (await receive())["more_body"]:
+            running.append(scope["path"])
+        await may_end.wait()
+
+    async def post(path, *, is_whole=True):
+        async def receive():
+            return {"type": "http.request", "body": b"", "more_body": not is_whole}
+
+        scope = {"type": "http", "method": "POST", "path": path, "headers": [], "query_string": b""}
+        await asgi.application(scope, receive, None)
+
+    async def burst():
+        login = "/accounts/login/"
+        requests = asyncio.gather(post(login, is_whole=False), *map(post, [login] * 8), post("/oauth/token"))
+        await asyncio.sleep(0)
+        assert running == [login, login, "/oauth/token"]
+        may_end.set()
+        await requests
+        assert running.count(login) == 8
+
+    monkeypatch.setattr(asgi, "_django", django)
+    monkeypatch.setattr(asgi, "_account_forms", asyncio.Semaphore(2))
+    asyncio.run(burst())
+
+
+@pytest.mark.django_db
+def test_a_read_only_database_does_not_blame_the_person():
+    with transaction.atomic(), connection.cursor() as cursor:
+        cursor.execute("SET TRANSACTION READ ONLY")
+        answer = Client().post("/accounts/login/", {"login": "ada@example.com", "password": "wrong"})
+    assert answer.status_code == 503
