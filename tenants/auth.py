@@ -9,11 +9,14 @@ from uuid import UUID
 from allauth.account.adapter import DefaultAccountAdapter
 from allauth.account.models import EmailAddress, EmailConfirmationHMAC
 from allauth.core.exceptions import ImmediateHttpResponse
+from allauth.mfa.models import Authenticator
+from allauth.mfa.signals import authenticator_added
 from django.contrib.auth.base_user import AbstractBaseUser
 from django.contrib.auth.hashers import make_password
 from django.contrib.auth.models import AnonymousUser
 from django.core.exceptions import ValidationError
 from django.db import IntegrityError, transaction
+from django.dispatch import receiver
 from django.http import HttpRequest, HttpResponse
 from rest_framework.authentication import BaseAuthentication, SessionAuthentication
 from rest_framework.exceptions import AuthenticationFailed
@@ -263,6 +266,13 @@ class AccountAdapter(DefaultAccountAdapter):
 
     def _record(self, request: HttpRequest, user: User, action: str, **changes: tuple[Any, Any]) -> None:
         record_account_change(actor=_actor(request, user), user=user, action=action, changes=changes)
+
+
+@receiver(authenticator_added)
+def _spend_activation_code(request: HttpRequest, authenticator: Authenticator, **_: Any) -> None:
+    """A code works once (RFC 6238, 5.2), but allauth does not record the one that activates an app."""
+    if authenticator.type == Authenticator.Type.TOTP:
+        authenticator.wrap().validate_code(request.POST["code"].strip())
 
 
 def _is_invited(request: HttpRequest, address: str) -> bool:

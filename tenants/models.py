@@ -298,7 +298,7 @@ class OutgoingMail(models.Model):
 
 
 class CacheEntry(models.Model):
-    """The table of Django's database cache, where allauth keeps sign-in limits and used one-time codes.
+    """The table of `tenants.cache`, where allauth keeps sign-in limits and used one-time codes.
 
     A request writes here in its own transaction. Requests that count against the same limit therefore wait for each
     other, in whichever process they run. A wrong password or code is an ordinary answer, so its count is committed.

@@ -24,7 +24,7 @@ pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
 Found = TypeVar("Found")
 # What a clock does at its very first tick, all at once.
-CHORES = 10
+CHORES = 11
 
 
 @pytest.fixture(scope="module")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 from datetime import timedelta
 
 import pytest
@@ -10,6 +11,7 @@ from django.contrib.sessions.models import Session
 from django.db.models import Model
 from django.utils import timezone
 
+from provisioning.management.commands import clock
 from tenants.models import AuditEvent, CacheEntry, OutgoingMail
 from tenants.services import retention
 from tests.factories import Person, make_invitation
@@ -37,3 +39,18 @@ def test_expired_rows_go_in_batches_and_the_others_stay(alice: Person, monkeypat
     monkeypatch.setattr(retention, "BATCH", 2)
     assert [retention.delete_expired() for _ in range(3)] == [7, 1, 0]
     assert [row for row in expired + kept if type(row)._default_manager.filter(pk=row.pk).exists()] == kept
+
+
+def test_the_clock_asks_for_it_in_its_first_round(monkeypatch: pytest.MonkeyPatch) -> None:
+    handlers, attempted = {}, []
+
+    def attempt(chore):
+        if chore is retention.delete_expired or chore in attempted:
+            handlers[signal.SIGTERM]()
+        attempted.append(chore)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(signal, "signal", handlers.__setitem__)
+        patch.setattr(clock, "_attempt", attempt)
+        clock.Command().handle()
+    assert attempted[-1] is retention.delete_expired

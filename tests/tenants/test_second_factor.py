@@ -65,6 +65,23 @@ def test_every_change_of_the_second_factor_is_shown_audited_and_mailed(user: Use
     assert {f"account.{notice}" for notice in notices} <= set(committed(lambda: actions_of(user)))
 
 
+def test_the_code_that_activated_the_app_does_not_sign_in(user: User) -> None:
+    client = enter_password(user)
+    client.post("/accounts/reauthenticate/", {"password": PASSWORD})
+    code = code_of(client.get("/accounts/2fa/totp/activate/").context["form"].secret)
+    client.post("/accounts/2fa/totp/activate/", code)
+    assert b"Incorrect code" in enter_password(user).post("/accounts/2fa/authenticate/", code).content
+
+
+@pytest.mark.usefixtures("user")
+def test_an_expired_limit_is_free_before_the_clock_deletes_it() -> None:
+    cache.set("limit", [1.5], timeout=-60)
+    assert cache.get("limit") is None
+    cache.set("limit", [1.5], timeout=-60)
+    assert [cache.add("limit", [value], timeout=None) for value in (2.5, 3.5)] == [True, False]
+    assert cache.get("limit") == [2.5]
+
+
 def test_a_code_signs_in_once_across_connections(user: User) -> None:
     totp.TOTP.activate(user, secret := totp.generate_totp_secret())
     clients = [enter_password(user) for _ in range(3)]
