@@ -272,7 +272,7 @@ class AccountAdapter(DefaultAccountAdapter):
 def _spend_activation_code(request: HttpRequest, authenticator: Authenticator, **_: Any) -> None:
     """A code works once (RFC 6238, 5.2), but allauth does not record the one that activates an app."""
     if authenticator.type == Authenticator.Type.TOTP:
-        authenticator.wrap().validate_code(request.POST["code"].strip())
+        authenticator.wrap().validate_code(request.POST["code"].strip())  # type: ignore[no-untyped-call]
 
 
 def _is_invited(request: HttpRequest, address: str) -> bool:
