@@ -47,14 +47,37 @@ async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISend
 
     try:
         async with held:
-            await _django(_normalize(scope), receive_checked, send)
+            if problem := _check_framing(scope):
+                while (await receive_checked()).get("more_body"):
+                    pass  # an earlier answer would end the whole connection
+                await _refuse(problem, send)
+            else:
+                await _django(_normalize(scope), receive_checked, send)
     except EOFError:
         pass  # the client has left, and half a request must not take effect
     except PayloadTooLarge as error:
-        answer = to_json(Problem(error.status_code, error.default_code, str(error.detail)))
-        headers = [(b"content-type", CONTENT_TYPE.encode()), (b"content-length", b"%d" % len(answer.content))]
-        await send({"type": "http.response.start", "status": answer.status_code, "headers": headers})
-        await send({"type": "http.response.body", "body": answer.content, "more_body": False})
+        await _refuse(Problem(error.status_code, error.default_code, str(error.detail)), send)
+
+
+def _check_framing(scope: HTTPScope) -> Problem | None:
+    """Name what would keep the body from reaching Django as it was meant."""
+    headers = dict(scope["headers"])
+    has_framing = not scope["http_version"].startswith("1") or headers.keys() & {
+        b"content-length",
+        b"transfer-encoding",
+    }
+    if scope["method"] == "PATCH" and not has_framing:
+        return Problem(411, "length_required", "A PATCH needs a body. Send it with Content-Length, or chunked.")
+    if headers.get(b"content-encoding", b"").lower() in (b"gzip", b"deflate", b"br", b"zstd"):
+        return Problem(415, "unsupported_media_type", "A compressed body is not read. Send it uncompressed.")
+    return None
+
+
+async def _refuse(problem: Problem, send: ASGISendCallable) -> None:
+    body = to_json(problem).content
+    headers = [(b"content-type", CONTENT_TYPE.encode()), (b"content-length", b"%d" % len(body))]
+    await send({"type": "http.response.start", "status": problem.status, "headers": headers})
+    await send({"type": "http.response.body", "body": body, "more_body": False})
 
 
 def _normalize(scope: HTTPScope) -> HTTPScope:
@@ -62,6 +85,6 @@ def _normalize(scope: HTTPScope) -> HTTPScope:
         **scope,
         # WSGI would join a client's X_Forwarded_For to the proxy's X-Forwarded-For.
         "headers": [(name, value) for name, value in scope["headers"] if b"_" not in name],
-        # curl sends the letters of `?name=café` unescaped, and the adapter reads ASCII only.
+        # HTTP/2 lets the letters of `?name=café` through unescaped, and the adapter reads ASCII only.
         "query_string": quote(scope["query_string"], safe=string.punctuation).encode(),
     }

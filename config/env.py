@@ -15,6 +15,8 @@ from cryptography.fernet import Fernet
 from django.core.exceptions import ImproperlyConfigured
 
 PREFIX = "FLOWPLANE_"
+# Stored sessions and credentials depend on every character of these.
+_KEEP_BYTE_ORDER_MARK = (f"{PREFIX}SECRET_KEY_FILE", f"{PREFIX}CREDENTIAL_PEPPER_FILE")
 
 _Value = TypeVar("_Value")
 
@@ -158,7 +160,9 @@ def _is_web_address(text: str) -> bool:
 
 def _read(variable: str, path: Path) -> str:
     try:
-        value = path.read_text(encoding="utf-8").strip()
+        value = path.read_text(encoding="utf-8" if variable in _KEEP_BYTE_ORDER_MARK else "utf-8-sig").strip()
+    except UnicodeError:
+        raise ImproperlyConfigured(f"{variable} names a file that is not UTF-8 text. Save it as UTF-8.") from None
     except OSError as error:
         raise ImproperlyConfigured(f"{variable} names a file that cannot be read: {error.strerror}.") from error
     if not value:

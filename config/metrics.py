@@ -58,11 +58,16 @@ def _require_scraper(request: HttpRequest) -> None:
         given = request.headers.get("Authorization", "")
         if not secrets.compare_digest(given.encode(), f"Bearer {settings.METRICS_TOKEN}".encode()):
             raise NotPermitted("Metrics are read with the bearer token in FLOWPLANE_METRICS_TOKEN.")
-    # A proxy on this machine forwards requests from anywhere.
-    elif "X-Forwarded-For" in request.headers or not ip_address(request.META["REMOTE_ADDR"]).is_loopback:
+    elif not _is_local(request):
         raise NotPermitted(
             "Without FLOWPLANE_METRICS_TOKEN metrics are only answered on this machine. Set it and send it as bearer."
         )
+
+
+def _is_local(request: HttpRequest) -> bool:
+    # A proxy on this machine forwards requests from anywhere.
+    is_forwarded = any(name in request.headers for name in ("X-Forwarded-For", "Forwarded", "X-Real-IP"))
+    return not is_forwarded and ip_address(request.META["REMOTE_ADDR"]).is_loopback
 
 
 class RowCounts(Collector):

@@ -20,7 +20,7 @@ _TLS_TEXTS = (*_TLS_FILES, "ssl_ca_path", "ssl_ca_data", "ssl_ciphers", "ssl_pas
 _TLS = (*_TLS_TEXTS, "ssl_cert_reqs", "ssl_check_hostname")
 _VERIFY_MODES = {name: mode for mode in ssl.VerifyMode for name in (mode.name.removeprefix("CERT_").lower(), mode.name)}
 _SENTINEL = ("master_name", "sentinel_username", "sentinel_password")
-_READ_BY_CELERY = ("credential_provider", "connect_timeout", "heartbeat")
+_READ_BY_CELERY = ("credential_provider", "heartbeat")
 
 
 @dataclass(frozen=True)
@@ -48,6 +48,8 @@ def read_broker_url(text: str) -> Broker:
     if url.scheme == "redis+socket":
         if url.hosts != (("", None),) or not url.path:
             raise url.error("must name a socket like redis+socket:///run/redis/redis.sock.")
+        url.refuse_other_parameters(("virtual_host",))
+        url.require_numbers("virtual_host")
         return Broker(text.strip(), None, dict(_TRANSPORT))
     is_sentinel = url.scheme == "sentinel"
     url.refuse_other_parameters(("ssl", *_TLS, *_READ_BY_CELERY, *(_SENTINEL if is_sentinel else ())))
@@ -58,7 +60,10 @@ def read_broker_url(text: str) -> Broker:
 
 def _read_tls(url: Url) -> dict[str, Any] | None:
     given = url.parameters
-    if not (url.read_flag("ssl", default=False) or url.scheme == "rediss" or given.keys() & set(_TLS)):
+    is_implied = url.scheme == "rediss" or not given.keys().isdisjoint(_TLS)
+    if not url.read_flag("ssl", default=is_implied):
+        if is_implied:
+            raise url.error("has ssl=false beside rediss:// or an ssl_ parameter. Remove one of them.")
         return None
     url.require_one_of("ssl_cert_reqs", _VERIFY_MODES)
     url.require_files(*_TLS_FILES)

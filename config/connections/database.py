@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import ssl
 from collections.abc import Mapping
 from typing import Any
@@ -17,6 +18,7 @@ _KEYWORDS = {"NAME": "dbname", "USER": "user", "PASSWORD": "password", "HOST": "
 _CHOICES = {
     "sslmode": ("disable", "allow", "prefer", "require", "verify-ca", "verify-full"),
     "sslnegotiation": ("postgres", "direct"),
+    "ssl_min_protocol_version": ("TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"),
     "channel_binding": ("disable", "prefer", "require"),
     "gssencmode": ("disable", "prefer", "require"),
     "load_balance_hosts": ("disable", "random"),
@@ -70,9 +72,9 @@ def _check_parameters(url: Url) -> None:
     url.refuse_other_parameters({*ordinary, "password", "ssl"})
     for name, allowed in _CHOICES.items():
         url.require_one_of(name, allowed)
-    for name, value in url.parameters.items():
-        if name.startswith(_NUMBERS) and not value.isdecimal():
-            raise url.error(f"has an invalid {name}. Use a whole number.")
+    url.require_numbers(*(name for name in url.parameters if name.startswith(_NUMBERS)))
+    if url.parameters.get("port", "").strip("0123456789,"):
+        raise url.error("has an invalid port. Use numbers, separated by commas.")
     # libpq goes on without a file that is missing, and so without the check that it was meant for.
     url.require_files("sslcert", "sslkey", "sslcrl", "passfile")
     if url.parameters.get("sslrootcert") != "system":
@@ -87,4 +89,7 @@ def _complete_tls(url: Url) -> dict[str, str]:
     if url.read_flag("ssl", default=False):
         url.require_one_of("sslmode", ("require", "verify-ca", "verify-full"))
         return {"sslmode": url.parameters.get("sslmode", "require")}
+    if url.parameters.keys() & {"sslrootcert", "sslcert"}:
+        # libpq would fall back to clear text, which nobody who names a certificate means.
+        return {"sslmode": url.parameters.get("sslmode") or os.environ.get("PGSSLMODE", "require")}
     return {}

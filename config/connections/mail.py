@@ -37,13 +37,15 @@ def read_mail_url(text: str) -> MailServer | Path:
         return Path(urlsplit(text).path)
     url = split_url("FLOWPLANE_EMAIL_URL", text, schemes=("smtp", "smtps", "mailbox"), example=_EXAMPLE)
     (host, port), *others = url.hosts
-    # An @ in the query is the end of a password with an unescaped question mark.
-    if not host or others or any("@" in value for value in url.parameters.values()):
+    # An @ without a user is the end of a password with an unescaped question mark.
+    if not host or others or ("@" in text and not url.user):
         raise url.error(f"must name one host, as in {_EXAMPLE}, with user and password percent-encoded.")
     encryption: Encryption = "starttls" if url.read_flag("tls", default=True) else "none"
     if url.scheme == "smtps" or port == _PORTS["implicit"]:
         encryption = "implicit"
     if encryption == "none" and url.password:
         raise url.error("would send its password in clear text. Remove tls=false or the password.")
+    if not (url.user + url.password).isascii():
+        raise url.error("has a user or password outside ASCII, which Python's SMTP client cannot send.")
     ignored = tuple(f"{name} in {url.variable}" for name in url.parameters if name != "tls")
     return MailServer(host, port or _PORTS[encryption], encryption, url.user, url.password, ignored)

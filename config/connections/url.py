@@ -17,8 +17,11 @@ _URL = re.compile(
     r"(?P<hosts>[^@/?#]*)(?P<path>/[^@?#]*)?(?:\?(?P<query>[^#]*))?"
 )
 _HOST = re.compile(r"(?:\[(?P<ipv6>[\w:.%]+)\]|(?P<name>[\w.%-]*))(?::(?P<port>[0-9]{0,5}))?")
-_PARAMETER = re.compile(r"([\w.-]+)=(.*)")
-_FLAGS = {"true": True, "on": True, "yes": True, "1": True, "false": False, "off": False, "no": False, "0": False}
+_PARAMETER = re.compile(r"([\w.-]+)(?:=(.*))?")
+_FLAGS = {
+    **dict.fromkeys(("true", "on", "yes", "1", "require", "required", ""), True),
+    **dict.fromkeys(("false", "off", "no", "0"), False),
+}
 
 
 @dataclass(frozen=True)
@@ -57,6 +60,12 @@ class Url:
             if (file := self.parameters.get(name)) and not (os.access(file, os.R_OK) and Path(file).is_file()):
                 raise self.error(f"names a file in {name} that cannot be read.")
 
+    def require_numbers(self, *names: str) -> None:
+        """Refuse when one of these parameters is no whole number."""
+        for name in names:
+            if not self.parameters.get(name, "0").isdecimal():
+                raise self.error(f"has an invalid {name}. Use a whole number.")
+
     def read_flag(self, name: str, *, default: bool) -> bool:
         """Read a parameter that is true or false."""
         value = _FLAGS.get(self.parameters.get(name, str(default)).lower())
@@ -83,7 +92,12 @@ def split_url(variable: str, text: str, *, schemes: Collection[str], example: st
             f"{variable} must look like {example}. In a password, write / as %2F, ? as %3F, # as %23 and % as %25."
         ) from None
     user, password, path = (unquote(parts[name] or "") for name in ("user", "password", "path"))
-    return Url(variable, scheme, user, password, hosts, path, {pair[1]: unquote(pair[2]) for pair in pairs})
+    parameters = {pair[1]: unquote(pair[2] or "") for pair in pairs}
+    if len(parameters) < len({pair[0] for pair in pairs}):
+        raise ImproperlyConfigured(f"{variable} gives one parameter several values. Keep one of them.")
+    if "\0" in unquote(text):
+        raise ImproperlyConfigured(f"{variable} holds %00, which would cut it off there. Write a % as %25.")
+    return Url(variable, scheme, user, password, hosts, path, parameters)
 
 
 def _split_host(text: str) -> tuple[str, int | None]:

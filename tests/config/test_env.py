@@ -34,6 +34,16 @@ def test_a_missing_variable_stops_the_start_and_is_named(variables: dict[str, st
         environment(**variables).text("NAME")
 
 
+def test_files_saved_on_windows_are_read_or_named(tmp_path):
+    file = tmp_path / "value"
+    given = environment(NAME_FILE=str(file), CREDENTIAL_PEPPER_FILE=str(file))
+    file.write_text("value\r\n", encoding="utf-8-sig")
+    assert (given.text("NAME"), given.text("CREDENTIAL_PEPPER")) == ("value", "\ufeffvalue")
+    file.write_text("value", encoding="utf-16")
+    with pytest.raises(ImproperlyConfigured, match="FLOWPLANE_NAME_FILE names a file that is not UTF-8"):
+        given.text("NAME")
+
+
 def test_a_default_stands_in_for_a_missing_variable() -> None:
     assert environment().text("NAME", "default") == "default"
 

@@ -23,7 +23,14 @@ def test_a_burst_of_sign_ins_leaves_threads_for_other_requests(monkeypatch):
         async def receive():
             return {"type": "http.request", "body": b"", "more_body": not is_whole}
 
-        scope = {"type": "http", "method": "POST", "path": path, "headers": [], "query_string": b""}
+        scope = {
+            "type": "http",
+            "http_version": "2",
+            "method": "POST",
+            "path": path,
+            "headers": [],
+            "query_string": b"",
+        }
         await asgi.application(scope, receive, None)
 
     async def burst():

@@ -90,6 +90,13 @@ def test_an_http2_stream_is_read(line, headers):
     assert json.loads(body)["name"] == "Streamed"
 
 
+def test_a_body_that_cannot_be_read_is_refused_with_the_reason(line, call):
+    assert call("PATCH", ORGANIZATION, b"x", {"content-encoding": "gzip"})["code"] == "unsupported_media_type"
+    line.putrequest("PATCH", ORGANIZATION)
+    line.endheaders()
+    assert json.load(line.getresponse())["code"] == "length_required"
+
+
 def test_a_large_chunked_body_is_refused(call):
     assert call("PATCH", ORGANIZATION, iter([b" " * 1_000_001]))["code"] == "payload_too_large"
 

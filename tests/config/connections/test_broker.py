@@ -82,6 +82,9 @@ def test_a_worker_never_gives_up_on_the_broker():
         ("rediss://:canary@host?ssl_ca_certs=/absent", "file in ssl_ca_certs"),
         ("rediss://:canary@one;redis://two", "mixes several schemes"),
         ("sentinel://:canary@host:26379/0", "needs a master_name"),
+        ("redis://:canary@host?connect_timeout=5", "not supported: connect_timeout"),
+        ("rediss://:canary@host?ssl=false", "has ssl=false beside"),
+        ("redis+socket:///run/redis.sock?db=1", "not supported: db"),
         ("redis+socket://run/redis.sock", "must name a socket"),
     ],
 )

@@ -32,11 +32,11 @@ def plain(relay, home):
     return f"127.0.0.1:{relay(home.postgres / '.s.PGSQL.5432')}"
 
 
-@pytest.mark.parametrize("parameter", ["sslmode=require", "ssl=true", "sslrootcert=system"])
-def test_a_server_without_tls_is_refused_when_tls_is_demanded(ask, plain, parameter):
+@pytest.mark.parametrize("parameter", ["sslmode=require", "ssl=true", "sslrootcert=system", "sslrootcert={ca}"])
+def test_a_server_without_tls_is_refused_when_tls_is_demanded(ask, plain, home, parameter):
     assert ask(f"{plain}/flowplane") == 1
     with pytest.raises(OperationalError, match="SSL was required"):
-        ask(f"{plain}/flowplane?{parameter}")
+        ask(f"{plain}/flowplane?{parameter.format(ca=home.certificate)}")
 
 
 def test_the_servers_certificate_is_checked(ask, relay, home, tls, monkeypatch):
@@ -93,6 +93,10 @@ def test_urls_are_read_as_providers_and_people_write_them(url, expected):
         ("postgresql://u:canary@db:99999/f", "must look like"),
         ("postgresql://u:canary@db", "names no database"),
         ("jdbc:postgresql://u:canary@db/f", "must begin with postgresql://"),
+        ("postgresql://u:canary@db/f?sslmode=require&sslmode=disable", "several values"),
+        ("postgresql://u:canary%00@db/f", "holds %00"),
+        ("postgresql://u:canary@db/f?port=abc", "invalid port"),
+        ("postgresql://u:canary@db/f?sslmode", "invalid sslmode"),
         ("host=db password=canary", "must begin with postgresql://"),
         ("postgresql://u:canary@db/f?sslMode=require", "not supported: sslMode"),
         ("postgresql://u@db/f?sslpassword=canary", "not supported: sslpassword"),

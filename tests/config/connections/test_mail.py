@@ -10,6 +10,7 @@ from config.connections.mail import read_mail_url
     ("url", "port", "encryption"),
     [
         ("smtp://u:p@host", 587, "starttls"),
+        ("smtp://u:p@host?tls=required&starttls&from=a@b.example", 587, "starttls"),
         ("smtp://host:25", 25, "starttls"),
         ("smtps://u:p@host", 465, "implicit"),
         ("smtp://u:p@host:465", 465, "implicit"),
@@ -29,7 +30,15 @@ def test_an_address_as_user_works_and_other_parameters_are_named():
 
 
 @pytest.mark.parametrize(
-    "url", ["smtp://u:canary/x@host", "smtp://u:1?canary=x@host", "smtp://u:canary@host?tls=false", "smtp://", "host"]
+    "url",
+    [
+        "smtp://u:canary/x@host",
+        "smtp://u:1?canary=x@host",
+        "smtp://u:canary@host?tls=false",
+        "smtp://u:canary§@host",
+        "smtp://",
+        "host",
+    ],
 )
 def test_a_refusal_names_the_variable_and_shows_no_secret(url):
     with pytest.raises(ImproperlyConfigured, match=r"^FLOWPLANE_EMAIL_URL ") as refusal:
