@@ -52,7 +52,9 @@ _CLIENT_ID = re.compile(r"[A-Za-z0-9_-]{1,40}")
 _KEY_ID = re.compile(r"[0-9a-f]{32}")
 SECRET_PREFIX_LENGTH = 12
 # OAuth libraries send these by habit. They name no permission, so they neither widen nor narrow a token.
-_NEUTRAL_SCOPE = re.compile(r"openid|profile|email|offline_access|Zeebe|(.*/)?\.default")
+_NEUTRAL_SCOPE = re.compile(
+    r"openid|profile|email|offline_access|\*|(.*/)?\.default|(?i:(zeebe|operate|tasklist|optimize|console),?)+"
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -26,17 +26,6 @@ _Handler = TypeVar("_Handler", bound=Callable[..., Any])
 # Most operations take a few seconds.
 POLL_SECONDS = 1
 
-# HTTP requires unknown headers to be ignored. These are the ones by which callers try to restrain or redirect a write.
-_RESTRAINING_HEADERS = (
-    "If-Match",
-    "If-None-Match",
-    "If-Unmodified-Since",
-    "Dry-Run",
-    "X-Dry-Run",
-    "X-HTTP-Method-Override",
-    "X-Idempotency-Key",
-)
-
 
 def accepts(query: type[Query], *headers: OpenApiParameter) -> Callable[[_Handler], _Handler]:
     """Declare a handler's query parameters and precondition headers, for validation and for the OpenAPI document."""
@@ -74,7 +63,8 @@ class StrictView(APIView):
     def initial(self, request: Request, *args: Any, **kwargs: Any) -> None:
         """Authenticate and throttle first, then refuse what the handler would ignore."""
         super().initial(request, *args, **kwargs)
-        if request.method not in self.allowed_methods:
+        # The query of an OPTIONS request belongs to the request that it asks about.
+        if request.method == "OPTIONS" or request.method not in self.allowed_methods:
             return
         handler = getattr(self, str(request.method).lower())
         self.query = getattr(handler, "query", Query).read(request.query_params)
@@ -107,10 +97,19 @@ def _refuse_other_organization(request: Request) -> None:
 
 
 def _refuse_headers(request: Request, known: set[str]) -> None:
-    for name in _RESTRAINING_HEADERS:
-        value = request.headers.get(name)
-        # `If-Match: *` only asks that the object exists, which every handler checks.
-        if value is not None and name not in known and (name, value) != ("If-Match", "*"):
+    """HTTP requires unknown headers to be ignored, but with these a caller tries to restrain or redirect a write."""
+    # Header -> the value, if any, that asks for what happens anyway.
+    restraints = {
+        "If-Match": "*",  # every handler checks that its object exists
+        "If-None-Match": None,
+        "If-Unmodified-Since": None,
+        "Dry-Run": "false",
+        "X-Dry-Run": "false",
+        "X-HTTP-Method-Override": request.method,
+        "X-Idempotency-Key": request.headers.get("Idempotency-Key"),
+    }
+    for name, harmless in restraints.items():
+        if name not in known and request.headers.get(name) not in (None, harmless):
             raise InvalidRequest(f"This request does not support the header {name}. Nothing was changed.", field=name)
 
 
@@ -122,5 +121,5 @@ def _refuse_body(request: Request) -> None:
                 f"A {request.method} request takes no body, so “{name}” is refused. Options go into the query.",
                 field=name,
             )
-    elif body is not None:
+    elif body not in (None, "", []):  # PHP encodes an empty set of options as []
         raise InvalidRequest(f"A {request.method} request takes no body.")

@@ -118,8 +118,11 @@ def _issue_or_refuse(request: HttpRequest) -> HttpResponse:
             response["WWW-Authenticate"] = 'Basic realm="Flowplane"'
         return response
     body = {"access_token": issued.access_token, "token_type": "Bearer", "expires_in": issued.expires_in}
-    # An engine's token has no scope, and pyzeebe fails if the answer names another one than it sent.
-    return _answer(200, body | ({"scope": issued.scope} if issued.scope else {}))
+    # Clients built on oauthlib, such as pyzeebe, fail if the answer names another scope than they sent. So the answer
+    # has none for an engine's token, or if the request had words without effect, such as `openid`.
+    if issued.scope and set(asked.scopes) <= API_SCOPES:
+        body["scope"] = issued.scope
+    return _answer(200, body)
 
 
 def _read_request(request: HttpRequest) -> TokenRequest:

@@ -83,6 +83,18 @@ def test_what_is_true_anyway_is_accepted(acorns, api, alice):
     assert api(alice).delete(address, {}, format="json", headers={"If-Match": "*"}).status_code == 204
 
 
+def test_what_asks_for_nothing_is_accepted(acorns, api, alice):
+    client, address = api(alice), f"/api/v1/clusters/{acorns.cluster.pk}"
+    for body in ("[]", '""', "null"):
+        assert client.delete(f"{address}?dry_run=true", body, content_type="application/json").status_code == 200
+    for name, harmless in {"X-HTTP-Method-Override": "PATCH", "X-Dry-Run": "false", "X-Idempotency-Key": "k"}.items():
+        for value, status in ((harmless, 202), ("DELETE", 400)):
+            answer = client.patch(address, {}, format="json", headers={"Idempotency-Key": "k", name: value})
+            assert answer.status_code == status, name
+    assert client.get(address, headers={"If-None-Match": '"0"'}).status_code == 200
+    assert client.options(f"{address}?dry_run=true").status_code == 200
+
+
 def test_a_token_does_not_act_when_another_organization_is_named(alice, birch, bearer):
     client = bearer(alice, "clusters:read")
     for organization, status in ((birch, 404), (alice.organization, 200)):

@@ -2,6 +2,7 @@
 
 import pytest
 from django.core.cache import caches
+from oauthlib.oauth2 import BackendApplicationClient
 
 from tenants import tokens
 from tenants.api import throttling
@@ -31,13 +32,21 @@ def limited(settings, monkeypatch):
 
 
 def test_a_token_has_the_scopes_that_were_requested(ask, anonymous):
-    for scope, granted in {"": BOTH, "x/.default": BOTH, "openid  clusters:read": "clusters:read"}.items():
+    for scope, granted in {"": BOTH, " clusters:read  clusters:read": "clusters:read"}.items():
         body = ask(scope=scope).json()
         anonymous.credentials(HTTP_AUTHORIZATION=f"Bearer {body['access_token']}")
         assert body["scope"] == granted == " ".join(anonymous.get("/api/v1/me").json()["permissions"])
     assert "token lacks the scope “members:read”" in anonymous.get("/api/v1/members").json()["detail"]
     invited = anonymous.post("/api/v1/invitations", {"email": "a@example.com", "role": "viewer"}, format="json")
     assert "no API credential can have" in invited.json()["detail"]
+
+
+def test_words_sent_by_habit_neither_change_the_token_nor_upset_the_client(ask, anonymous):
+    habits = ("openid profile", "x/.default", "zeebe", "Zeebe,Tasklist,Operate", "Console", "*")
+    for scope, granted in (dict.fromkeys(habits, BOTH) | {"openid clusters:read": "clusters:read"}).items():
+        body = BackendApplicationClient("id").parse_request_body_response(ask(scope=scope).text, scope)
+        anonymous.credentials(HTTP_AUTHORIZATION=f"Bearer {body['access_token']}")
+        assert anonymous.get("/api/v1/me").json()["permissions"] == granted.split()
 
 
 def test_a_scope_that_cannot_be_honoured_is_refused(ask, alice):

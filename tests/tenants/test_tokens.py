@@ -353,6 +353,12 @@ def test_a_host_whose_clock_is_off_issues_tokens_of_the_databases_time(
     assert abs(claims_of(issued.access_token)["iat"] - right()) < 60
     answer = anonymous.get("/api/v1/me", headers={"Authorization": f"Bearer {issued.access_token}"})
     assert answer.status_code == 200, answer.content
+    claims, kid = claims_of(issued.access_token), SigningKey.objects.latest("activates_at").kid
+    for seconds, status in ((0, 401), (1800, 200)):
+        token = forged(
+            {**claims, "exp": claims["iat"] + seconds}, {"alg": "RS256", "kid": kid}, tokens._private_key(kid)
+        )
+        assert anonymous.get("/api/v1/me", headers={"Authorization": f"Bearer {token}"}).status_code == status
 
 
 def test_a_token_that_does_not_name_its_organization_is_looked_up_by_its_client(
