@@ -19,7 +19,8 @@
   $flowplane_authority = Save-Pem '@AUTHORITY@'
 
   $files = $flowplane_authority, $env:SSL_CERT_FILE, $env:REQUESTS_CA_BUNDLE, $env:CURL_CA_BUNDLE,
-    $env:GRPC_DEFAULT_SSL_ROOTS_FILE_PATH, $env:NODE_EXTRA_CA_CERTS
+    $env:GRPC_DEFAULT_SSL_ROOTS_FILE_PATH, $env:NODE_EXTRA_CA_CERTS, $env:CAMUNDA_CUSTOM_ROOT_CERT_PATH,
+    $env:ZEEBE_CLIENT_SSL_ROOT_CERTS_PATH
   if (Get-Command python -ErrorAction Ignore) { $files += python -I -m certifi 2>$null }
   $texts = @($files | Where-Object { [IO.File]::Exists($_) } | ForEach-Object { [IO.File]::ReadAllText($_) })
   foreach ($location in 'LocalMachine', 'CurrentUser') {

@@ -1,18 +1,21 @@
 # The rest adds this installation's certificate authority to those that this machine trusts already.
 # It writes copies into your cache folder and changes no system file.
 flowplane_dir="${XDG_CACHE_HOME:-${HOME:-/dev/null}/.cache}/flowplane-trust/@ID@"
-mkdir -p "$flowplane_dir" 2>/dev/null && [ -w "$flowplane_dir" ] || flowplane_dir=$(mktemp -d)
+mkdir -p "$flowplane_dir" 2>/dev/null && [ -w "$flowplane_dir" ] || flowplane_dir=$(mktemp -d) ||
+  { echo "Clients will not trust Flowplane: set XDG_CACHE_HOME to a writable folder." >&2; return 1; }
 flowplane_draft=$(mktemp -d "$flowplane_dir/draft.XXXXXX")
 printf %s '@AUTHORITY@' >"$flowplane_draft/ca.pem"
 command mv -f "$flowplane_draft/ca.pem" "$flowplane_dir/ca.pem"
 flowplane_authority="$flowplane_dir/ca.pem"
 
 for flowplane_file in "$flowplane_authority" "${SSL_CERT_FILE:-}" "${REQUESTS_CA_BUNDLE:-}" "${CURL_CA_BUNDLE:-}" \
-  "${GRPC_DEFAULT_SSL_ROOTS_FILE_PATH:-}" "${NODE_EXTRA_CA_CERTS:-}" /etc/ssl/certs/ca-certificates.crt \
+  "${GRPC_DEFAULT_SSL_ROOTS_FILE_PATH:-}" "${NODE_EXTRA_CA_CERTS:-}" "${CAMUNDA_CUSTOM_ROOT_CERT_PATH:-}" \
+  "${ZEEBE_CLIENT_SSL_ROOT_CERTS_PATH:-}" /etc/ssl/certs/ca-certificates.crt \
   /etc/pki/tls/cert.pem /etc/ssl/ca-bundle.pem /etc/ssl/cert.pem "$(python3 -I -m certifi 2>/dev/null || :)"; do
-  if [ -f "$flowplane_file" ]; then tr -d '\r' <"$flowplane_file"; echo; fi
+  if [ -f "$flowplane_file" ] && [ -r "$flowplane_file" ]; then tr -d '\r' <"$flowplane_file"; echo; fi
 done | awk '/-BEGIN CERTIFICATE-/ { pem = "" } { pem = pem $0 "\n" }
-  /-END CERTIFICATE-/ && seen[pem]++ == 0 { printf "%s", pem }' >"$flowplane_draft/bundle"
+  /-END CERTIFICATE-/ && seen[pem]++ == 0 { printf "%s", pem }' >"$flowplane_draft/bundle" ||
+  { echo "Clients will not trust Flowplane: awk could not write to $flowplane_dir." >&2; return 1; }
 # Names follow the content, so that shells that trust different authorities keep different files.
 flowplane_bundle="$flowplane_dir/$(cksum <"$flowplane_draft/bundle" | tr -cd 0-9).pem"
 command mv -f "$flowplane_draft/bundle" "$flowplane_bundle"

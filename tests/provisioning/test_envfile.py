@@ -124,8 +124,15 @@ def authorities(file):
     return set(ssl.create_default_context(cafile=file).get_ca_certs(binary_form=True))
 
 
-@pytest.mark.parametrize(("shell", "home"), [("sh", "my home"), ("bash", "/dev/null")])
-def test_the_shell_file_adds_to_what_the_machine_trusts(shell, home, tmp_path, settings):
+@pytest.mark.parametrize(
+    ("shell", "home", "variable"),
+    [
+        ("sh", "my home", "SSL_CERT_FILE"),
+        ("bash", "/dev/null", "CAMUNDA_CUSTOM_ROOT_CERT_PATH"),
+        ("sh", "home", "ZEEBE_CLIENT_SSL_ROOT_CERTS_PATH"),
+    ],
+)
+def test_the_shell_file_adds_to_what_the_machine_trusts(shell, home, variable, tmp_path, settings):
     company = Home(tmp_path / "company", tmp_path / "cache")
     company.secrets.mkdir(parents=True)
     company.certificate.parent.mkdir()
@@ -134,7 +141,7 @@ def test_the_shell_file_adds_to_what_the_machine_trusts(shell, home, tmp_path, s
     machine = {"PATH": os.defpath, "HOME": tmp_path / home, "TMPDIR": tmp_path, "JAVA_HOME": tmp_path / "absent"}
     done = subprocess.run(
         [shell, "-euc", text * 2],
-        env=machine | {"SSL_CERT_FILE": company.certificate},
+        env=machine | {variable: company.certificate},
         capture_output=True,
         text=True,
         check=True,
@@ -143,6 +150,23 @@ def test_the_shell_file_adds_to_what_the_machine_trusts(shell, home, tmp_path, s
     for source in (settings.CA_CERT_FILE, company.certificate, *Path("/etc/ssl/certs").glob("ca-certificates.crt")):
         assert authorities(first) >= authorities(source)
     assert (first.read_text(), done.stderr) == (second.read_text(), "")
+
+
+@pytest.mark.parametrize(
+    "defect", ["awk() { return 127; }", 'HOME=/dev/null; mktemp() { echo "$PWD/absent"; return 1; }']
+)
+def test_a_shell_file_that_cannot_build_its_bundle_keeps_what_was_trusted(defect, tmp_path, settings):
+    (tmp_path / "cluster.env").write_text(render("shell", authority=settings.CA_CERT_FILE.read_text()))
+    done = subprocess.run(
+        ["sh", "-c", f'{defect}; . ./cluster.env; echo "$? $SSL_CERT_FILE"'],
+        env={"PATH": os.defpath, "HOME": tmp_path, "JAVA_HOME": tmp_path / "absent", "SSL_CERT_FILE": "own.pem"},
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    assert done.stdout == "1 own.pem\n"
+    assert "Clients will not trust Flowplane" in done.stderr
 
 
 @pytest.mark.parametrize("value", ["it's", "$(echo x)", "a\nb", "`id`", "\\", "''", '"'])
