@@ -20,7 +20,7 @@ from console.views.doors import attempt, foresee, organization_page, renew_gener
 from console.words import facts_of
 from provisioning import selectors, services
 from provisioning.selectors import BackupView, ClusterView, OperationView
-from provisioning.states import StepKind, StepState
+from provisioning.states import OperationKind, StepKind, StepState
 from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
@@ -176,7 +176,10 @@ def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
     if view.current_operation_id != (in_progress.id if in_progress else None):
         # An operation began or ended between the two reads, and the page would contradict itself.
         view = selectors.cluster(actor, cluster_id)
-    operation = in_progress or (history[0] if history and history[0].error_code else None)
+    # A new name or schedule must not hide a failure that can still be retried.
+    latest = next((entry for entry in history if entry.kind is not OperationKind.UPDATE), None)
+    is_unresolved = latest is not None and latest.error_code and (latest.can_retry or latest is history[0])
+    operation = in_progress or (latest if is_unresolved else None)
     return {
         "cluster": view,
         "facts": facts_of(view.conditions, already_said=_already_said(view, operation)),

@@ -26,6 +26,7 @@ from provisioning.states import (
     OPEN_STATES,
     ConditionType,
     FormerState,
+    OperationKind,
     OperationState,
     StepKind,
     StepState,
@@ -89,6 +90,7 @@ CONCERNS = {
 def unfinished(rows: QuerySet[Operation]) -> QuerySet[Operation]:
     """Return operations in progress, and failed ones that nothing has replaced. An undo window is no work."""
     later = Operation.objects.filter(cluster=OuterRef("cluster"), created_at__gt=OuterRef("created_at"))
+    later = later.exclude(kind=OperationKind.UPDATE)  # a new name or schedule mends nothing
     has_failed = Q(~Exists(later), state=OperationState.FAILED, spec_generation=F("cluster__spec_generation"))
     window = OperationStep.objects.filter(operation=OuterRef("pk"), kind=StepKind.UNDO_WINDOW, state=StepState.RUNNING)
     is_resting = Q(Exists(window), error_code="", cluster__delete_after__gt=Now())

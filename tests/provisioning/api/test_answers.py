@@ -7,6 +7,7 @@ from django.db.models.functions import Now
 
 from billing.models import Plan, Subscription
 from provisioning import selectors, services
+from provisioning.admin.concerns import unfinished
 from provisioning.models import Operation, Region
 from tenants.models import IdempotencyRecord
 from tests.provisioning.api.conftest import CLUSTERS, wish
@@ -43,6 +44,17 @@ def test_a_change_without_effect_never_answers_with_an_unrelated_operation(rest,
     first, again = (rest.patch(address, {"name": cluster.name}, format="json").json() for _ in range(2))
     assert (first["kind"], first["state"], first["changes"], first["id"]) == ("update", "succeeded", {}, again["id"])
     assert rest.post(f"{address}/suspend").json()["id"] == suspension["id"]
+
+
+@pytest.mark.parametrize("change", [{}, {"name": "renamed"}])
+def test_an_update_does_not_hide_a_failure(rest, cluster, client, alice, change):
+    address = f"{CLUSTERS}/{cluster.pk}"
+    failed = Operation.objects.filter(pk=rest.post(f"{address}/suspend").json()["id"])
+    failed.update(state="failed", error_code="engine_failed", error_message="It failed.", finished_at=Now())
+    assert rest.patch(address, change, format="json").status_code == 202
+    assert list(unfinished(Operation.objects.all())) == [failed.get()]
+    client.force_login(alice.user)
+    assert client.get(f"/clusters/{cluster.pk}").context["operation"].id == failed.get().pk
 
 
 def test_a_taken_name_is_a_conflict(rest, cluster):
