@@ -30,12 +30,14 @@ class RegionForm(OfferedForm):
     offer = "is_open"
 
     def clean(self) -> None:
-        """Check both names."""
+        """Check both names, and the backend."""
         super().clean()
         if self.changes("slug") and not DNS_LABEL.fullmatch(self.value_of("slug")):
             self.refuse("slug", "Use lower-case letters and digits, with hyphens only between them, such as eu-west-1.")
         if self.must_check("domain") and not is_domain(self.value_of("domain")):
             self.refuse("domain", DOMAIN_RULE)
+        if self.changes("backend") and self.value_of("backend") == "local":
+            self.refuse("backend", "The one local region is added by manage.py bootstrap, which also makes its folder.")
 
 
 class SizeForm(OfferedForm):

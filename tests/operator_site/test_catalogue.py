@@ -55,6 +55,7 @@ BAD = {
     },
     Region: {
         "slug": ["EU_1"],
+        "backend": ["local"],
         "domain": ["https://a.example/", "a.example:443", "*.example", "A.example", "a..example", "192.0.2.1"],
     },
     Channel: {"default_release": ["1.0.1", "8.5.8", "1.10.0", ""], "releases": [[]]},

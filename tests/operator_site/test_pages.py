@@ -235,10 +235,9 @@ def test_a_new_kubernetes_region_has_a_limit_unless_one_is_given(site: WebClient
 
     assert add("k1", backend="kubernetes") == 4000
     assert add("k2", backend="kubernetes", max_clusters="7") == 7
-    assert add("l1", backend="local") is None
     refused = site.post(
         reverse("admin:provisioning_region_add"),
-        {"slug": "k3", "name": "k3", "domain": "k.example", "backend": "local", "labels": "gold"},
+        {"slug": "k3", "name": "k3", "domain": "k.example", "backend": "kubernetes", "labels": "gold"},
     )
     assert "“gold” is no label. Write it as name=value" in refused.content.decode()
 
