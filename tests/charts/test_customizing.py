@@ -225,3 +225,8 @@ def test_reused_values_make_the_same_pods(
     shutil.copy(Path(__file__).with_name(defaults), reused / "values.yaml")
     before, now = (dict(pods(cases.render(helm, values, chart=each, namespace="a"))) for each in (reused, chart))
     assert before == now
+
+
+@pytest.mark.parametrize("values", [None, {"scheduling": None, "gateway": {"mode": "standalone"}}])
+def test_empty_and_former_region_values_are_accepted(helm: str, values: Values | None) -> None:
+    assert region_values(product_cases.render(helm, external(region={"values": values}))) == (values or {})

@@ -1,7 +1,7 @@
 {{- if and .Values.rbac.create (include "flowplane.runsEngines" .) }}
 {{- $root := . -}}
 {{- $name := include "flowplane.clusterWide" . -}}
-{{- $edge := dig "edge" "kind" "none" .Values.region.values -}}
+{{- $edge := ((.Values.region.values).edge).kind | default "none" -}}
 {{- $metadata := include "flowplane.labelsAndAnnotations" (dict "root" . "component" "rights") -}}
 # What worker and clock do for engines: what provisioning/backends/kubernetes asks for, verb by verb. A cluster's
 # namespace is made for it, so this is a role for all namespaces; the policy below confines what is written.
@@ -56,7 +56,7 @@ rules:
     resources: [tlsroutes]
     verbs: [list, create, patch, delete]
   {{- end }}
-  {{- if dig "monitoring" "serviceMonitor" "enabled" false .Values.region.values }}
+  {{- if (((.Values.region.values).monitoring).serviceMonitor).enabled }}
   - apiGroups: [monitoring.coreos.com]
     resources: [servicemonitors]
     verbs: [list, create, patch, delete]
@@ -87,7 +87,7 @@ rules:
     resources: [tlsroutes]
     verbs: [list, watch]
   {{- end }}
-  {{- if dig "monitoring" "serviceMonitor" "enabled" false .Values.region.values }}
+  {{- if (((.Values.region.values).monitoring).serviceMonitor).enabled }}
   - apiGroups: [monitoring.coreos.com]
     resources: [servicemonitors]
     verbs: [list, watch]

@@ -132,7 +132,7 @@ def test_a_watch_that_falls_silent_is_opened_again_and_what_it_missed_is_told(
 
 @pytest.mark.timeout(400)
 def test_a_watch_that_falls_silent_is_noticed_within_75_seconds(region: Region, healthy: DesiredCluster) -> None:
-    """Guarantee: with the product's own time. One that hears bookmarks is left alone meanwhile."""
+    """Guarantee: with the product's own time. A healthy one is renewed once meanwhile, without a list."""
     with region.proxy.trouble(mute, watches("services"), times=1), following(region) as followed:
         await_opened(region, "services", 1)
         followed.hear(healthy.cluster_id)
@@ -142,7 +142,7 @@ def test_a_watch_that_falls_silent_is_noticed_within_75_seconds(region: Region, 
         followed.hear(healthy.cluster_id)
 
         assert times[1] - times[0] < 75 + 5
-        assert opened(region, "configmaps") == 1
+        assert (opened(region, "configmaps"), lists(region, "configmaps")) == (2, 1)
         assert max(followed.watch.ages_seconds.values()) < 75
 
 
