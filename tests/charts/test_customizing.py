@@ -181,11 +181,24 @@ def test_changed_values_reach_the_processes_and_the_job(helm: str, product: list
         ({}, "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7"),
         ({"trustedProxies": ["10.42.0.0/16", "fd00::1"]}, "10.42.0.0/16,fd00::1"),
         ({"trustedProxies": []}, None),
-        ({"service": {"type": "LoadBalancer"}}, None),
+        ({"service": {"type": "LoadBalancer"}, "trustedProxies": ["10.0.0.9"]}, "10.0.0.9"),
     ],
 )
 def test_web_is_told_its_proxies(helm: str, values: Values, trusted: str | None) -> None:
     assert variables(web_of(product_cases.render(helm, external(**values)))).get("FLOWPLANE_TRUSTED_PROXIES") == trusted
+
+
+def test_a_memory_request_raises_the_default_limit_and_never_lowers_it(helm):
+    requests = {"web": "1Gi", "worker": "128Mi", "clock": "0.5G"}
+    values = {name: {"resources": {"requests": {"memory": amount}}} for name, amount in requests.items()}
+    objects = product_cases.render(helm, external(**values))
+    limits = [pod(objects, name)["containers"][0]["resources"]["limits"]["memory"] for name in requests]
+    assert limits == ["1Gi", "512Mi", "0.5G"]
+
+
+def test_engines_may_trust_the_certificate_of_our_authority(helm):
+    values = {"caBundle": {"existingSecret": "flowplane-authority", "key": "tls.crt"}}
+    assert region_values(product_cases.render(helm, external(region={"values": values}))) == values
 
 
 def test_another_image_of_web_gets_only_what_its_release_knows(helm: str, tmp_path: Path) -> None:
@@ -218,9 +231,14 @@ def test_relying_on_ingress_nginx_gets_a_warning(helm: str) -> None:
     [(cases.CHART, "former-values.yaml", cases.TRIAL), (product_cases.CHART, "former-product-values.yaml", EXTERNAL)],
     ids=["engine", "product"],
 )
+@pytest.mark.parametrize("is_changed", [False, True])
 def test_reused_values_make_the_same_pods(
-    helm: str, tmp_path: Path, chart: Path, defaults: str, values: Values
+    helm: str, tmp_path: Path, chart: Path, defaults: str, values: Values, is_changed: bool
 ) -> None:
+    values = merged(
+        values,
+        {"caBundle": {"existingConfigMap": "ca"}, "podSecurityContext": {"runAsUser": 2000}} if is_changed else {},
+    )
     reused = shutil.copytree(chart, tmp_path / "chart")
     shutil.copy(Path(__file__).with_name(defaults), reused / "values.yaml")
     before, now = (dict(pods(cases.render(helm, values, chart=each, namespace="a"))) for each in (reused, chart))

@@ -479,6 +479,17 @@ REFUSED: list[tuple[Values, str]] = [
     ({"web": {"resources": {"limits": {"cpu": "50m"}}}}, "web.resources.limits.cpu: 50m is below"),
     ({"monitoring": {"serviceMonitor": {"enabled": True}}}, "needs secrets.withMetricsToken"),
     ({"trustedProxies": ["*"]}, "/trustedProxies/0"),
+    ({"service": {"type": "NodePort"}}, "trustedProxies: is needed"),
+    ({"extraVolumeMounts": [{"name": "tmp", "mountPath": "/tmp/"}]}, "the path /tmp/ is taken"),
+    ({"region": {"values": {"extraEnvFrom": [{"secretRef": {"name": "flowplane"}}]}}}, "own Secret flowplane would"),
+    *(
+        ({"region": {"values": {"extraVolumes": [{"name": "a", **volume}]}}}, words)
+        for volume, words in (
+            ({"secret": {"secretName": "flowplane-authority"}}, "own Secret flowplane-authority"),
+            ({"secret": {"secretName": "b", "defaultmode": 288}}, "defaultmode"),
+            ({"persistentVolumeClaim": {"claimName": "b"}}, "a needs a claim"),
+        )
+    ),
     ({"nothing": 1}, "nothing"),
 ]
 

@@ -65,7 +65,14 @@ flowplane-{{ .Release.Namespace }}
 
 {{/* A process's `resources`, with its cpuMillis and memoryMiB where they say nothing. */}}
 {{- define "flowplane.resources" -}}
-{{- $limits := merge (dict) ((.resources).limits | default dict) (dict "memory" (include "shared.mebibytes" .memoryMiB)) -}}
+{{- /* A limit below the request would be refused. */ -}}
+{{- $memory := include "shared.mebibytes" .memoryMiB -}}
+{{- with ((.resources).requests).memory -}}
+{{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 -}}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .) -}}
+{{- if gt (mulf (trimSuffix $unit (toString .)) (get $units $unit | default 1e12)) (mulf $.memoryMiB 1048576) }}{{ $memory = . }}{{ end -}}
+{{- end -}}
+{{- $limits := merge (dict) ((.resources).limits | default dict) (dict "memory" $memory) -}}
 {{- $requests := merge (dict) ((.resources).requests | default dict) (dict "memory" $limits.memory "cpu" (include "shared.cores" (.cpuMillis | default 20))) -}}
 resources:
   {{- range $kind, $amounts := dict "requests" $requests "limits" $limits }}

@@ -12,11 +12,10 @@
 {{ concat (include "flowplane.publicHosts" . | fromJsonArray) .Values.addresses.alsoAllowed | uniq | join "," }}
 {{- end }}
 
-{{/* Clients of a NodePort or LoadBalancer may arrive from a node's private address, with headers of their own. */}}
 {{- define "flowplane.trustedProxies" -}}
 {{- if kindIs "slice" .Values.trustedProxies -}}
 {{ join "," .Values.trustedProxies }}
-{{- else if or .Values.ingress.enabled (eq ((.Values.service).type | default "ClusterIP") "ClusterIP") -}}
+{{- else -}}
 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7
 {{- end -}}
 {{- end }}

@@ -24,4 +24,22 @@
 {{- $_ := set $values "backupStore" (set $store "enabled" .Values.backupStore.enabled) -}}
 {{- end -}}
 {{- include "shared.validateEngine" (dict "values" $values "at" "region.values.") -}}
+{{- include "flowplane.refuseOwnSecrets" (dict "root" . "field" "" "part" (pick $values "caBundle" "extraEnv" "extraEnvFrom" "extraVolumes")) -}}
+{{- end }}
+
+{{/* What engines' pods name is copied into every tenant's namespace. Of our own Secrets only a certificate may go there. */}}
+{{- define "flowplane.refuseOwnSecrets" -}}
+{{- $v := .root.Values -}}
+{{- if and .part (has .field (list "caBundle" "secret" "secretRef" "secretKeyRef" "nodePublishSecretRef")) -}}
+{{- $own := compact (list $v.secrets.existingSecret $v.database.ownerSecret $v.database.appSecret $v.database.systemSecret $v.broker.existingSecret $v.authority.existingSecret $v.region.kubeconfigSecret) -}}
+{{- $name := .part.secretName | default .part.existingSecret | default .part.name -}}
+{{- $certificates := list "ca.crt" (($v.authority.secretKeys).certificate | default "tls.crt") -}}
+{{- range .part.items | default (list .part) -}}
+{{- if and (has $name $own) (not (has (.key | default (ternary "ca.crt" "" (eq $.field "caBundle"))) $certificates)) -}}
+{{- fail (printf "region.values: Flowplane's own Secret %s would be copied to every engine. Name only its certificate's key, or another Secret." $name) -}}
+{{- end -}}
+{{- end -}}
+{{- else if or (kindIs "map" .part) (kindIs "slice" .part) -}}
+{{- range $field, $part := .part }}{{ include "flowplane.refuseOwnSecrets" (dict "root" $.root "field" $field "part" $part) }}{{ end -}}
+{{- end -}}
 {{- end }}

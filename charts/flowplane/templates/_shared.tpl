@@ -64,10 +64,10 @@ labels:
 
 {{/* `user`, if given, replaces the ids that are set. OnRootMismatch spares the kubelet a walk over the volume. */}}
 {{- define "shared.podSecurityContext" -}}
-{{- $given := .root.Values.podSecurityContext -}}
-{{- if not (or $given (hasKey .root.Values "caBundle")) -}}
-{{- /* These are the reused values of a chart that had neither. */ -}}
-{{- $given = dict "runAsUser" 1001 "runAsGroup" 1001 "fsGroup" 1001 -}}
+{{- $given := deepCopy (.root.Values.podSecurityContext | default dict) -}}
+{{- if lt (len (.root.Values.caBundle | default dict)) 3 -}}
+{{- /* Our defaults are missing: these are an older chart's reused values, in which no id was removed on purpose. */ -}}
+{{- range list "runAsUser" "runAsGroup" "fsGroup" }}{{ if not (hasKey $given .) }}{{ $_ := set $given . 1001 }}{{ end }}{{ end -}}
 {{- end -}}
 {{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
 {{- range $name, $value := $given -}}
@@ -169,7 +169,7 @@ securityContext:
 {{- end }}
 {{- end }}
 
-{{/* Refuses additions in `values` that do not fit the chart's own `volumes`. `at` prefixes each value's name. */}}
+{{/* Refuses additions in `values` that do not fit the chart's own `volumes` and `paths`. `at` prefixes each value's name. */}}
 {{- define "shared.validateExtras" -}}
 {{- if and (.values.caBundle).existingSecret (.values.caBundle).existingConfigMap -}}
 {{- fail (printf "%scaBundle: give existingSecret or existingConfigMap, not both." .at) -}}
@@ -182,7 +182,12 @@ securityContext:
 {{- end -}}
 {{- $volumes = append $volumes .name -}}
 {{- end -}}
+{{- $paths := append .paths "/etc/ca-bundle" -}}
 {{- range .values.extraVolumeMounts -}}
+{{- if has (clean .mountPath) $paths -}}
+{{- fail (printf "%sextraVolumeMounts: the path %s is taken. Choose another." $.at .mountPath) -}}
+{{- end -}}
+{{- $paths = append $paths (clean .mountPath) -}}
 {{- if not (has .name $volumes) -}}
 {{- fail (printf "%sextraVolumeMounts: there is no volume %s. Add it to extraVolumes." $.at .name) -}}
 {{- end -}}
@@ -199,7 +204,12 @@ securityContext:
 {{- define "shared.validateEngine" -}}
 {{- $values := .values -}}
 {{- $isClosed := ne (toString ($values.networkPolicy).enabled) "false" -}}
-{{- include "shared.validateExtras" (dict "values" $values "at" .at "volumes" (list "data" "tls" "token-keys")) -}}
+{{- include "shared.validateExtras" (dict "values" $values "at" .at "volumes" (list "data" "tls" "token-keys") "paths" (list "/volume" "/tls" "/token-keys")) -}}
+{{- range $values.extraVolumes -}}
+{{- if or .ephemeral .persistentVolumeClaim -}}
+{{- fail (printf "%sextraVolumes: %s needs a claim, and an engine has only that of its data. Use emptyDir." $.at .name) -}}
+{{- end -}}
+{{- end -}}
 {{- include "shared.validateCpuLimit" (dict "at" .at "limit" (($values.resources).limits).cpu "request" (($values.size).cpuMillis | default 200)) -}}
 {{- range $name := list "brokers" "partitions" "replicationFactor" -}}
 {{- if gt (int (get ($values.size | default dict) $name)) 1 -}}

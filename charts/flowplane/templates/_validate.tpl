@@ -39,7 +39,10 @@
 {{- $request := include "shared.millis" ((($process.resources).requests).cpu | default (print $process.cpuMillis "m")) -}}
 {{- include "shared.validateCpuLimit" (dict "at" (print $name ".") "limit" (($process.resources).limits).cpu "request" $request) -}}
 {{- end -}}
-{{- include "shared.validateExtras" (dict "values" .Values "at" "" "volumes" (list "settings" "settings-owner" "settings-system" "tmp" "run" "kubeconfigs")) -}}
+{{- include "shared.validateExtras" (dict "values" .Values "at" "" "volumes" (list "settings" "settings-owner" "settings-system" "tmp" "run" "kubeconfigs") "paths" (list "/etc/flowplane" "/tmp" "/run/flowplane" "/etc/kubeconfigs")) -}}
+{{- if and (ne ((.Values.service).type | default "ClusterIP") "ClusterIP") (not (kindIs "slice" .Values.trustedProxies)) -}}
+{{- fail "trustedProxies: is needed with this service.type, because any client may arrive from a node's private address. Name your proxies, or give []." -}}
+{{- end -}}
 {{- if .Values.networkPolicy.enabled -}}
 {{- $policy := .Values.networkPolicy -}}
 {{- if and (not $policy.database.peers) (not .Values.trial.postgres.enabled) -}}

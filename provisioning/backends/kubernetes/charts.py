@@ -127,10 +127,10 @@ class Charts:
             "tls": {"certificate": CERTIFICATE, "key": PRIVATE_KEY},
             "tokenKeys": {"jwks": KEYS},
             "backupStore": self._store(),
-            "updateStrategy": "OnDelete",
             "managedBy": MANAGER,
         }
-        return _merged(made, self._settings.values)
+        # Only the reconciler may restart an engine: the template also changes while it serves.
+        return _merged(made, {**self._settings.values, "updateStrategy": "OnDelete"})
 
     def _store(self) -> dict[str, Any]:
         store = self._settings.store

@@ -31,6 +31,8 @@ def check_region(api: Api, charts: Charts, settings: KubernetesSettings) -> Iter
             api.find(kind, SYSTEM, is_metadata_only=True)
     if uses_retired_ingress(settings.values):
         yield RETIRED_INGRESS
+    if settings.values.get("updateStrategy") == "RollingUpdate":
+        yield "updateStrategy has no effect in a region's values: Flowplane restarts engines itself."
     for reference in find_references(rendered):
         named = f"the {reference.kind.name} {reference.name}"
         if (original := read_original(api, settings, reference)) is None:

@@ -39,6 +39,10 @@ def test_a_regions_own_values_come_last() -> None:
     assert values["size"] == {"memoryMiB": SMALL.memory_mib, "diskMiB": 9, "cpuMillis": 50}
 
 
+def test_a_region_cannot_let_kubernetes_restart_engines() -> None:
+    assert charts(updateStrategy="RollingUpdate").values(Wish(WISH))["updateStrategy"] == "OnDelete"
+
+
 @pytest.mark.django_db
 @pytest.mark.parametrize(("image", "values"), [("", {}), (IMAGE, {"image": {"repository": "a.invalid/camunda/zeebe"}})])
 def test_a_region_without_an_image_is_refused_by_name(
