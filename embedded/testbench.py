@@ -78,7 +78,13 @@ class Testbench:
         with psycopg.connect(database.superuser_address(self.home), autocommit=True) as connection:
             connection.execute(f"CREATE DATABASE {PRISTINE} TEMPLATE flowplane")
         shutil.copytree(self.home.region, self.home.root / PRISTINE)
-        return {**self.environment("app"), "FLOWPLANE_ENGINE_PORTS": engine_ports()}
+        return {
+            **self.environment("app"),
+            "FLOWPLANE_ENGINE_PORTS": engine_ports(),
+            # Starting a program as another user forks. gRPC would restart its threads in that child, and they
+            # sometimes crash it before it becomes the program.
+            "GRPC_ENABLE_FORK_SUPPORT": "0",
+        }
 
     def _manage(self, role: str, *arguments: str) -> None:
         argv = [str(VENV / "bin" / "python"), "manage.py", *arguments, SKIP_CHECKS]
