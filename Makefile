@@ -1,4 +1,4 @@
-# Every target sets up what it needs first; a second run finds it in place.
+# Every target first sets up what it needs. Later runs reuse that setup.
 # Settings: FLOWPLANE_HOME (state), FLOWPLANE_CACHE (downloads), and the ports FLOWPLANE_WEB_PORT,
 # FLOWPLANE_WEB_TLS_PORT and FLOWPLANE_STORE_PORT. Tests only: FLOWPLANE_TEST_KUBECONFIG (docs/testing.md).
 
@@ -8,7 +8,7 @@ SETUP := $(PYTHON) -m embedded.setup
 EMBEDDED := $(BIN)/python -m embedded
 TESTBED := $(BIN)/python -m testbed
 PYTEST := $(EMBEDDED) bench -- $(BIN)/python -m pytest
-# With FLOWPLANE_TEST_KUBECONFIG set, tests run on that cluster instead of one of our own.
+# With FLOWPLANE_TEST_KUBECONFIG set, tests run on that cluster instead of the test bed.
 PYTEST_ON_KUBERNETES = $(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around -- )$(PYTEST) $(call report,kubernetes)
 # Many tests wait for processes, so there are more workers than cores. A selection runs in one process.
 WORKERS = $(if $(ARGS),0,4)
@@ -29,29 +29,29 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: bench-product bench-queue bench-engine bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines static-stability format lock
 
-help: ## Say what there is to make
+help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-demo: setup ## From sign-up to fulfilled orders, then serve until Ctrl-C (ONCE=1: end after the summary)
+demo: setup ## Run the demo from sign-up to fulfilled orders, then serve until Ctrl-C (ONCE=1: exit after the summary)
 	@exec $(EMBEDDED) demo $(if $(ONCE),--once)
 
 demo-down: setup ## Stop everything, engines included (PURGE=1: remove the state as well)
 	@exec $(EMBEDDED) down $(if $(PURGE),--purge)
 
 backup: setup ## Back up the demo's database and secrets (TO=FILE: a new file)
-	@$(if $(TO),,$(error Say where to: make backup TO=FILE))exec $(EMBEDDED) backup --to "$(TO)"
+	@$(if $(TO),,$(error Missing TO. Usage: make backup TO=FILE))exec $(EMBEDDED) backup --to "$(TO)"
 
-restore: setup ## Restore them (FROM=FILE; IDENTITY=FILE: the key, when the home that made the backup is gone)
-	@$(if $(FROM),,$(error Say what from: make restore FROM=FILE))exec $(EMBEDDED) restore --from "$(FROM)" \
+restore: setup ## Restore such a backup (FROM=FILE; IDENTITY=FILE: the private key, if the original state directory is lost)
+	@$(if $(FROM),,$(error Missing FROM. Usage: make restore FROM=FILE))exec $(EMBEDDED) restore --from "$(FROM)" \
 		$(if $(IDENTITY),--identity "$(IDENTITY)")
 
-engine: setup ## A workflow engine by itself, until Ctrl-C (DATA=FOLDER: where it keeps its data; ARGS=--help)
+engine: setup ## Run a standalone workflow engine until Ctrl-C (DATA=FOLDER: its data directory; ARGS=--help)
 	@release=$$($(EMBEDDED) engine-release) && exec "$$release/flowplane-engine" --data "$(or $(DATA),build/engine)" $(ARGS)
 
-engine-release: setup ## Install the engine's release below FLOWPLANE_CACHE, and print its folder
+engine-release: setup ## Install the engine's release under FLOWPLANE_CACHE, and print its folder
 	@exec $(EMBEDDED) engine-release $(ARGS)
 
-shell: setup ## A Django shell in the demo's environment
+shell: setup ## Open a Django shell in the demo's environment
 	@exec $(EMBEDDED) run --role owner -- $(BIN)/python manage.py shell
 
 setup:
@@ -63,7 +63,7 @@ setup-development:
 setup-bench:
 	@$(SETUP) bench
 
-check: setup-development ## Format, lint, types, import contracts, missing and unsafe migrations
+check: setup-development ## Check formatting, lint, types, import contracts, and missing or unsafe migrations
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(EMBEDDED) detached -- $(BIN)/mypy
@@ -72,28 +72,28 @@ check: setup-development ## Format, lint, types, import contracts, missing and u
 	$(EMBEDDED) detached -- $(BIN)/python -W ignore::RuntimeWarning manage.py makemigrations --check --dry-run
 	$(PYTEST) --quiet tests/architecture/test_migrations.py
 
-# The parts run side by side, so what they print is mixed; a summary follows.
-test: setup-development ## The test suite, on real servers and engines (ARGS='-k name': a part of the control plane's)
+# The suites run in parallel, so their output is interleaved. A summary follows.
+test: setup-development ## Run the test suite on real servers and engines (ARGS='-k name': selected control plane tests)
 ifdef ARGS
 	@echo "Not run: the tests of the engine (make test-engine ARGS=...) and of Kubernetes (make test-kubernetes ARGS=...)."
 	@exec $(MAKE) test-here
 else
 	@rm -rf $(REPORTS)
-	@began=$$(date +%s); kubernetes=test-kubernetes-$(KUBERNETES); \
+	@started=$$(date +%s); kubernetes=test-kubernetes-$(KUBERNETES); \
 	[ "$$(id -u)" = 0 ] || { kubernetes=; echo "Not run: the tests marked kubernetes, which need root."; }; \
 	$(MAKE) --jobs=3 --keep-going test-here test-engine $$kubernetes; status=$$?; \
-	$(BIN)/python -m tests.budget "make test" --began $$began --reports $(REPORTS) \
+	$(BIN)/python -m tests.budget "make test" --began $$started --reports $(REPORTS) \
 		--minutes $(if $(filter smoke,$(KUBERNETES)),15,25); \
 	exit $$status
 endif
 
-test-engine: setup-development ## The engine's own tests
+test-engine: setup-development ## Run the engine's tests
 	cd engine && ../$(BIN)/python -m pytest -m "not chaos" $(call report,engine) $(ARGS)
 
 test-here: setup-development
 	$(PYTEST) -m "not chaos and not kubernetes" -n $(WORKERS) $(call report,control-plane) $(ARGS)
 
-test-kubernetes: setup-development ## The tests on a Kubernetes of our own, as root
+test-kubernetes: setup-development ## Run the Kubernetes tests on the test bed (root)
 ifdef ARGS
 	$(PYTEST_ON_KUBERNETES) -m "kubernetes and not chaos" $(ARGS)
 else
@@ -106,39 +106,39 @@ test-kubernetes-smoke: setup-development
 test-kubernetes-changed: setup-development
 	$(BIN)/python -m tests.kubernetes_tier --if-changed -- $(PYTEST_ON_KUBERNETES)
 
-test-kubernetes-long: setup-development ## What takes too long for those: the product in pods (half an hour)
+test-kubernetes-long: setup-development ## Run the slow Kubernetes tests, with Flowplane itself in pods (half an hour)
 	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around --product -- )$(PYTEST) \
 		-m "kubernetes and chaos" --ignore tests/provisioning/backends/faults \
 		--ignore tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
 
-chaos-k8s: chaos-k8s-simulated chaos-k8s-engines ## Faults of regions, deaths at every step, on a Kubernetes of our own (root; 20 minutes)
+chaos-k8s: chaos-k8s-simulated chaos-k8s-engines ## Test region faults and worker crashes at every step, on the test bed (root; 20 minutes)
 
-# They end and freeze what their Kubernetes is made of, so it is always one of their own.
+# These tests kill and freeze Kubernetes components, so they always start their own test bed.
 chaos-k8s-simulated chaos-k8s-engines: export FLOWPLANE_TEST_KUBECONFIG =
 
-chaos-k8s-simulated: setup-development ## Its first half: faults, with simulated pods
+chaos-k8s-simulated: setup-development ## Run the first half of chaos-k8s: faults, with simulated pods
 	$(TESTBED) around --tier simulated -- $(PYTEST) \
 		--timeout 1200 tests/provisioning/backends/faults $(ARGS)
 
-chaos-k8s-engines: setup-development ## Its second half: killed workers, with real engines
+chaos-k8s-engines: setup-development ## Run the second half of chaos-k8s: killed workers, with real engines
 	$(TESTBED) around -- $(PYTEST) tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
 
 testbed-build: setup-development
 	$(TESTBED) build
 
-testbed-up: setup-development ## That Kubernetes alone (TIER=control, simulated, node or all)
+testbed-up: setup-development ## Start the Kubernetes test bed (TIER=control, simulated, node or all)
 	@exec $(TESTBED) up $(TIER)
 
-testbed-down: setup-development ## End it and remove its state
+testbed-down: setup-development ## Stop the test bed and delete its state
 	@exec $(TESTBED) down
 
-testbed-status: setup-development ## Say what of it runs, where, and in how much memory
+testbed-status: setup-development ## Show the test bed's running components, their addresses and memory use
 	@exec $(TESTBED) status
 
-chaos-engine: setup-development ## 100 random kills of node and log server under load (SEED=1)
+chaos-engine: setup-development ## Kill the node or log server 100 times at random under load (SEED=1)
 	cd engine && ../$(BIN)/python -m pytest -m chaos -rP
 
-chaos: setup-development ## What is left out there for time: every kill, 1,000 random kills (SEED=1; under an hour)
+chaos: setup-development ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; under an hour)
 	@$(MAKE) --jobs=2 --keep-going chaos-product chaos-engine chaos-kills
 
 chaos-kills: setup-development
@@ -147,40 +147,40 @@ chaos-kills: setup-development
 chaos-product: setup-development
 	$(BIN)/python -m bench.chaos $(if $(SEED),--seed $(SEED))
 
-static-stability: setup-development ## Everything of ours off for half an hour, under load
+static-stability: setup-development ## Test engines with the control plane stopped for half an hour, under load
 	$(PYTEST) -s --off-seconds 1800 tests/e2e/test_static_stability.py
 
-screenshots: setup-development ## Make the pictures of docs/images anew
+screenshots: setup-development ## Regenerate the screenshots in docs/images
 	$(BIN)/python -m embedded.screenshots
 
-bench: bench-product bench-queue bench-engine bench-doors ## The figures of product, queue, engine and doors, one after the other (two cores for itself; an hour)
+bench: bench-product bench-queue bench-engine bench-doors ## Run the product, queue, engine and API benchmarks in sequence (two idle cores; an hour)
 
-bench-product: setup-development ## From accepted to healthy, an idle turn, memory (about 10 minutes)
+bench-product: setup-development ## Measure the time to a healthy cluster, an idle reconciliation and memory use (about 10 minutes)
 	$(BIN)/python -m bench.figures
 
-bench-queue: setup-development ## The queue beside bare Celery and procrastinate (about 10 minutes)
+bench-queue: setup-development ## Compare the queue with bare Celery and procrastinate (about 10 minutes)
 	$(BIN)/python -m bench.queue
 
-bench-engine: setup-development ## The engine's figures and their goals (Java and Maven for Operaton; about 5 minutes)
+bench-engine: setup-development ## Measure the engine against its targets (Java and Maven for Operaton; about 5 minutes)
 	@$(BIN)/python -m bench.engine $(ARGS)
 
-bench-doors: setup-development ## The REST door beside a bare one, at a million clusters (ROWS=1000000; half an hour)
+bench-doors: setup-development ## Compare the REST API with a minimal baseline, at a million clusters (ROWS=1000000; half an hour)
 	$(BIN)/python -m bench.api $(if $(ROWS),--rows $(ROWS))
 
-bench-installation: setup-development ## How long backup and restore of our own database take (N=10000: clusters)
+bench-installation: setup-development ## Time the backup and restore of Flowplane's database (N=10000: clusters)
 	$(BIN)/python -m bench.installation $(N)
 
-bench-k8s: setup-bench ## A tenant on Kubernetes beside `helm install` (root; 2 minutes; by ARGS='--figure ...' burst 5, fair 1, fleet of N=1000 14)
+bench-k8s: setup-bench ## Compare provisioning on Kubernetes with `helm install` (root; 2 minutes; minutes with ARGS='--figure ...' burst 5, fair 1, fleet of N=1000 14)
 	$(BIN)/python -m bench.k8s $(if $(N),--tenants $(N)) $(ARGS)
 
-bench-k8s-fleet: setup-bench ## 8,000 tenants at rest in two regions, as root (an hour and a half)
+bench-k8s-fleet: setup-bench ## Measure 8,000 idle tenants in two regions (root; an hour and a half)
 	$(BIN)/python -m bench.k8s --figure fleet --regions 2 --tenants 8000 --steps --minutes 10 --budget 300 $(ARGS)
 
-format: setup-development ## Put the code into its form
+format: setup-development ## Format the code and apply lint fixes
 	$(BIN)/ruff format .
 	$(BIN)/ruff check --fix .
 
-lock: setup-development ## Write the lock files anew (UPGRADE=1: with the newest versions)
+lock: setup-development ## Regenerate the lock files (UPGRADE=1: with the newest versions)
 	for name in engine runtime embedded development bench; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \
 		requirements/$$name.in --output-file requirements/$$name.txt || exit 1; done
 	npm install --package-lock-only --ignore-scripts --no-audit --no-fund

@@ -1,6 +1,6 @@
-# What Flowplane may do in a region that is a Kubernetes cluster, and nothing else: no wildcards, nobody impersonated, no
-# rights given to anybody, no shell in a pod, no log read. The tests run with exactly this. Where others have something in
-# that cluster, confine what is written as well: docs/kubernetes.md says how.
+# The permissions that Flowplane needs in a Kubernetes region. There are no wildcards, and Flowplane cannot impersonate,
+# grant permissions, exec into pods or read logs. The tests run with exactly this role. If the cluster is shared, also
+# restrict where Flowplane can write: see docs/kubernetes.md.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: flowplane-region}
@@ -11,7 +11,7 @@ rules:
   - apiGroups: [""]
     resources: [serviceaccounts, services]
     verbs: [list, watch, create, patch, delete]
-  # What somebody added to a rule goes: it is replaced.
+  # Policy objects are replaced (update), so that foreign additions are removed.
   - apiGroups: [""]
     resources: [resourcequotas, limitranges]
     verbs: [list, watch, create, patch, update, delete]
@@ -24,11 +24,11 @@ rules:
   - apiGroups: [""]
     resources: [pods, persistentvolumeclaims]
     verbs: [list, watch, delete]
-  # The engine's management interface; no network policy opens it to anybody.
+  # For the engine's management interface, which no network policy exposes.
   - apiGroups: [""]
     resources: [pods/proxy]
     verbs: [get, create]
-  # Why a pod cannot be made.
+  # To report why a pod cannot be created.
   - apiGroups: [""]
     resources: [events]
     verbs: [list]
@@ -42,8 +42,8 @@ rules:
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [list, delete]
-  # Only where the region's values ask for one: ingresses (edge "ingress"), tlsroutes of gateway.networking.k8s.io (edge
-  # "tlsRoute"), servicemonitors of monitoring.coreos.com. Leave out what it does not ask for.
+  # Needed only if the region's values enable them: ingresses (edge "ingress"), tlsroutes of gateway.networking.k8s.io
+  # (edge "tlsRoute"), servicemonitors of monitoring.coreos.com. Omit those that the region does not use.
   - apiGroups: [networking.k8s.io]
     resources: [ingresses]
     verbs: [list, watch, create, patch, delete]

@@ -1,1 +1,1 @@
-"""What a tenant would write: nothing here knows that Flowplane exists."""
+"""Example customer applications. They do not depend on Flowplane."""

@@ -1,4 +1,4 @@
-"""Say how long a run took against its budget, and where. It never fails a run: a busy machine is no defect."""
+"""Report a test run's duration and slowest files. This never fails the run, because the machine may be busy."""
 
 from __future__ import annotations
 
@@ -26,20 +26,20 @@ def describe_reports(reports: Iterable[Path]) -> Iterator[str]:
             if any(child.tag in ("failure", "error") for child in case):
                 results.append(f"  FAILED {file}::{case.get('name')}")
     yield "The slowest files:"
-    yield from (f"{taken:6.0f} s  {file}" for file, taken in seconds.most_common(SHOWN_FILES))
+    yield from (f"{duration:6.0f} s  {file}" for file, duration in seconds.most_common(SHOWN_FILES))
     yield from results
 
 
 def describe_time(name: str, seconds: float, budget_minutes: int) -> str:
-    said = f"{name} took {seconds / 60:.1f} minutes of its {budget_minutes} (for two cores and warm caches)."
-    return said if seconds <= budget_minutes * 60 else f"{said} That is OVER THE BUDGET: see docs/testing.md."
+    message = f"{name} took {seconds / 60:.1f} minutes (budget: {budget_minutes}, with two cores and warm caches)."
+    return message if seconds <= budget_minutes * 60 else f"{message} That is OVER THE BUDGET: see docs/testing.md."
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="tests.budget", description=__doc__)
-    parser.add_argument("name", help="what ran")
-    parser.add_argument("--began", type=int, required=True, help="when, as `date +%%s` prints it")
-    parser.add_argument("--minutes", type=int, required=True, help="its budget")
+    parser.add_argument("name", help="name of the run")
+    parser.add_argument("--began", type=int, required=True, help="start time, as printed by `date +%%s`")
+    parser.add_argument("--minutes", type=int, required=True, help="time budget")
     parser.add_argument("--reports", type=Path, help="the folder with its JUnit reports")
     options = parser.parse_args()
     if options.reports:

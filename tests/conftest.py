@@ -1,7 +1,7 @@
-"""What every test may ask for: the database as the processes see it, three people, and clients that act for them.
+"""Shared fixtures: the database with its production roles, three users, and HTTP clients for them.
 
-The connection logs in as `flowplane_app`. Test code acts as `flowplane_system`, which sees everything; a request made
-through one of the clients here runs as `flowplane_app` with nobody in scope, as it does in the web process.
+The connection logs in as `flowplane_app`. Test code runs as `flowplane_system`, which sees all rows. Requests through
+the clients here start as `flowplane_app` with no tenant scope, as in the web process.
 """
 
 from __future__ import annotations
@@ -39,28 +39,28 @@ from tests.provisioning.sizes import offer_larger_sizes
 
 pytest_plugins = ["tests.parallel"]
 
-# The same examples at every run: what failed fails again.
+# Use the same examples in every run, so that failures are reproducible.
 hypothesis.settings.register_profile("repeatable", derandomize=True, deadline=None, database=None)
 hypothesis.settings.load_profile("repeatable")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """What `make chaos` asks for and `make test` leaves out for time."""
-    parser.addoption("--every-kill", action="store_true", help="kill workers at every point of every turn")
+    """Add the options for long runs such as `make chaos`. The defaults keep `make test` short."""
+    parser.addoption("--every-kill", action="store_true", help="kill workers at every point of every reconciliation")
     parser.addoption("--outage-seconds", type=int, default=60, help="how long a region's API server is down")
-    parser.addoption("--rounds", type=int, default=30, help="how often a cluster is made and removed under one name")
-    parser.addoption("--off-seconds", type=int, default=30, help="how long everything of ours is switched off")
+    parser.addoption("--rounds", type=int, default=30, help="how often to create and delete a cluster of one name")
+    parser.addoption("--off-seconds", type=int, default=30, help="how long the control plane is stopped")
 
 
 def pytest_collection_finish() -> None:
-    """Spare the garbage collector the modules and tests, which stay to the end."""
+    """Exclude modules and tests from garbage collection, since they live for the whole run."""
     gc.collect()
     gc.freeze()
 
 
 @pytest.fixture(scope="module")
 def django_db_setup(django_db_blocker: DjangoDbBlocker) -> None:
-    """Give each file a new copy of the migrated database, so that no file meets rows that another one committed.
+    """Give each file a new copy of the migrated database, so that committed rows do not leak between files.
 
     Its catalogue gets a second release of the engine, so that there is something to upgrade to.
     """
@@ -74,7 +74,7 @@ def django_db_setup(django_db_blocker: DjangoDbBlocker) -> None:
 
 
 def offer_later_release() -> None:
-    """Have release 1.0.1 follow 1.0.0 on the channel `next`, node by node where there are several."""
+    """Add release 1.0.1 to the `next` channel, with a rolling upgrade from 1.0.0."""
     paths = {"upgrades_from": ["1.0.0"], "rolls_from": ["1.0.0"]}
     later, _ = Release.objects.get_or_create(version="1.0.1", defaults=paths)
     channel = Channel.objects.get(pk="next")
@@ -84,7 +84,7 @@ def offer_later_release() -> None:
 
 @pytest.fixture(autouse=True)
 def system_role(request: pytest.FixtureRequest) -> None:
-    """Let test code with a database see every organization, as worker and clock do."""
+    """Let test code with a database see every organization, as the worker and clock processes do."""
     if request.node.get_closest_marker("django_db") or "db" in request.fixturenames:
         request.getfixturevalue("db")
         set_role("flowplane_system")
@@ -95,13 +95,13 @@ def system_role(request: pytest.FixtureRequest) -> None:
 
 @pytest.fixture(scope="session", autouse=True)
 def hurry() -> None:
-    """Let a test ask as fast as it can: how much one organization may ask at once is for one test to show."""
+    """Disable the API rate limits. Tests of the limits set their own."""
     settings.API_REQUESTS = dict.fromkeys(settings.API_REQUESTS, 0)
 
 
 @pytest.fixture(scope="session", autouse=True)
 def cheap_passwords() -> None:
-    """Hash passwords in one round here. The product's own processes in tests/e2e take the full million."""
+    """Hash passwords with one iteration. The real processes in tests/e2e use the full million."""
     PBKDF2PasswordHasher.iterations = 1
 
 
@@ -122,14 +122,14 @@ def static_files_listed_once() -> None:
 
 
 def set_role(role: str) -> None:
-    """Act as a database role until the transaction ends; NONE is the one that logged in."""
+    """Switch the database role for the rest of the transaction. NONE is the login role."""
     with connection.cursor() as cursor:
         cursor.execute(f"SET LOCAL ROLE {role}")
 
 
 @contextmanager
 def web_role() -> Iterator[None]:
-    """Act as a web request does: `flowplane_app`, and nobody in scope."""
+    """Run the block like a web request: as `flowplane_app`, with no tenant scope."""
     set_role("NONE")
     leave_scope()
     yield
@@ -142,41 +142,41 @@ class WebClient(Client):
     """A browser, whose requests run as the web process's database role."""
 
     def request(self, **request: Any) -> Any:
-        """Answer one request."""
+        """Run the request under the web role."""
         with web_role():
             return super().request(**request)
 
 
 class RestClient(APIClient):
-    """A program at the REST door, whose requests run as the web process's database role."""
+    """A REST API client whose requests run as the web process's database role."""
 
     def request(self, **kwargs: Any) -> Any:
-        """Answer one request."""
+        """Run the request under the web role."""
         with web_role():
             return super().request(**kwargs)
 
 
 @pytest.fixture(scope="session")
 def kubernetes() -> Kubernetes:
-    """A real Kubernetes that was made for tests; only for tests marked `kubernetes`."""
+    """Return the Kubernetes test cluster. Only for tests marked `kubernetes`."""
     return marked_cluster()
 
 
 @pytest.fixture
 def client() -> WebClient:
-    """A browser in which nobody is signed in."""
+    """Return a browser that is not signed in."""
     return WebClient()
 
 
 @pytest.fixture
 def anonymous() -> RestClient:
-    """A program without credentials."""
+    """Return an API client without credentials."""
     return RestClient()
 
 
 @pytest.fixture
 def plans(db: None) -> None:
-    """The plans that an installation starts with."""
+    """Create the plans that an installation starts with."""
     for terms in STARTING_PLANS:
         Plan.objects.get_or_create(slug=terms.slug, defaults=asdict(terms))
 
@@ -213,7 +213,7 @@ def charlie(birch: Organization) -> Person:
 
 @pytest.fixture
 def browser() -> Callable[[Person], WebClient]:
-    """`browser(alice)`: the console as that person, in that person's organization."""
+    """Return a factory: `browser(alice)` is a console client signed in as Alice, in her organization."""
 
     def sign_in(person: Person) -> WebClient:
         client = WebClient()
@@ -228,7 +228,7 @@ def browser() -> Callable[[Person], WebClient]:
 
 @pytest.fixture
 def api() -> Callable[[Person], RestClient]:
-    """`api(alice)`: the REST door with that person's session, in that person's organization."""
+    """Return a factory: `api(alice)` is an API client with Alice's session, in her organization."""
 
     def sign_in(person: Person) -> RestClient:
         client = RestClient()
@@ -241,7 +241,7 @@ def api() -> Callable[[Person], RestClient]:
 
 @pytest.fixture
 def bearer() -> Callable[..., RestClient]:
-    """`bearer(alice, "clusters:read")`: the REST door with an API credential of that person's making."""
+    """Return a factory: `bearer(alice, "clusters:read")` is an API client with a credential that Alice created."""
 
     def authenticate(person: Person, *scopes: str) -> RestClient:
         new = make_credential(person, scopes=scopes)

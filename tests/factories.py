@@ -1,4 +1,4 @@
-"""Rows for tests: functions with sensible values, each of which a keyword overrides."""
+"""Factories for test rows. Keyword arguments override the defaults."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tenants.services import NewSecret
 
 @dataclass(frozen=True)
 class Person:
-    """A person in an organization, and the actor that its requests would be."""
+    """A user with a membership in an organization."""
 
     user: User
     organization: Organization
@@ -27,17 +27,17 @@ class Person:
 
     @property
     def actor(self) -> Actor:
-        """Who this person is to a service."""
+        """The actor that services receive for this person."""
         return make_actor(self.membership)
 
 
 def unique(word: str) -> str:
-    """A word that no other test uses."""
+    """Return the word with a random suffix."""
     return f"{word}-{uuid4().hex[:8]}"
 
 
 def make_user(**overrides: Any) -> User:
-    """A person with a confirmed address; without `password=...` nobody can sign in as it (hashing is slow)."""
+    """Create a user with a confirmed address. Hashing is slow, so there is no password unless one is given."""
     is_verified = overrides.pop("is_verified", True)
     fields = {"email": f"{unique('person')}@example.com", **overrides}
     user = User.objects.create_user(**fields)
@@ -46,27 +46,27 @@ def make_user(**overrides: Any) -> User:
 
 
 def make_organization(**overrides: Any) -> Organization:
-    """An organization without members."""
+    """Create an organization without members."""
     return Organization.objects.create(**{"name": unique("Organization"), **overrides})
 
 
 def make_membership(organization: Organization, /, **overrides: Any) -> Membership:
-    """A developer of the organization."""
+    """Create a membership, by default as a developer."""
     if "user" not in overrides:
         overrides["user"] = make_user()
     return Membership.objects.create(**{"organization": organization, "role": Role.DEVELOPER.value, **overrides})
 
 
 def make_person(organization: Organization | None = None, /, **overrides: Any) -> Person:
-    """A person with a role (owner of a new organization, when none is given)."""
+    """Create a developer in the given organization, or the owner of a new one. `role` overrides the role."""
     role = overrides.pop("role", Role.DEVELOPER if organization else Role.OWNER)
-    place = organization or make_organization()
+    tenant = organization or make_organization()
     user = make_user(**overrides)
-    return Person(user, place, make_membership(place, user=user, role=Role(role).value))
+    return Person(user, tenant, make_membership(tenant, user=user, role=Role(role).value))
 
 
 def make_actor(membership: Membership, /, **overrides: Any) -> Actor:
-    """The actor that a member's request is."""
+    """Return the actor for a member's requests."""
     fields: dict[str, Any] = {
         "kind": PrincipalKind.PERSON,
         "principal_id": str(membership.user_id),
@@ -80,7 +80,7 @@ def make_actor(membership: Membership, /, **overrides: Any) -> Actor:
 
 
 def make_invitation(organization: Organization, /, **overrides: Any) -> tuple[Invitation, str]:
-    """A pending invitation and the token that its mail carries."""
+    """Create a pending invitation and return it with its token."""
     fields: dict[str, Any] = {
         "id": uuid4(),
         "email": f"{unique('guest')}@example.com",
@@ -94,12 +94,12 @@ def make_invitation(organization: Organization, /, **overrides: Any) -> tuple[In
 
 
 def make_audience(organization: Organization, /, **overrides: Any) -> Audience:
-    """Something that tokens can be asked for, as each engine cluster is."""
+    """Create a token audience, like the one that each cluster has."""
     return Audience.objects.create(**{"organization": organization, **overrides})
 
 
 def make_credential(person: Person, /, **overrides: Any) -> NewSecret:
-    """A credential with one secret: for the REST API, or with `audience_id=...` for a cluster."""
+    """Create a credential with one secret: for the REST API, or with `audience_id=...` for a cluster."""
     fields: dict[str, Any] = {"name": unique("credential"), "audience_id": None, "limit": None, **overrides}
     if fields["audience_id"] is None:
         fields.setdefault("scopes", ("organization:read",))
@@ -107,5 +107,5 @@ def make_credential(person: Person, /, **overrides: Any) -> NewSecret:
 
 
 def expire(credential: Credential) -> None:
-    """Let a credential's time be over."""
+    """Move the credential's expiry into the past."""
     Credential.objects.filter(pk=credential.pk).update(expires_at=timezone.now() - timedelta(seconds=1))

@@ -1,7 +1,7 @@
-"""A Kubernetes that was made for tests, and kubectl on it.
+"""A kubectl wrapper for the Kubernetes test cluster.
 
-Never whatever the person at the keyboard happens to be connected to: only one that is named for tests, and that carries
-the marker which `python -m testbed up` leaves. To use another cluster, make that ConfigMap there.
+The developer's current context is never used. The cluster must be configured for tests and have the marker ConfigMap
+that `python -m testbed up` creates. To use another cluster, create that ConfigMap in it.
 """
 
 from __future__ import annotations
@@ -19,44 +19,46 @@ import pytest
 
 VARIABLE = "TESTBED_KUBECONFIG"
 MARKER = ("-n", "kube-system", "get", "configmap", "flowplane-testbed", "-o", "json")
-# Above every `--timeout` that kubectl is given itself.
+# Longer than any `--timeout` passed to kubectl.
 KUBECTL_SECONDS = 600
 ADVICE = "run `make test-kubernetes`, or name a cluster in FLOWPLANE_TEST_KUBECONFIG"
 
 
 class Refused(Exception):
-    """What kubectl said when it failed."""
+    """kubectl failed. The message is its stderr."""
 
 
 @dataclass(frozen=True)
 class Kubernetes:
-    """One cluster. `domain` is the region's: its names lead to the edge."""
+    """A Kubernetes cluster. `domain` is the region's domain, whose names resolve to the edge."""
 
     kubeconfig: Path
     domain: str = ""
 
     def kubectl(self, *arguments: str, objects: str = "") -> str:
-        """Run kubectl, with these objects (YAML) as its input, and return what it said.
+        """Run kubectl, with these objects (YAML) as its input, and return its output.
 
         Raises:
-            Refused: it failed.
+            KubectlError: kubectl failed.
         """
         argv = ["kubectl", "--kubeconfig", str(self.kubeconfig), *arguments]
-        done = subprocess.run(argv, input=objects, capture_output=True, text=True, check=False, timeout=KUBECTL_SECONDS)
-        if done.returncode != 0:
-            raise Refused(done.stderr)
-        return done.stdout
+        result = subprocess.run(
+            argv, input=objects, capture_output=True, text=True, check=False, timeout=KUBECTL_SECONDS
+        )
+        if result.returncode != 0:
+            raise Refused(result.stderr)
+        return result.stdout
 
     def apply(self, objects: str) -> None:
-        """Make these objects (YAML) so."""
+        """Apply the objects, given as YAML."""
         self.kubectl("apply", "-f", "-", objects=objects)
 
     def get(self, *arguments: str) -> Any:
-        """Return what `kubectl get` shows, as data."""
+        """Return the parsed output of `kubectl get`."""
         return json.loads(self.kubectl("get", *arguments, "-o", "json"))
 
     def succeeds(self, *arguments: str) -> bool:
-        """Tell whether kubectl succeeds."""
+        """Return whether kubectl succeeds."""
         try:
             self.kubectl(*arguments)
         except Refused:
@@ -79,29 +81,29 @@ class Namespace:
         return self.cluster.kubectl("-n", self.name, *arguments, objects=objects)
 
     def get(self, *arguments: str) -> Any:
-        """Return what `kubectl get` shows, as data."""
+        """Return the parsed output of `kubectl get`."""
         return self.cluster.get("-n", self.name, *arguments)
 
     def edit(self, name: str, change: Callable[[Any], object]) -> None:
-        """Change an object as `kubectl edit` does, and once more on top of what a controller wrote meanwhile."""
+        """Change an object like `kubectl edit`, retrying on a write conflict."""
         while True:
-            found = self.get(name)
-            change(found)
-            found["metadata"].pop("managedFields", None)
+            resource = self.get(name)
+            change(resource)
+            resource["metadata"].pop("managedFields", None)
             try:
-                self.kubectl("replace", "-f", "-", objects=json.dumps(found))
-            except Refused as refused:
-                if "the object has been modified" not in str(refused):
+                self.kubectl("replace", "-f", "-", objects=json.dumps(resource))
+            except Refused as error:
+                if "the object has been modified" not in str(error):
                     raise
             else:
                 return
 
     def in_pod(self, pod: str, *command: str) -> str:
-        """Run a command in a pod and return what it said."""
+        """Run a command in a pod and return its output."""
         return self.kubectl("exec", pod, "--", *command)
 
     def can(self, pod: str, *command: str) -> bool:
-        """Tell whether a command succeeds in a pod."""
+        """Return whether a command succeeds in a pod."""
         try:
             self.in_pod(pod, *command)
         except Refused:
@@ -110,28 +112,28 @@ class Namespace:
 
 
 def marked_cluster() -> Kubernetes:
-    """Return the cluster that tests may use; without one the test fails, because a skipped test proves nothing."""
-    given = os.environ.get(VARIABLE)
-    if not given:
-        pytest.fail(f"There is no Kubernetes for this test: {ADVICE}.")
-    cluster = Kubernetes(Path(given))
+    """Return the test cluster. If there is none, fail the test, because a skip would go unnoticed."""
+    kubeconfig = os.environ.get(VARIABLE)
+    if not kubeconfig:
+        pytest.fail(f"There is no Kubernetes cluster for this test: {ADVICE}.")
+    cluster = Kubernetes(Path(kubeconfig))
     try:
         marker = json.loads(cluster.kubectl(*MARKER))
     except Refused as error:
-        pytest.fail(f"The cluster of {given} does not carry the marker of one for tests ({error}); {ADVICE}.")
+        pytest.fail(f"The cluster of {kubeconfig} is not marked as a test cluster ({error}); {ADVICE}.")
     return Kubernetes(cluster.kubeconfig, marker.get("data", {}).get("domain", ""))
 
 
-def eventually(is_so: Callable[[], bool], *, seconds: float = 120) -> bool:
-    """Tell whether it becomes so in time; a look that is refused is not so yet.
+def eventually(condition: Callable[[], bool], *, seconds: float = 120) -> bool:
+    """Return whether the condition becomes true in time. Failed kubectl calls are retried.
 
     Raises:
-        Refused: the last look of all was.
+        KubectlError: the last attempt failed.
     """
     deadline = time.monotonic() + seconds
     while True:
         try:
-            if is_so():
+            if condition():
                 return True
             if time.monotonic() > deadline:
                 return False

@@ -1,4 +1,4 @@
-"""Run the Kubernetes tests, and note in FLOWPLANE_CACHE on which content of the files that they cover they passed."""
+"""Run the Kubernetes tests. If they pass, record a digest of the files that they cover in FLOWPLANE_CACHE."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from embedded.setup import CHECKOUT
 
 WHOLE = "kubernetes and not chaos"
 SMOKE = "kubernetes and smoke"
-# What the tests read, start, or have Django load by name. The tests themselves and all imports are found.
+# Files that the tests read, execute or load through Django. Test files and imports are discovered automatically.
 COVERED = (
     *("Makefile", "pyproject.toml", "requirements", "package-lock.json", "manage.py"),
     *("charts", "docs/region-rights.yaml", "testbed", "embedded/__main__.py"),
     *("billing", "common", "config", "provisioning", "tenants"),
     *("tests/charts", "tests/kubernetes_tier.py", "tests/parallel.py"),
-    # Of the engine, what a pod has to do with. Processes run the same everywhere, and the smoke test runs one.
+    # Only the parts of the engine that matter in a pod. BPMN runs the same everywhere, and the smoke test covers it.
     *("engine/Containerfile", "engine/Containerfile.dockerignore", "engine/pyproject.toml"),
     *(f"engine/flowplane_engine/{name}.py" for name in ("__init__", "__main__", "children", "files")),
     *(f"engine/flowplane_engine/{name}" for name in ("backup", "gateway", "log", "node", "rpc")),
@@ -33,22 +33,22 @@ COVERED = (
 
 def covered_files(root: Path) -> set[Path]:
     """Return the listed files, the tests marked `kubernetes` with their conftest files, and all that these import."""
-    waiting = [path for name in COVERED for path in (root / name, *(root / name).rglob("*"))]
+    pending = [path for name in COVERED for path in (root / name, *(root / name).rglob("*"))]
     for test in (root / "tests").rglob("*.py"):
         if "mark.kubernetes" in test.read_text():
-            waiting += [test, *(root / folder / "conftest.py" for folder in test.relative_to(root).parents)]
+            pending += [test, *(root / folder / "conftest.py" for folder in test.relative_to(root).parents)]
     found: set[Path] = set()
-    while waiting:
-        path = waiting.pop()
+    while pending:
+        path = pending.pop()
         if path not in found and path.is_file() and "__pycache__" not in path.parts:
             found.add(path)
             if path.suffix == ".py":
-                waiting += imported_by(path, root)
+                pending += imported_by(path, root)
     return found
 
 
 def imported_by(path: Path, root: Path) -> Iterator[Path]:
-    """Yield each file that an import in this one may mean, whether it exists or not."""
+    """Yield every path that this file's imports could refer to, whether or not it exists."""
     for node in ast.walk(ast.parse(path.read_bytes(), path)):
         if isinstance(node, ast.Import):
             base, names = root, [alias.name for alias in node.names]
@@ -70,19 +70,20 @@ def content_digest(root: Path) -> str:
     return digest(*(part for path in files for part in (bytes(path.relative_to(root)), path.read_bytes())))
 
 
-def run_tier(pytest: Sequence[str], root: Path, notes: Path, *, if_changed: bool) -> int:
+def run_tier(pytest: Sequence[str], root: Path, stamps: Path, *, if_changed: bool) -> int:
     """Run this pytest command on the tier or its smoke test, and return its exit status."""
-    note = notes / content_digest(root)
-    if if_changed and note.exists():
-        print(f"The Kubernetes tests have passed on these files ({note}), so only the smoke test runs.", flush=True)
+    stamp = stamps / content_digest(root)
+    if if_changed and stamp.exists():
+        print(f"The Kubernetes tests have passed on these files ({stamp}), so only the smoke test runs.", flush=True)
         return run([*pytest, "-m", SMOKE])
-    note.unlink(missing_ok=True)
+    stamp.unlink(missing_ok=True)
     status = run([*pytest, "-m", WHOLE])
-    # Options may leave tests out, another cluster says nothing about ours, and an edit meanwhile was half tested.
-    is_usual = not os.environ.get("PYTEST_ADDOPTS") and not os.environ.get(TEST_KUBECONFIG)
-    if status == 0 and is_usual and content_digest(root) == note.name:
-        notes.mkdir(exist_ok=True)
-        write_whole(note, "")
+    # Record only a standard run: options may deselect tests, another cluster may behave differently, and a file edited
+    # during the run was only partly tested.
+    is_standard = not os.environ.get("PYTEST_ADDOPTS") and not os.environ.get(TEST_KUBECONFIG)
+    if status == 0 and is_standard and content_digest(root) == stamp.name:
+        stamps.mkdir(exist_ok=True)
+        write_whole(stamp, "")
     return status
 
 
@@ -93,8 +94,8 @@ def run(command: Sequence[str]) -> int:
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tests.kubernetes_tier", description=__doc__)
-    parser.add_argument("--if-changed", action="store_true", help="run only the smoke test if there is such a note")
-    parser.add_argument("pytest", nargs="+", metavar="-- COMMAND", help="runs pytest on a Kubernetes; `-m` is added")
+    parser.add_argument("--if-changed", action="store_true", help="run only the smoke test if these files have passed")
+    parser.add_argument("pytest", nargs="+", metavar="-- COMMAND", help="runs pytest on a test cluster; `-m` is added")
     options = parser.parse_args()
     home = locate()
     prepare_cache(home)

@@ -1,4 +1,4 @@
-"""A pytest plugin for runs with several workers: each gets servers of its own, and long files begin first."""
+"""A pytest plugin for parallel runs: each worker gets its own servers, and slow files start first."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from embedded.testbench import Testbench
 
-# A long file that begins last would run alone at the end. `make test` prints the slowest files.
+# A slow file that starts last would run alone at the end. `make test` prints the slowest files.
 FIRST = (
     "tests/config/test_installation.py",
     "tests/embedded/test_demo.py",
@@ -21,26 +21,26 @@ FIRST = (
 
 
 def pytest_xdist_setupnodes(config: pytest.Config, specs) -> None:
-    """Leave this run's bench to the first worker, and start one for each of the others.
+    """Start a test bench for each worker but the first, which uses the existing one.
 
-    A database each would not do: roles, their settings and the limit of connections belong to the server.
+    A database per worker is not enough: roles, their settings and the connection limit are server-wide.
     """
 
-    def equip(spec) -> None:
+    def start_bench(spec) -> None:
         bench = Testbench()
         config.add_cleanup(bench.stop)
         spec.env.update(bench.start_for_tests())
 
     with ThreadPoolExecutor() as pool:
-        list(pool.map(equip, specs[1:]))
+        list(pool.map(start_bench, specs[1:]))
 
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Move long files to the front. The tests of a file keep their order."""
+    """Move slow files to the front. The tests of a file keep their order."""
 
     def rank(item: pytest.Item) -> int:
-        return next((place for place, path in enumerate(FIRST) if item.nodeid.startswith(path)), len(FIRST))
+        return next((index for index, path in enumerate(FIRST) if item.nodeid.startswith(path)), len(FIRST))
 
     if hasattr(config, "workerinput"):
         items.sort(key=rank)

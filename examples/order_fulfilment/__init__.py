@@ -1,5 +1,5 @@
-"""Order fulfilment: a process, the workers that serve it, and the shop that places orders.
+"""Order fulfilment: a process, its job workers, and the shop that places orders.
 
-It speaks to any Zeebe engine through the environment variables of an ordinary client
-(see `connection`), and needs nothing but pyzeebe.
+It connects to any Zeebe engine with the standard client environment variables (see `connection`), and only needs
+pyzeebe.
 """

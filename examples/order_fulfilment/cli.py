@@ -1,4 +1,4 @@
-"""The command line: arguments in, events out (see `output`); exit 0, 1 after a failure, 2 after a wrong call."""
+"""Run the shop and print its events (see `output`). Exit status: 0 on success, 1 on failure, 2 on a usage error."""
 
 import argparse
 import asyncio
@@ -30,7 +30,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     logging.basicConfig(level=logging.WARNING, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
     emit = emitter(pretty=arguments.pretty)
     try:
-        asyncio.run(_until_signal(arguments.errand(arguments, emit), is_endless=arguments.is_endless))
+        asyncio.run(_until_signal(arguments.handler(arguments, emit), is_endless=arguments.is_endless))
     except (ExceptionGroup, Failed, ZeebeError) as error:
         failure = _failure_of(error)
         emit("failed", code=failure.code, message=str(failure))
@@ -39,47 +39,49 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def build_parser() -> argparse.ArgumentParser:
-    """Return the parser. Each command sets `errand`, a function of the arguments that returns a coroutine."""
+    """Return the parser. Each command sets `handler`, which takes the arguments and returns a coroutine."""
     parser = argparse.ArgumentParser(prog="python -m examples.order_fulfilment", description=__doc__)
     parser.set_defaults(is_endless=False)
-    parser.add_argument("--pretty", action="store_true", help="print sentences instead of JSON lines")
+    parser.add_argument("--pretty", action="store_true", help="print plain text instead of JSON lines")
     parser.add_argument("--folder", type=Path, default=DEFAULT_FOLDER, help="where the shop keeps its ledger")
     parser.add_argument("--timeout", type=float, default=DEFAULT_TIMEOUT_SECONDS, metavar="SECONDS")
-    commands = parser.add_subparsers(required=True, metavar="COMMAND")
+    subparsers = parser.add_subparsers(required=True, metavar="COMMAND")
 
-    command = commands.add_parser("deploy", help="deploy the processes")
-    command.set_defaults(errand=_deploy)
+    command = subparsers.add_parser("deploy", help="deploy the processes")
+    command.set_defaults(handler=_deploy)
 
-    command = commands.add_parser("work", help="run the workers until SIGTERM or Ctrl-C")
-    command.set_defaults(errand=_work, is_endless=True)
+    command = subparsers.add_parser("work", help="run the workers until SIGTERM or Ctrl-C")
+    command.set_defaults(handler=_work, is_endless=True)
 
-    command = commands.add_parser("order", help="place orders and leave them to the workers")
+    command = subparsers.add_parser("order", help="place orders and leave them to the workers")
     _add_order_arguments(command)
-    command.set_defaults(errand=_order)
+    command.set_defaults(handler=_order)
 
-    command = commands.add_parser("run", help="deploy, place orders, work, and end when all orders have ended")
+    command = subparsers.add_parser("run", help="deploy, place orders, and run the workers until all orders finish")
     _add_order_arguments(command)
-    command.set_defaults(errand=_run)
+    command.set_defaults(handler=_run)
 
-    command = commands.add_parser("leave-waiting", help="leave one order waiting for its shipment in the engine")
+    command = subparsers.add_parser("leave-waiting", help="leave one order waiting for its shipment in the engine")
     command.add_argument("order_id", nargs="?", metavar="ORDER_ID")
-    command.set_defaults(errand=_leave_waiting)
+    command.set_defaults(handler=_leave_waiting)
 
-    command = commands.add_parser("ship", help="ship waiting orders and work until they have ended")
-    command.add_argument("order_ids", nargs="*", metavar="ORDER_ID", help="none: all that wait for a hand")
-    command.set_defaults(errand=_ship)
+    command = subparsers.add_parser("ship", help="ship waiting orders and run the workers until they finish")
+    command.add_argument("order_ids", nargs="*", metavar="ORDER_ID", help="default: all that await manual shipment")
+    command.set_defaults(handler=_ship)
     return parser
 
 
 def _add_order_arguments(command: argparse.ArgumentParser) -> None:
     command.add_argument("--count", type=_order_count, default=5, help=f"how many orders, at least {MIN_ORDERS}")
-    command.add_argument("--prefix", help="begin of the order ids; placing an id again changes nothing")
+    command.add_argument("--prefix", help="prefix of the order ids; placing the same id again has no effect")
 
 
 def _order_count(text: str) -> int:
     count = int(text)
     if count < MIN_ORDERS:
-        raise argparse.ArgumentTypeError(f"{count} is too few: at least {MIN_ORDERS} orders show all endings")
+        raise argparse.ArgumentTypeError(
+            f"{count} is too few: at least {MIN_ORDERS} orders are needed to show every outcome"
+        )
     return count
 
 
@@ -114,9 +116,9 @@ def _new_prefix() -> str:
     return f"order-{secrets.token_hex(3)}"
 
 
-async def _until_signal(errand: Errand, *, is_endless: bool) -> None:
-    """Run the errand; a signal cancels it, which lets the workers finish the jobs in hand. Raises Interrupted."""
-    task = asyncio.create_task(errand)
+async def _until_signal(command: Errand, *, is_endless: bool) -> None:
+    """Run the command. A signal cancels it, and the workers finish their active jobs. Raises Interrupted."""
+    task = asyncio.create_task(command)
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, task.cancel)
     try:
@@ -127,7 +129,7 @@ async def _until_signal(errand: Errand, *, is_endless: bool) -> None:
 
 
 def _failure_of(error: Exception) -> Failed:
-    """Return what to tell people. Raises the error again when it is nothing foreseen."""
+    """Convert an expected error to a `ShopError`. Re-raise any other error."""
     root = root_of(error)
     if isinstance(root, Failed):
         return root

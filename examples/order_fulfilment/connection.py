@@ -1,4 +1,4 @@
-"""One gRPC channel to the engine, from the variables that every Zeebe client reads."""
+"""The gRPC channel to the engine, configured by the standard Zeebe client variables."""
 
 import os
 from collections.abc import Mapping
@@ -16,21 +16,21 @@ REQUIRED_VARIABLES = (
     "ZEEBE_AUTHORIZATION_SERVER_URL",
     "ZEEBE_TOKEN_AUDIENCE",
 )
-# An engine on this machine that asks for no token; the name that other clients read, too.
+# For a local engine that needs no token. Other clients read the same variable.
 INSECURE_VARIABLE = "ZEEBE_INSECURE_CONNECTION"
 # Optional, read by gRPC and by requests themselves; needed when the certificates come from a private authority.
 AUTHORITY_VARIABLES = ("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH", "REQUESTS_CA_BUNDLE")
 
 
 def connect(environ: Mapping[str, str] = os.environ) -> grpc.aio.Channel:
-    """Open a channel that asks for its own tokens. No traffic yet: the first call connects.
+    """Open a channel that fetches its own tokens. It connects on the first call.
 
     Needs a running event loop. Raises SettingsInvalid.
     """
     check_settings(environ)
     if _is_insecure(environ):
         return create_insecure_channel(grpc_address=environ["ZEEBE_ADDRESS"])
-    # Named one by one, because pyzeebe would let a forgotten CAMUNDA_* variable win over its ZEEBE_* twin.
+    # Passed explicitly, because pyzeebe would prefer a stale CAMUNDA_* variable to its ZEEBE_* equivalent.
     return create_oauth2_client_credentials_channel(
         grpc_address=environ["ZEEBE_ADDRESS"],
         client_id=environ["ZEEBE_CLIENT_ID"],
@@ -41,7 +41,7 @@ def connect(environ: Mapping[str, str] = os.environ) -> grpc.aio.Channel:
 
 
 def check_settings(environ: Mapping[str, str]) -> None:
-    """Refuse settings that could only fail later, in a less readable way. Raises SettingsInvalid."""
+    """Reject settings that would fail later with a less helpful error. Raises SettingsInvalid."""
     required = REQUIRED_VARIABLES[:1] if _is_insecure(environ) else REQUIRED_VARIABLES
     missing = [name for name in required if not environ.get(name)]
     if missing:
@@ -61,18 +61,18 @@ def _is_insecure(environ: Mapping[str, str]) -> bool:
 
 
 def is_refusal(error: ZeebeError) -> bool:
-    """Whether the engine does not accept our token."""
+    """Return whether the engine rejected the token."""
     return error.grpc_error.code() in {grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED}
 
 
 def explain(error: ZeebeError, environ: Mapping[str, str] = os.environ) -> str:
-    """Say in a sentence or two what went wrong between us and the engine, and what to check."""
+    """Return a message that describes a failed engine call and what to check."""
     address, token_url = environ["ZEEBE_ADDRESS"], environ["ZEEBE_AUTHORIZATION_SERVER_URL"]
     code, details = error.grpc_error.code(), error.grpc_error.details() or "no details"
     if is_refusal(error):
         return (
-            f"The engine at {address} refuses our token. Either ZEEBE_TOKEN_AUDIENCE is another cluster's, "
-            "or access was revoked; then load the env file of new credentials."
+            f"The engine at {address} rejected the token. Either ZEEBE_TOKEN_AUDIENCE belongs to another cluster, or "
+            "access was revoked. If it was, load the env file of a new credential."
         )
     if "metadata from plugin failed" in details:
         return (
@@ -85,5 +85,5 @@ def explain(error: ZeebeError, environ: Mapping[str, str] = os.environ) -> str:
             "Set GRPC_DEFAULT_SSL_ROOTS_FILE_PATH to the file of the authority that signed it."
         )
     if code is grpc.StatusCode.UNAVAILABLE:
-        return f"Nobody answers at {address}: {details}. Check that the cluster runs and that ZEEBE_ADDRESS is its own."
-    return f"The engine at {address} answered {code.name}: {details}."
+        return f"Cannot reach {address}: {details}. Check that the cluster is running and ZEEBE_ADDRESS is correct."
+    return f"The engine at {address} returned {code.name}: {details}."

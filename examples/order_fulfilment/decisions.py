@@ -1,4 +1,4 @@
-"""What the shop decides, as pure functions of the order: no engine, no database, no clock."""
+"""The shop's business rules, as pure functions of the order."""
 
 from dataclasses import asdict, dataclass
 from enum import StrEnum
@@ -6,27 +6,27 @@ from typing import Any, Self
 
 FLAKY_CARD = "card-flaky"  # like the test cards of payment providers: the first attempt to charge it fails
 
-JOB_RETRIES = 5  # as every task definition in the BPMN files says
+JOB_RETRIES = 5  # must match every task definition in the BPMN files
 
-# Pieces the warehouse can promise to one order.
+# The quantity that the warehouse can reserve for one order.
 ON_HAND = {"notebook": 1000, "fountain-pen": 200, "signed-first-edition": 3}
 
 
 class PaymentUnavailable(Exception):
-    """The payment provider did not answer: a technical failure, so the engine should ask again."""
+    """The payment provider did not respond. This is a technical failure, so the engine should retry."""
 
 
 class Dispatch(StrEnum):
-    """When the warehouse hands the parcel over."""
+    """When the warehouse ships the parcel."""
 
     AT_ONCE = "at_once"
     WHEN_REMINDED = "when_reminded"
-    BY_HAND = "by_hand"  # when somebody says so: the command `ship`
+    BY_HAND = "by_hand"  # by the `ship` command
 
 
 @dataclass(frozen=True)
 class Order:
-    """One order. It travels as the process variable `order`."""
+    """An order, stored in the process variable `order`."""
 
     id: str
     customer: str
@@ -45,14 +45,14 @@ class Order:
 
     @classmethod
     def from_variables(cls, variables: dict[str, Any]) -> Self:
-        """Read the order back; ignores fields it does not know. Raises KeyError for a missing one."""
+        """Parse an order, ignoring unknown fields. Raises KeyError for a missing field."""
         fields = {name: variables[_camel(name)] for name in cls.__dataclass_fields__}
         return cls(**fields | {"dispatch": Dispatch(fields["dispatch"])})
 
 
 @dataclass(frozen=True)
 class Charge:
-    """A payment that was taken."""
+    """A successful payment."""
 
     payment_id: str
     amount_minor: int
@@ -60,27 +60,27 @@ class Charge:
 
 
 def decide_payment(order: Order, *, failed_before: bool) -> Charge:
-    """Charge the order's card. The id follows from the order, so that a repeated charge is the same charge.
+    """Charge the order's card. The payment id is derived from the order, so charging is idempotent.
 
     Raises PaymentUnavailable for the first attempt with the flaky card.
     """
     if order.card == FLAKY_CARD and not failed_before:
-        raise PaymentUnavailable("the payment provider did not answer in time")
+        raise PaymentUnavailable("the payment provider did not respond in time")
     return Charge(payment_id=f"payment-{order.id}", amount_minor=order.amount_minor, currency=order.currency)
 
 
 def is_in_stock(order: Order) -> bool:
-    """Whether the warehouse can promise all pieces of the order."""
+    """Return whether the warehouse can reserve the full quantity."""
     return order.quantity <= ON_HAND.get(order.sku, 0)
 
 
 def is_due_for_dispatch(order: Order, *, is_reminded: bool) -> bool:
-    """Whether the warehouse, left alone, hands the parcel over now."""
+    """Return whether the warehouse should ship the parcel automatically now."""
     return order.dispatch is Dispatch.AT_ONCE or (order.dispatch is Dispatch.WHEN_REMINDED and is_reminded)
 
 
 def backoff_ms(retries_left: int) -> int:
-    """Return how long the engine should wait before it asks a worker again: half a second, doubling, 30 s at most.
+    """Return the delay before the engine retries a job: half a second, doubling up to 30 s.
 
     `retries_left` counts the attempt that just failed; the BPMN files start every job with JOB_RETRIES.
     """

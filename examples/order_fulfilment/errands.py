@@ -1,4 +1,4 @@
-"""What each command does, step by step, printing as it goes."""
+"""The implementation of each CLI command."""
 
 import asyncio
 import time
@@ -21,25 +21,25 @@ RECONNECT_SECONDS = 1.0
 
 
 async def deploy_processes(folder: Path, emit: Emit) -> None:
-    """Deploy the processes."""
+    """Connect to the engine and deploy both processes."""
     async with open_shop(folder) as shop:
         await _deploy(shop, emit)
 
 
 async def work_until_stopped(folder: Path, emit: Emit) -> None:
-    """Serve jobs until cancelled, across restarts of the engine and changes of its access.
+    """Process jobs until cancelled, surviving engine restarts and revoked tokens.
 
-    A fresh connection fetches a fresh token. One that is refused at once ends the command; one that was good and is
-    refused later, because access to the engine was changed, is replaced.
+    Each new connection fetches a new token. If the engine rejects it immediately, the command fails. If the engine
+    rejects it later, because access has changed, the command reconnects.
     """
     while True:
         async with open_shop(folder) as shop:
-            await _work_until_refused(shop, emit)
+            await _work_until_token_rejected(shop, emit)
         await asyncio.sleep(RECONNECT_SECONDS)
 
 
 async def place_orders(folder: Path, orders: Sequence[Order], emit: Emit) -> None:
-    """Place orders and leave their fulfilment to whoever works."""
+    """Place orders without running the workers."""
     async with open_shop(folder) as shop:
         for order in orders:
             await place(shop.client, shop.ledger, order)
@@ -47,7 +47,7 @@ async def place_orders(folder: Path, orders: Sequence[Order], emit: Emit) -> Non
 
 
 async def run_orders(folder: Path, orders: Sequence[Order], timeout_seconds: float, emit: Emit) -> None:
-    """Deploy, place the orders, work, and end when every order has ended. Raises TookTooLong."""
+    """Deploy, place the orders, and run the workers until all orders finish. Raises OrdersTimedOut."""
     started = time.monotonic()
     async with open_shop(folder) as shop:
         await _deploy(shop, emit)
@@ -56,7 +56,7 @@ async def run_orders(folder: Path, orders: Sequence[Order], timeout_seconds: flo
 
 
 async def leave_waiting(folder: Path, order: Order, timeout_seconds: float, emit: Emit) -> None:
-    """Deploy, place the order, and leave when it waits in the engine for its shipment. Raises TookTooLong."""
+    """Deploy, place the order, and return once it is waiting for shipment. Raises OrdersTimedOut."""
     async with open_shop(folder) as shop:
         await _deploy(shop, emit)
         await while_open(shop, _place_and_reserve(shop, order, timeout_seconds, emit))
@@ -64,9 +64,9 @@ async def leave_waiting(folder: Path, order: Order, timeout_seconds: float, emit
 
 
 async def ship_orders(folder: Path, order_ids: Sequence[str], timeout_seconds: float, emit: Emit) -> None:
-    """Ship the given orders, or all that wait for a hand, and work until they have ended.
+    """Ship the given orders, or all that await manual shipment, and run the workers until they finish.
 
-    Raises UnknownOrder and TookTooLong.
+    Raises UnknownOrder and OrdersTimedOut.
     """
     started = time.monotonic()
     async with open_shop(folder) as shop:
@@ -80,7 +80,7 @@ async def _deploy(shop: Shop, emit: Emit) -> None:
         emit("deployed", process=process, version=version)
 
 
-async def _work_until_refused(shop: Shop, emit: Emit) -> None:
+async def _work_until_token_rejected(shop: Shop, emit: Emit) -> None:
     emit("working")
     try:
         await while_open(shop, _print_progress(shop.ledger, emit))
@@ -88,7 +88,7 @@ async def _work_until_refused(shop: Shop, emit: Emit) -> None:
         error = root_of(group)
         if not isinstance(error, ZeebeError) or not is_refusal(error):
             raise
-        emit("reconnecting", message="The engine no longer accepts our token; fetching another.")
+        emit("reconnecting", message="The engine no longer accepts the token. Fetching a new one.")
 
 
 async def _print_progress(ledger: Ledger, emit: Emit) -> None:
@@ -99,7 +99,7 @@ async def _print_progress(ledger: Ledger, emit: Emit) -> None:
 async def _place_and_watch(shop: Shop, orders: Sequence[Order], timeout_seconds: float, emit: Emit) -> list[Outcome]:
     for order in orders:
         await place(shop.client, shop.ledger, order)
-    # From their first facts on, not from now: orders that were placed before end here just as well.
+    # Start at the orders' first facts, so that orders placed by an earlier run are also reported.
     start = min(shop.ledger.history(order.id)[0].number for order in orders) - 1
     return await _watch(shop.ledger, start, {order.id for order in orders}, timeout_seconds, emit)
 
@@ -110,9 +110,9 @@ async def _ship_and_watch(
     for reservation in reservations:
         if not shop.ledger.has(reservation.order_id, Fact.SHIPPED):
             await ship(shop.client, shop.ledger, reservation)
-    # From the reservation on, not from now: an order that was shipped before ends here just as well.
-    start = min((each.number for each in reservations), default=0)
-    return await _watch(shop.ledger, start, {each.order_id for each in reservations}, timeout_seconds, emit)
+    # Start at the reservation, so that an order shipped by an earlier run is also reported.
+    start = min((entry.number for entry in reservations), default=0)
+    return await _watch(shop.ledger, start, {entry.order_id for entry in reservations}, timeout_seconds, emit)
 
 
 async def _place_and_reserve(shop: Shop, order: Order, timeout_seconds: float, emit: Emit) -> None:
@@ -129,17 +129,19 @@ async def _place_and_reserve(shop: Shop, order: Order, timeout_seconds: float, e
 async def _watch(
     ledger: Ledger, start: int, order_ids: Collection[str], timeout_seconds: float, emit: Emit
 ) -> list[Outcome]:
-    """Print the facts of these orders as they come, and return the outcomes when all orders have ended."""
+    """Print the facts of these orders as they arrive, and return the outcomes once all have finished."""
     outcomes: list[Outcome] = []
     still_open = set(order_ids)
     if not still_open:
         return outcomes
-    async with _time_limit(timeout_seconds, "end", still_open):
+    async with _time_limit(timeout_seconds, "finish", still_open):
         async for entry in follow(ledger, start):
             if entry.order_id not in order_ids:
                 continue
             emit("progress", **progress_of(entry))
-            outcome = outcome_of([each for each in ledger.history(entry.order_id) if each.number <= entry.number])
+            outcome = outcome_of(
+                [earlier for earlier in ledger.history(entry.order_id) if earlier.number <= entry.number]
+            )
             if outcome and entry.order_id in still_open:
                 still_open.remove(entry.order_id)
                 outcomes.append(outcome)
@@ -150,19 +152,19 @@ async def _watch(
 
 
 @asynccontextmanager
-async def _time_limit(seconds: float, what: str, still_open: Collection[str]) -> AsyncIterator[None]:
-    """Raise TookTooLong, naming the orders that are still open by then."""
+async def _time_limit(seconds: float, goal: str, still_open: Collection[str]) -> AsyncIterator[None]:
+    """Raise OrdersTimedOut after `seconds`, listing the orders that are still open."""
     try:
         async with asyncio.timeout(seconds):
             yield
     except TimeoutError:
         names = ", ".join(sorted(still_open))
-        raise TookTooLong(f"Did not {what} within {seconds:g} s: {names}. See what the engine says of them.") from None
+        raise TookTooLong(f"Did not {goal} within {seconds:g} s: {names}. Check them in the engine.") from None
 
 
 def _reservations_of(ledger: Ledger, order_ids: Sequence[str]) -> list[Entry]:
     if not order_ids:
-        return [each for each in ledger.waiting() if each.detail["order"]["dispatch"] == Dispatch.BY_HAND]
+        return [entry for entry in ledger.waiting() if entry.detail["order"]["dispatch"] == Dispatch.BY_HAND]
     return [_reservation_of(ledger, order_id) for order_id in order_ids]
 
 
@@ -170,7 +172,7 @@ def _reservation_of(ledger: Ledger, order_id: str) -> Entry:
     for entry in ledger.history(order_id):
         if entry.fact is Fact.STOCK_RESERVED:
             return entry
-    raise UnknownOrder(f"The ledger knows no order {order_id} with reserved goods. Is it the ledger of that order?")
+    raise UnknownOrder(f"The ledger has no order {order_id} with reserved goods. Check that --folder is correct.")
 
 
 def _emit_summary(outcomes: Sequence[Outcome], started: float, emit: Emit) -> None:

@@ -1,50 +1,50 @@
-"""Ways in which a command can fail, each with a code for programs and a sentence for people."""
+"""Command errors. Each has a machine-readable code and a message."""
 
 
 class Failed(Exception):
-    """The command could not do its work."""
+    """Base class for the expected errors of a command."""
 
     code = "failed"
 
 
 class SettingsInvalid(Failed):
-    """The environment does not say how to reach the engine."""
+    """The connection settings are missing or invalid."""
 
     code = "settings_invalid"
 
 
 class LedgerUnusable(Failed):
-    """The folder cannot hold the shop's ledger."""
+    """The ledger cannot be opened or created in the folder."""
 
     code = "ledger_unusable"
 
 
 class DeploymentRefused(Failed):
-    """The engine does not accept a process file; the text is the engine's own."""
+    """The engine rejected a process file. The message comes from the engine."""
 
     code = "deployment_refused"
 
 
 class UnknownOrder(Failed):
-    """The ledger knows no such order, or it never got so far."""
+    """The order is not in the ledger, or its goods were never reserved."""
 
     code = "unknown_order"
 
 
 class TookTooLong(Failed):
-    """The orders did not get where they should within the time given."""
+    """The orders did not reach the expected state in time."""
 
     code = "timeout"
 
 
 class EngineTrouble(Failed):
-    """The engine, or the endpoint that issues tokens for it, does not do what we ask."""
+    """A request to the engine or the token endpoint failed."""
 
     code = "engine_trouble"
 
 
 class Interrupted(Failed):
-    """A signal came before the work was done."""
+    """A signal arrived before the command finished."""
 
     code = "interrupted"
 

@@ -1,7 +1,7 @@
-"""The shop's own book: one SQLite file of facts, each written at most once per order.
+"""The shop's ledger: an SQLite file of facts, each recorded at most once per order.
 
-It is event sourcing in the small: facts are only ever added, and the state of an order is computed from them. It is
-also what makes the workers idempotent: the engine hands a job out at least once, the ledger lets it count once.
+This is a small event store: facts are only appended, and an order's state is computed from them. It also makes the
+workers idempotent. The engine may deliver a job more than once, but the ledger records its result only once.
 """
 
 import json
@@ -31,7 +31,7 @@ CREATE TABLE IF NOT EXISTS facts (
 
 
 class Fact(StrEnum):
-    """Things that happened to an order, in the past tense because nobody can refuse them any more."""
+    """An event in the history of an order."""
 
     PLACED = "placed"
     PAYMENT_FAILED = "payment_failed"
@@ -60,15 +60,15 @@ class Ledger:
     """The facts in a folder. Calls take well under a millisecond, so async code may make them directly."""
 
     def __init__(self, folder: Path) -> None:
-        """Open the ledger, or begin one. Raises LedgerUnusable."""
+        """Open or create the ledger. Raises LedgerUnusable."""
         try:
             folder.mkdir(parents=True, exist_ok=True)
             self._database = sqlite3.connect(folder / FILE_NAME, timeout=BUSY_TIMEOUT_SECONDS, isolation_level=None)
-            # Readers and one writer at the same time, from several processes.
+            # WAL lets several processes read while one writes.
             self._database.execute("PRAGMA journal_mode = WAL")
             self._database.execute(SCHEMA)
         except (OSError, sqlite3.Error) as error:
-            raise LedgerUnusable(f"No ledger can be kept in {folder}: {error}. Name another folder.") from error
+            raise LedgerUnusable(f"Cannot open a ledger in {folder}: {error}. Choose another folder.") from error
 
     def __enter__(self) -> Self:
         return self
@@ -77,7 +77,7 @@ class Ledger:
         self._database.close()
 
     def record(self, order_id: str, fact: Fact, **detail: Any) -> bool:
-        """Add a fact and return True; return False, changing nothing, when the order already has it."""
+        """Add a fact unless the order already has it. Return whether it was added."""
         added = self._database.execute(
             "INSERT INTO facts (order_id, fact, detail, happened_at) VALUES (?, ?, ?, ?) ON CONFLICT DO NOTHING",
             (order_id, fact, json.dumps(detail), datetime.now(UTC).isoformat()),
@@ -85,7 +85,7 @@ class Ledger:
         return added.rowcount == 1
 
     def has(self, order_id: str, fact: Fact) -> bool:
-        """Whether this happened to this order."""
+        """Return whether the order has this fact."""
         return any(entry.fact is fact for entry in self.history(order_id))
 
     def history(self, order_id: str) -> list[Entry]:
@@ -102,7 +102,7 @@ class Ledger:
         return int(number)
 
     def waiting(self) -> list[Entry]:
-        """Return the reservations whose parcel has not left yet, oldest first."""
+        """Return the reservations that have not been shipped yet, oldest first."""
         return self._select(
             "WHERE fact = ? AND order_id NOT IN (SELECT order_id FROM facts WHERE fact = ?)",
             Fact.STOCK_RESERVED,

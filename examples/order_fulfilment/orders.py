@@ -1,4 +1,4 @@
-"""The shop window and the warehouse: both publish events, and neither knows who listens."""
+"""The storefront and the warehouse. Both publish events without knowing the subscribers."""
 
 import asyncio
 import logging
@@ -16,7 +16,7 @@ from examples.order_fulfilment.patience import is_worth_asking_again, patiently
 ORDER_PLACED = "order-placed"
 ORDER_SHIPPED = "order-shipped"
 
-# How long the engine keeps a message for a receiver that is not there yet, and refuses a second one with its id.
+# How long the engine buffers a message for a later subscriber and rejects duplicates of its id.
 MESSAGE_TTL_MS = 60 * 60 * 1000
 
 MIN_ORDERS = 3  # one is fulfilled, one is refused, one has its payment retried
@@ -28,12 +28,12 @@ logger = logging.getLogger(__name__)
 
 
 def make_orders(count: int, prefix: str) -> list[Order]:
-    """Return orders of which the second is short of stock, the third pays at the second attempt, the fourth is late.
+    """Return sample orders: the second is out of stock, the third needs a payment retry, the fourth is late.
 
     Raises ValueError below MIN_ORDERS.
     """
     if count < MIN_ORDERS:
-        raise ValueError(f"{count} orders are too few to show every ending: at least {MIN_ORDERS}")
+        raise ValueError(f"{count} orders are too few to show every outcome: at least {MIN_ORDERS}")
     orders = [make_order(f"{prefix}-{number}") for number in range(1, count + 1)]
     orders[1] = make_order(orders[1].id, sku="signed-first-edition", quantity=5)
     orders[2] = make_order(orders[2].id, card=FLAKY_CARD)
@@ -43,8 +43,8 @@ def make_orders(count: int, prefix: str) -> list[Order]:
 
 
 def make_order(order_id: str, **overrides: Any) -> Order:
-    """Return an order that the shop can fulfil at once, but for the overrides."""
-    usual: dict[str, Any] = {
+    """Return an order that, by default, can be fulfilled immediately."""
+    defaults: dict[str, Any] = {
         "customer": "ada@example.com",
         "sku": "notebook",
         "quantity": 2,
@@ -54,20 +54,21 @@ def make_order(order_id: str, **overrides: Any) -> Order:
         "remind_after": "PT1H",
         "dispatch": Dispatch.AT_ONCE,
     }
-    return Order(id=order_id, **usual | overrides)
+    return Order(id=order_id, **defaults | overrides)
 
 
 async def place(client: ZeebeClient, ledger: Ledger, order: Order) -> None:
-    """Publish that an order was placed, which starts its process. May run twice: the message id is the order's."""
+    """Publish the message that starts the order's process. Idempotent: its id is derived from the order id."""
     variables = order.to_variables()
     ledger.record(order.id, Fact.PLACED, order=variables)
     await publish(client, ORDER_PLACED, order.id, {"order": variables})
 
 
 async def ship(client: ZeebeClient, ledger: Ledger, reservation: Entry) -> None:
-    """Publish that a parcel left. May run twice.
+    """Publish that the order was shipped. Idempotent.
 
-    The event is published before it is written down: after a crash in between it is published again, and refused.
+    The event is published before it is recorded. After a crash in between, it is published again and the engine rejects
+    the duplicate.
     """
     variables = {"order": reservation.detail["order"], "news": "shipped"}
     await publish(client, ORDER_SHIPPED, reservation.order_id, variables)
@@ -87,13 +88,13 @@ async def publish(client: ZeebeClient, name: str, order_id: str, variables: dict
     try:
         await patiently(send, give_up_at=time.time() + COMMAND_PATIENCE_SECONDS)
     except MessageAlreadyExistsError:
-        return  # the engine has it: this is the answer a retry hopes for
+        return  # an earlier attempt succeeded
 
 
 async def run_warehouse(client: ZeebeClient, ledger: Ledger) -> None:
-    """Hand over every reserved parcel when its time has come, until cancelled.
+    """Ship each reserved order when it is due, until cancelled.
 
-    An engine that is away is waited for. Raises ZeebeError when waiting will not help.
+    Keeps retrying while the engine is unavailable. Raises ZeebeError for a permanent error.
     """
     while True:
         try:
@@ -104,5 +105,5 @@ async def run_warehouse(client: ZeebeClient, ledger: Ledger) -> None:
         except ZeebeError as error:
             if not is_worth_asking_again(error):
                 raise
-            logger.warning("No parcel leaves: the engine said %s.", error.grpc_error.code().name)
+            logger.warning("Shipping is delayed: the engine returned %s.", error.grpc_error.code().name)
         await asyncio.sleep(DISPATCH_INTERVAL_SECONDS)

@@ -1,4 +1,4 @@
-"""How an order ended, computed from its facts."""
+"""The outcome of an order, computed from its facts."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
@@ -9,7 +9,7 @@ from examples.order_fulfilment.ledger import Entry, Fact
 
 
 class Ending(StrEnum):
-    """The two ends of the process."""
+    """The two final states of the order process."""
 
     FULFILLED = "fulfilled"
     REFUSED = "refused"
@@ -21,7 +21,7 @@ REFUSED_BY = {Fact.STOCK_REFUSED, Fact.PAYMENT_REFUNDED, Fact.CUSTOMER_NOTIFIED}
 
 @dataclass(frozen=True)
 class Outcome:
-    """What became of one order."""
+    """The result of a finished order."""
 
     order_id: str
     outcome: Ending
@@ -32,25 +32,25 @@ class Outcome:
     """From the first fact to the last one."""
 
     def to_json(self) -> dict[str, Any]:
-        """Return it as a JSON object, seconds rounded to milliseconds."""
+        """Return the outcome as a JSON object, seconds rounded to milliseconds."""
         return asdict(self) | {"seconds": round(self.seconds, 3)}
 
 
 def outcome_of(history: Sequence[Entry]) -> Outcome | None:
-    """Return how the order of this history ended, or None while something is still to come.
+    """Return the order's outcome, or None while it is in progress.
 
-    The order's own process and the notification's process do not know each other, so their facts come in any order.
+    The order process and the notification process are independent, so their facts can arrive in any order.
     """
     facts = {entry.fact for entry in history}
     if facts >= FULFILLED_BY:
-        ending, reason = Ending.FULFILLED, None
+        state, reason = Ending.FULFILLED, None
     elif facts >= REFUSED_BY:
-        ending, reason = Ending.REFUSED, "out of stock"
+        state, reason = Ending.REFUSED, "out of stock"
     else:
         return None
     return Outcome(
         order_id=history[0].order_id,
-        outcome=ending,
+        outcome=state,
         reason=reason,
         payment_attempts=2 if Fact.PAYMENT_FAILED in facts else 1,
         warehouse_reminded=Fact.WAREHOUSE_REMINDED in facts,
@@ -59,12 +59,12 @@ def outcome_of(history: Sequence[Entry]) -> Outcome | None:
 
 
 def summarize(outcomes: Iterable[Outcome]) -> dict[str, int]:
-    """Count the endings, for the last line of a run."""
-    found = list(outcomes)
+    """Count the outcomes for the summary line."""
+    results = list(outcomes)
     return {
-        "orders": len(found),
-        "fulfilled": sum(each.outcome is Ending.FULFILLED for each in found),
-        "refused": sum(each.outcome is Ending.REFUSED for each in found),
-        "payment_retried": sum(each.payment_attempts > 1 for each in found),
-        "warehouse_reminded": sum(each.warehouse_reminded for each in found),
+        "orders": len(results),
+        "fulfilled": sum(result.outcome is Ending.FULFILLED for result in results),
+        "refused": sum(result.outcome is Ending.REFUSED for result in results),
+        "payment_retried": sum(result.payment_attempts > 1 for result in results),
+        "warehouse_reminded": sum(result.warehouse_reminded for result in results),
     }

@@ -1,4 +1,4 @@
-"""What the commands print: one JSON object per line for programs, or sentences for people."""
+"""Command output: one JSON object per line, or plain text."""
 
 import json
 import sys
@@ -9,15 +9,15 @@ from examples.order_fulfilment.ledger import Entry, Fact
 
 SENTENCES = {
     Fact.PLACED: "was placed",
-    Fact.PAYMENT_FAILED: "could not be paid; the engine will ask again",
+    Fact.PAYMENT_FAILED: "could not be paid; the engine will retry",
     Fact.PAYMENT_RETRIEVED: "is paid",
-    Fact.PAYMENT_REFUNDED: "got its payment back",
+    Fact.PAYMENT_REFUNDED: "was refunded",
     Fact.STOCK_RESERVED: "has its goods reserved",
     Fact.STOCK_REFUSED: "is out of stock",
     Fact.WAREHOUSE_REMINDED: "is late; the warehouse was reminded",
     Fact.SHIPPED: "was shipped",
-    Fact.INVOICE_ISSUED: "has its invoice",
-    Fact.CUSTOMER_NOTIFIED: "was announced to the customer",
+    Fact.INVOICE_ISSUED: "was invoiced",
+    Fact.CUSTOMER_NOTIFIED: "had its customer notified",
 }
 
 Emit = Callable[..., None]
@@ -45,12 +45,12 @@ def progress_of(entry: Entry) -> dict[str, Any]:
 
 
 def to_sentence(event: str, fields: dict[str, Any]) -> str:
-    """Say the same for people."""
+    """Format an event as plain text."""
     match event:
         case "deployed":
             return f"Deployed {fields['process']}, version {fields['version']}."
         case "working":
-            return "The workers are at work. Ctrl-C or SIGTERM ends them after the jobs in hand."
+            return "The workers are running. Ctrl-C or SIGTERM stops them after their active jobs."
         case "progress":
             return f"  {fields['order_id']} {SENTENCES[fields['fact']]}."
         case "outcome":
@@ -58,7 +58,7 @@ def to_sentence(event: str, fields: dict[str, Any]) -> str:
             retried = " after a retried payment" if fields["payment_attempts"] > 1 else ""
             return f"* {fields['order_id']} {fields['outcome']}{reason}{retried}, {fields['seconds']:.1f} s."
         case "waiting":
-            return f"* {fields['order_id']} waits for its shipment. Send it off with: ship {fields['order_id']}"
+            return f"* {fields['order_id']} is waiting for shipment. To ship it, run: ship {fields['order_id']}"
         case "summary":
             return (
                 f"{fields['orders']} orders in {fields['seconds']:.1f} s: {fields['fulfilled']} fulfilled "

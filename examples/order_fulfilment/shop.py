@@ -25,7 +25,7 @@ HERE = Path(__file__).parent
 PROCESS_FILES = (HERE / "order_fulfilment.bpmn", HERE / "customer_notification.bpmn")
 
 FOLLOW_INTERVAL_SECONDS = 0.2
-# A job in hand is either told to the engine by then, or has timed out there.
+# By then, an active job has either been reported or has timed out in the engine.
 SHUTDOWN_SECONDS = JOB_TIMEOUT_MS / 1000
 
 
@@ -40,13 +40,13 @@ class Shop:
 
 @asynccontextmanager
 async def open_shop(folder: Path) -> AsyncIterator[Shop]:
-    """Open the ledger in the folder and a connection that was answered once, within COMMAND_PATIENCE_SECONDS.
+    """Open the ledger and connect, waiting up to COMMAND_TIMEOUT_SECONDS for the engine to respond.
 
-    Raises SettingsInvalid, or ZeebeError when the engine does not answer or refuses us.
+    Raises SettingsInvalid, or ZeebeError if the engine is unreachable or rejects the token.
     """
     with Ledger(folder) as ledger:
         async with connect() as channel:
-            # Any limit of connection errors would close the channel one day: pyzeebe never resets its count.
+            # pyzeebe never resets its count of connection errors, so any limit would eventually close the channel.
             client = ZeebeClient(channel, max_connection_retries=-1)
             await patiently(client.topology, give_up_at=time.time() + COMMAND_PATIENCE_SECONDS)
             yield Shop(client, ledger, build_worker(channel, ledger))
@@ -59,19 +59,19 @@ async def deploy(client: ZeebeClient) -> dict[str, int]:
     """
     send = partial(client.deploy_resource, *PROCESS_FILES)
     try:
-        answer = await patiently(send, give_up_at=time.time() + COMMAND_PATIENCE_SECONDS)
+        response = await patiently(send, give_up_at=time.time() + COMMAND_PATIENCE_SECONDS)
     except ProcessInvalidError as error:
-        # pyzeebe's own error is empty; what the engine said is in the gRPC error behind it.
+        # pyzeebe's error is empty. The engine's message is in the underlying gRPC error.
         details = getattr(error.__cause__, "details", lambda: None)()
         raise DeploymentRefused(details or "the engine gave no reason") from error
-    return {each.bpmn_process_id: each.version for each in answer.deployments if hasattr(each, "bpmn_process_id")}
+    return {item.bpmn_process_id: item.version for item in response.deployments if hasattr(item, "bpmn_process_id")}
 
 
 async def while_open(shop: Shop, errand: Awaitable[T]) -> T:
-    """Run workers and warehouse for as long as the errand takes, and return its result.
+    """Run the workers and the warehouse until `command` finishes, and return its result.
 
-    However the errand ends, also by cancellation, the jobs in hand are finished and told to the engine.
-    Raises what the errand raises, or an exception group when the workers or the warehouse fail.
+    Active jobs are always finished and reported, even on cancellation. Raises the command's exception, or an exception
+    group if the workers or the warehouse fail.
     """
     async with asyncio.TaskGroup() as group:
         work = group.create_task(shop.worker.work())
@@ -93,7 +93,7 @@ async def _finish(worker: ZeebeWorker, work: asyncio.Task[None]) -> None:
 
 
 async def follow(ledger: Ledger, number: int) -> AsyncIterator[Entry]:
-    """Yield every fact written after the given one, as it comes, from whichever process; never ends."""
+    """Yield each fact after `number` as any process records it, forever."""
     while True:
         for entry in ledger.after(number):
             number = entry.number

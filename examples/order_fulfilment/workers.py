@@ -1,8 +1,7 @@
-"""The services of the shop, one method per job type.
+"""The shop's job handlers, one method per job type.
 
-A job is a command from the process: do this. The engine hands it out at least once: a worker may die between its work
-and the sentence "done", or that sentence may get lost. So each method writes a fact that the ledger takes only once,
-and the ids of what it creates follow from the order: doing it again is doing the same.
+The engine delivers a job at least once: a worker may crash before it reports completion, or the report may be lost. So
+each handler is idempotent. It records a fact that the ledger accepts only once, and derives new ids from the order id.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -25,21 +24,21 @@ from examples.order_fulfilment.patience import make_patient
 
 OUT_OF_STOCK = "OUT_OF_STOCK"  # the error code that the boundary event in the process catches
 
-# How long the engine waits for a worker that fell silent. A poll that is cut off by a shutdown may have taken jobs
-# with it; they come back after this time.
+# How long the engine waits for an unresponsive worker. A poll that a shutdown interrupts may have activated jobs. They
+# are redelivered after this time.
 JOB_TIMEOUT_MS = 10_000
 
 Handler = Callable[..., Awaitable[dict[str, Any]]]
 
 
 class Services:
-    """What the shop can do. Each method may run twice for one order and counts once."""
+    """The shop's idempotent job handlers."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
 
     def handlers(self) -> Mapping[str, Handler]:
-        """Return what serves each job type. pyzeebe reads the wanted variables from the parameters' names."""
+        """Return the handler of each job type. pyzeebe fetches the variables that its parameters name."""
         return {
             "retrieve-payment": self.retrieve_payment,
             "refund-payment": self.refund_payment,
@@ -50,7 +49,7 @@ class Services:
         }
 
     async def retrieve_payment(self, order: dict[str, Any]) -> dict[str, Any]:
-        """Charge the customer. Raises PaymentUnavailable, which the engine answers with another attempt."""
+        """Charge the customer. Raises PaymentUnavailable, which makes the engine retry."""
         placed = Order.from_variables(order)
         try:
             charge = decide_payment(placed, failed_before=self._ledger.has(placed.id, Fact.PAYMENT_FAILED))
@@ -61,42 +60,42 @@ class Services:
         return {"paymentId": charge.payment_id}
 
     async def refund_payment(self, order: dict[str, Any]) -> dict[str, Any]:
-        """Give the money back: the compensation of `retrieve_payment`."""
+        """Refund the payment. This compensates `retrieve_payment`."""
         placed = Order.from_variables(order)
         self._ledger.record(placed.id, Fact.PAYMENT_REFUNDED, refund_id=f"refund-{placed.id}")
         return {}
 
     async def reserve_stock(self, order: dict[str, Any]) -> dict[str, Any]:
-        """Promise the goods. Raises BusinessError: being out of stock is an answer, not a failure to retry."""
+        """Reserve the goods. Raises BusinessError if they are out of stock, because a retry would not help."""
         placed = Order.from_variables(order)
         if not is_in_stock(placed):
             self._ledger.record(placed.id, Fact.STOCK_REFUSED, sku=placed.sku, quantity=placed.quantity)
             raise BusinessError(OUT_OF_STOCK, f"not enough of {placed.sku} for {placed.quantity}")
-        # The whole order goes along: the warehouse dispatches from here and never asks the engine.
+        # Store the whole order: the warehouse reads it from the ledger and never queries the engine.
         self._ledger.record(placed.id, Fact.STOCK_RESERVED, order=order)
         return {"reservationId": f"reservation-{placed.id}"}
 
     async def remind_warehouse(self, order: dict[str, Any]) -> dict[str, Any]:
-        """Tell the warehouse that a parcel is late."""
+        """Remind the warehouse that a parcel is late."""
         placed = Order.from_variables(order)
         self._ledger.record(placed.id, Fact.WAREHOUSE_REMINDED, after=placed.remind_after)
         return {}
 
     async def issue_invoice(self, order: dict[str, Any]) -> dict[str, Any]:
-        """Write the invoice for what was shipped."""
+        """Issue the invoice for the shipped goods."""
         placed = Order.from_variables(order)
         self._ledger.record(placed.id, Fact.INVOICE_ISSUED, amount_minor=placed.amount_minor, currency=placed.currency)
         return {"invoiceId": f"invoice-{placed.id}"}
 
     async def notify_customer(self, order: dict[str, Any], news: str) -> dict[str, Any]:
-        """Tell the customer what happened."""
+        """Notify the customer of the order's outcome."""
         placed = Order.from_variables(order)
         self._ledger.record(placed.id, Fact.CUSTOMER_NOTIFIED, to=placed.customer, news=news)
         return {}
 
 
 async def report_failure(error: Exception, job: Job, controller: JobController) -> None:
-    """Tell the engine why a job failed: a business error goes to the process, anything else is tried again."""
+    """Report a failed job. The process handles a business error, and the engine retries any other."""
     if isinstance(error, BusinessError):
         await controller.set_error_status(str(error), error_code=error.error_code)
     else:
@@ -111,7 +110,7 @@ def build_worker(channel: grpc.aio.Channel, ledger: Ledger) -> ZeebeWorker:
         name="order-fulfilment",
         exception_handler=report_failure,
         poll_retry_delay=1,
-        # pyzeebe counts connection errors and never forgets one: any limit would close the channel one day.
+        # pyzeebe never resets its count of connection errors, so any limit would eventually close the channel.
         max_connection_retries=-1,
     )
     for job_type, handler in Services(ledger).handlers().items():

@@ -1,4 +1,4 @@
-"""An organization that has one of everything, for others to try to get at."""
+"""Fixtures for access tests: an organization with one resource of every kind."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ __all__ = ["region"]
 
 @dataclass(frozen=True)
 class Belongings:
-    """One of everything, and the ids under which the routes know it."""
+    """One resource of every kind, with the ids that routes take."""
 
     owner: Person
     cluster: Cluster
@@ -35,12 +35,12 @@ class Belongings:
     api_ids: dict[str, str]
 
     def ids_for(self, pattern: str) -> dict[str, str]:
-        """Ids for a route's parameters: a credential's id means another one below another address."""
+        """Return the ids for a route's parameters. API credential routes get the ids of the API credential."""
         return self.ids | (self.api_ids if "api-credentials" in pattern else {})
 
     @property
     def marks(self) -> set[str]:
-        """What an outsider must never be shown: every id, and every name that somebody chose."""
+        """The ids and user-chosen names that must never leak to another organization."""
         names = {self.owner.organization.name, self.cluster.name, self.owner.user.email}
         return set(self.ids.values()) | set(self.api_ids.values()) | names
 
@@ -49,7 +49,7 @@ def make_belongings(owner: Person, developer: Person) -> Belongings:
     """Give an organization a cluster with its operation and backup, credentials of both kinds, and an invitation."""
     operation = services.create_cluster(actor=owner.actor, request=ask(name=unique("orders")))
     Cluster.objects.filter(pk=operation.cluster_id).update(endpoint_grpc="localhost:26500")
-    mine = access.create_credential(actor=owner.actor, cluster_id=operation.cluster_id, name=unique("worker"))
+    worker = access.create_credential(actor=owner.actor, cluster_id=operation.cluster_id, name=unique("worker"))
     rest = make_credential(owner, scopes=("clusters:read",))
     invitation, _ = make_invitation(owner.organization)
     backup = make_backup(operation.cluster)
@@ -57,8 +57,8 @@ def make_belongings(owner: Person, developer: Person) -> Belongings:
         "cluster_id": str(operation.cluster_id),
         "operation_id": str(operation.pk),
         "backup_id": str(backup.pk),
-        "credential_id": str(mine.credential.pk),
-        "secret_id": str(mine.secret_row.pk),
+        "credential_id": str(worker.credential.pk),
+        "secret_id": str(worker.secret_row.pk),
         "member_id": str(developer.membership.pk),
         "membership_id": str(developer.membership.pk),
         "invitation_id": str(invitation.pk),
@@ -69,15 +69,15 @@ def make_belongings(owner: Person, developer: Person) -> Belongings:
 
 @pytest.fixture
 def acorns(alice: Person, bob: Person, region: PretendRegion) -> Belongings:
-    """All that Acorn has."""
+    """Create Acorn's resources."""
     tenancy.ensure_signing_key()
     Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
     return make_belongings(alice, bob)
 
 
 def imprint(organization: Organization) -> dict[str, Any]:
-    """A fingerprint of every row that belongs to an organization, by table."""
-    prints: dict[str, Any] = {}
+    """Return a fingerprint of every row that belongs to an organization, by table."""
+    fingerprints: dict[str, Any] = {}
     with connection.cursor() as cursor:
         for model in apps.get_models():
             table = model._meta.db_table
@@ -87,15 +87,15 @@ def imprint(organization: Organization) -> dict[str, Any]:
                     " WHERE organization_id = %s",
                     [organization.pk],
                 )
-                prints[table] = cursor.fetchone()
+                fingerprints[table] = cursor.fetchone()
         cursor.execute("SELECT name FROM tenants_organization WHERE id = %s", [organization.pk])
-        prints["tenants_organization"] = cursor.fetchone()
-    return prints
+        fingerprints["tenants_organization"] = cursor.fetchone()
+    return fingerprints
 
 
 @contextmanager
 def undone() -> Iterator[None]:
-    """Roll back whatever the block writes, and act as the system again."""
+    """Roll back whatever the block writes, and switch back to the system role."""
     with transaction.atomic():
         yield
         transaction.set_rollback(True)

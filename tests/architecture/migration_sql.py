@@ -1,4 +1,4 @@
-"""What a migration would send to PostgreSQL, as single statements that a rule can be written for."""
+"""Collect a migration's SQL and normalize it into single statements for the lint rules."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ _COLUMN = re.compile(r"ALTER TABLE .*?(?:ADD|DROP|ALTER|RENAME) COLUMN (?:IF (?:
 
 @dataclass(frozen=True)
 class Statement:
-    """One statement that does one thing: keywords in capitals, on one line, literals emptied, COLUMN always said."""
+    """A normalized statement with one action: upper-case keywords, one line, empty literals, explicit COLUMN."""
 
     text: str
 
     @property
     def table(self) -> str:
-        """What it is about: a table, or the index that it drops; "" for anything else."""
+        """The affected table, or the dropped index; "" for anything else."""
         found = (subject.match(self.text) for subject in _SUBJECTS)
         return next((match[1].replace('"', "").removeprefix("public.") for match in found if match), "")
 
@@ -52,7 +52,7 @@ class Statement:
 
 @dataclass(frozen=True)
 class Part:
-    """One operation of a migration, with the model state before it and what it would send."""
+    """One operation of a migration, with the model state before it and its SQL."""
 
     operation: Operation
     before: ProjectState
@@ -60,29 +60,31 @@ class Part:
 
 
 def parts_of(migration: Migration, state: ProjectState, connection: BaseDatabaseWrapper) -> list[Part]:
-    """Take a migration apart without running anything of it. `state` is the one that it starts from.
+    """Split a migration into parts without running it. `state` is the model state before it.
 
     The connection must be outside a transaction, or Django refuses to build an index concurrently.
     """
     state = state.clone()
-    return [part for one in migration.operations for part in _parts(one, migration.app_label, state, connection)]
+    return [
+        part for operation in migration.operations for part in _parts(operation, migration.app_label, state, connection)
+    ]
 
 
 def _parts(operation: Operation, app: str, state: ProjectState, connection: BaseDatabaseWrapper) -> Iterator[Part]:
-    """Yield an operation's parts and bring `state` to what is true after it."""
+    """Yield an operation's parts and apply it to `state`."""
     before = state.clone()
     if isinstance(operation, SeparateDatabaseAndState):
         inner = state.clone()
-        for one in operation.database_operations:
-            yield from _parts(one, app, inner, connection)
+        for nested in operation.database_operations:
+            yield from _parts(nested, app, inner, connection)
         operation.state_forwards(app, state)
         yield Part(operation, inner, ())
         return
     operation.state_forwards(app, state)
-    yield Part(operation, before, tuple(_collected(operation, app, before, state, connection)))
+    yield Part(operation, before, tuple(_collect_sql(operation, app, before, state, connection)))
 
 
-def _collected(
+def _collect_sql(
     operation: Operation, app: str, before: ProjectState, after: ProjectState, connection: BaseDatabaseWrapper
 ) -> list[Statement]:
     if not operation.reduces_to_sql:
@@ -93,10 +95,10 @@ def _collected(
 
 
 def statements(sql: str) -> list[Statement]:
-    """Return a script's statements; one that alters a table in several ways becomes several."""
+    """Return a script's statements, splitting an ALTER TABLE with several actions."""
     plain = _LITERAL.sub("''", sqlparse.format(sql, strip_comments=True, keyword_case="upper"))
-    # `ON t(x)` and `ON t (x)` are one; so is all white space.
-    lines = [" ".join(one.replace("(", " (").split()).rstrip("; ") for one in sqlparse.split(plain)]
+    # Normalize white space, so that `ON t(x)` equals `ON t (x)`.
+    lines = [" ".join(statement.replace("(", " (").split()).rstrip("; ") for statement in sqlparse.split(plain)]
     return [Statement(single) for line in lines if line for single in _single_actions(line)]
 
 
@@ -109,7 +111,7 @@ def _single_actions(line: str) -> Sequence[str]:
 
 
 def _top_level(text: str) -> list[str]:
-    """Split at the commas that stand outside parentheses."""
+    """Split at the commas outside parentheses."""
     depth, parts = 0, [""]
     for character in text:
         depth += {"(": 1, ")": -1}.get(character, 0)

@@ -1,4 +1,4 @@
-"""Every address the web process answers, taken from the resolver itself, so that none can be forgotten."""
+"""All routes of the web process, read from the URL resolver so that none is missed."""
 
 from __future__ import annotations
 
@@ -15,31 +15,31 @@ _API_METHODS = ("get", "post", "put", "patch", "delete")
 
 @dataclass(frozen=True)
 class Route:
-    """One address pattern with its view."""
+    """A URL pattern and its view."""
 
     pattern: str
     view: Any
 
     @property
     def parameters(self) -> tuple[str, ...]:
-        """The names in its path."""
+        """The names of the path parameters."""
         return tuple(_PARAMETER.findall(self.pattern))
 
     @property
     def methods(self) -> tuple[str, ...]:
-        """What the view answers: exactly for the REST door, reading and writing for pages."""
+        """The HTTP methods: those that a REST view implements, or GET and POST for a page."""
         view_class = getattr(self.view, "cls", None)
         if view_class is None:
             return ("get", "post")
         return tuple(method for method in _API_METHODS if hasattr(view_class, method))
 
     def address(self, ids: Mapping[str, str]) -> str:
-        """The path with its parameters filled in; a name without an id is a `KeyError`."""
+        """Return the path with its parameters filled in. Raises `KeyError` for a missing id."""
         return _PARAMETER.sub(lambda match: ids[match[1]], self.pattern)
 
 
 def all_routes(prefix: str = "/") -> list[Route]:
-    """Every route whose path begins so."""
+    """Return all routes that start with `prefix`."""
     return [route for route in _walk(get_resolver().url_patterns, "/") if route.pattern.startswith(prefix)]
 
 

@@ -1,7 +1,7 @@
-"""Every address that can change something is asked to: the change leaves exactly one audit event, in its maker's name.
+"""Every route that changes something records exactly one audit event, attributed to the caller.
 
-The addresses come from the resolver. One for which no right request is known here fails the test, so a new page or
-endpoint cannot be left out, and neither can one whose change forgets its event.
+The routes come from the URL resolver. A route fails the test if no valid request is defined here or if it records no
+event, so new pages and endpoints cannot be missed.
 """
 
 from __future__ import annotations
@@ -24,19 +24,19 @@ from tests.provisioning.rows import make_healthy, put_on_former_engine
 
 pytestmark = pytest.mark.django_db
 
-# What is asked with POST and has no event here, with the reason.
+# POST routes that record no event, with the reason.
 WITHOUT_EVENT = {
-    "/oauth/token": "changes nothing: a token is no row",
+    "/oauth/token": "changes nothing: tokens are not stored",
     "/organizations/switch": "changes nothing but the session",
-    "/invitations/<str:token>": "shows what is offered",
-    "/clusters/new/plan": "shows what would be done",
-    "/clusters/<uuid:cluster_id>/resize/plan": "shows what would be done",
-    "/clusters/<uuid:cluster_id>/start-on-new-engine/plan": "shows what would be done",
-    "/clusters/<uuid:cluster_id>/upgrade/plan": "shows what would be done",
+    "/invitations/<str:token>": "shows the invitation",
+    "/clusters/new/plan": "shows a preview",
+    "/clusters/<uuid:cluster_id>/resize/plan": "shows a preview",
+    "/clusters/<uuid:cluster_id>/start-on-new-engine/plan": "shows a preview",
+    "/clusters/<uuid:cluster_id>/upgrade/plan": "shows a preview",
 }
 # Pages of allauth and of Django's admin: see tests/tenants/test_accounts.py and tests/operator_site.
 OTHERS = ("/accounts/", "/operator/")
-# Only whoever was invited can do it: see the last test.
+# Only the invitee can call these: see the last test.
 ACCEPTING = ("/api/v1/invitations/accept", "/invitations/<str:token>/accept")
 
 _CREDENTIAL = "clusters/<uuid:cluster_id>/credentials/<uuid:credential_id>"
@@ -44,7 +44,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("patch", "/api/v1/api-credentials/<uuid:credential_id>"): {"is_disabled": True},
     ("patch", f"/api/v1/{_CREDENTIAL}"): {"is_disabled": True},
 }
-# What people type, and the plan that they were shown.
+# Valid form data for each page.
 FORMS: dict[str, dict[str, Any]] = {
     "/api-credentials": {"name": "more", "scopes": ["clusters:read"]},
     "/api-credentials/<uuid:credential_id>": {"expires_on": "2999-12-31"},
@@ -76,76 +76,74 @@ FORMS: dict[str, dict[str, Any]] = {
 
 
 def writing(prefix: str) -> list[tuple[str, Route]]:
-    """What may change something: method and route."""
-    spared = (*WITHOUT_EVENT, *ACCEPTING)
-    routes = [route for route in all_routes(prefix) if route.pattern not in spared]
+    """Return the method and route of every request that may write."""
+    exempt = (*WITHOUT_EVENT, *ACCEPTING)
+    routes = [route for route in all_routes(prefix) if route.pattern not in exempt]
     return [
         (method, route)
-        for route in sorted(routes, key=lambda one: one.pattern)
+        for route in sorted(routes, key=lambda route: route.pattern)
         for method in route.methods
         if method != "get" and not route.pattern.startswith(OTHERS)
     ]
 
 
 def set_the_scene(acorns: Belongings, route: Route) -> dict[str, str]:
-    """Have the cluster stand so that the change can be made; returns the ids that the route needs."""
+    """Put the cluster in a state that allows the change, and return the ids that the route needs."""
     actor, cluster_id = acorns.owner.actor, acorns.cluster.pk
-    ids, deed = acorns.ids_for(route.pattern), route.pattern.rpartition("/")[2]
-    if deed == "force" or route.pattern.endswith("/<uuid:cluster_id>/restore"):
-        operation = services.request_deletion(actor=actor, cluster_id=cluster_id, purge=deed == "force")
+    ids, action = acorns.ids_for(route.pattern), route.pattern.rpartition("/")[2]
+    if action == "force" or route.pattern.endswith("/<uuid:cluster_id>/restore"):
+        operation = services.request_deletion(actor=actor, cluster_id=cluster_id, purge=action == "force")
         Operation.objects.filter(pk=operation.pk).update(error_code="region_unreachable")
         ids |= {"operation_id": str(operation.pk)}
-    elif deed in ("resume", "cancel"):
+    elif action in ("resume", "cancel"):
         operation = services.suspend_cluster(actor=actor, cluster_id=cluster_id)
         ids |= {"operation_id": str(operation.pk)}
-    elif deed == "retry":
+    elif action == "retry":
         Operation.objects.filter(pk=ids["operation_id"]).update(state=OperationState.FAILED, error_code="internal")
-    elif deed == "upgrade":
+    elif action == "upgrade":
         Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk="1.0.1"))
-    elif deed in ("start-on-new-engine", "stop-former-engine", "delete-former-data"):
+    elif action in ("start-on-new-engine", "stop-former-engine", "delete-former-data"):
         put_on_former_engine(Cluster.objects.get(pk=cluster_id), former_engine_runs=False)
     return ids
 
 
 def events_besides(known: set[Any]) -> list[AuditEvent]:
-    """What was noted since, of whichever organization."""
+    """Return the events of all organizations that are not in `known`."""
     set_role("flowplane_system")
     return list(AuditEvent.objects.exclude(pk__in=known))
 
 
-def must_be_one(events: list[AuditEvent], made_by: Person, answer: Any) -> None:
-    """One event, about one thing, that leads back to the person and the request."""
-    said = f"{answer.request['REQUEST_METHOD']} {answer.request['PATH_INFO']} answered {answer.status_code}"
-    # A transfer of the ownership changes two members, and each has its own.
-    expected = 2 if answer.request["PATH_INFO"].endswith("/transfer") else 1
-    assert len(events) == expected, f"{said}, and noted {[event.action for event in events]}"
-    assert len({(event.target_kind, event.target_id) for event in events}) == expected, said
-    assert {event.actor_id for event in events} == {str(made_by.user.pk)}, said
-    assert {event.request_id for event in events} == {answer.headers["X-Request-ID"]}, said
+def must_be_one(events: list[AuditEvent], person: Person, response: Any) -> None:
+    """Assert one event per changed object, attributed to the user and the request."""
+    context = f"{response.request['REQUEST_METHOD']} {response.request['PATH_INFO']} returned {response.status_code}"
+    # An ownership transfer changes two members and records an event for each.
+    expected = 2 if response.request["PATH_INFO"].endswith("/transfer") else 1
+    assert len(events) == expected, f"{context}, and recorded {[event.action for event in events]}"
+    assert len({(event.target_kind, event.target_id) for event in events}) == expected, context
+    assert {event.actor_id for event in events} == {str(person.user.pk)}, context
+    assert {event.request_id for event in events} == {response.headers["X-Request-ID"]}, context
 
 
 @pytest.fixture
 def ready(acorns: Belongings) -> Belongings:
-    """All that Acorn has, with a cluster to which something can be done."""
+    """Return Acorn's resources, with a healthy cluster."""
     make_healthy(acorns.cluster)
     return acorns
 
 
-def test_a_change_at_the_rest_door_leaves_one_event(
-    ready: Belongings, alice: Person, api: Callable[[Person], RestClient]
-) -> None:
+def test_api_change_records_one_event(ready: Belongings, alice: Person, api: Callable[[Person], RestClient]) -> None:
     client, known = api(alice), set(AuditEvent.objects.values_list("pk", flat=True))
     for method, route in writing("/api/"):
         body = BODIES.get((method, route.pattern), body_of(method, route, ready))
         with undone():
             ids = set_the_scene(ready, route)
             before = known | {event.pk for event in events_besides(known)}
-            answer = getattr(client, method)(route.address(ids), body, format="json")
-            assert 200 <= answer.status_code < 300, (method, route.pattern, answer.content)
-            must_be_one(events_besides(before), alice, answer)
+            response = getattr(client, method)(route.address(ids), body, format="json")
+            assert 200 <= response.status_code < 300, (method, route.pattern, response.content)
+            must_be_one(events_besides(before), alice, response)
 
 
-def test_a_change_on_a_page_leaves_one_event(
+def test_console_change_records_one_event(
     ready: Belongings, alice: Person, browser: Callable[[Person], WebClient]
 ) -> None:
     client, known = browser(alice), set(AuditEvent.objects.values_list("pk", flat=True))
@@ -156,16 +154,16 @@ def test_a_change_on_a_page_leaves_one_event(
         with undone():
             ids = set_the_scene(ready, route)
             before = known | {event.pk for event in events_besides(known)}
-            now = Cluster.objects.get(pk=ready.cluster.pk)
-            shown = {"generation": now.spec_generation, "typed_name": now.name}
-            answer = client.post(route.address(ids), shown | FORMS.get(route.pattern, {}))
-            if answer.status_code != 405:  # it is only looked at
-                must_be_one(events_besides(before), alice, answer)
+            cluster = Cluster.objects.get(pk=ready.cluster.pk)
+            confirmation = {"generation": cluster.spec_generation, "typed_name": cluster.name}
+            response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}))
+            if response.status_code != 405:  # 405: a read-only page
+                must_be_one(events_besides(before), alice, response)
                 changed += 1
     assert changed > len(FORMS)
 
 
-def test_who_accepts_an_invitation_leaves_one_event_in_the_organization(
+def test_accepting_an_invitation_records_one_event_in_the_inviting_organization(
     ready: Belongings, api: Callable[[Person], RestClient], browser: Callable[[Person], WebClient]
 ) -> None:
     guest, acorn = make_person(), ready.owner.organization
@@ -173,11 +171,11 @@ def test_who_accepts_an_invitation_leaves_one_event_in_the_organization(
     for pattern in ACCEPTING:
         with undone():
             _, token = make_invitation(acorn, email=guest.user.email)
-            answer: Any
+            response: Any
             if pattern.startswith("/api/"):
-                answer = api(guest).post(pattern, {"token": token}, format="json")
+                response = api(guest).post(pattern, {"token": token}, format="json")
             else:
-                answer = browser(guest).post(Route(pattern, None).address({"token": token}))
+                response = browser(guest).post(Route(pattern, None).address({"token": token}))
             events = events_besides(known)
-            must_be_one(events, guest, answer)
+            must_be_one(events, guest, response)
             assert events[0].organization_id == acorn.pk

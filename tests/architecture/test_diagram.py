@@ -1,4 +1,4 @@
-"""The diagram in docs/architecture.md is the import contracts, drawn."""
+"""The diagram in docs/architecture.md matches the import contracts."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ Layers = list[frozenset[str]]
 
 
 def contracts() -> list[Layers]:
-    """The layers of each contract of that kind, outermost first, in pyproject.toml's order."""
+    """Return the layers of each layers contract, outermost first, in the order of pyproject.toml."""
     linter = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]
-    return [[_names(line) for line in one["layers"]] for one in linter["contracts"] if one["type"] == "layers"]
+    return [[_names(line) for line in entry["layers"]] for entry in linter["contracts"] if entry["type"] == "layers"]
 
 
 def diagram() -> list[Layers]:
-    """The chains of the document's first drawing that have more than one link, in its order."""
+    """Return the chains of arrows in the document's first diagram, in order."""
     drawing = re.search(r"```text\n(.*?)```", (ROOT / "docs/architecture.md").read_text(), re.DOTALL)
-    assert drawing, "docs/architecture.md has no drawing"
+    assert drawing, "docs/architecture.md has no diagram"
     chains = re.sub(r"\s*->\s*", " -> ", drawing[1]).split("\n")
     return [[_names(link) for link in chain.split(" -> ")] for chain in chains if " -> " in chain]
 

@@ -1,6 +1,6 @@
 """Every migration leaves the previous release working: expand now, contract one release later.
 
-What comes after the baseline is judged by `migration_rules`; each rule is proved here with a migration that breaks it.
+`migration_rules` checks all migrations after the baseline. Each rule is tested here with a migration that violates it.
 """
 
 from __future__ import annotations
@@ -35,49 +35,49 @@ pytestmark = pytest.mark.django_db
 
 
 @pytest.fixture
-def line() -> Iterator[BaseDatabaseWrapper]:
-    """A connection of its own: the test's is inside a transaction, where no index can be built concurrently."""
-    line = connections.create_connection("default")
-    yield line
-    line.close()
+def database() -> Iterator[BaseDatabaseWrapper]:
+    """Open a separate connection. The test's own is in a transaction, which rules out concurrent index builds."""
+    database = connections.create_connection("default")
+    yield database
+    database.close()
 
 
 @pytest.fixture(scope="module")
 def loader() -> MigrationLoader:
-    """All migrations, by their files alone."""
+    """Load all migrations from disk, without a database."""
     return MigrationLoader(None)
 
 
 def newer() -> list[tuple[str, str]]:
-    """Our migrations that somebody's installation will meet while the previous release runs."""
+    """Return the project's migrations that may be applied while the previous release is running."""
     known = MigrationLoader(None).disk_migrations
     return sorted(key for key in known if key[0] in OURS and key not in BASELINE)
 
 
-def test_the_baseline_is_there(loader: MigrationLoader) -> None:
+def test_baseline_migrations_exist(loader: MigrationLoader) -> None:
     assert loader.disk_migrations.keys() >= BASELINE
 
 
 def test_every_migration_leaves_the_previous_release_working(
-    loader: MigrationLoader, line: BaseDatabaseWrapper
+    loader: MigrationLoader, database: BaseDatabaseWrapper
 ) -> None:
-    refused = [
-        sentence
+    violations = [
+        message
         for key in newer()
-        for sentence in refusals(loader.disk_migrations[key], loader.project_state(key, at_end=False), line)
+        for message in refusals(loader.disk_migrations[key], loader.project_state(key, at_end=False), database)
     ]
-    assert not refused, "\n\n".join(["These migrations would break what is running:", *refused])
+    assert not violations, "\n\n".join(["These migrations would break the running release:", *violations])
 
 
-def judged(line: BaseDatabaseWrapper, *operations: Operation, **attributes: Any) -> list[str]:
-    """What the linter says of a migration of the provisioning app with these operations."""
-    made = type("Migration", (migrations.Migration,), {"operations": list(operations), **attributes})
-    return refusals(made("0099_throwaway", "provisioning"), MigrationLoader(None).project_state(), line)
+def judged(database: BaseDatabaseWrapper, *operations: Operation, **attributes: Any) -> list[str]:
+    """Return the linter's messages for a provisioning migration with these operations."""
+    migration_class = type("Migration", (migrations.Migration,), {"operations": list(operations), **attributes})
+    return refusals(migration_class("0099_throwaway", "provisioning"), MigrationLoader(None).project_state(), database)
 
 
-def codes(sentences: list[str]) -> set[str]:
-    """The rules that spoke: each sentence names its own."""
-    return {match[1] for sentence in sentences if (match := re.search(r'exceptions = \{"(\w+)', sentence))}
+def codes(messages: list[str]) -> set[str]:
+    """Return the rule codes that the messages name."""
+    return {match[1] for message in messages if (match := re.search(r'exceptions = \{"(\w+)', message))}
 
 
 def add(field: models.Field[Any, Any], model: str = "cluster") -> Operation:
@@ -93,7 +93,7 @@ def sql(text: str, reverse: str | None = migrations.RunSQL.noop) -> Operation:
 
 
 def fill(apps: Apps, schema_editor: BaseDatabaseSchemaEditor) -> None:
-    raise AssertionError("a migration that is judged is never run")
+    raise AssertionError("the linter must not run the migration")
 
 
 def fill_todays_model(apps: Apps, schema_editor: BaseDatabaseSchemaEditor) -> None:
@@ -109,17 +109,17 @@ UNIQUE = models.UniqueConstraint(fields=["name"], name="cluster_name_unique")
 CHECK = models.CheckConstraint(condition=Q(failures__gte=0), name="cluster_failures")
 FOREIGN_KEY = "FOREIGN KEY (id) REFERENCES provisioning_cluster"
 
-# What is refused, and by which rule.
+# Unsafe migrations, with the rules that reject them.
 BAD: list[tuple[str, set[str], list[Operation]]] = [
     ("a column that old code does not fill", {"NOT_NULL"}, [add(models.IntegerField(default=0))]),
-    ("the same by hand", {"NOT_NULL"}, [sql("alter table provisioning_cluster add extra int\nnot null")]),
+    ("the same in SQL", {"NOT_NULL"}, [sql("alter table provisioning_cluster add extra int\nnot null")]),
     (
-        "the same beside one that is fine",
+        "the same with a safe column",
         {"NOT_NULL"},
         [sql("ALTER TABLE provisioning_cluster ADD a int NOT NULL, ADD b int DEFAULT 0 NOT NULL")],
     ),
     (
-        "a column that may no longer be empty",
+        "a column that becomes NOT NULL",
         {"NOT_NULL"},
         [sql("alter table tenants_user alter last_login set not null")],
     ),
@@ -130,24 +130,24 @@ BAD: list[tuple[str, set[str], list[Operation]]] = [
     ),
     ("a dropped default", {"DROP_DEFAULT"}, [alter("due_at", models.DateTimeField(null=True))]),
     ("a dropped column", {"DROP_COLUMN"}, [migrations.RemoveField("cluster", "was_healthy")]),
-    ("the same by hand", {"DROP_COLUMN"}, [sql("alter table provisioning_cluster drop was_healthy")]),
-    ("a dropped column of a short table", {"DROP_COLUMN"}, [migrations.RemoveField("release", "serves_rest")]),
+    ("the same in SQL", {"DROP_COLUMN"}, [sql("alter table provisioning_cluster drop was_healthy")]),
+    ("a dropped column of a small table", {"DROP_COLUMN"}, [migrations.RemoveField("release", "serves_rest")]),
     ("a dropped table", {"DROP_TABLE"}, [migrations.DeleteModel("OperationStep")]),
     ("a renamed column", {"RENAME_COLUMN"}, [migrations.RenameField("cluster", "name", "title")]),
-    ("the same by hand", {"RENAME_COLUMN"}, [sql("alter table provisioning_cluster rename name to title")]),
+    ("the same in SQL", {"RENAME_COLUMN"}, [sql("alter table provisioning_cluster rename name to title")]),
     ("a renamed table", {"RENAME_TABLE"}, [migrations.AlterModelTable("cluster", "engines")]),
     ("another type", {"ALTER_COLUMN"}, [alter("failures", models.BigIntegerField(default=0))]),
-    ("less room", {"ALTER_COLUMN"}, [alter("endpoint_grpc", models.CharField(max_length=20, blank=True))]),
-    ("the same by hand", {"ALTER_COLUMN"}, [sql("alter table provisioning_cluster alter failures type bigint")]),
+    ("a shorter column", {"ALTER_COLUMN"}, [alter("endpoint_grpc", models.CharField(max_length=20, blank=True))]),
+    ("the same in SQL", {"ALTER_COLUMN"}, [sql("alter table provisioning_cluster alter failures type bigint")]),
     ("an index", {"CREATE_INDEX"}, [migrations.AddIndex("cluster", INDEX)]),
-    ("an index by hand", {"CREATE_INDEX"}, [sql("create index extra\n  on tenants_auditevent(action)")]),
+    ("an index in SQL", {"CREATE_INDEX"}, [sql("create index extra\n  on tenants_auditevent(action)")]),
     ("a key with its index", {"CREATE_INDEX"}, [add(models.ForeignKey("region", models.PROTECT, null=True))]),
     ("a unique column", {"ADD_UNIQUE", "CREATE_INDEX"}, [add(models.CharField(max_length=9, null=True, unique=True))]),
     ("a dropped index", {"DROP_INDEX"}, [migrations.RemoveIndex("cluster", "cluster_newest_first")]),
     ("a rebuilt index", {"REINDEX"}, [sql("reindex table provisioning_cluster")]),
     ("a unique constraint", {"ADD_UNIQUE"}, [migrations.AddConstraint("cluster", UNIQUE)]),
     ("a checked constraint", {"ADD_CONSTRAINT"}, [migrations.AddConstraint("cluster", CHECK)]),
-    ("a key by hand", {"ADD_CONSTRAINT"}, [sql(f"ALTER TABLE provisioning_operationstep ADD {FOREIGN_KEY}")]),
+    ("a key in SQL", {"ADD_CONSTRAINT"}, [sql(f"ALTER TABLE provisioning_operationstep ADD {FOREIGN_KEY}")]),
     ("a value for every row", {"REWRITE"}, [add(models.UUIDField(db_default=RandomUUID()))]),
     (
         "a lock held for validation",
@@ -155,56 +155,59 @@ BAD: list[tuple[str, set[str], list[Operation]]] = [
         [AddConstraintNotValid("cluster", CHECK), ValidateConstraint("cluster", "cluster_failures")],
     ),
     ("a function without reverse", {"RUNPYTHON_REVERSIBLE"}, [data(reverse=None)]),
-    ("a function with today's model", {"RUNPYTHON_MODEL_IMPORT"}, [data(fill_todays_model)]),
+    ("a function with the current model", {"RUNPYTHON_MODEL_IMPORT"}, [data(fill_todays_model)]),
     ("a script without reverse", {"RUNSQL_REVERSIBLE"}, [sql("UPDATE provisioning_cluster SET failures = 0", None)]),
-    ("a function beside a change", {"BACKFILL"}, [add(models.IntegerField(null=True)), data()]),
+    ("a function with a schema change", {"BACKFILL"}, [add(models.IntegerField(null=True)), data()]),
     (
-        "a script beside a change",
+        "a script with a schema change",
         {"BACKFILL"},
         [add(models.IntegerField(null=True)), sql("update provisioning_cluster set extra = 1")],
     ),
     (
-        "a function hidden in a pair",
+        "a function inside SeparateDatabaseAndState",
         {"RUNPYTHON_REVERSIBLE"},
         [migrations.SeparateDatabaseAndState([data(reverse=None)], [])],
     ),
     ("a hidden statement", {"HIDDEN"}, [sql("do $$ begin drop table provisioning_cluster; end $$")]),
     (
-        "a column that is forgotten while it must be filled",
+        "a required column removed from the model only",
         {"FORGOTTEN_COLUMN"},
         [migrations.SeparateDatabaseAndState([], [migrations.RemoveField("cluster", "was_healthy")])],
     ),
 ]
 
 
-@pytest.mark.parametrize(("expected", "operations"), [pytest.param(*one[1:], id=one[0]) for one in BAD])
-def test_what_would_break_the_previous_release_is_refused(
-    line: BaseDatabaseWrapper, expected: set[str], operations: list[Operation]
+@pytest.mark.parametrize(("expected", "operations"), [pytest.param(*case[1:], id=case[0]) for case in BAD])
+def test_unsafe_migration_is_rejected(
+    database: BaseDatabaseWrapper, expected: set[str], operations: list[Operation]
 ) -> None:
-    sentences = judged(line, *operations)
-    assert codes(sentences) == expected, sentences
-    assert all(sentence.startswith("provisioning.0099_throwaway: ") for sentence in sentences)
+    messages = judged(database, *operations)
+    assert codes(messages) == expected, messages
+    assert all(message.startswith("provisioning.0099_throwaway: ") for message in messages)
 
 
 GOOD: list[tuple[str, list[Operation]]] = [
-    ("a column that may be empty", [add(models.IntegerField(null=True))]),
-    ("a column that fills itself", [add(models.PositiveIntegerField(db_default=0))]),
+    ("a nullable column", [add(models.IntegerField(null=True))]),
+    ("a column with a database default", [add(models.PositiveIntegerField(db_default=0))]),
     ("a key without index", [add(models.ForeignKey("region", models.PROTECT, null=True, db_index=False))]),
-    ("more room", [alter("endpoint_grpc", models.CharField(max_length=400, blank=True))]),
-    ("any room", [alter("endpoint_grpc", models.TextField(blank=True))]),
-    ("a column that may be empty from now on", [alter("failures", models.PositiveIntegerField(null=True))]),
+    ("a longer column", [alter("endpoint_grpc", models.CharField(max_length=400, blank=True))]),
+    ("an unlimited column", [alter("endpoint_grpc", models.TextField(blank=True))]),
+    ("a column that becomes nullable", [alter("failures", models.PositiveIntegerField(null=True))]),
     ("another choice", [alter("stage", models.CharField(max_length=8, choices=[("dev", "dev")]))]),
     (
-        "an index of a short table",
+        "an index of a small table",
         [migrations.AddIndex("region", models.Index(fields=["name"], name="region_by_name"))],
     ),
-    ("a constraint for later", [AddConstraintNotValid("cluster", CHECK)]),
-    ("a key for later", [sql(f"ALTER TABLE provisioning_operationstep ADD CONSTRAINT x {FOREIGN_KEY} NOT VALID")]),
+    ("a constraint validated later", [AddConstraintNotValid("cluster", CHECK)]),
+    (
+        "a key validated later",
+        [sql(f"ALTER TABLE provisioning_operationstep ADD CONSTRAINT x {FOREIGN_KEY} NOT VALID")],
+    ),
     ("a constraint over an index", [sql("ALTER TABLE tenants_user ADD CONSTRAINT x UNIQUE USING INDEX y")]),
     ("data alone", [data(), sql("UPDATE provisioning_cluster SET failures = 0 WHERE failures > 9")]),
     ("grants", [sql("GRANT SELECT ON provisioning_cluster TO flowplane_app")]),
     (
-        "a new table, with all that belongs to it",
+        "a new table with constraints, indexes and rows",
         [
             migrations.CreateModel(
                 "Extra",
@@ -220,7 +223,7 @@ GOOD: list[tuple[str, list[Operation]]] = [
         ],
     ),
     (
-        "a column that leaves the model when nobody needs to fill it",
+        "a column with a default removed from the model only",
         [
             migrations.SeparateDatabaseAndState(
                 [alter("was_healthy", models.BooleanField(default=False, db_default=False))],
@@ -231,58 +234,56 @@ GOOD: list[tuple[str, list[Operation]]] = [
 ]
 
 
-@pytest.mark.parametrize("operations", [pytest.param(one[1], id=one[0]) for one in GOOD])
-def test_what_the_previous_release_can_live_with_is_let_through(
-    line: BaseDatabaseWrapper, operations: list[Operation]
-) -> None:
-    assert judged(line, *operations) == []
+@pytest.mark.parametrize("operations", [pytest.param(case[1], id=case[0]) for case in GOOD])
+def test_safe_migration_is_accepted(database: BaseDatabaseWrapper, operations: list[Operation]) -> None:
+    assert judged(database, *operations) == []
 
 
-def test_what_works_beside_writers_is_let_through_outside_a_transaction(line: BaseDatabaseWrapper) -> None:
+def test_non_blocking_operations_are_accepted_outside_a_transaction(database: BaseDatabaseWrapper) -> None:
     for operation in (
         AddIndexConcurrently("cluster", INDEX),
         RemoveIndexConcurrently("cluster", "cluster_newest_first"),
     ):
-        assert judged(line, operation, atomic=False) == []
+        assert judged(database, operation, atomic=False) == []
     validated = [AddConstraintNotValid("cluster", CHECK), ValidateConstraint("cluster", CHECK.name)]
-    assert judged(line, *validated, atomic=False) == []
+    assert judged(database, *validated, atomic=False) == []
 
 
 REMOVAL = migrations.RemoveField("cluster", "was_healthy")
 KEY = "DROP_COLUMN provisioning_cluster.was_healthy"
 
 
-def test_an_exception_with_its_reason_lets_one_thing_through(line: BaseDatabaseWrapper) -> None:
-    reasoned = {KEY: "Release 0.3 was the last one to read it."}
-    assert judged(line, REMOVAL, exceptions=reasoned) == []
-    others = judged(line, REMOVAL, migrations.RemoveField("cluster", "seen_at"), exceptions=reasoned)
-    assert ['"DROP_COLUMN provisioning_cluster.seen_at"' in sentence for sentence in others] == [True]
+def test_exception_allows_only_the_named_violation(database: BaseDatabaseWrapper) -> None:
+    exceptions = {KEY: "Release 0.3 was the last one to read it."}
+    assert judged(database, REMOVAL, exceptions=exceptions) == []
+    others = judged(database, REMOVAL, migrations.RemoveField("cluster", "seen_at"), exceptions=exceptions)
+    assert ['"DROP_COLUMN provisioning_cluster.seen_at"' in message for message in others] == [True]
 
 
-def test_an_exception_without_reason_or_without_use_is_refused(line: BaseDatabaseWrapper) -> None:
-    (sentence,) = judged(line, REMOVAL, exceptions={KEY: "it is fine"})
-    assert "has no reason" in sentence
-    (sentence,) = judged(line, data(), exceptions={KEY: "Release 0.3 was the last one to read it."})
-    assert "is for nothing that this migration does" in sentence
+def test_unexplained_or_unused_exception_is_rejected(database: BaseDatabaseWrapper) -> None:
+    (message,) = judged(database, REMOVAL, exceptions={KEY: "it is fine"})
+    assert "has no reason" in message
+    (message,) = judged(database, data(), exceptions={KEY: "Release 0.3 was the last one to read it."})
+    assert "matches nothing in this migration" in message
 
 
-def test_every_rule_says_what_to_do_instead_and_is_proved_here() -> None:
-    asked = {check.code for check in Analyser(NOT_ASKED).migration_checks} - set(NOT_ASKED)
-    assert asked <= RULES.keys()
+def test_every_rule_has_a_remedy_a_test_and_documentation() -> None:
+    enabled = {check.code for check in Analyser(NOT_ASKED).migration_checks} - set(NOT_ASKED)
+    assert enabled <= RULES.keys()
     assert {code for _, expected, _ in BAD for code in expected} == RULES.keys()
-    assert all(instead.endswith(".") for _, instead in RULES.values())
+    assert all(remedy.endswith(".") for _, remedy in RULES.values())
     page = (CHECKOUT / "docs" / "upgrading.md").read_text(encoding="utf-8")
     assert [code for code in RULES if f"`{code}`" not in page] == []
 
 
-def test_a_script_is_taken_apart_into_what_it_does() -> None:
+def test_script_is_split_into_single_actions() -> None:
     script = """
         -- it's a comment; with a semicolon
         ALTER TABLE ONLY public.one ADD a text DEFAULT 'x;, NOT NULL', ADD CHECK (b IN (1, 2)), DROP IF EXISTS c;
         create unique index concurrently two_x on "two"(x, y);
         DO $body$ BEGIN DROP TABLE three; END $body$;
     """
-    assert [(one.text, one.where) for one in statements(script)] == [
+    assert [(statement.text, statement.where) for statement in statements(script)] == [
         ("ALTER TABLE ONLY public.one ADD COLUMN a text DEFAULT ''", "one.a"),
         ("ALTER TABLE ONLY public.one ADD CHECK (b IN (1, 2))", "one"),
         ("ALTER TABLE ONLY public.one DROP COLUMN IF EXISTS c", "one.c"),

@@ -1,6 +1,6 @@
-"""Who may do what, as one table: every role at every endpoint with every method, compared with a committed file.
+"""Compare the permission matrix (role, endpoint, method) with a committed file.
 
-A change of the table is a decision: look at the difference, and when it is meant, copy the new table over the old one.
+If the test fails, review the difference. If it is intended, replace the file with the new table.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.django_db
 
 TABLE = Path(__file__).with_name("permissions.txt")
 
-# Right bodies, so that a refusal can only be about the role.
+# Valid bodies, so that only the role can cause a rejection.
 BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/organizations"): {"name": "Elm"},
     ("patch", "/api/v1/organizations/current"): {"name": "Elm"},
@@ -38,7 +38,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
 
 
 def body_of(method: str, route: Route, acorns: Belongings) -> dict[str, Any]:
-    """A body that is right for this endpoint."""
+    """Return a valid request body for the endpoint."""
     if route.pattern.endswith("/transfer"):
         return {"member_id": acorns.ids["member_id"]}
     if route.pattern.endswith("/restore-backup"):
@@ -47,27 +47,27 @@ def body_of(method: str, route: Route, acorns: Belongings) -> dict[str, Any]:
 
 
 def is_allowed(client: APIClient, method: str, route: Route, acorns: Belongings) -> bool:
-    """Whether the role is let through to the rule itself, which may still say something else than yes."""
+    """Return whether the request passes the permission check. It may still fail validation."""
     address = route.address(acorns.ids_for(route.pattern))
     with undone():
-        answer = getattr(client, method)(address, body_of(method, route, acorns), format="json")
-    assert answer.status_code < 500, (method, route.pattern, answer.content)
-    return not (answer.status_code == 403 and answer.json()["code"] == "not_permitted")
+        response = getattr(client, method)(address, body_of(method, route, acorns), format="json")
+    assert response.status_code < 500, (method, route.pattern, response.content)
+    return not (response.status_code == 403 and response.json()["code"] == "not_permitted")
 
 
 def table(clients: dict[str, APIClient], acorns: Belongings) -> str:
-    """One line for each endpoint and method: who is let through."""
+    """Return one line per endpoint and method, listing the allowed roles."""
     lines = []
     for route in sorted(all_routes("/api/"), key=lambda route: route.pattern):
         for method in route.methods:
             if route.pattern in ("/api/v1/openapi.json", "/api/v1/invitations/accept"):
-                continue  # open to everybody, and open to whoever was invited
+                continue  # the first is public, the second is open to any invitee
             allowed = [name for name, client in clients.items() if is_allowed(client, method, route, acorns)]
             lines.append(f"{method.upper():6} {route.pattern}: {' '.join(allowed) or 'nobody'}")
     return "\n".join(lines) + "\n"
 
 
-def test_the_table_of_permissions_is_as_decided(
+def test_permissions_match_the_committed_table(
     acorns: Belongings,
     alice: Person,
     api: Callable[[Person], APIClient],
@@ -79,6 +79,6 @@ def test_the_table_of_permissions_is_as_decided(
         if role is not Role.OWNER:
             clients[role.value] = api(make_person(alice.organization, role=role))
     clients["token"] = bearer(alice, *API_SCOPES)
-    found = tmp_path / TABLE.name
-    found.write_text(table(clients, acorns))
-    assert TABLE.read_text() == found.read_text(), f"the new table is in {found}"
+    actual = tmp_path / TABLE.name
+    actual.write_text(table(clients, acorns))
+    assert TABLE.read_text() == actual.read_text(), f"the new table is in {actual}"

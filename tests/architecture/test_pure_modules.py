@@ -1,4 +1,4 @@
-"""Every module that the import contract calls pure has a test file of its own."""
+"""Every module that the import contract calls pure has its own test file."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 def pure_modules() -> list[str]:
-    """The modules of the contract “The core is pure”, packages taken apart."""
+    """Return the modules of the contract “The core is pure”, with packages expanded."""
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
     named = next(contract["source_modules"] for contract in contracts if contract["name"] == "The core is pure")
     return [module for name in named for module in _modules_of(name)]
@@ -28,4 +28,4 @@ def _modules_of(name: str) -> list[str]:
 def test_a_pure_module_has_its_test_file(module: str) -> None:
     *packages, name = module.split(".")
     expected = ROOT / "tests" / Path(*packages) / f"test_{name}.py"
-    assert expected.is_file(), f"{module} is pure, so it is tested on its own: write {expected.relative_to(ROOT)}"
+    assert expected.is_file(), f"{module} is pure and needs its own tests: write {expected.relative_to(ROOT)}"

@@ -19,12 +19,12 @@ def paths():
 
 @pytest.fixture
 def requests(acorns, paths):
-    """Method, address and documented parameters of every route. Nothing may have changed afterwards."""
+    """Yield the method, path and documented parameters of every route, then assert that no row changed."""
     found = []
     for route in all_routes("/api/"):
         operations = paths.get(re.sub(r"<\w+:(\w+)>", r"{\1}", route.pattern), {})
         for method in route.methods:
-            known = {one["name"]: one["in"] for one in operations.get(method, {}).get("parameters", ())}
+            known = {param["name"]: param["in"] for param in operations.get(method, {}).get("parameters", ())}
             found.append((method.upper(), route.address(acorns.ids_for(route.pattern)), known))
     assert len(found) > 60
     before = imprint(acorns.owner.organization)
@@ -37,9 +37,9 @@ def refuses(api, alice):
     client = api(alice)
 
     def check(name, method, address, body="", **headers):
-        answer = client.generic(method, address, body, content_type="application/json", headers=headers)
-        assert (answer.status_code, answer.json().get("field")) == (400, name), (method, address, answer.content)
-        assert name in answer.json()["detail"]
+        response = client.generic(method, address, body, content_type="application/json", headers=headers)
+        assert (response.status_code, response.json().get("field")) == (400, name), (method, address, response.content)
+        assert name in response.json()["detail"]
 
     return check
 
@@ -52,7 +52,7 @@ def test_an_undocumented_parameter_is_refused_by_name(requests, refuses):
 
 def test_an_empty_or_repeated_parameter_is_refused_by_name(requests, refuses):
     for method, address, known in requests:
-        for name in (name for name, place in known.items() if place == "query"):
+        for name in (name for name, location in known.items() if location == "query"):
             refuses(name, method, f"{address}?{name}=true&{name}=false")
             refuses(name, method, f"{address}?{name}={'odd' if name == 'cursor' else ''}")
 
@@ -69,7 +69,7 @@ def test_a_precondition_that_is_not_checked_is_refused(requests, refuses):
             refuses(name, method, address, **{name: '"1"'})
 
 
-def test_no_odd_spelling_of_a_dry_run_deletes(requests, acorns, api, alice):
+def test_misspelled_dry_run_never_deletes(requests, acorns, api, alice):
     client, address = api(alice), f"/api/v1/clusters/{acorns.cluster.pk}"
     for query in ("dry_run", "dry_run=1", "DRY_RUN=true", "dry_run[]=true", "?dry_run=true", "=true", "%00", "%ff=1"):
         assert client.delete(f"{address}?{query}").status_code == 400, query
@@ -78,31 +78,31 @@ def test_no_odd_spelling_of_a_dry_run_deletes(requests, acorns, api, alice):
     assert client.delete(address, headers={"X-Dry-Run": "true"}).status_code == 400
 
 
-def test_what_is_true_anyway_is_accepted(acorns, api, alice):
+def test_explicit_defaults_are_accepted(acorns, api, alice):
     address = f"/api/v1/invitations/{acorns.ids['invitation_id']}?dry_run=false&format=json"
     assert api(alice).delete(address, {}, format="json", headers={"If-Match": "*"}).status_code == 204
 
 
-def test_what_asks_for_nothing_is_accepted(acorns, api, alice):
+def test_empty_bodies_and_harmless_headers_are_accepted(acorns, api, alice):
     client, address = api(alice), f"/api/v1/clusters/{acorns.cluster.pk}"
     for body in ("[]", '""', "null"):
         assert client.delete(f"{address}?dry_run=true", body, content_type="application/json").status_code == 200
     for name, harmless in {"X-HTTP-Method-Override": "PATCH", "X-Dry-Run": "false", "X-Idempotency-Key": "k"}.items():
         for value, status in ((harmless, 202), ("DELETE", 400)):
-            answer = client.patch(address, {}, format="json", headers={"Idempotency-Key": "k", name: value})
-            assert answer.status_code == status, name
+            response = client.patch(address, {}, format="json", headers={"Idempotency-Key": "k", name: value})
+            assert response.status_code == status, name
     assert client.get(address, headers={"If-None-Match": '"0"'}).status_code == 200
     assert client.options(f"{address}?dry_run=true").status_code == 200
 
 
-def test_a_token_does_not_act_when_another_organization_is_named(alice, birch, bearer):
+def test_token_cannot_select_another_organization(alice, birch, bearer):
     client = bearer(alice, "clusters:read")
     for organization, status in ((birch, 404), (alice.organization, 200)):
         assert client.get("/api/v1/clusters", headers={"X-Organization": str(organization.pk)}).status_code == status
 
 
 def test_every_documented_filter_narrows_its_list(acorns, paths, api, alice):
-    client, seen = api(alice), 0
+    client, checked = api(alice), 0
     for path, operations in paths.items():
         schemas = {
             p["name"]: p["schema"] for p in operations.get("get", {}).get("parameters", ()) if p["in"] == "query"
@@ -114,8 +114,10 @@ def test_every_documented_filter_narrows_its_list(acorns, paths, api, alice):
         for name in schemas.keys() - {"limit", "cursor"}:
             values = [item[name] if name in item else item[name.removesuffix("_id")]["id"] for item in items]
             other = next(word for word in schemas[name].get("enum", ["no@example.com"]) if word != values[0])
-            for asked in (values[0], other):
-                expected = [item["id"] for item, value in zip(items, values, strict=True) if value == asked]
-                assert [item["id"] for item in client.get(address, {name: asked}).json()["items"]] == expected, name
-            seen += 1
-    assert seen >= 25
+            for filter_value in (values[0], other):
+                expected = [item["id"] for item, value in zip(items, values, strict=True) if value == filter_value]
+                assert [item["id"] for item in client.get(address, {name: filter_value}).json()["items"]] == expected, (
+                    name
+                )
+            checked += 1
+    assert checked >= 25

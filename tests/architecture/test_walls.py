@@ -1,8 +1,8 @@
-"""Every address is walked as a member of another organization, with ids that exist: nothing is there.
+"""Tenant isolation: request every route with the real ids of another organization, and expect to find nothing.
 
-The addresses come from the resolver. One that the walk does not know how to fill in fails the test, so a new page or
-endpoint cannot be left out. The walk is taken twice: as the code is, and with the query sets' filters switched off, so
-that only row-level security stands between the organizations.
+The routes come from the URL resolver. A route with an unknown parameter fails the test, so new pages and endpoints
+cannot be missed. The routes are tested twice: normally, and with query scoping disabled, so that only row-level
+security separates the organizations.
 """
 
 from __future__ import annotations
@@ -26,16 +26,16 @@ from tests.provisioning.pretend import PretendRegion
 
 pytestmark = pytest.mark.django_db
 
-# Why some addresses with a parameter are not about an organization's objects.
+# Routes whose parameter is not the id of an organization's object, with the reason.
 HOLDERS = {
-    "/invitations/<str:token>": "whoever holds the link may see the invitation; see tests/tenants/test_invitations.py",
-    "/invitations/<str:token>/accept": "refuses every address but the invited one; see the same",
+    "/invitations/<str:token>": "anyone with the link may see the invitation; see tests/tenants/test_invitations.py",
+    "/invitations/<str:token>/accept": "only accepts the invited address; see the same file",
 }
-# Fragments that a page asks for again and again: an absent object sends the page away, whosever it was.
+# Polled page fragments. They redirect instead of returning 404, for foreign and missing objects alike.
 POLLED = ("/clusters/<uuid:cluster_id>/live",)
 OTHERS = ("/accounts/", "/operator/")
 
-# Bodies that are right, so that nothing but the missing object can be the reason for a refusal.
+# Valid bodies, so that only the missing object can cause a rejection.
 BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/credentials"): {"name": "mine"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/resize"): {"plan_type": "small"},
@@ -45,20 +45,20 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/members/<uuid:membership_id>/role"): {"role": "viewer"},
 }
 
-# Filters as they are, and all of them gone.
-FILTERS = ("kept", "gone")
+# With and without query scoping.
+FILTERS = ("scoped", "unscoped")
 
 
 @pytest.fixture(params=FILTERS)
 def filters(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
-    """Take the first wall away: only the database's own is left."""
-    if request.param == "gone":
+    """Run the test with and without query scoping. Row-level security applies in both."""
+    if request.param == "unscoped":
         monkeypatch.setattr(OrganizationQuerySet, "for_organization", lambda rows, _organization_id: rows.all())
     return str(request.param)
 
 
 def with_parameters(prefix: str) -> list[Route]:
-    """Routes that name an object."""
+    """Return the routes that identify an object."""
     return [
         route
         for route in all_routes(prefix)
@@ -67,39 +67,39 @@ def with_parameters(prefix: str) -> list[Route]:
 
 
 def without_parameters(prefix: str) -> list[Route]:
-    """Routes that name none: lists and forms."""
+    """Return the routes without parameters: lists and forms."""
     return [route for route in all_routes(prefix) if not route.parameters and not route.pattern.startswith(OTHERS)]
 
 
 def call(client: Any, method: str, address: str, body: Any) -> Any:
-    """One request, undone afterwards."""
+    """Send a request and roll back its changes."""
     options = {"format": "json"} if isinstance(client, APIClient) else {}
     with undone():
         return getattr(client, method)(address, body, **options) if method != "get" else client.get(address)
 
 
-def same_answer(one: Any, other: Any) -> bool:
-    """Whether two problems differ in nothing but the request's id."""
-    return {**one.json(), "request_id": ""} == {**other.json(), "request_id": ""}
+def same_answer(first: Any, second: Any) -> bool:
+    """Return whether two error responses are equal apart from the request id."""
+    return {**first.json(), "request_id": ""} == {**second.json(), "request_id": ""}
 
 
-def test_another_organizations_object_is_not_there_for_programs(
+def test_api_hides_objects_of_other_organizations(
     acorns: Belongings, charlie: Person, api: Callable[[Person], APIClient], filters: str
 ) -> None:
     client, before = api(charlie), imprint(acorns.owner.organization)
     for route in with_parameters("/api/"):
         ids = acorns.ids_for(route.pattern)
-        nobodys = dict.fromkeys(ids, str(uuid4()))
+        unknown_ids = dict.fromkeys(ids, str(uuid4()))
         for method in route.methods:
             body = BODIES.get((method, route.pattern), {})
-            answer = call(client, method, route.address(ids), body)
-            assert answer.status_code == 404, (method, route.pattern, answer.content)
-            absent = call(client, method, route.address(nobodys), body)
-            assert same_answer(answer, absent), f"{method} {route.pattern} tells an existing object from none"
+            response = call(client, method, route.address(ids), body)
+            assert response.status_code == 404, (method, route.pattern, response.content)
+            absent = call(client, method, route.address(unknown_ids), body)
+            assert same_answer(response, absent), f"{method} {route.pattern} reveals that the object exists"
     assert imprint(acorns.owner.organization) == before
 
 
-def test_another_organizations_object_is_not_there_for_people(
+def test_console_hides_objects_of_other_organizations(
     acorns: Belongings, charlie: Person, browser: Callable[[Person], WebClient], filters: str
 ) -> None:
     client, before = browser(charlie), imprint(acorns.owner.organization)
@@ -108,14 +108,14 @@ def test_another_organizations_object_is_not_there_for_people(
             continue
         for method in route.methods:
             body = BODIES.get((method, route.pattern), {})
-            answer = call(client, method, route.address(acorns.ids_for(route.pattern)), body)
-            is_sent_away = route.pattern in POLLED and "HX-Redirect" in answer and not answer.content
-            assert is_sent_away or answer.status_code in (404, 405), (method, route.pattern, answer.status_code)
-            assert not shown(answer, acorns)
+            response = call(client, method, route.address(acorns.ids_for(route.pattern)), body)
+            is_redirected = route.pattern in POLLED and "HX-Redirect" in response and not response.content
+            assert is_redirected or response.status_code in (404, 405), (method, route.pattern, response.status_code)
+            assert not shown(response, acorns)
     assert imprint(acorns.owner.organization) == before
 
 
-def test_lists_hold_nothing_of_another_organization(
+def test_lists_exclude_other_organizations(
     acorns: Belongings,
     charlie: Person,
     api: Callable[[Person], APIClient],
@@ -125,12 +125,12 @@ def test_lists_hold_nothing_of_another_organization(
     for route in without_parameters("/"):
         client = api(charlie) if route.pattern.startswith("/api/") else browser(charlie)
         if "get" in route.methods and route.pattern not in ("/metrics",):
-            answer = call(client, "get", route.pattern, None)
-            assert answer.status_code < 500, route.pattern
-            assert not shown(answer, acorns), f"{route.pattern} shows {shown(answer, acorns)}"
+            response = call(client, "get", route.pattern, None)
+            assert response.status_code < 500, route.pattern
+            assert not shown(response, acorns), f"{route.pattern} shows {shown(response, acorns)}"
 
 
-def test_a_token_is_no_better_than_a_session(
+def test_token_cannot_access_other_organizations(
     acorns: Belongings, charlie: Person, bearer: Callable[..., APIClient]
 ) -> None:
     scopes = ("organization:read", "members:read", "clusters:read", "clusters:write", "clusters:delete")
@@ -138,28 +138,28 @@ def test_a_token_is_no_better_than_a_session(
     for route in with_parameters("/api/"):
         for method in route.methods:
             body = BODIES.get((method, route.pattern), {})
-            answer = call(client, method, route.address(acorns.ids_for(route.pattern)), body)
-            assert answer.status_code in (403, 404), (method, route.pattern, answer.content)
-            assert not shown(answer, acorns)
+            response = call(client, method, route.address(acorns.ids_for(route.pattern)), body)
+            assert response.status_code in (403, 404), (method, route.pattern, response.content)
+            assert not shown(response, acorns)
 
 
-def test_ids_inside_bodies_and_headers_open_nothing(
+def test_foreign_ids_in_bodies_and_headers_grant_no_access(
     acorns: Belongings, charlie: Person, api: Callable[[Person], APIClient]
 ) -> None:
     client = api(charlie)
     transfer = call(client, "post", "/api/v1/organizations/current/transfer", {"member_id": acorns.ids["member_id"]})
     assert transfer.status_code == 404
-    elsewhere = RestClient(headers={"X-Organization": str(acorns.owner.organization.pk)})
-    elsewhere.force_login(charlie.user)
-    entered = elsewhere.get("/api/v1/clusters")
-    assert entered.status_code == 404
-    named = client.post("/api/v1/clusters", wish(from_backup=acorns.ids["backup_id"]), format="json")
-    assert named.status_code == 404, named.content
+    foreign_client = RestClient(headers={"X-Organization": str(acorns.owner.organization.pk)})
+    foreign_client.force_login(charlie.user)
+    listing = foreign_client.get("/api/v1/clusters")
+    assert listing.status_code == 404
+    clone = client.post("/api/v1/clusters", wish(from_backup=acorns.ids["backup_id"]), format="json")
+    assert clone.status_code == 404, clone.content
     cursor = api(acorns.owner).get("/api/v1/operations?limit=1").json()
     assert client.get(f"/api/v1/operations?cursor={cursor['next_cursor'] or ''}").json()["items"] == []
 
 
-def test_one_organizations_cluster_with_anothers_credential_is_not_there(
+def test_foreign_credential_is_not_found_under_own_cluster(
     acorns: Belongings, charlie: Person, region: PretendRegion, api: Callable[[Person], APIClient]
 ) -> None:
     birch = str(services.create_cluster(actor=charlie.actor, request=ask()).cluster_id)
@@ -171,14 +171,14 @@ def test_one_organizations_cluster_with_anothers_credential_is_not_there(
                 assert call(client, method, address, {}).status_code == 404, (method, route.pattern)
 
 
-def test_nobody_signed_in_gets_anywhere(acorns: Belongings, anonymous: APIClient, client: WebClient) -> None:
+def test_anonymous_requests_are_rejected(acorns: Belongings, anonymous: APIClient, client: WebClient) -> None:
     for route in with_parameters("/"):
         ids = acorns.ids_for(route.pattern)
         is_api = route.pattern.startswith("/api/")
         for method in route.methods:
-            answer = call(anonymous if is_api else client, method, route.address(ids), {})
-            assert answer.status_code in ((401,) if is_api else (302, 405)), (method, route.pattern)
-            assert not shown(answer, acorns)
+            response = call(anonymous if is_api else client, method, route.address(ids), {})
+            assert response.status_code in ((401,) if is_api else (302, 405)), (method, route.pattern)
+            assert not shown(response, acorns)
 
 
 def test_the_operator_site_is_closed_to_customers(
@@ -191,23 +191,23 @@ def test_the_operator_site_is_closed_to_customers(
         pattern = route.pattern.replace("(?P<app_label>provisioning|tenants|billing)", "<app_label>")
         if "(?P" in pattern:
             continue
-        answer = call(client, "get", Route(pattern, route.view).address(ids).rstrip("$"), None)
-        assert answer.status_code in (302, 403, 404), (route.pattern, answer.status_code)
-        assert not shown(answer, acorns)
+        response = call(client, "get", Route(pattern, route.view).address(ids).rstrip("$"), None)
+        assert response.status_code in (302, 403, 404), (route.pattern, response.status_code)
+        assert not shown(response, acorns)
 
 
-def shown(answer: Any, belongings: Belongings) -> set[str]:
-    """Which of an organization's ids and names an answer gives away (ids in its own address apart)."""
-    text = answer.content.decode(errors="replace").replace(answer.request["PATH_INFO"], "")
-    return {mark for mark in belongings.marks if mark in text}
+def shown(response: Any, tenant: Belongings) -> set[str]:
+    """Return the organization's ids and names that appear in a response, ignoring the request path."""
+    text = response.content.decode(errors="replace").replace(response.request["PATH_INFO"], "")
+    return {value for value in tenant.marks if value in text}
 
 
-def test_an_outsider_without_any_organization_finds_nothing(
+def test_user_without_an_organization_has_no_access(
     acorns: Belongings, api: Callable[[Person], APIClient], region: PretendRegion
 ) -> None:
     client = RestClient()
     client.force_login(make_user())
     for route in with_parameters("/api/"):
         for method in route.methods:
-            answer = call(client, method, route.address(acorns.ids_for(route.pattern)), {})
-            assert answer.status_code in (400, 403, 404), (method, route.pattern, answer.content)
+            response = call(client, method, route.address(acorns.ids_for(route.pattern)), {})
+            assert response.status_code in (400, 403, 404), (method, route.pattern, response.content)

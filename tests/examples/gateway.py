@@ -1,4 +1,4 @@
-"""A gateway that speaks the engine's own protocol over a real connection and can be told to be busy."""
+"""A fake gRPC gateway with scripted errors, served over a real connection."""
 
 import asyncio
 import json
@@ -16,7 +16,7 @@ TOLD_BY_CLIENTS = ("CompleteJob", "FailJob", "ThrowError", "PublishMessage")
 
 
 class BusyGateway:
-    """Hands out one job, and refuses whatever is scripted in `refusals`, method by method, before it agrees."""
+    """Delivers one job. Each method first returns the errors listed in `refusals`, then succeeds."""
 
     def __init__(self, job_type: str, variables: dict[str, Any], *, deadline_in_seconds: float = 30.0) -> None:
         self.job_type = job_type
@@ -28,7 +28,7 @@ class BusyGateway:
         self.settled = asyncio.Event()
 
     async def activate_jobs(self, request: Any, _: Any) -> AsyncIterator[Any]:
-        """Hand the job out once; afterwards there is nothing to do, as in a long poll that ends empty."""
+        """Deliver the job once. Later calls behave like an empty long poll."""
         if request.type == self.job_type and not self.asked["ActivateJobs"]:
             self.asked["ActivateJobs"] += 1
             yield gateway_pb2.ActivateJobsResponse(jobs=[self._job()])
@@ -36,7 +36,7 @@ class BusyGateway:
             await asyncio.sleep(0.2)
 
     async def hear(self, method: str, request: Any, context: grpc.aio.ServicerContext[Any, Any]) -> Any:
-        """Refuse as scripted, then agree."""
+        """Fail with the next scripted error, or accept the request if none is left."""
         self.asked[method] += 1
         refusals = self.refusals.get(method, [])
         if refusals:

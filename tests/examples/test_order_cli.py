@@ -1,4 +1,4 @@
-"""The command line, as a program meets it."""
+"""The example's command line and error messages."""
 
 import json
 import os
@@ -26,10 +26,12 @@ SETTINGS = {
 
 
 def run(*arguments: str, environ: dict[str, str]) -> subprocess.CompletedProcess[str]:
-    kept = {name: value for name, value in os.environ.items() if not name.startswith(("ZEEBE_", "REQUESTS_", "GRPC_"))}
+    inherited = {
+        name: value for name, value in os.environ.items() if not name.startswith(("ZEEBE_", "REQUESTS_", "GRPC_"))
+    }
     command = [sys.executable, "-m", "examples.order_fulfilment", *arguments]
     return subprocess.run(
-        command, cwd=ROOT, env=kept | environ, capture_output=True, text=True, timeout=60, check=False
+        command, cwd=ROOT, env=inherited | environ, capture_output=True, text=True, timeout=60, check=False
     )
 
 
@@ -38,20 +40,20 @@ def make_error(code: grpc.StatusCode, details: str) -> ZeebeError:
 
 
 def test_missing_settings_are_all_named_and_exit_two(tmp_path: Path) -> None:
-    finished = run("--folder", str(tmp_path), "deploy", environ={"ZEEBE_ADDRESS": "localhost:26500"})
+    result = run("--folder", str(tmp_path), "deploy", environ={"ZEEBE_ADDRESS": "localhost:26500"})
 
-    (line,) = finished.stdout.splitlines()
+    (line,) = result.stdout.splitlines()
     failure = json.loads(line)
-    assert finished.returncode == 2
+    assert result.returncode == 2
     assert (failure["event"], failure["code"]) == ("failed", "settings_invalid")
     assert all(name in failure["message"] for name in SETTINGS if name != "ZEEBE_ADDRESS")
 
 
-def test_too_few_orders_exit_two_with_a_sentence() -> None:
-    finished = run("run", "--count", "2", environ=SETTINGS)
+def test_too_few_orders_exit_two_with_a_message() -> None:
+    result = run("run", "--count", "2", environ=SETTINGS)
 
-    assert finished.returncode == 2
-    assert "at least 3 orders" in finished.stderr
+    assert result.returncode == 2
+    assert "at least 3 orders" in result.stderr
 
 
 def test_an_address_with_a_scheme_is_refused() -> None:
@@ -59,7 +61,7 @@ def test_an_address_with_a_scheme_is_refused() -> None:
         check_settings(SETTINGS | {"ZEEBE_ADDRESS": "https://localhost:26500"})
 
 
-def test_a_certificate_file_that_is_not_there_is_named(tmp_path: Path) -> None:
+def test_missing_certificate_file_is_named(tmp_path: Path) -> None:
     missing = str(tmp_path / "ca.crt")
 
     with pytest.raises(SettingsInvalid, match=r"REQUESTS_CA_BUNDLE names the file .*ca\.crt"):
@@ -76,22 +78,22 @@ def test_complete_settings_are_accepted() -> None:
         (grpc.StatusCode.UNAUTHENTICATED, "bad token", "ZEEBE_TOKEN_AUDIENCE"),
         (grpc.StatusCode.UNAVAILABLE, "Getting metadata from plugin failed with error: x", "ZEEBE_CLIENT_SECRET"),
         (grpc.StatusCode.UNAVAILABLE, "CERTIFICATE_VERIFY_FAILED", "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"),
-        (grpc.StatusCode.UNAVAILABLE, "connection refused", "Nobody answers at localhost:26500"),
+        (grpc.StatusCode.UNAVAILABLE, "connection refused", "Cannot reach localhost:26500"),
         (grpc.StatusCode.INTERNAL, "broken", "INTERNAL: broken"),
     ],
 )
-def test_every_trouble_with_the_engine_says_what_to_check(code: grpc.StatusCode, details: str, expected: str) -> None:
-    sentence = explain(make_error(code, details), SETTINGS)
+def test_engine_errors_say_what_to_check(code: grpc.StatusCode, details: str, expected: str) -> None:
+    message = explain(make_error(code, details), SETTINGS)
 
-    assert expected in sentence
-    assert "secret" not in sentence.replace("ZEEBE_CLIENT_SECRET", "")
+    assert expected in message
+    assert "secret" not in message.replace("ZEEBE_CLIENT_SECRET", "")
 
 
-def test_every_fact_can_be_said_in_words() -> None:
+def test_every_fact_has_a_message() -> None:
     assert set(SENTENCES) == set(Fact)
 
 
-def test_an_outcome_reads_as_a_sentence() -> None:
+def test_outcome_is_formatted_as_text() -> None:
     fields = {"order_id": "o-1", "outcome": "refused", "reason": "out of stock", "payment_attempts": 2, "seconds": 1.25}
 
     assert to_sentence("outcome", fields) == "* o-1 refused (out of stock) after a retried payment, 1.2 s."

@@ -1,4 +1,4 @@
-"""What the shop decides."""
+"""The shop's business rules."""
 
 import pytest
 
@@ -16,7 +16,7 @@ from examples.order_fulfilment.decisions import (
 from examples.order_fulfilment.orders import MIN_ORDERS, make_order, make_orders
 
 
-def test_an_order_survives_its_journey_as_process_variables() -> None:
+def test_order_round_trips_through_process_variables() -> None:
     order = make_order("o-1", dispatch=Dispatch.BY_HAND)
 
     variables = order.to_variables()
@@ -25,7 +25,7 @@ def test_an_order_survives_its_journey_as_process_variables() -> None:
     assert Order.from_variables(variables) == order
 
 
-def test_an_order_with_a_field_of_a_newer_shop_can_still_be_read() -> None:
+def test_unknown_order_fields_are_ignored() -> None:
     order = make_order("o-1")
 
     assert Order.from_variables(order.to_variables() | {"giftWrap": True}) == order
@@ -46,7 +46,7 @@ def test_a_flaky_card_fails_once_and_is_then_charged() -> None:
     assert decide_payment(order, failed_before=True).payment_id == "payment-o-1"
 
 
-def test_charging_twice_is_the_same_charge() -> None:
+def test_charging_is_idempotent() -> None:
     order = make_order("o-1")
 
     assert decide_payment(order, failed_before=False) == decide_payment(order, failed_before=False)
@@ -61,7 +61,7 @@ def test_charging_twice_is_the_same_charge() -> None:
         ("unknown", 1, False),
     ],
 )
-def test_stock_is_promised_only_while_there_is_enough(sku: str, quantity: int, expected: bool) -> None:
+def test_stock_check_compares_the_quantity(sku: str, quantity: int, expected: bool) -> None:
     assert is_in_stock(make_order("o-1", sku=sku, quantity=quantity)) is expected
 
 
@@ -74,18 +74,16 @@ def test_stock_is_promised_only_while_there_is_enough(sku: str, quantity: int, e
         (Dispatch.BY_HAND, True, False),
     ],
 )
-def test_the_warehouse_dispatches_by_itself_unless_told_otherwise(
-    dispatch: Dispatch, is_reminded: bool, expected: bool
-) -> None:
+def test_dispatch_mode_decides_when_an_order_ships(dispatch: Dispatch, is_reminded: bool, expected: bool) -> None:
     assert is_due_for_dispatch(make_order("o-1", dispatch=dispatch), is_reminded=is_reminded) is expected
 
 
-def test_each_failure_of_a_job_waits_twice_as_long_up_to_a_limit() -> None:
+def test_job_backoff_doubles_up_to_a_limit() -> None:
     assert [backoff_ms(retries_left) for retries_left in range(JOB_RETRIES, 0, -1)] == [500, 1000, 2000, 4000, 8000]
     assert backoff_ms(-10) == 30_000
 
 
-def test_a_run_tells_every_story_exactly_once() -> None:
+def test_sample_orders_cover_each_scenario_once() -> None:
     orders = make_orders(6, "run")
 
     assert [order.id for order in orders] == [f"run-{number}" for number in range(1, 7)]
@@ -94,6 +92,6 @@ def test_a_run_tells_every_story_exactly_once() -> None:
     assert [order.dispatch for order in orders].count(Dispatch.WHEN_REMINDED) == 1
 
 
-def test_too_few_orders_are_refused_with_a_sentence() -> None:
+def test_too_few_orders_are_rejected() -> None:
     with pytest.raises(ValueError, match="at least 3"):
         make_orders(MIN_ORDERS - 1, "run")

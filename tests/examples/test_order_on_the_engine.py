@@ -1,4 +1,4 @@
-"""The example on an engine by itself, with the commands that its page names."""
+"""Run the example's documented commands against a standalone engine."""
 
 import json
 import os
@@ -18,7 +18,7 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 
 @pytest.fixture
 def node(tmp_path):
-    """How to start a node, at the same address and with the same data each time."""
+    """Yield a function that starts a node, always with the same address and data."""
     address = f"127.0.0.1:{free_port()}"
     command = [sys.executable, "-m", "flowplane_engine", "--data", tmp_path / "data", "--listen", address]
     processes = []
@@ -45,7 +45,7 @@ def wait_until_it_listens(address):
 
 
 def run_example(address, folder, *command):
-    answer = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-m", "examples.order_fulfilment", "--folder", folder, *command],
         cwd=CHECKOUT,
         env={**os.environ, "ZEEBE_ADDRESS": address, "ZEEBE_INSECURE_CONNECTION": "true"},
@@ -53,11 +53,11 @@ def run_example(address, folder, *command):
         text=True,
         check=True,
     )
-    events = [json.loads(line) for line in answer.stdout.splitlines()]
+    events = [json.loads(line) for line in result.stdout.splitlines()]
     return {event.pop("event"): event for event in events}
 
 
-def test_orders_are_fulfilled_refused_paid_again_and_reminded(node, tmp_path):
+def test_run_covers_fulfilment_refusal_retry_and_reminder(node, tmp_path):
     address, _ = node()
 
     summary = run_example(address, tmp_path / "shop", "run", "--count", "4")["summary"]
@@ -66,7 +66,7 @@ def test_orders_are_fulfilled_refused_paid_again_and_reminded(node, tmp_path):
     assert summary == {"orders": 4, "fulfilled": 3, "refused": 1, "payment_retried": 1, "warehouse_reminded": 1}
 
 
-def test_an_order_that_waits_outlives_a_kill_of_the_engine(node, tmp_path):
+def test_waiting_order_survives_an_engine_kill(node, tmp_path):
     address, process = node()
     run_example(address, tmp_path / "shop", "leave-waiting", "order-1")
     process.kill()

@@ -1,4 +1,4 @@
-"""How an order ended, from its facts."""
+"""Computing an order's outcome from its facts."""
 
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
@@ -20,11 +20,11 @@ REFUSED = [Fact.PLACED, Fact.PAYMENT_RETRIEVED, Fact.STOCK_REFUSED, Fact.PAYMENT
 
 
 def make_history(facts: Sequence[Fact]) -> list[Entry]:
-    began_at = datetime(2026, 1, 1, tzinfo=UTC)
-    return [Entry(n, "o-1", fact, {}, began_at + timedelta(seconds=n)) for n, fact in enumerate(facts)]
+    started_at = datetime(2026, 1, 1, tzinfo=UTC)
+    return [Entry(n, "o-1", fact, {}, started_at + timedelta(seconds=n)) for n, fact in enumerate(facts)]
 
 
-def test_a_shipped_invoiced_and_announced_order_is_fulfilled() -> None:
+def test_order_is_fulfilled_after_shipment_invoice_and_notification() -> None:
     outcome = outcome_of(make_history(FULFILLED))
 
     assert outcome is not None
@@ -42,7 +42,7 @@ def test_the_notification_may_come_before_the_invoice() -> None:
     assert outcome_of(make_history(swapped)) is not None
 
 
-def test_a_refused_order_has_its_money_back_and_a_reason() -> None:
+def test_refunded_order_is_refused_with_a_reason() -> None:
     outcome = outcome_of(make_history(REFUSED))
 
     assert outcome is not None
@@ -54,7 +54,7 @@ def test_an_order_is_open_until_its_last_fact(facts: list[Fact]) -> None:
     assert all(outcome_of(make_history(facts[:length])) is None for length in range(len(facts)))
 
 
-def test_a_summary_counts_endings_retries_and_reminders() -> None:
+def test_summary_counts_outcomes_retries_and_reminders() -> None:
     histories = [
         make_history(FULFILLED),
         make_history([Fact.PLACED, Fact.PAYMENT_FAILED, *FULFILLED[1:]]),

@@ -1,4 +1,4 @@
-"""Asking again what the engine refused for now."""
+"""Retrying temporary engine errors."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -18,20 +18,20 @@ def make_error(code: grpc.StatusCode, details: str = "not now") -> ZeebeError:
     return ZeebeError(grpc.aio.AioRpcError(code, grpc.aio.Metadata(), grpc.aio.Metadata(), details, None))
 
 
-def make_call(*answers: ZeebeError | str) -> Callable[[], Awaitable[str]]:
-    remaining = list(answers)
+def make_call(*results: ZeebeError | str) -> Callable[[], Awaitable[str]]:
+    remaining = list(results)
 
     async def call() -> str:
-        answer = remaining.pop(0)
-        if isinstance(answer, ZeebeError):
-            raise answer
-        return answer
+        result = remaining.pop(0)
+        if isinstance(result, ZeebeError):
+            raise result
+        return result
 
     return call
 
 
 class Clock:
-    """Seconds that pass only while somebody sleeps."""
+    """A fake clock that only advances in `sleep`."""
 
     def __init__(self) -> None:
         self.now = 0.0
@@ -47,7 +47,7 @@ def ask(call: Callable[[], Awaitable[str]], clock: Clock, give_up_at: float) -> 
     return asyncio.run(patiently(call, give_up_at=give_up_at, clock=clock, sleep=clock.sleep))
 
 
-def test_delays_grow_to_a_limit_and_are_spread() -> None:
+def test_delays_grow_to_a_limit_with_jitter() -> None:
     waits = list(islice(delays(), 12))
 
     assert all(wait <= MAX_DELAY_SECONDS for wait in waits)
@@ -56,14 +56,14 @@ def test_delays_grow_to_a_limit_and_are_spread() -> None:
     assert len(set(waits)) == len(waits)
 
 
-def test_a_busy_engine_is_asked_until_it_answers() -> None:
+def test_temporary_errors_are_retried_until_success() -> None:
     busy = make_error(grpc.StatusCode.RESOURCE_EXHAUSTED)
-    away = make_error(grpc.StatusCode.UNAVAILABLE)
+    unavailable = make_error(grpc.StatusCode.UNAVAILABLE)
 
-    assert ask(make_call(busy, away, busy, "done"), Clock(), give_up_at=60) == "done"
+    assert ask(make_call(busy, unavailable, busy, "done"), Clock(), give_up_at=60) == "done"
 
 
-def test_patience_ends_at_the_time_given() -> None:
+def test_retries_stop_at_the_deadline() -> None:
     clock = Clock()
     busy = make_error(grpc.StatusCode.RESOURCE_EXHAUSTED)
 
@@ -82,13 +82,13 @@ def test_patience_ends_at_the_time_given() -> None:
         (grpc.StatusCode.UNAVAILABLE, "SSL routines: CERTIFICATE_VERIFY_FAILED"),
     ],
 )
-def test_what_waiting_cannot_cure_is_not_asked_again(code: grpc.StatusCode, details: str) -> None:
+def test_permanent_errors_are_not_retried(code: grpc.StatusCode, details: str) -> None:
     error = make_error(code, details)
     clock = Clock()
 
     assert not is_worth_asking_again(error)
     with pytest.raises(ZeebeError):
-        ask(make_call(error, "never asked"), clock, give_up_at=60)
+        ask(make_call(error, "never reached"), clock, give_up_at=60)
     assert clock.now == 0
 
 
@@ -105,7 +105,7 @@ def test_an_event_that_the_engine_already_has_counts_as_published() -> None:
     assert gateway.asked["PublishMessage"] == 2
 
 
-def test_an_event_carries_an_id_that_makes_publishing_it_again_harmless() -> None:
+def test_event_id_makes_publishing_idempotent() -> None:
     gateway = BusyGateway("none", {})
     gateway.refusals["PublishMessage"] = [grpc.StatusCode.RESOURCE_EXHAUSTED]
 

@@ -1,4 +1,4 @@
-"""The BPMN files against the code that serves them."""
+"""The BPMN files are consistent with the worker code."""
 
 from pathlib import Path
 from xml.etree import ElementTree
@@ -38,19 +38,19 @@ def test_workers_serve_exactly_the_job_types_of_the_processes(tmp_path: Path) ->
     tasks = all_of("bpmn:serviceTask")
     definitions = [task.find("bpmn:extensionElements/zeebe:taskDefinition", NAMES) for task in tasks]
 
-    wanted = {definition.get("type") for definition in definitions if definition is not None}
+    job_types = {definition.get("type") for definition in definitions if definition is not None}
 
     assert None not in definitions
     with Ledger(tmp_path) as ledger:
-        assert wanted == set(Services(ledger).handlers())
+        assert job_types == set(Services(ledger).handlers())
 
 
-def test_every_job_starts_with_the_retries_that_the_backoff_counts_from() -> None:
+def test_job_retries_match_the_backoff_constant() -> None:
     assert {definition.get("retries") for definition in all_of("zeebe:taskDefinition")} == {str(JOB_RETRIES)}
 
 
 @every_file
-def test_every_message_that_a_process_waits_for_names_its_order(path: Path) -> None:
+def test_awaited_messages_correlate_by_order_id(path: Path) -> None:
     root = parse(path)
     awaited = {element.get("messageRef") for kind in CATCHING for element in root.iterfind(f".//bpmn:{kind}", NAMES)}
 
@@ -64,7 +64,7 @@ def test_processes_listen_to_the_messages_that_the_shop_publishes() -> None:
     assert {message.get("name") for message in all_of("bpmn:message")} == {ORDER_PLACED, ORDER_SHIPPED}
 
 
-def test_the_signal_of_a_refusal_is_thrown_in_one_process_and_heard_in_the_other() -> None:
+def test_refusal_signal_is_thrown_by_one_process_and_caught_by_the_other() -> None:
     orders, notification = map(parse, PROCESS_FILES)
 
     assert orders.find(".//bpmn:endEvent/bpmn:signalEventDefinition", NAMES) is not None
@@ -76,7 +76,7 @@ def test_the_error_that_the_stock_worker_throws_is_caught() -> None:
     assert [error.get("errorCode") for error in all_of("bpmn:error")] == [OUT_OF_STOCK]
 
 
-def test_the_payment_can_be_undone() -> None:
+def test_payment_has_a_compensation() -> None:
     boundary = parse(PROCESS_FILES[0]).find(".//bpmn:boundaryEvent[@attachedToRef='retrieve-payment']", NAMES)
     association = parse(PROCESS_FILES[0]).find(".//bpmn:association", NAMES)
 
@@ -91,7 +91,7 @@ def test_every_element_is_drawn(path: Path) -> None:
     (process,) = root.iterfind("bpmn:process", NAMES)
     elements = {element.get("id") for element in process if element.get("id")}
     drawn = {
-        each.get("bpmnElement") for kind in ("Shape", "Edge") for each in root.iterfind(f".//bpmndi:BPMN{kind}", NAMES)
+        node.get("bpmnElement") for kind in ("Shape", "Edge") for node in root.iterfind(f".//bpmndi:BPMN{kind}", NAMES)
     }
 
     assert drawn == elements
@@ -102,8 +102,8 @@ def test_every_flow_leads_from_one_element_of_the_process_to_another(path: Path)
     root = parse(path)
     (process,) = root.iterfind("bpmn:process", NAMES)
     flows = list(process.iterfind("bpmn:sequenceFlow", NAMES))
-    outgoing = {each.text for each in process.iterfind("*/bpmn:outgoing", NAMES)}
-    incoming = {each.text for each in process.iterfind("*/bpmn:incoming", NAMES)}
+    outgoing = {node.text for node in process.iterfind("*/bpmn:outgoing", NAMES)}
+    incoming = {node.text for node in process.iterfind("*/bpmn:incoming", NAMES)}
 
     assert {flow.get("id") for flow in flows} == outgoing == incoming
     for flow in flows:

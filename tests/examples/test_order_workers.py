@@ -1,4 +1,4 @@
-"""The workers over a real connection to a gateway that is busy, forgetful or late."""
+"""The workers, over a real connection to a gateway that returns errors."""
 
 import asyncio
 from pathlib import Path
@@ -21,7 +21,7 @@ def make_gateway(job_type: str, order: Order, *, deadline_in_seconds: float = 30
 
 
 def work_one_job(gateway: BusyGateway, folder: Path) -> None:
-    """Run the workers until the gateway is content, then stop them gracefully."""
+    """Run the workers until the gateway has the job's result, then stop them gracefully."""
 
     async def scenario() -> None:
         with Ledger(folder) as ledger:
@@ -40,7 +40,7 @@ def facts_of(order: Order, folder: Path) -> list[Fact]:
         return [entry.fact for entry in ledger.history(order.id)]
 
 
-def test_a_completion_is_told_until_a_busy_engine_takes_it(tmp_path: Path) -> None:
+def test_completion_is_retried_until_accepted(tmp_path: Path) -> None:
     order = make_order("o-1")
     gateway = make_gateway("retrieve-payment", order)
     gateway.refusals["CompleteJob"] = [BUSY, AWAY, BUSY]
@@ -48,45 +48,45 @@ def test_a_completion_is_told_until_a_busy_engine_takes_it(tmp_path: Path) -> No
     work_one_job(gateway, tmp_path)
 
     assert gateway.asked["CompleteJob"] == 4
-    (told,) = gateway.told
-    assert (told.jobKey, told.variables) == (7, '{"paymentId": "payment-o-1"}')
+    (request,) = gateway.told
+    assert (request.jobKey, request.variables) == (7, '{"paymentId": "payment-o-1"}')
     assert facts_of(order, tmp_path) == [Fact.PAYMENT_RETRIEVED]
 
 
-def test_a_completion_whose_answer_was_lost_is_taken_as_heard(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_lost_completion_response_is_not_an_error(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     gateway = make_gateway("retrieve-payment", make_order("o-1"))
     gateway.refusals["CompleteJob"] = [AWAY, grpc.StatusCode.NOT_FOUND]
 
     work_one_job(gateway, tmp_path)
 
     assert gateway.asked["CompleteJob"] == 2
-    # The gateway is of this process as well, and gRPC's server calls it an error when a poll is cut before it began.
-    ours = [record for record in caplog.records if not record.name.startswith("grpc.")]
-    assert [record for record in ours if record.levelname == "ERROR"] == []
+    # The gateway runs in this process, and gRPC's server logs an error if a poll is cancelled before it starts.
+    records = [record for record in caplog.records if not record.name.startswith("grpc.")]
+    assert [record for record in records if record.levelname == "ERROR"] == []
 
 
-def test_a_failed_payment_asks_for_another_attempt_after_a_while(tmp_path: Path) -> None:
+def test_failed_payment_is_retried_with_backoff(tmp_path: Path) -> None:
     order = make_order("o-1", card=FLAKY_CARD)
     gateway = make_gateway("retrieve-payment", order)
     gateway.refusals["FailJob"] = [BUSY]
 
     work_one_job(gateway, tmp_path)
 
-    (told,) = gateway.told
-    assert (told.retries, told.retryBackOff) == (4, 500)
-    assert "did not answer in time" in told.errorMessage
+    (request,) = gateway.told
+    assert (request.retries, request.retryBackOff) == (4, 500)
+    assert "did not respond in time" in request.errorMessage
     assert facts_of(order, tmp_path) == [Fact.PAYMENT_FAILED]
 
 
-def test_missing_stock_is_an_error_for_the_process_and_no_failure(tmp_path: Path) -> None:
+def test_missing_stock_throws_a_business_error(tmp_path: Path) -> None:
     order = make_order("o-1", sku="signed-first-edition", quantity=5)
     gateway = make_gateway("reserve-stock", order)
     gateway.refusals["ThrowError"] = [BUSY]
 
     work_one_job(gateway, tmp_path)
 
-    (told,) = gateway.told
-    assert told.errorCode == OUT_OF_STOCK
+    (request,) = gateway.told
+    assert request.errorCode == OUT_OF_STOCK
     assert gateway.asked["FailJob"] == 0
     assert facts_of(order, tmp_path) == [Fact.STOCK_REFUSED]
 
@@ -102,7 +102,7 @@ def test_a_job_that_times_out_meanwhile_is_left_to_the_next_worker(
             async with serving(gateway) as channel:
                 worker = build_worker(channel, ledger)
                 work = asyncio.create_task(worker.work())
-                while "did not hear about job 7" not in caplog.text:
+                while "Could not report job 7" not in caplog.text:
                     await asyncio.sleep(0.05)
                 await worker.stop()
                 await work
@@ -112,7 +112,7 @@ def test_a_job_that_times_out_meanwhile_is_left_to_the_next_worker(
     assert gateway.told == []
 
 
-def test_every_service_may_run_twice_and_counts_once(tmp_path: Path) -> None:
+def test_handlers_are_idempotent(tmp_path: Path) -> None:
     variables = make_order("o-1").to_variables()
 
     async def scenario(services: Services) -> None:
@@ -136,7 +136,7 @@ def test_a_flaky_payment_is_charged_at_the_second_attempt(tmp_path: Path) -> Non
 
     with Ledger(tmp_path) as ledger:
         services = Services(ledger)
-        with pytest.raises(Exception, match="did not answer"):
+        with pytest.raises(Exception, match="did not respond"):
             asyncio.run(services.retrieve_payment(variables))
 
         assert asyncio.run(services.retrieve_payment(variables)) == {"paymentId": "payment-o-1"}

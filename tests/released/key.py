@@ -1,4 +1,4 @@
-"""The key to the archive here, which holds an invented installation. It comes from a phrase and protects nothing."""
+"""The private key of the test backup in this folder. It derives from a public phrase, and the data is fictional."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ LETTERS = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 
 
 def checksum(values: list[int]) -> int:
-    """Bech32's, as BIP 173 defines it."""
+    """Return the Bech32 checksum, as defined in BIP 173."""
     check = 1
     for value in values:
         top, check = check >> 25, (check & 0x1FFFFFF) << 5 ^ value

@@ -1,6 +1,6 @@
-"""The account data that commit 8a40925 wrote, under today's product: restored, in the demo, and on the new engine.
+"""Restore the account data of commit 8a40925 with the current code, run the demo, and move to the new engine.
 
-The tests share one home, and the last one changes it. Listeners stand in for the former engine.
+The tests share one state directory, and the last test modifies it. Stub processes replace the former engine.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from tests.released import key
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(600)]
 
 ARCHIVE = Path(__file__).with_name("8a40925.account-data")
-# The demo's cluster in the archive, and its owner.
+# The demo's cluster in the backup, and its owner.
 ORDERS = "9f22dd5e-bdb9-4131-89c3-496219b2b4bc"
 ADA = replace(keyring.make_login(), cluster_id=ORDERS)
 
@@ -44,7 +44,7 @@ def identity(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def machine(identity: Path) -> Iterator[Machine]:
-    """A fresh home after `make restore`."""
+    """Restore the backup into a new state directory, like `make restore`."""
     with temporary_home() as home, pytest.MonkeyPatch.context() as patch:
         patch.setenv("FLOWPLANE_ENGINE_PORTS", engine_ports())
         ports = free_ports()
@@ -54,14 +54,14 @@ def machine(identity: Path) -> Iterator[Machine]:
 
 @pytest.fixture(scope="module")
 def old(machine: Machine) -> Iterator[FormerCluster]:
-    """Three brokers behind their entrance, which run before today's product starts."""
+    """Run three nodes of the former engine and their proxy before Flowplane starts."""
     with former_cluster(machine.home.region / "local", ORDERS, reserve_ports()[0], brokers=3) as cluster:
         yield cluster
 
 
 @pytest.fixture(scope="module")
 def restored_rows(machine: Machine) -> dict[str, int]:
-    """Count each table's rows. Then make the cluster's row that of three brokers which were restored once."""
+    """Count each table's rows, then change the cluster's row to three nodes with restored data."""
     address = superuser_address(machine.home)
     with database_up(machine), psycopg.connect(address, dbname="flowplane") as database:
         tables = database.execute("SELECT tablename FROM pg_tables WHERE schemaname = 'public'").fetchall()
@@ -72,7 +72,8 @@ def restored_rows(machine: Machine) -> dict[str, int]:
             "UPDATE provisioning_cluster SET plan_type_id = 'resilient', partitions = 3, data_epoch = 2 WHERE id = %s",
             [ORDERS],
         )
-        # The archive was written during a maintenance. Neither that nor the restore's hold is to protect the engines.
+        # The backup was taken during maintenance, and a restore pauses clusters. Clear both, so that neither is what
+        # protects the engines.
         database.execute("UPDATE provisioning_region SET maintenance_since = NULL")
         database.execute("UPDATE provisioning_cluster SET hold = ''")
     return rows
@@ -80,7 +81,7 @@ def restored_rows(machine: Machine) -> dict[str, int]:
 
 @pytest.fixture(scope="module")
 def stack(machine: Machine, restored_rows: dict[str, int], old: FormerCluster) -> Iterator[Stack]:
-    """Today's product."""
+    """Run the current code on the restored data."""
     with running(machine, lambda _title: nullcontext()) as supervisor:
         stack = Stack(machine, supervisor)
         with stack.superuser() as database:
@@ -96,35 +97,37 @@ def ada(stack: Stack) -> Customer:
     return customer
 
 
-def test_the_archive_opens_whole_with_todays_catalogue(
+def test_backup_restores_all_rows_and_gets_the_current_catalogue(
     restored_rows: dict[str, int], ada: Customer, identity: Path
 ) -> None:
     with archive.opened(ARCHIVE, archive.identities_from(identity)) as source:
-        counted = dict(source.manifest.rows)
+        expected = dict(source.manifest.rows)
         list(source.dump())
-    assert [table for table in counted if restored_rows[table] < counted[table]] == []
+    assert [table for table in expected if restored_rows[table] < expected[table]] == []
 
     catalogue = ada.api("GET", "/catalogue")
     assert [size["slug"] for size in catalogue["plan_types"]] == [size.slug for size in PLAN_TYPES]
-    releases = {one["slug"]: [each["version"] for each in one["releases"]] for one in catalogue["channels"]}
+    releases = {
+        channel["slug"]: [release["version"] for release in channel["releases"]] for channel in catalogue["channels"]
+    }
     assert releases == {"stable": ["1.0.0"], "next": ["1.0.0"]}
 
 
-def test_the_deletions_that_were_pending_are_not_carried_out(stack: Stack) -> None:
+def test_pending_deletions_are_not_executed(stack: Stack) -> None:
     pending = "SELECT FROM provisioning_cluster WHERE lifecycle = 'deleted' AND deleted_at IS NULL"
     with stack.superuser() as database:
-        unseen = f"{pending} AND former_engine_seen_at IS NULL"
-        wait_for(lambda: not database.execute(unseen).rowcount or None, seconds=120, what="A worker's check")
+        unobserved = f"{pending} AND former_engine_seen_at IS NULL"
+        wait_for(lambda: not database.execute(unobserved).rowcount or None, seconds=120, what="A worker's check")
         assert database.execute(pending).rowcount == 4
 
 
-def test_the_demo_gets_an_account_although_the_backup_has_its_usual_address(stack: Stack) -> None:
+def test_demo_signs_in_although_its_default_address_is_taken(stack: Stack) -> None:
     terminal, visitor = Terminal(), Visitor(stack.public_url)
     Journey(stack.home, terminal, visitor, demo.choose_login(stack.home, terminal)).enter()
     assert visitor.is_signed_in
 
 
-def test_the_demo_makes_a_cluster_beside_its_old_one_and_says_so(
+def test_demo_creates_a_second_cluster_and_reports_the_old_one(
     stack: Stack, ada: Customer, old: FormerCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
     Journey(stack.home, Terminal(), ada, ADA).get_cluster()
@@ -133,9 +136,7 @@ def test_the_demo_makes_a_cluster_beside_its_old_one_and_says_so(
     assert old.is_untouched()
 
 
-def test_a_stock_client_goes_on_with_its_env_file_on_the_new_engine(
-    stack: Stack, ada: Customer, old: FormerCluster
-) -> None:
+def test_existing_env_file_works_on_the_new_engine(stack: Stack, ada: Customer, old: FormerCluster) -> None:
     address, files = f"/clusters/{ORDERS}", old.files()
     wait_for(lambda: ada.api("GET", address)["former_engine"]["is_running"], seconds=120, what="A worker's check")
     env_file, before = ada.credential(ORDERS), ada.api("GET", address)
@@ -150,7 +151,9 @@ def test_a_stock_client_goes_on_with_its_env_file_on_the_new_engine(
 
     after = ada.until(ORDERS, "healthy")
     assert (after["name"], after["endpoint"], after["release"]) == (before["name"], before["endpoint"], "1.0.0")
-    assert [one["id"] for one in ada.api("GET", f"{address}/operations")["items"][1:]] == [one["id"] for one in history]
+    assert [item["id"] for item in ada.api("GET", f"{address}/operations")["items"][1:]] == [
+        item["id"] for item in history
+    ]
     waiting = stack.run_example(env_file, "leave-waiting")
     assert waiting.returncode == 0, waiting.stdout + waiting.stderr
     assert f"Folder {old.folder}<" in ada.page(address)

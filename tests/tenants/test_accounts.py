@@ -1,4 +1,4 @@
-"""People: sign-up, confirmation, sign-in, reset, sessions; through the console's own addresses, as the web's role."""
+"""Accounts: sign-up, confirmation, sign-in, password reset and sessions, through the console's URLs."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def actions_of(user: User) -> list[str]:
     return sorted(events.values_list("action", flat=True))
 
 
-def test_a_newcomer_signs_up_confirms_and_signs_in(client: WebClient) -> None:
+def test_new_user_signs_up_confirms_and_signs_in(client: WebClient) -> None:
     email = f"{unique('new')}@example.com"
 
     assert sign_up(client, email.upper()).status_code == 302
@@ -56,18 +56,18 @@ def test_a_newcomer_signs_up_confirms_and_signs_in(client: WebClient) -> None:
     assert UserSession.objects.filter(user=user).count() == 1
 
 
-def test_sign_in_before_the_confirmation_sends_the_link_again_and_opens_nothing(client: WebClient) -> None:
+def test_unconfirmed_sign_in_fails_and_resends_the_link(client: WebClient) -> None:
     user = make_user(is_verified=False, password=PASSWORD)
     sign_in(client, user.email)
     assert "_auth_user_id" not in client.session
     assert OutgoingMail.objects.get(user=user).kind == MailKind.CONFIRM_ADDRESS
 
 
-def test_a_taken_address_looks_like_any_other_and_its_owner_gets_a_mail(client: WebClient) -> None:
+def test_sign_up_does_not_reveal_a_taken_address_and_mails_its_owner(client: WebClient) -> None:
     taken = make_user()
     free = sign_up(client, f"{unique('free')}@example.com")
-    answer = sign_up(WebClient(), taken.email.upper())
-    assert (answer.status_code, answer["Location"]) == (free.status_code, free["Location"])
+    response = sign_up(WebClient(), taken.email.upper())
+    assert (response.status_code, response["Location"]) == (free.status_code, free["Location"])
     assert User.objects.filter(email__iexact=taken.email).count() == 1
     assert OutgoingMail.objects.get(address=taken.email).kind == MailKind.ALREADY_REGISTERED
 
@@ -75,31 +75,31 @@ def test_a_taken_address_looks_like_any_other_and_its_owner_gets_a_mail(client: 
 @pytest.mark.parametrize(
     "email", ["", "no-at-sign", "two@@example.com", "a@b", f"{'x' * 250}@example.com", "n\x00l@example.com"]
 )
-def test_an_invalid_address_is_refused_with_a_sentence(client: WebClient, email: str) -> None:
-    people = User.objects.count()
-    answer = sign_up(client, email)
-    assert answer.status_code == 200
-    assert answer.context["form"].errors["email"]
-    assert User.objects.count() == people
+def test_invalid_address_is_rejected_with_a_message(client: WebClient, email: str) -> None:
+    user_count = User.objects.count()
+    response = sign_up(client, email)
+    assert response.status_code == 200
+    assert response.context["form"].errors["email"]
+    assert User.objects.count() == user_count
 
 
 @pytest.mark.parametrize(
-    ("password", "sentence"),
+    ("password", "message"),
     [("short", "at least 10 characters"), ("password123", "too common"), ("83710465928374", "entirely numeric")],
 )
-def test_a_weak_password_is_refused_with_a_sentence(client: WebClient, password: str, sentence: str) -> None:
+def test_weak_password_is_rejected_with_a_message(client: WebClient, password: str, message: str) -> None:
     email = f"{unique('weak')}@example.com"
-    answer = sign_up(client, email, password)
-    assert sentence in " ".join(answer.context["form"].errors["password1"])
+    response = sign_up(client, email, password)
+    assert message in " ".join(response.context["form"].errors["password1"])
     assert not User.objects.filter(email=email).exists()
 
 
 def test_a_password_like_the_address_is_refused(client: WebClient) -> None:
-    answer = sign_up(client, "marguerite.dupont@example.com", "marguerite.dupont")
-    assert "too similar" in " ".join(answer.context["form"].errors["password1"])
+    response = sign_up(client, "marguerite.dupont@example.com", "marguerite.dupont")
+    assert "too similar" in " ".join(response.context["form"].errors["password1"])
 
 
-def test_a_confirmation_link_works_once_and_only_for_some_days(client: WebClient) -> None:
+def test_confirmation_link_works_once_and_expires(client: WebClient) -> None:
     user = make_user(is_verified=False)
     address = EmailAddress.objects.get(user=user)
     link = f"/accounts/confirm-email/{EmailConfirmationHMAC(address).key}/"
@@ -112,7 +112,7 @@ def test_a_confirmation_link_works_once_and_only_for_some_days(client: WebClient
     assert client.get("/accounts/confirm-email/forged/").context["confirmation"] is None
 
 
-def test_a_forgotten_password_is_replaced_by_a_link_that_works_once(client: WebClient) -> None:
+def test_password_reset_link_works_once(client: WebClient) -> None:
     user = make_user(password="the-Old-0ne-that-was-lost")
     assert client.post("/accounts/password/reset/", {"email": user.email}).status_code == 302
     (message,) = deliver_all()
@@ -127,7 +127,7 @@ def test_a_forgotten_password_is_replaced_by_a_link_that_works_once(client: WebC
     assert WebClient().get(link, follow=True).context["token_fail"]
 
 
-def test_a_changed_password_is_audited_and_its_owner_told(client: WebClient) -> None:
+def test_password_change_is_audited_and_mailed(client: WebClient) -> None:
     user = make_user(password=PASSWORD)
     sign_in(client, user.email)
     fields = {"oldpassword": PASSWORD, "password1": PASSWORD + "2", "password2": PASSWORD + "2"}
@@ -138,50 +138,50 @@ def test_a_changed_password_is_audited_and_its_owner_told(client: WebClient) -> 
     assert "your password was changed" in str(notice.body)
 
 
-def test_a_reset_for_an_unknown_address_tells_that_address_only(client: WebClient) -> None:
+def test_password_reset_does_not_reveal_an_unknown_address(client: WebClient) -> None:
     stranger = f"{unique('nobody')}@example.com"
     known = client.post("/accounts/password/reset/", {"email": make_user().email})
-    answer = client.post("/accounts/password/reset/", {"email": stranger})
-    assert (answer.status_code, answer["Location"]) == (known.status_code, known["Location"])
+    response = client.post("/accounts/password/reset/", {"email": stranger})
+    assert (response.status_code, response["Location"]) == (known.status_code, known["Location"])
     assert OutgoingMail.objects.get(address=stranger).kind == MailKind.UNKNOWN_ACCOUNT
 
 
 def test_a_lost_race_for_an_address_looks_like_a_taken_one(client: WebClient, monkeypatch: pytest.MonkeyPatch) -> None:
     taken = make_user()
-    # The other request commits between this one's look and its insert.
+    # The other request commits between this request's check and its insert.
     monkeypatch.setattr(
         "allauth.account.internal.flows.manage_email.email_already_exists", lambda email: (email, False)
     )
-    answer = sign_up(client, taken.email)
-    assert answer.status_code == 302
-    assert answer["Location"] == "/accounts/confirm-email/"
+    response = sign_up(client, taken.email)
+    assert response.status_code == 302
+    assert response["Location"] == "/accounts/confirm-email/"
     assert User.objects.filter(email__iexact=taken.email).count() == 1
 
 
-def test_too_many_wrong_passwords_close_the_door_for_a_while(client: WebClient) -> None:
+def test_too_many_wrong_passwords_block_sign_in(client: WebClient) -> None:
     user = make_user(password=PASSWORD)
     for _ in range(5):
         sign_in(client, user.email, "wrong")
-    answer = sign_in(client, user.email)
+    response = sign_in(client, user.email)
     assert "_auth_user_id" not in client.session
-    assert answer.context is None or "Too many" in str(answer.context["form"].errors)
+    assert response.context is None or "Too many" in str(response.context["form"].errors)
 
 
-def test_a_session_that_is_ended_elsewhere_is_over(api: Any, alice: Person) -> None:
-    here, there = api(alice), api(alice)
-    assert [client.get("/api/v1/me").status_code for client in (here, there)] == [200, 200]
-    UserSession.objects.get(session_key=there.session.session_key).end()
-    assert [client.get("/api/v1/me").status_code for client in (here, there)] == [200, 401]
+def test_revoked_session_is_rejected(api: Any, alice: Person) -> None:
+    current, other = api(alice), api(alice)
+    assert [client.get("/api/v1/me").status_code for client in (current, other)] == [200, 200]
+    UserSession.objects.get(session_key=other.session.session_key).end()
+    assert [client.get("/api/v1/me").status_code for client in (current, other)] == [200, 401]
 
 
-def test_an_account_that_was_closed_is_nobody(alice: Person, api: Any) -> None:
+def test_deactivated_account_is_rejected(alice: Person, api: Any) -> None:
     client = api(alice)
     assert client.get("/api/v1/me").status_code == 200
     User.objects.filter(pk=alice.user.pk).update(is_active=False)
     assert client.get("/api/v1/me").status_code == 401
 
 
-def test_the_session_chooses_the_organization_and_only_among_ones_own(
+def test_session_can_only_select_the_users_own_organizations(
     alice: Person, charlie: Person, rf: Any, django_assert_num_queries: Any
 ) -> None:
     request = rf.get("/")
@@ -189,7 +189,7 @@ def test_the_session_chooses_the_organization_and_only_among_ones_own(
     with django_assert_num_queries(3):
         assert auth.actor_of(request).organization_id == alice.organization.pk
     request.session[auth.ORGANIZATION_KEY] = str(charlie.organization.pk)
-    assert auth.actor_of(request).organization_id is None, "what was meant for one must not land in another"
+    assert auth.actor_of(request).organization_id is None, "must not fall back to another organization"
     with pytest.raises(NotFound):
         auth.switch_organization(request, charlie.organization.pk)
     assert request.session[auth.ORGANIZATION_KEY] == str(charlie.organization.pk), "nothing was changed"

@@ -1,4 +1,4 @@
-"""The actor: what it may do, and where."""
+"""An actor's permissions and organization."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from tenants.roles import Permission
 def test_a_missing_permission_is_named() -> None:
     actor = Actor(PrincipalKind.PERSON, "1", "a@example.com", uuid4(), frozenset({Permission.CLUSTERS_READ}))
     actor.require(Permission.CLUSTERS_READ)
-    with pytest.raises(NotPermitted, match="does not include “clusters:write”") as refused:
+    with pytest.raises(NotPermitted, match="does not include “clusters:write”") as raised:
         actor.require(Permission.CLUSTERS_WRITE)
-    assert refused.value.details == {"permission": "clusters:write"}
+    assert raised.value.details == {"permission": "clusters:write"}
 
 
-def test_outside_all_organizations_there_is_none_to_act_in() -> None:
+def test_actor_without_an_organization_must_choose_one() -> None:
     with pytest.raises(NotPermitted, match="Choose an organization first"):
         _ = SYSTEM.organization

@@ -1,4 +1,4 @@
-"""The REST door of organizations, members, invitations, audit and API credentials."""
+"""The REST API for organizations, members, invitations, audit and API credentials."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ from tests.tenants.mailbox import deliver_all, link_in
 pytestmark = pytest.mark.django_db
 
 
-def problem(answer: Any) -> tuple[int, str, str]:
-    """Status, code and sentence of a refused request."""
-    assert answer["Content-Type"] == "application/problem+json", answer.content
-    body = answer.json()
-    assert body["status"] == answer.status_code
-    return answer.status_code, body["code"], body["detail"]
+def problem(response: Any) -> tuple[int, str, str]:
+    """Return the status, code and message of an error response."""
+    assert response["Content-Type"] == "application/problem+json", response.content
+    body = response.json()
+    assert body["status"] == response.status_code
+    return response.status_code, body["code"], body["detail"]
 
 
-def test_me_says_who_asks_and_what_is_permitted(api: Any, bob: Person) -> None:
+def test_me_returns_the_caller_and_its_permissions(api: Any, bob: Person) -> None:
     body = api(bob).get("/api/v1/me").json()
     assert body == {
         "kind": "person",
@@ -41,49 +41,54 @@ def test_me_says_who_asks_and_what_is_permitted(api: Any, bob: Person) -> None:
     }
 
 
-def test_one_organization_does_not_take_the_door_from_others(
+def test_rate_limits_apply_per_organization(
     api: Any, bearer: Any, alice: Person, charlie: Person, settings: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     settings.API_REQUESTS = {"reads": 3, "writes": 2}
     now = 1000.0
     monkeypatch.setattr(OrganizationThrottle, "timer", staticmethod(lambda: now))
-    mine, program, other = api(alice), bearer(alice, "organization:read"), api(charlie)
-    assert [client.get("/api/v1/me").status_code for client in (mine, program, mine, program)] == [200, 200, 200, 429]
-    refused = mine.get("/api/v1/me")
+    session, token_client, other = api(alice), bearer(alice, "organization:read"), api(charlie)
+    assert [client.get("/api/v1/me").status_code for client in (session, token_client, session, token_client)] == [
+        200,
+        200,
+        200,
+        429,
+    ]
+    refused = session.get("/api/v1/me")
     assert problem(refused) == (
         429,
         "too_many_requests",
         "Your organization asks for too much at once. Ask again in 10 s.",
     )
     assert refused["Retry-After"] == "10"
-    assert [mine.post("/api/v1/invitations", {}, format="json").status_code for _ in range(3)] == [400, 400, 429]
+    assert [session.post("/api/v1/invitations", {}, format="json").status_code for _ in range(3)] == [400, 400, 429]
     assert other.get("/api/v1/me").status_code == 200
     now += 10.1
-    assert mine.get("/api/v1/me").status_code == 200
+    assert session.get("/api/v1/me").status_code == 200
 
 
-def test_a_person_makes_a_first_organization(anonymous: RestClient) -> None:
+def test_user_creates_a_first_organization(anonymous: RestClient) -> None:
     anonymous.force_login(make_user())
     assert anonymous.get("/api/v1/me").json()["organization_id"] is None
-    answer = anonymous.post("/api/v1/organizations", {"name": "First"}, format="json")
-    assert answer.status_code == 201
-    assert answer.json() == {**answer.json(), "name": "First", "role": "owner"}
-    assert anonymous.get("/api/v1/me").json()["organization_id"] == answer.json()["id"]
-    assert [one["name"] for one in anonymous.get("/api/v1/organizations").json()["items"]] == ["First"]
+    response = anonymous.post("/api/v1/organizations", {"name": "First"}, format="json")
+    assert response.status_code == 201
+    assert response.json() == {**response.json(), "name": "First", "role": "owner"}
+    assert anonymous.get("/api/v1/me").json()["organization_id"] == response.json()["id"]
+    assert [item["name"] for item in anonymous.get("/api/v1/organizations").json()["items"]] == ["First"]
 
 
-def test_outside_all_organizations_one_is_told_to_choose(anonymous: RestClient) -> None:
+def test_user_without_an_organization_cannot_list_members(anonymous: RestClient) -> None:
     anonymous.force_login(make_user())
     assert problem(anonymous.get("/api/v1/members"))[:2] == (403, "not_permitted")
 
 
-def test_a_program_makes_no_organization(bearer: Any, alice: Person) -> None:
-    answer = bearer(alice, "organization:read").post("/api/v1/organizations", {"name": "Mine"}, format="json")
-    assert problem(answer)[:2] == (403, "not_permitted")
+def test_api_credential_cannot_create_an_organization(bearer: Any, alice: Person) -> None:
+    response = bearer(alice, "organization:read").post("/api/v1/organizations", {"name": "Mine"}, format="json")
+    assert problem(response)[:2] == (403, "not_permitted")
 
 
 @pytest.mark.parametrize(
-    ("body", "code", "words"),
+    ("body", "code", "fragment"),
     [
         ({}, "invalid_request", "name"),
         ({"name": ""}, "invalid_name", "it is empty"),
@@ -98,13 +103,13 @@ def test_a_program_makes_no_organization(bearer: Any, alice: Person) -> None:
         ("x", "invalid_request", ""),
     ],
 )
-def test_a_bad_organization_is_refused_with_a_sentence(
-    api: Any, alice: Person, body: Any, code: str, words: str
+def test_invalid_organization_is_rejected_with_a_message(
+    api: Any, alice: Person, body: Any, code: str, fragment: str
 ) -> None:
     before = Organization.objects.count()
-    status, found, sentence = problem(api(alice).post("/api/v1/organizations", body, format="json"))
-    assert (status, found) == (400, code)
-    assert words in sentence
+    status, actual_code, message = problem(api(alice).post("/api/v1/organizations", body, format="json"))
+    assert (status, actual_code) == (400, code)
+    assert fragment in message
     assert Organization.objects.count() == before
 
 
@@ -124,7 +129,7 @@ def test_the_current_organization_has_its_plan_and_can_be_renamed(api: Any, alic
 def test_members_are_listed_changed_and_removed(api: Any, alice: Person, bob: Person) -> None:
     client = api(alice)
     items = client.get("/api/v1/members").json()["items"]
-    assert {(one["email"], one["role"]) for one in items} == {
+    assert {(item["email"], item["role"]) for item in items} == {
         (alice.user.email, "owner"),
         (bob.user.email, "developer"),
     }
@@ -134,39 +139,37 @@ def test_members_are_listed_changed_and_removed(api: Any, alice: Person, bob: Pe
     assert problem(api(bob).get("/api/v1/members"))[0] == 404, "access ends at once"
 
 
-def test_a_removed_members_session_finds_no_organization_any_more(
-    browser: Any, api: Any, alice: Person, bob: Person
-) -> None:
+def test_removed_members_session_has_no_organization(browser: Any, api: Any, alice: Person, bob: Person) -> None:
     api(alice).delete(f"/api/v1/members/{bob.membership.pk}")
     assert browser(bob).get("/api/v1/me").json()["organization_id"] is None
 
 
 @pytest.mark.parametrize("role", ["owner", "king", "", None, 7])
 def test_a_wrong_role_is_refused(api: Any, alice: Person, bob: Person, role: Any) -> None:
-    answer = api(alice).patch(f"/api/v1/members/{bob.membership.pk}", {"role": role}, format="json")
-    assert problem(answer)[0] == 400
+    response = api(alice).patch(f"/api/v1/members/{bob.membership.pk}", {"role": role}, format="json")
+    assert problem(response)[0] == 400
 
 
-def test_the_last_owner_stays(api: Any, alice: Person) -> None:
+def test_last_owner_cannot_be_removed_or_demoted(api: Any, alice: Person) -> None:
     client = api(alice)
     path = f"/api/v1/members/{alice.membership.pk}"
     assert problem(client.delete(path))[:2] == (409, "last_owner")
     assert problem(client.patch(path, {"role": "viewer"}, format="json"))[:2] == (409, "last_owner")
 
 
-def test_ownership_is_handed_over(api: Any, alice: Person, bob: Person) -> None:
+def test_ownership_can_be_transferred(api: Any, alice: Person, bob: Person) -> None:
     body = {"member_id": str(bob.membership.pk)}
     assert api(alice).post("/api/v1/organizations/current/transfer", body, format="json").status_code == 204
     assert problem(api(alice).post("/api/v1/organizations/current/transfer", body, format="json"))[0] == 403
     assert Membership.objects.get(pk=bob.membership.pk).role == "owner"
 
 
-def test_an_invitation_travels_by_mail_only(api: Any, alice: Person) -> None:
+def test_invitation_token_is_only_sent_by_mail(api: Any, alice: Person) -> None:
     guest = make_person()
-    made = api(alice).post("/api/v1/invitations", {"email": guest.user.email, "role": "developer"}, format="json")
-    assert made.status_code == 201
-    assert set(made.json()) == {"id", "email", "role", "created_at", "expires_at"}
-    assert [one["email"] for one in api(alice).get("/api/v1/invitations").json()["items"]] == [guest.user.email]
+    response = api(alice).post("/api/v1/invitations", {"email": guest.user.email, "role": "developer"}, format="json")
+    assert response.status_code == 201
+    assert set(response.json()) == {"id", "email", "role", "created_at", "expires_at"}
+    assert [item["email"] for item in api(alice).get("/api/v1/invitations").json()["items"]] == [guest.user.email]
     (message,) = deliver_all()
     token = link_in(message, "invitations/").rpartition("/")[2]
     joined = api(guest).post("/api/v1/invitations/accept", {"token": token}, format="json")
@@ -175,21 +178,21 @@ def test_an_invitation_travels_by_mail_only(api: Any, alice: Person) -> None:
     assert problem(replay)[:2] == (409, "invitation_unusable")
 
 
-def test_an_invitation_is_withdrawn(api: Any, alice: Person) -> None:
+def test_invitation_can_be_revoked(api: Any, alice: Person) -> None:
     invitation, _ = make_invitation(alice.organization)
     path = f"/api/v1/invitations/{invitation.pk}"
     assert api(alice).delete(path).status_code == 204
     assert problem(api(alice).delete(path))[:2] == (409, "invitation_unusable")
 
 
-def test_the_plan_says_how_many_are_invited(api: Any, alice: Person) -> None:
+def test_plan_limits_invitations(api: Any, alice: Person) -> None:
     client = api(alice)
-    answers = [
+    responses = [
         client.post("/api/v1/invitations", {"email": f"{unique('g')}@example.com", "role": "viewer"}, format="json")
         for _ in range(5)
     ]
-    assert [answer.status_code for answer in answers] == [201, 201, 201, 201, 403]
-    assert problem(answers[-1])[1] == "entitlement_exceeded"
+    assert [response.status_code for response in responses] == [201, 201, 201, 201, 403]
+    assert problem(responses[-1])[1] == "entitlement_exceeded"
     assert Invitation.objects.filter(organization=alice.organization).count() == 4
 
 
@@ -203,21 +206,21 @@ def test_audit_events_name_actor_target_and_change(api: Any, alice: Person) -> N
     assert (event["source_address"], event["request_id"]) == ("127.0.0.1", "req7")
 
 
-def test_a_developer_does_not_read_the_audit_trail(api: Any, bob: Person) -> None:
+def test_developer_cannot_read_the_audit_log(api: Any, bob: Person) -> None:
     assert problem(api(bob).get("/api/v1/audit-events"))[:2] == (403, "not_permitted")
 
 
-def test_pages_reach_every_event_once(api: Any, alice: Person) -> None:
+def test_pagination_returns_every_event_once(api: Any, alice: Person) -> None:
     client = api(alice)
     for number in range(5):
         client.patch("/api/v1/organizations/current", {"name": f"Oak {number}"}, format="json")
-    seen: list[str] = []
+    names: list[str] = []
     cursor: str | None = ""
     while cursor is not None:
         page = client.get("/api/v1/audit-events", {"limit": 2, "cursor": cursor}).json()
-        seen += [event["changes"]["name"][1] for event in page["items"]]
+        names += [event["changes"]["name"][1] for event in page["items"]]
         cursor = page["next_cursor"]
-    assert seen == ["Oak 4", "Oak 3", "Oak 2", "Oak 1", "Oak 0"]
+    assert names == ["Oak 4", "Oak 3", "Oak 2", "Oak 1", "Oak 0"]
 
 
 @pytest.mark.parametrize(
@@ -227,17 +230,17 @@ def test_a_bad_page_is_refused(api: Any, alice: Person, query: dict[str, Any]) -
     assert problem(api(alice).get("/api/v1/members", query))[0] == 400
 
 
-def test_an_api_credential_lives_its_life(api: Any, alice: Person) -> None:
+def test_api_credential_lifecycle(api: Any, alice: Person) -> None:
     client = api(alice)
     body = {"name": "pipeline", "scopes": ["clusters:read"], "expires_at": "2099-01-01T00:00:00Z"}
-    made = client.post("/api/v1/api-credentials", body, format="json")
-    assert made.status_code == 201
-    created = made.json()
+    response = client.post("/api/v1/api-credentials", body, format="json")
+    assert response.status_code == 201
+    created = response.json()
     assert created["client_secret"].startswith(created["secret_prefix"])
     path = f"/api/v1/api-credentials/{created['id']}"
-    shown = client.get(path).json()
-    assert "client_secret" not in shown
-    assert [secret["prefix"] for secret in shown["secrets"]] == [created["secret_prefix"]]
+    detail = client.get(path).json()
+    assert "client_secret" not in detail
+    assert [secret["prefix"] for secret in detail["secrets"]] == [created["secret_prefix"]]
     changed = client.patch(path, {"is_disabled": True, "expires_at": None}, format="json").json()
     assert (changed["is_disabled"], changed["expires_at"], changed["name"]) == (True, None, "pipeline")
     second = client.post(f"{path}/secrets", {}, format="json")
@@ -268,13 +271,13 @@ def test_a_bad_api_credential_is_refused(api: Any, alice: Person, body: dict[str
     assert api(alice).get("/api/v1/api-credentials").json()["items"] == []
 
 
-def test_a_clusters_credential_is_not_found_among_the_apis(api: Any, alice: Person) -> None:
+def test_cluster_credential_is_not_an_api_credential(api: Any, alice: Person) -> None:
     from_cluster = make_credential(alice, audience_id=make_audience(alice.organization).pk).credential
     assert problem(api(alice).get(f"/api/v1/api-credentials/{from_cluster.pk}"))[0] == 404
     assert problem(api(alice).delete(f"/api/v1/api-credentials/{from_cluster.pk}"))[0] == 404
 
 
-def test_a_replayed_creation_answers_without_the_secret(api: Any, alice: Person) -> None:
+def test_replayed_creation_omits_the_secret(api: Any, alice: Person) -> None:
     body = {"name": "pipeline", "scopes": ["clusters:read"]}
     key = {"Idempotency-Key": unique("key")}
     first = api(alice).post("/api/v1/api-credentials", body, format="json", headers=key)
@@ -285,11 +288,11 @@ def test_a_replayed_creation_answers_without_the_secret(api: Any, alice: Person)
     assert again.json()["client_secret"] is None
 
 
-def test_a_browser_must_show_its_csrf_token(alice: Person) -> None:
+def test_session_requests_need_a_csrf_token(alice: Person) -> None:
     strict = RestClient(enforce_csrf_checks=True)
     strict.force_login(alice.user)
-    answer = strict.patch("/api/v1/organizations/current", {"name": "Oak"}, format="json")
-    assert answer.status_code == 403
+    response = strict.patch("/api/v1/organizations/current", {"name": "Oak"}, format="json")
+    assert response.status_code == 403
 
 
 ROLE_TABLE: dict[str, set[Role]] = {
@@ -302,29 +305,29 @@ ROLE_TABLE: dict[str, set[Role]] = {
 
 
 @pytest.mark.parametrize("role", list(Role))
-def test_each_role_reads_what_it_may(api: Any, alice: Person, role: Role) -> None:
+def test_read_access_depends_on_the_role(api: Any, alice: Person, role: Role) -> None:
     person = alice if role is Role.OWNER else make_person(alice.organization, role=role)
     client = api(person)
     for path, allowed in ROLE_TABLE.items():
         assert client.get(path).status_code == (200 if role in allowed else 403), path
 
 
-def test_a_newcomer_s_repeated_request_makes_one_organization(db: None) -> None:
+def test_creating_a_first_organization_is_idempotent(db: None) -> None:
     client = RestClient()
     client.force_login(make_user())
     key = {"Idempotency-Key": unique("key")}
-    answers = [client.post("/api/v1/organizations", {"name": "Oak"}, format="json", headers=key) for _ in "12"]
-    assert [answer.status_code for answer in answers] == [201, 201]
-    assert answers[1]["Idempotent-Replay"] == "true"
-    assert answers[0].json() == answers[1].json()
+    responses = [client.post("/api/v1/organizations", {"name": "Oak"}, format="json", headers=key) for _ in "12"]
+    assert [response.status_code for response in responses] == [201, 201]
+    assert responses[1]["Idempotent-Replay"] == "true"
+    assert responses[0].json() == responses[1].json()
 
 
-def test_a_newcomer_s_repeated_acceptance_is_answered_alike(alice: Person) -> None:
+def test_accepting_a_first_invitation_is_idempotent(alice: Person) -> None:
     newcomer, client = make_user(), RestClient()
     client.force_login(newcomer)
     _, token = make_invitation(alice.organization, email=newcomer.email)
     key = {"Idempotency-Key": unique("key")}
     body = {"token": token}
-    answers = [client.post("/api/v1/invitations/accept", body, format="json", headers=key) for _ in "12"]
-    assert [answer.status_code for answer in answers] == [200, 200]
-    assert answers[0].json() == answers[1].json()
+    responses = [client.post("/api/v1/invitations/accept", body, format="json", headers=key) for _ in "12"]
+    assert [response.status_code for response in responses] == [200, 200]
+    assert responses[0].json() == responses[1].json()

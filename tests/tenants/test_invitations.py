@@ -1,4 +1,4 @@
-"""Invitations: bound to an address, good for one person, once, for some days."""
+"""Invitations are bound to an address, work once, and expire."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def accept(person: Person, token: str, limit: int = 5) -> Any:
 
 def test_an_invitation_is_mailed_and_makes_its_addressee_a_member(alice: Person) -> None:
     guest = make_person()
-    made = invite(alice, guest.user.email.upper())
+    invitation = invite(alice, guest.user.email.upper())
     (message,) = deliver_all()
     assert message.to == [guest.user.email]
     token = link_in(message, "invitations/").rpartition("/")[2]
@@ -45,8 +45,8 @@ def test_an_invitation_is_mailed_and_makes_its_addressee_a_member(alice: Person)
     joined = accept(guest, token)
     assert joined.pk == alice.organization.pk
     assert Membership.objects.get(organization=joined, user=guest.user).role == "developer"
-    made.refresh_from_db()
-    assert made.accepted_at is not None
+    invitation.refresh_from_db()
+    assert invitation.accepted_at is not None
     (event,) = AuditEvent.objects.filter(action="invitation.accepted", organization=joined)
     assert event.actor_id == str(guest.user.pk)
 
@@ -59,13 +59,13 @@ def test_an_invitation_works_once(alice: Person) -> None:
         accept(guest, token)
 
 
-def test_an_invitation_is_no_good_to_anybody_else(alice: Person, charlie: Person) -> None:
+def test_invitation_cannot_be_accepted_by_another_user(alice: Person, charlie: Person) -> None:
     _, token = make_invitation(alice.organization)
     with pytest.raises(InvitationUnusable, match="another address"):
         accept(charlie, token)
 
 
-def test_an_address_counts_only_when_it_is_confirmed(alice: Person) -> None:
+def test_accepting_needs_a_confirmed_address(alice: Person) -> None:
     guest = make_person()
     _, token = make_invitation(alice.organization, email=guest.user.email)
     EmailAddress.objects.filter(user=guest.user).update(verified=False)
@@ -73,7 +73,7 @@ def test_an_address_counts_only_when_it_is_confirmed(alice: Person) -> None:
         accept(guest, token)
 
 
-def test_an_expired_or_withdrawn_invitation_is_useless(alice: Person) -> None:
+def test_expired_or_revoked_invitation_is_rejected(alice: Person) -> None:
     guest = make_person()
     _, old = make_invitation(
         alice.organization, email=guest.user.email, expires_at=timezone.now() - timedelta(seconds=1)
@@ -93,7 +93,7 @@ def test_a_forged_token_finds_nothing(charlie: Person) -> None:
         selectors.presented_invitation("\x00")
 
 
-def test_sending_again_makes_the_old_link_worthless(alice: Person) -> None:
+def test_resending_invalidates_the_old_link(alice: Person) -> None:
     guest = make_person()
     invitation, old = make_invitation(alice.organization, email=guest.user.email)
     services.resend_invitation(actor=alice.actor, invitation_id=invitation.pk)
@@ -119,19 +119,19 @@ def test_a_member_and_an_invited_address_are_not_invited_again(alice: Person, bo
 
 
 @pytest.mark.parametrize("role", ["owner", "king", ""])
-def test_a_role_that_cannot_be_given_is_refused(alice: Person, role: str) -> None:
+def test_ungrantable_role_is_rejected(alice: Person, role: str) -> None:
     with pytest.raises(InvalidMember, match="not a role that you can give"):
         invite(alice, f"{unique('guest')}@example.com", role)
 
 
-def test_open_invitations_take_seats(alice: Person, bob: Person) -> None:
+def test_pending_invitations_count_towards_the_member_limit(alice: Person, bob: Person) -> None:
     invite(alice, f"{unique('guest')}@example.com", limit=3)
-    with pytest.raises(EntitlementExceeded) as refused:
+    with pytest.raises(EntitlementExceeded) as raised:
         invite(alice, f"{unique('guest')}@example.com", limit=3)
-    assert refused.value.details == {"limit": 3, "used": 3}
+    assert raised.value.details == {"limit": 3, "used": 3}
 
 
-def test_a_seat_taken_meanwhile_is_not_given_twice(alice: Person, bob: Person) -> None:
+def test_member_limit_is_checked_again_on_acceptance(alice: Person, bob: Person) -> None:
     guest = make_person()
     _, token = make_invitation(alice.organization, email=guest.user.email)
     with pytest.raises(EntitlementExceeded):
@@ -147,14 +147,14 @@ def test_a_member_does_not_join_twice(alice: Person) -> None:
         accept(guest, token)
 
 
-def test_only_who_may_write_members_invites(alice: Person, bob: Person) -> None:
+def test_inviting_needs_the_members_write_permission(alice: Person, bob: Person) -> None:
     with pytest.raises(NotPermitted):
         services.invite_member(actor=bob.actor, email="x@example.com", role="viewer", member_limit=five)
     admin = make_person(alice.organization, role=Role.ADMIN)
     assert invite(admin, make_user().email, "admin").role == "admin"
 
 
-def test_another_organizations_invitation_does_not_exist(alice: Person, charlie: Person) -> None:
+def test_foreign_invitation_is_not_found(alice: Person, charlie: Person) -> None:
     invitation, _ = make_invitation(charlie.organization)
     with pytest.raises(NotFound):
         services.revoke_invitation(actor=alice.actor, invitation_id=invitation.pk)
@@ -162,7 +162,7 @@ def test_another_organizations_invitation_does_not_exist(alice: Person, charlie:
         services.resend_invitation(actor=alice.actor, invitation_id=invitation.pk)
 
 
-def test_the_links_holder_reads_where_it_leads(alice: Person) -> None:
+def test_token_shows_the_invitation_details(alice: Person) -> None:
     invitation, token = make_invitation(alice.organization)
     view = selectors.presented_invitation(token)
     assert (view.organization_name, view.email, view.role, view.state) == (

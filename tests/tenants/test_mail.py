@@ -1,4 +1,4 @@
-"""Mails: queued as ids, sent by the task, tried again with growing pauses, given up after eight attempts."""
+"""Mails are queued by id, sent by a task, retried with backoff, and dropped after eight attempts."""
 
 from __future__ import annotations
 
@@ -37,31 +37,31 @@ def make_overdue(row: OutgoingMail) -> None:
     OutgoingMail.objects.filter(pk=row.pk).update(due_at=timezone.now() - timedelta(minutes=1))
 
 
-def test_a_mail_is_sent_once_however_often_the_message_comes() -> None:
+def test_duplicate_tasks_send_a_mail_once() -> None:
     row = queue()
     assert [mail.deliver(row.pk) for _ in range(3)] == [True, False, False]
     assert [message.to for message in outbox.outbox] == [["somebody@example.com"]]
 
 
-def test_a_mail_whose_message_was_lost_is_found_by_the_sweep() -> None:
+def test_polling_sends_a_mail_whose_task_was_lost() -> None:
     row = queue()
-    assert services.sweep_mail() == 0, "the message rung at commit comes first"
+    assert services.sweep_mail() == 0, "the task queued on commit gets the first attempt"
     make_overdue(row)
     assert services.sweep_mail() == 1
     assert services.sweep_mail() == 0
 
 
-def test_a_failed_attempt_is_made_again_later_and_given_up_at_last(settings: Any) -> None:
+def test_failed_mail_is_retried_with_backoff_until_the_attempt_limit(settings: Any) -> None:
     for name, value in UNREACHABLE.items():
         setattr(settings, name, value)
     row = queue()
-    for pause in (timedelta(seconds=seconds) for seconds in (10, 40, 160, 640, 2560, 10240, 40960)):
+    for delay in (timedelta(seconds=seconds) for seconds in (10, 40, 160, 640, 2560, 10240, 40960)):
         before = database_now()
         assert mail.deliver(row.pk) is False
         after = database_now()
         row.refresh_from_db()
         assert row.due_at is not None
-        assert before + pause <= row.due_at <= after + pause
+        assert before + delay <= row.due_at <= after + delay
         make_overdue(row)
     assert mail.deliver(row.pk) is False
     row.refresh_from_db()
@@ -69,18 +69,18 @@ def test_a_failed_attempt_is_made_again_later_and_given_up_at_last(settings: Any
     assert mail.deliver(row.pk) is False
 
 
-def test_a_mail_that_failed_goes_out_when_the_server_is_back(settings: Any) -> None:
+def test_failed_mail_is_sent_when_the_server_recovers(settings: Any) -> None:
     row = queue()
-    works = settings.EMAIL_BACKEND
+    working_backend = settings.EMAIL_BACKEND
     for name, value in UNREACHABLE.items():
         setattr(settings, name, value)
     mail.deliver(row.pk)
-    settings.EMAIL_BACKEND = works
+    settings.EMAIL_BACKEND = working_backend
     make_overdue(row)
     assert services.sweep_mail() == 1
 
 
-def test_a_sweep_ends_at_the_first_mail_that_the_server_does_not_take_in(settings: Any) -> None:
+def test_polling_stops_at_the_first_server_failure(settings: Any) -> None:
     for name, value in UNREACHABLE.items():
         setattr(settings, name, value)
     for _ in range(3):
@@ -89,14 +89,14 @@ def test_a_sweep_ends_at_the_first_mail_that_the_server_does_not_take_in(setting
     assert sorted(OutgoingMail.objects.values_list("attempts", flat=True)) == [0, 0, 1]
 
 
-def test_a_mail_of_allauth_without_a_text_of_ours_is_dropped_and_logged(caplog: pytest.LogCaptureFixture) -> None:
+def test_allauth_mail_without_a_template_is_dropped_and_logged(caplog: pytest.LogCaptureFixture) -> None:
     AccountAdapter().send_mail("account/email/login_code", "somebody@example.com", {})
     assert "mail account/email/login_code is not sent" in caplog.text
     assert not OutgoingMail.objects.exists()
 
 
 @pytest.mark.parametrize("kind", list(MailKind))
-def test_every_kind_of_mail_has_a_subject_a_text_and_a_link_to_us(kind: MailKind, settings: Any) -> None:
+def test_every_mail_has_a_subject_a_body_and_a_link(kind: MailKind, settings: Any) -> None:
     user = make_user(is_verified=False)
     invitation, _ = make_invitation(make_organization(name="Tom & Jerry <i>"))
     address_id = str(user.emailaddress_set.get().pk)
@@ -111,12 +111,12 @@ def test_every_kind_of_mail_has_a_subject_a_text_and_a_link_to_us(kind: MailKind
     assert "{" not in rendered.body
 
 
-def test_a_mail_whose_reason_is_gone_is_not_sent() -> None:
+def test_obsolete_mail_is_not_sent() -> None:
     confirmed = make_user(is_verified=True)
-    withdrawn, _ = make_invitation(make_organization(), revoked_at=timezone.now())
+    revoked, _ = make_invitation(make_organization(), revoked_at=timezone.now())
     rows = [
         queue(kind=MailKind.CONFIRM_ADDRESS, user=confirmed, subject_id=str(confirmed.emailaddress_set.get().pk)),
-        queue(kind=MailKind.INVITATION, invitation=withdrawn),
+        queue(kind=MailKind.INVITATION, invitation=revoked),
         queue(kind=MailKind.RESET_PASSWORD, user=make_user(is_active=False)),
     ]
     for row in rows:
@@ -128,7 +128,7 @@ def test_a_mail_whose_reason_is_gone_is_not_sent() -> None:
 
 @pytest.fixture
 def no_broker() -> Iterator[None]:
-    """Let messages go to a broker that is not there, with the product's own settings for giving up."""
+    """Point Celery at a missing broker, with the production retry settings."""
     nowhere = Celery("nowhere", broker="redis+socket:///nowhere/at/all.sock", set_as_current=False)
     nowhere.conf.broker_transport_options = celery_app.conf.broker_transport_options
     nowhere.set_current()
@@ -140,10 +140,10 @@ def no_broker() -> Iterator[None]:
 def test_a_broker_that_is_down_neither_fails_nor_delays_the_request(
     django_capture_on_commit_callbacks: Any, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kombu.utils.functional.sleep", lambda _: pytest.fail("it waits before it asks again"))
+    monkeypatch.setattr("kombu.utils.functional.sleep", lambda _: pytest.fail("must not sleep before a retry"))
     with django_capture_on_commit_callbacks(execute=True):
         row = queue()
-    assert "on_commit" in caplog.text, "the ring was tried, and its failure logged"
+    assert "on_commit" in caplog.text, "the failed notification is logged"
     assert OutgoingMail.objects.get(pk=row.pk).due_at is not None
 
 

@@ -1,4 +1,4 @@
-"""Names: what people may call things."""
+"""Validation of user-chosen names."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from tenants.naming import MAX_NAME_LENGTH, clean_name
 
 
 @pytest.mark.parametrize("name", ["Acorn", "Café Müller", "東京 支店", "عربي", "O’Brien & Söhne (2)", "🚀"])
-def test_what_people_write_is_kept(name: str) -> None:
+def test_ordinary_names_are_unchanged(name: str) -> None:
     assert clean_name(name) == name
 
 
-def test_one_spelling_is_kept_of_two_that_look_the_same() -> None:
+def test_names_are_unicode_normalized() -> None:
     assert clean_name("Cafe\u0301") == "Caf\u00e9"
 
 
-def test_the_longest_name_fits_and_one_more_does_not() -> None:
+def test_name_length_is_limited() -> None:
     assert clean_name("x" * MAX_NAME_LENGTH)
     with pytest.raises(InvalidName, match="51 characters; 50 is the most"):
         clean_name("x" * (MAX_NAME_LENGTH + 1))
@@ -31,15 +31,15 @@ def test_the_longest_name_fits_and_one_more_does_not() -> None:
 @pytest.mark.parametrize(
     "mark", ["\u202e", "\u200e", "\u2066", "\u200b", "\ufeff", "\x00", "\x1b", "\u2028", "\ue000", "\ud800"]
 )
-def test_invisible_characters_are_named_with_their_place(mark: str) -> None:
-    with pytest.raises(InvalidName) as refused:
+def test_invisible_characters_are_reported_with_their_position(mark: str) -> None:
+    with pytest.raises(InvalidName) as raised:
         clean_name(f"ab{mark}c", field="title")
-    assert f"Character 3 of this name (U+{ord(mark):04X})" in refused.value.message
-    assert refused.value.details == {"field": "title", "position": 3}
+    assert f"Character 3 of this name (U+{ord(mark):04X})" in raised.value.message
+    assert raised.value.details == {"field": "title", "position": 3}
 
 
 @given(st.text(max_size=80))
-def test_whatever_is_accepted_is_short_visible_and_stays_as_it_is(name: str) -> None:
+def test_cleaned_names_are_short_visible_and_stable(name: str) -> None:
     try:
         cleaned = clean_name(name)
     except InvalidName:
@@ -67,6 +67,6 @@ def test_joiners_and_emoji_that_belong_to_the_spelling_are_kept(name: str) -> No
 
 
 @pytest.mark.parametrize("name", ["ord\u200cers", "\u200d", "\u200cش", "ش\u200c", "ش\u200c\u200cش", "a\U000e0067"])
-def test_a_joiner_that_shapes_nothing_is_refused(name: str) -> None:
+def test_joiner_without_effect_is_rejected(name: str) -> None:
     with pytest.raises(InvalidName, match="invisible"):
         clean_name(name)

@@ -1,4 +1,4 @@
-"""Organizations and their members, by the rules of the services."""
+"""The services for organizations and members."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ def events_about(target_id: object) -> list[AuditEvent]:
     return list(AuditEvent.objects.filter(target_id=str(target_id)).order_by("at", "id"))
 
 
-def test_whoever_makes_an_organization_owns_it(charlie: Person) -> None:
-    made = services.create_organization(actor=charlie.actor, name="  Second  ")
-    assert made.name == "Second"
-    assert roles_in(made) == {charlie.user.email: "owner"}
-    (event,) = events_about(made.pk)
+def test_creator_owns_the_organization(charlie: Person) -> None:
+    created = services.create_organization(actor=charlie.actor, name="  Second  ")
+    assert created.name == "Second"
+    assert roles_in(created) == {charlie.user.email: "owner"}
+    (event,) = events_about(created.pk)
     assert (event.action, event.organization_id, event.changes) == (
         "organization.created",
-        made.pk,
+        created.pk,
         {"name": [None, "Second"]},
     )
     assert (event.actor_kind, event.actor_id, event.actor_label) == ("person", str(charlie.user.pk), charlie.user.email)
@@ -38,7 +38,7 @@ def test_whoever_makes_an_organization_owns_it(charlie: Person) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "sentence"),
+    ("name", "message"),
     [
         ("", "it is empty"),
         ("   ", "it is empty"),
@@ -49,12 +49,12 @@ def test_whoever_makes_an_organization_owns_it(charlie: Person) -> None:
         ("nul\x00", "(U+0000) is invisible"),
     ],
 )
-def test_a_misleading_name_is_refused_and_nothing_is_made(charlie: Person, name: str, sentence: str) -> None:
+def test_invalid_name_creates_no_organization(charlie: Person, name: str, message: str) -> None:
     before = Organization.objects.count()
-    with pytest.raises(InvalidName, match=r".") as refused:
+    with pytest.raises(InvalidName, match=r".") as raised:
         services.create_organization(actor=charlie.actor, name=name)
-    assert sentence in refused.value.message
-    assert refused.value.details["field"] == "name"
+    assert message in raised.value.message
+    assert raised.value.details["field"] == "name"
     assert Organization.objects.count() == before
 
 
@@ -70,14 +70,14 @@ def test_renaming_to_the_same_name_leaves_no_event(alice: Person) -> None:
 
 
 @pytest.mark.parametrize("role", [Role.DEVELOPER, Role.BILLING, Role.VIEWER])
-def test_a_weak_role_changes_neither_name_nor_members(acorn: Organization, alice: Person, role: Role) -> None:
-    weak = make_person(acorn, role=role)
+def test_non_admin_cannot_change_the_name_or_members(acorn: Organization, alice: Person, role: Role) -> None:
+    member = make_person(acorn, role=role)
     with pytest.raises(NotPermitted):
-        services.rename_organization(actor=weak.actor, name="Mine")
+        services.rename_organization(actor=member.actor, name="Mine")
     with pytest.raises(NotPermitted):
-        services.change_role(actor=weak.actor, membership_id=weak.membership.pk, role="admin")
+        services.change_role(actor=member.actor, membership_id=member.membership.pk, role="admin")
     with pytest.raises(NotPermitted):
-        services.remove_member(actor=weak.actor, membership_id=alice.membership.pk)
+        services.remove_member(actor=member.actor, membership_id=alice.membership.pk)
 
 
 def test_an_owner_changes_a_members_role(alice: Person, bob: Person) -> None:
@@ -88,14 +88,14 @@ def test_an_owner_changes_a_members_role(alice: Person, bob: Person) -> None:
 
 
 @pytest.mark.parametrize("role", ["owner", "king", ""])
-def test_a_role_that_cannot_be_given_is_refused_with_the_choices(alice: Person, bob: Person, role: str) -> None:
-    with pytest.raises(InvalidMember) as refused:
+def test_ungrantable_role_is_rejected_with_the_choices(alice: Person, bob: Person, role: str) -> None:
+    with pytest.raises(InvalidMember) as raised:
         services.change_role(actor=alice.actor, membership_id=bob.membership.pk, role=role)
-    assert "Choose one of: admin, billing, developer, viewer." in refused.value.message
+    assert "Choose one of: admin, billing, developer, viewer." in raised.value.message
     assert roles_in(alice.organization)[bob.user.email] == "developer"
 
 
-def test_nobody_takes_the_role_or_the_membership_of_the_owner(alice: Person) -> None:
+def test_owner_cannot_be_demoted_or_removed(alice: Person) -> None:
     admin = make_person(alice.organization, role=Role.ADMIN)
     with pytest.raises(LastOwner):
         services.change_role(actor=admin.actor, membership_id=alice.membership.pk, role="viewer")
@@ -105,24 +105,24 @@ def test_nobody_takes_the_role_or_the_membership_of_the_owner(alice: Person) -> 
         services.leave_organization(actor=alice.actor)
 
 
-def test_a_member_leaves_without_asking(bob: Person) -> None:
+def test_member_can_leave(bob: Person) -> None:
     services.leave_organization(actor=bob.actor)
     assert bob.user.email not in roles_in(bob.organization)
 
 
-def test_removing_a_member_says_whom(alice: Person, bob: Person) -> None:
+def test_removing_a_member_is_audited(alice: Person, bob: Person) -> None:
     services.remove_member(actor=alice.actor, membership_id=bob.membership.pk)
     assert bob.user.email not in roles_in(alice.organization)
     (event,) = events_about(bob.membership.pk)
     assert event.changes == {"email": [bob.user.email, None], "role": ["developer", None]}
 
 
-def test_a_transfer_makes_one_owner_of_two_people(alice: Person, bob: Person) -> None:
+def test_transfer_makes_the_previous_owner_an_admin(alice: Person, bob: Person) -> None:
     services.transfer_ownership(actor=alice.actor, membership_id=bob.membership.pk)
     assert roles_in(alice.organization) == {alice.user.email: "admin", bob.user.email: "owner"}
 
 
-def test_only_the_owner_transfers_and_not_to_itself(alice: Person, bob: Person) -> None:
+def test_only_the_owner_can_transfer_and_only_to_another_member(alice: Person, bob: Person) -> None:
     admin = make_person(alice.organization, role=Role.ADMIN)
     with pytest.raises(NotPermitted):
         services.transfer_ownership(actor=admin.actor, membership_id=admin.membership.pk)
@@ -130,7 +130,7 @@ def test_only_the_owner_transfers_and_not_to_itself(alice: Person, bob: Person) 
         services.transfer_ownership(actor=alice.actor, membership_id=alice.membership.pk)
 
 
-def test_another_organizations_member_does_not_exist(alice: Person, charlie: Person) -> None:
+def test_foreign_member_is_not_found(alice: Person, charlie: Person) -> None:
     for change in (
         lambda: services.change_role(actor=alice.actor, membership_id=charlie.membership.pk, role="viewer"),
         lambda: services.remove_member(actor=alice.actor, membership_id=charlie.membership.pk),
@@ -145,7 +145,7 @@ def test_the_database_allows_no_second_owner(alice: Person, bob: Person) -> None
         Membership.objects.filter(pk=bob.membership.pk).update(role="owner")
 
 
-def test_the_database_lets_no_organization_go_without_an_owner(alice: Person) -> None:
+def test_database_requires_an_owner(alice: Person) -> None:
     with transaction.atomic(), connection.cursor() as cursor:
         Membership.objects.filter(pk=alice.membership.pk).delete()
         with pytest.raises(IntegrityError, match="would be without an owner"):
@@ -153,9 +153,9 @@ def test_the_database_lets_no_organization_go_without_an_owner(alice: Person) ->
         transaction.set_rollback(True)
 
 
-def test_lists_show_ones_own_organizations_only(alice: Person, charlie: Person) -> None:
+def test_users_only_list_their_own_organizations(alice: Person, charlie: Person) -> None:
     make_membership(make_organization(name="Zebra"), user=alice.user, role="viewer")
-    assert [(one.name, one.role) for one in selectors.organizations_of(alice.actor)] == [
+    assert [(item.name, item.role) for item in selectors.organizations_of(alice.actor)] == [
         ("Acorn", "owner"),
         ("Zebra", "viewer"),
     ]
@@ -166,7 +166,7 @@ def test_members_are_listed_newest_first_with_their_addresses(alice: Person, bob
 
 
 def test_reading_needs_the_permission_too(alice: Person) -> None:
-    nobody = make_actor(alice.membership, permissions=frozenset())
+    unprivileged = make_actor(alice.membership, permissions=frozenset())
     for read in (
         selectors.organization,
         selectors.members_of,
@@ -175,11 +175,11 @@ def test_reading_needs_the_permission_too(alice: Person) -> None:
         selectors.credentials_of,
     ):
         with pytest.raises(NotPermitted):
-            read(nobody)
+            read(unprivileged)
 
 
-def test_roles_that_may_be_given_are_never_stronger_than_ones_own(alice: Person, bob: Person) -> None:
+def test_grantable_roles_never_exceed_the_actors_permissions(alice: Person, bob: Person) -> None:
     assert selectors.grantable_roles(alice.actor) == [Role.ADMIN, Role.DEVELOPER, Role.BILLING, Role.VIEWER]
     assert selectors.grantable_roles(bob.actor) == []
-    clerk = make_actor(bob.membership, permissions=bob.actor.permissions | {Permission.MEMBERS_WRITE})
-    assert selectors.grantable_roles(clerk) == [Role.DEVELOPER, Role.VIEWER]
+    manager = make_actor(bob.membership, permissions=bob.actor.permissions | {Permission.MEMBERS_WRITE})
+    assert selectors.grantable_roles(manager) == [Role.DEVELOPER, Role.VIEWER]

@@ -1,4 +1,4 @@
-"""Keyset pages, without a database: what is accepted, and what a cursor is."""
+"""Keyset pagination: parsing limits and cursors, without a database."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from common.errors import InvalidRequest
 from tenants.paging import DEFAULT_LIMIT, Page, Slice, parse_page
 
 
-def test_nothing_asked_for_is_the_first_page() -> None:
+def test_default_is_the_first_page() -> None:
     assert parse_page("", "") == Page(DEFAULT_LIMIT, "")
 
 
@@ -21,11 +21,11 @@ def test_a_limit_outside_one_to_a_hundred_is_refused(limit: str) -> None:
 
 
 @given(st.text(min_size=1, max_size=60))
-def test_no_invented_cursor_is_anything_but_refused(cursor: str) -> None:
+def test_arbitrary_cursors_are_rejected(cursor: str) -> None:
     with pytest.raises(InvalidRequest, match="not one we gave out"):
         parse_page("", cursor)
 
 
-def test_a_slice_reads_like_its_items() -> None:
+def test_slice_is_iterable_and_sized() -> None:
     found = Slice(["a", "b"], "next")
     assert (list(found), len(found)) == (["a", "b"], 2)

@@ -1,4 +1,4 @@
-"""Twenty at once: what is counted stays counted. These commit, so they use names of their own and leave them behind."""
+"""Limits hold under twenty concurrent calls. These tests commit and leave rows behind, so they use unique names."""
 
 from __future__ import annotations
 
@@ -22,28 +22,28 @@ AT_ONCE = 20
 
 @pytest.fixture
 def owner(django_db_setup: None, django_db_blocker: Any) -> Iterator[Person]:
-    """An owner whose rows are really committed."""
+    """Create an owner whose rows are committed."""
     with django_db_blocker.unblock():
         person = committed(make_person)
         yield person
-        ours = Q(user=person.user) | Q(invitation__organization=person.organization)
-        committed(lambda: OutgoingMail.objects.filter(ours).delete())
+        own_mails = Q(user=person.user) | Q(invitation__organization=person.organization)
+        committed(lambda: OutgoingMail.objects.filter(own_mails).delete())
         connection.close()
 
 
-def committed(act: Callable[[], Any]) -> Any:
-    """Do it in a transaction of its own, as the system."""
+def committed(action: Callable[[], Any]) -> Any:
+    """Run the action in its own transaction, under the system role."""
     with transaction.atomic():
         set_role("flowplane_system")
-        return act()
+        return action()
 
 
-def outcomes(act: Callable[[], Any]) -> list[str]:
-    """What became of twenty calls made at once: "done", or the refusal's code."""
+def outcomes(action: Callable[[], Any]) -> list[str]:
+    """Run twenty concurrent calls and return their results: "done" or an error code."""
 
     def call(_: int) -> str:
         try:
-            committed(act)
+            committed(action)
         except ControlPlaneError as error:
             return error.code
         finally:
@@ -54,7 +54,7 @@ def outcomes(act: Callable[[], Any]) -> list[str]:
         return sorted(pool.map(call, range(AT_ONCE)))
 
 
-def test_no_more_are_invited_than_there_are_seats(owner: Person) -> None:
+def test_invitations_stay_within_the_member_limit(owner: Person) -> None:
     def invite() -> None:
         address = f"guest-{uuid4().hex}@example.com"
         services.invite_member(actor=owner.actor, email=address, role="viewer", member_limit=lambda _: 5)
@@ -74,23 +74,25 @@ def test_an_invitation_is_accepted_once(owner: Person) -> None:
     assert committed(lambda: Membership.objects.filter(organization=owner.organization).count()) == 2
 
 
-def test_no_more_credentials_are_made_than_the_plan_allows(owner: Person) -> None:
+def test_credentials_stay_within_the_plan_limit(owner: Person) -> None:
     audience = committed(lambda: make_audience(owner.organization))
-    made = outcomes(lambda: make_credential(owner, audience_id=audience.pk, limit=3))
-    assert made == ["done"] * 3 + ["entitlement_exceeded"] * 17
+    results = outcomes(lambda: make_credential(owner, audience_id=audience.pk, limit=3))
+    assert results == ["done"] * 3 + ["entitlement_exceeded"] * 17
 
 
-def test_no_third_secret_is_made(owner: Person) -> None:
+def test_no_third_secret_is_created(owner: Person) -> None:
     audience = committed(lambda: make_audience(owner.organization))
     new = committed(lambda: make_credential(owner, audience_id=audience.pk))
-    made = outcomes(lambda: services.add_secret(actor=owner.actor, credential_id=new.credential.pk))
-    assert made == ["credential_limit"] * 19 + ["done"]
+    results = outcomes(lambda: services.add_secret(actor=owner.actor, credential_id=new.credential.pk))
+    assert results == ["credential_limit"] * 19 + ["done"]
 
 
-def test_two_heirs_cannot_both_inherit(owner: Person) -> None:
-    heirs = iter([committed(lambda: make_person(owner.organization)) for _ in range(AT_ONCE)])
-    made = outcomes(lambda: services.transfer_ownership(actor=owner.actor, membership_id=next(heirs).membership.pk))
-    assert made == ["done"] + ["not_permitted"] * 19
+def test_only_one_ownership_transfer_succeeds(owner: Person) -> None:
+    candidates = iter([committed(lambda: make_person(owner.organization)) for _ in range(AT_ONCE)])
+    results = outcomes(
+        lambda: services.transfer_ownership(actor=owner.actor, membership_id=next(candidates).membership.pk)
+    )
+    assert results == ["done"] + ["not_permitted"] * 19
     owners = committed(lambda: list(Membership.objects.filter(organization=owner.organization, role="owner")))
     assert len(owners) == 1
 
@@ -103,12 +105,12 @@ def test_a_mail_is_sent_by_one_of_many_workers(owner: Person) -> None:
     assert sorted(sent) == [False] * 19 + [True]
 
 
-def test_withdrawing_an_invitation_while_it_is_accepted_never_deadlocks(owner: Person) -> None:
+def test_concurrent_revoke_and_accept_never_deadlock(owner: Person) -> None:
     guest = committed(make_person)
     for _ in range(5):
         invitation, token = committed(lambda: make_invitation(owner.organization, email=guest.user.email))
 
-        def either(number: int, invitation: Invitation = invitation, token: str = token) -> None:
+        def accept_or_revoke(number: int, invitation: Invitation = invitation, token: str = token) -> None:
             if number % 2:
                 services.accept_invitation(actor=guest.actor, token=token, member_limit=lambda _: 9)
             else:
@@ -116,21 +118,21 @@ def test_withdrawing_an_invitation_while_it_is_accepted_never_deadlocks(owner: P
 
         numbers = iter(range(AT_ONCE))
 
-        def next_one(numbers: Iterator[int] = numbers) -> None:
-            either(next(numbers))
+        def call_next(numbers: Iterator[int] = numbers) -> None:
+            accept_or_revoke(next(numbers))
 
-        became = outcomes(next_one)
-        assert became.count("done") == 1
+        results = outcomes(call_next)
+        assert results.count("done") == 1
         committed(lambda: Membership.objects.filter(user=guest.user, organization=owner.organization).delete())
 
 
-def test_a_credential_s_new_name_is_taken_once(owner: Person) -> None:
-    made = [committed(lambda: make_credential(owner, scopes=["clusters:read"])) for _ in range(4)]
+def test_concurrent_renames_keep_credential_names_unique(owner: Person) -> None:
+    credentials = [committed(lambda: make_credential(owner, scopes=["clusters:read"])) for _ in range(4)]
     for number in range(5):
-        waiting = iter(made * 5)
+        pending = iter(credentials * 5)
 
-        def rename(number: int = number, waiting: Iterator[Any] = waiting) -> None:
-            one = next(waiting)
-            services.update_credential(actor=owner.actor, credential_id=one.credential.pk, name=f"same {number}")
+        def rename(number: int = number, pending: Iterator[Any] = pending) -> None:
+            created = next(pending)
+            services.update_credential(actor=owner.actor, credential_id=created.credential.pk, name=f"same {number}")
 
         assert set(outcomes(rename)) == {"done", "name_taken"}

@@ -1,4 +1,4 @@
-"""What expires is deleted, and nothing else."""
+"""Retention deletes expired rows and keeps all others."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def make_rows(person: Person, key: str, margin: timedelta) -> list[Model]:
     ]
 
 
-def test_expired_rows_go_in_batches_and_the_others_stay(alice: Person, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_expired_rows_are_deleted_in_batches(alice: Person, monkeypatch: pytest.MonkeyPatch) -> None:
     long_ago = timezone.now() - timedelta(days=4000)
     expired, kept = make_rows(alice, "old", -timedelta(hours=1)), make_rows(alice, "new", timedelta(hours=1))
     kept += [OutgoingMail.objects.create(created_at=long_ago), AuditEvent.objects.create(at=long_ago)]
@@ -41,13 +41,13 @@ def test_expired_rows_go_in_batches_and_the_others_stay(alice: Person, monkeypat
     assert [row for row in expired + kept if type(row)._default_manager.filter(pk=row.pk).exists()] == kept
 
 
-def test_the_clock_asks_for_it_in_its_first_round(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_clock_process_runs_retention_on_its_first_tick(monkeypatch: pytest.MonkeyPatch) -> None:
     handlers, attempted = {}, []
 
-    def attempt(chore):
-        if chore is retention.delete_expired or chore in attempted:
+    def attempt(task):
+        if task is retention.delete_expired or task in attempted:
             handlers[signal.SIGTERM]()
-        attempted.append(chore)
+        attempted.append(task)
 
     with monkeypatch.context() as patch:
         patch.setattr(signal, "signal", handlers.__setitem__)

@@ -27,7 +27,7 @@ def test_roles_grow_from_viewer_to_owner() -> None:
     assert all(weaker < stronger for weaker, stronger in pairwise(ladder))
 
 
-def test_a_program_is_never_given_power_over_people_or_other_programs() -> None:
+def test_api_scopes_cannot_manage_members_api_credentials_or_billing() -> None:
     forbidden = {
         Permission.MEMBERS_WRITE,
         Permission.API_CREDENTIALS_WRITE,
@@ -47,5 +47,5 @@ def test_a_program_is_never_given_power_over_people_or_other_programs() -> None:
         (Role.VIEWER, set()),
     ],
 )
-def test_what_each_role_may_hand_out(role: Role, grantable: set[Role]) -> None:
+def test_grantable_roles(role: Role, grantable: set[Role]) -> None:
     assert grantable_with(permissions_of(role)) == grantable

@@ -1,4 +1,4 @@
-"""The second wall: with every query set's filter taken away, one organization still sees nothing of another."""
+"""Row-level security isolates organizations even without query scoping."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ OWNED_TABLES = """
 
 @pytest.fixture
 def no_filters(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Take the first wall away: whoever asks for one organization gets the rows of all."""
+    """Disable query scoping, so that `for_organization` filters nothing."""
     monkeypatch.setattr(OrganizationQuerySet, "for_organization", lambda self, organization_id: self.all())
 
 
 @pytest.fixture
 def birch_rows(charlie: Person) -> dict[str, Any]:
-    """One row of everything that Birch could own here."""
+    """Create one row of each kind for Birch."""
     member = make_person(charlie.organization, role=Role.VIEWER, email="hidden-member@birch.example")
     invitation, token = make_invitation(charlie.organization, email="hidden-guest@birch.example")
     credential = make_credential(charlie, name="hidden-credential")
@@ -63,7 +63,7 @@ def tables_with_organization() -> list[str]:
 
 
 def rows_seen(table: str, organization_column: str = "organization_id") -> set[str]:
-    """The organizations of all the rows that the current role and scope show."""
+    """Return the organization ids of the rows that are visible to the current role and scope."""
     with connection.cursor() as cursor:
         cursor.execute(f"SELECT DISTINCT {organization_column}::text FROM {table}")
         return {value for (value,) in cursor.fetchall()}
@@ -75,23 +75,23 @@ def as_web(alice: Person, charlie: Person) -> Iterator[None]:
         yield
 
 
-def test_every_table_with_an_organization_stands_behind_the_wall() -> None:
+def test_every_tenant_table_has_row_level_security() -> None:
     tables = [*tables_with_organization(), "tenants_organization"]
     assert "tenants_credential" in tables
     assert "provisioning_cluster" in tables
     with connection.cursor() as cursor:
         cursor.execute("SELECT relname FROM pg_class WHERE relrowsecurity AND relkind = 'r'")
-        walled = {name for (name,) in cursor.fetchall()}
+        protected = {name for (name,) in cursor.fetchall()}
         cursor.execute(
             "SELECT tablename, array_agg(cmd ORDER BY cmd) FROM pg_policies WHERE 'flowplane_app' = ANY (roles)"
             " AND schemaname = 'public' GROUP BY tablename"
         )
         policies = dict(cursor.fetchall())
-    assert [table for table in tables if table not in walled] == []
+    assert [table for table in tables if table not in protected] == []
     assert [table for table in tables if table not in policies] == []
 
 
-def test_no_role_of_ours_walks_around_the_wall() -> None:
+def test_no_role_bypasses_row_level_security() -> None:
     with connection.cursor() as cursor:
         cursor.execute(
             "SELECT rolname FROM pg_roles"
@@ -103,7 +103,7 @@ def test_no_role_of_ours_walks_around_the_wall() -> None:
 
 
 @pytest.mark.usefixtures("birch_rows", "as_web")
-def test_without_a_scope_nothing_is_seen(alice: Person) -> None:
+def test_no_rows_are_visible_without_a_scope(alice: Person) -> None:
     assert {table: rows_seen(table) for table in tables_with_organization() if rows_seen(table)} == {}
     assert rows_seen("tenants_organization", "id") == set()
 
@@ -130,19 +130,19 @@ def test_nothing_is_written_into_another_organization(alice: Person, charlie: Pe
     assert Organization.objects.filter(pk=charlie.organization.pk).update(name="Mine") == 0
 
 
-def test_being_a_member_elsewhere_shows_and_changes_only_ones_own_row_there(alice: Person, charlie: Person) -> None:
+def test_own_membership_in_another_organization_is_read_only(alice: Person, charlie: Person) -> None:
     own = Membership.objects.create(organization=charlie.organization, user=alice.user, role="viewer")
     with web_role():
         scope(organization_id=alice.organization.pk, user_id=alice.user.pk)
-        there = Membership.objects.filter(organization=charlie.organization)
-        assert [one.pk for one in there] == [own.pk]
-        assert there.update(role="admin") == 0
-        assert there.delete()[0] == 0
+        memberships = Membership.objects.filter(organization=charlie.organization)
+        assert [row.pk for row in memberships] == [own.pk]
+        assert memberships.update(role="admin") == 0
+        assert memberships.delete()[0] == 0
 
 
 @pytest.mark.parametrize("role", ["NONE", "flowplane_system"])
 @pytest.mark.parametrize("statement", ["UPDATE tenants_auditevent SET action = 'x'", "DELETE FROM tenants_auditevent"])
-def test_nobody_rewrites_the_audit_trail(role: str, statement: str) -> None:
+def test_audit_log_is_append_only(role: str, statement: str) -> None:
     set_role(role)
     with (
         connection.cursor() as cursor,
@@ -167,7 +167,7 @@ def test_nobody_rewrites_the_audit_trail(role: str, statement: str) -> None:
     ],
 )
 @pytest.mark.usefixtures("as_web")
-def test_a_web_request_may_not(statement: str) -> None:
+def test_web_role_cannot_run_privileged_statements(statement: str) -> None:
     refusal = "permission denied|must be owner"
     with connection.cursor() as cursor, pytest.raises(ProgrammingError, match=refusal), transaction.atomic():
         cursor.execute(statement)
@@ -188,23 +188,23 @@ READS = [
 
 @pytest.mark.usefixtures("birch_rows", "no_filters")
 @pytest.mark.parametrize("path", READS)
-def test_with_no_filter_left_no_list_leaks(api: Any, alice: Person, charlie: Person, path: str) -> None:
-    answer = api(alice).get(path)
-    assert answer.status_code == 200
-    shown = answer.content.decode().lower()
-    assert "birch" not in shown
-    assert "hidden" not in shown
-    assert charlie.user.email not in shown
-    assert str(charlie.organization.pk) not in shown
+def test_unscoped_lists_do_not_leak_to_a_session(api: Any, alice: Person, charlie: Person, path: str) -> None:
+    response = api(alice).get(path)
+    assert response.status_code == 200
+    body = response.content.decode().lower()
+    assert "birch" not in body
+    assert "hidden" not in body
+    assert charlie.user.email not in body
+    assert str(charlie.organization.pk) not in body
 
 
 @pytest.mark.usefixtures("birch_rows", "no_filters")
 @pytest.mark.parametrize("path", [path for path in READS if "/organizations" not in path])
-def test_with_no_filter_left_no_list_leaks_to_a_program(bearer: Any, alice: Person, path: str) -> None:
+def test_unscoped_lists_do_not_leak_to_a_token(bearer: Any, alice: Person, path: str) -> None:
     scopes = ("organization:read", "members:read", "credentials:read", "clusters:read", "audit:read")
-    answer = bearer(alice, *scopes).get(path)
-    assert answer.status_code == 200
-    assert "birch" not in answer.content.decode().lower()
+    response = bearer(alice, *scopes).get(path)
+    assert response.status_code == 200
+    assert "birch" not in response.content.decode().lower()
 
 
 def attempts(rows: dict[str, Any]) -> list[tuple[str, str, dict[str, Any] | None]]:
@@ -241,14 +241,14 @@ def test_another_organizations_ids_are_404_and_change_nothing(
     client: RestClient = api(alice)
     before = foreign_state(charlie.organization)
     for method, path, body in attempts(birch_rows):
-        answer = getattr(client, method)(path, body, format="json")
+        response = getattr(client, method)(path, body, format="json")
         unknown = path
         for known in birch_rows.values():
             unknown = unknown.replace(str(known), str(uuid4()))
         missing_body = {"member_id": str(uuid4())} if body and "member_id" in body else body
         missing = getattr(client, method)(unknown, missing_body, format="json")
-        assert answer.status_code == 404, (method, path)
-        assert {**answer.json(), "request_id": ""} == {**missing.json(), "request_id": ""}, "as if it did not exist"
+        assert response.status_code == 404, (method, path)
+        assert {**response.json(), "request_id": ""} == {**missing.json(), "request_id": ""}, "as if it did not exist"
     assert foreign_state(charlie.organization) == before
 
 
@@ -260,11 +260,11 @@ def test_a_session_does_not_act_in_another_organization(api: Any, alice: Person,
 
 
 def test_services_work_as_the_web_process_within_a_scope(alice: Person) -> None:
-    """What other tests do as the system must hold for the role that really does it."""
+    """Run the services under their production role. Other tests use the system role."""
     with web_role():
         scope(organization_id=alice.organization.pk, user_id=alice.user.pk)
         actor: Actor = alice.actor
-        made = services.create_organization(actor=actor, name="Third")
+        created = services.create_organization(actor=actor, name="Third")
         services.rename_organization(actor=actor, name="Oak")
         services.invite_member(actor=actor, email="guest@example.com", role="viewer", member_limit=lambda _: 9)
         audience = services.open_audience(organization_id=alice.organization.pk)
@@ -273,9 +273,9 @@ def test_services_work_as_the_web_process_within_a_scope(alice: Person) -> None:
         services.revoke_credential(actor=actor, credential_id=new.credential.pk)
         services.advance_audience(audience.pk)
         services.close_audience(audience.pk)
-        assert not AuditEvent.objects.filter(organization=made).exists(), "the scope is Acorn's again"
+        assert not AuditEvent.objects.filter(organization=created).exists(), "the scope is Acorn's again"
         assert Credential.objects.filter(pk=new.credential.pk).exists()
-    assert AuditEvent.objects.filter(organization=made, action="organization.created").exists()
+    assert AuditEvent.objects.filter(organization=created, action="organization.created").exists()
 
 
 def test_a_person_joins_through_an_invitation_as_the_web_process(alice: Person) -> None:

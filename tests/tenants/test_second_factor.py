@@ -57,8 +57,8 @@ def test_every_change_of_the_second_factor_is_shown_audited_and_mailed(user: Use
     client.post("/accounts/reauthenticate/", {"password": PASSWORD})
     secret = client.get("/accounts/2fa/totp/activate/").context["form"].secret
     for path in ("totp/activate", "recovery-codes/generate"):
-        answer = client.post(f"/accounts/2fa/{path}/", code_of(secret), follow=True)
-        assert answer.context["unused_codes"][0] in answer.content.decode()
+        response = client.post(f"/accounts/2fa/{path}/", code_of(secret), follow=True)
+        assert response.context["unused_codes"][0] in response.content.decode()
     assert client.post("/accounts/2fa/totp/deactivate/").status_code == 302
     notices = {"totp_activated", "recovery_codes_generated", "totp_deactivated"}
     assert committed(lambda: {row.subject_id for row in OutgoingMail.objects.filter(user=user)}) == notices
@@ -74,7 +74,7 @@ def test_the_code_that_activated_the_app_does_not_sign_in(user: User) -> None:
 
 
 @pytest.mark.usefixtures("user")
-def test_an_expired_limit_is_free_before_the_clock_deletes_it() -> None:
+def test_expired_limit_is_ignored_before_it_is_deleted() -> None:
     cache.set("limit", [1.5], timeout=-60)
     assert cache.get("limit") is None
     cache.set("limit", [1.5], timeout=-60)
@@ -85,14 +85,14 @@ def test_an_expired_limit_is_free_before_the_clock_deletes_it() -> None:
 def test_a_code_signs_in_once_across_connections(user: User) -> None:
     totp.TOTP.activate(user, secret := totp.generate_totp_secret())
     clients = [enter_password(user) for _ in range(3)]
-    answers = post_at_once(clients, "/accounts/2fa/authenticate/", code_of(secret))
-    assert sorted(answer.status_code for answer in answers) == [200, 200, 302]
+    responses = post_at_once(clients, "/accounts/2fa/authenticate/", code_of(secret))
+    assert sorted(response.status_code for response in responses) == [200, 200, 302]
     assert CacheEntry.objects.filter(cache_key__contains="totp.used").count() == 1
 
 
 def test_wrong_passwords_are_counted_exactly_across_connections(user: User) -> None:
     clients = [Client(REMOTE_ADDR=f"192.0.2.{number}") for number in range(8)]
-    answers = post_at_once(clients, "/accounts/login/", {"login": user.email, "password": "wrong"})
-    assert sum(b"not correct" in answer.content for answer in answers) == 5
-    assert sum(b"Too many" in answer.content for answer in answers) == 3
+    responses = post_at_once(clients, "/accounts/login/", {"login": user.email, "password": "wrong"})
+    assert sum(b"not correct" in response.content for response in responses) == 5
+    assert sum(b"Too many" in response.content for response in responses) == 3
     assert CacheEntry.objects.filter(cache_key__contains="login_failed").exists()

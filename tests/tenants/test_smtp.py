@@ -1,4 +1,4 @@
-"""What the replies of a real SMTP server do to a mail and to /readyz."""
+"""How the replies of a real SMTP server affect mail delivery and /readyz."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ def test_only_a_failure_of_all_mail_fails_readiness(
 
 
 @pytest.mark.usefixtures("replies")
-def test_a_refused_login_fails_readiness_until_any_mail_goes_out(settings: Any, client: WebClient) -> None:
+def test_rejected_login_fails_readiness_until_a_mail_is_sent(settings: Any, client: WebClient) -> None:
     settings.EMAIL_HOST_USER, settings.EMAIL_HOST_PASSWORD = "flowplane", "wrong"
     assert fail_once().due_at is not None
     assert client.get("/readyz").status_code == 503
@@ -100,19 +100,19 @@ def test_a_refused_login_fails_readiness_until_any_mail_goes_out(settings: Any, 
 
 @pytest.mark.usefixtures("replies")
 def test_a_server_that_is_down_fails_readiness(settings: Any, client: WebClient) -> None:
-    with socket.socket() as deaf:
-        deaf.bind(("127.0.0.1", 0))
-        settings.EMAIL_PORT = deaf.getsockname()[1]
+    with socket.socket() as closed_port:
+        closed_port.bind(("127.0.0.1", 0))
+        settings.EMAIL_PORT = closed_port.getsockname()[1]
         assert fail_once().due_at is not None
     assert client.get("/readyz").status_code == 503
 
 
 @pytest.mark.usefixtures("replies")
-def test_an_address_that_smtp_cannot_carry_is_given_up() -> None:
+def test_unencodable_address_is_not_retried() -> None:
     assert fail_once(f"ada@{'ü' * 63}.example").due_at is None
 
 
-def test_a_deferred_mail_holds_up_no_other_and_goes_out_later(replies: Replies) -> None:
+def test_deferred_mail_is_retried_and_does_not_block_others(replies: Replies) -> None:
     replies["RCPT"] = "451 4.7.1 Greylisted"
     make_overdue(deferred := queue())
     make_overdue(queue())

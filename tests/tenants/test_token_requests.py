@@ -41,9 +41,9 @@ def test_a_token_has_the_scopes_that_were_requested(ask, anonymous):
     assert "no API credential can have" in invited.json()["detail"]
 
 
-def test_words_sent_by_habit_neither_change_the_token_nor_upset_the_client(ask, anonymous):
-    habits = ("openid profile", "x/.default", "zeebe", "Zeebe,Tasklist,Operate", "Console", "*")
-    for scope, granted in (dict.fromkeys(habits, BOTH) | {"openid clusters:read": "clusters:read"}).items():
+def test_default_scopes_of_client_libraries_are_ignored(ask, anonymous):
+    defaults = ("openid profile", "x/.default", "zeebe", "Zeebe,Tasklist,Operate", "Console", "*")
+    for scope, granted in (dict.fromkeys(defaults, BOTH) | {"openid clusters:read": "clusters:read"}).items():
         body = BackendApplicationClient("id").parse_request_body_response(ask(scope=scope).text, scope)
         anonymous.credentials(HTTP_AUTHORIZATION=f"Bearer {body['access_token']}")
         assert anonymous.get("/api/v1/me").json()["permissions"] == granted.split()
@@ -58,22 +58,22 @@ def test_a_scope_that_cannot_be_honoured_is_refused(ask, alice):
     assert ask(worker, scope="Zeebe,Operate").json().keys() == {"access_token", "token_type", "expires_in"}
 
 
-def test_each_secret_has_its_limit_for_a_minute(ask, alice, limited, monkeypatch):
-    answers = [ask(address=f"192.0.2.{number}") for number in range(4)]
-    assert [answer.status_code for answer in answers] == [200, 200, 200, 429]
-    assert (answers[-1]["Retry-After"], answers[-1].json()["error"]) == ("45", "too_many_requests")
+def test_tokens_are_rate_limited_per_secret(ask, alice, limited, monkeypatch):
+    responses = [ask(address=f"192.0.2.{number}") for number in range(4)]
+    assert [response.status_code for response in responses] == [200, 200, 200, 429]
+    assert (responses[-1]["Retry-After"], responses[-1].json()["error"]) == ("45", "too_many_requests")
     assert ask(make_credential(alice)).status_code == 200
     monkeypatch.setattr(throttling, "monotonic", lambda: 60.5)
     assert ask().status_code == 200
 
 
-def test_wrong_secrets_are_limited_and_lock_nobody_out(ask, limited):
+def test_failure_limit_does_not_block_valid_requests(ask, limited):
     assert [ask(client_secret="wrong").status_code for _ in range(4)] == [401, 401, 429, 429]
     assert ask(client_secret="wrong", address="192.0.2.2").status_code == 401
     assert ask().status_code == 200
 
 
-def test_what_copying_adds_is_named(ask):
+def test_copy_and_paste_mistakes_get_a_hint(ask):
     hints = {
         "x\r": "line break",
         "x ": "white space",
@@ -83,19 +83,19 @@ def test_what_copying_adds_is_named(ask):
     }
     for name, status in (("client_id", 401), ("client_secret", 401), ("audience", 400)):
         for value, hint in hints.items():
-            answer = ask(**{name: value})
-            assert answer.status_code == status
-            assert answer.json()["error_description"].startswith(name)
-            assert hint in answer.json()["error_description"]
+            response = ask(**{name: value})
+            assert response.status_code == status
+            assert response.json()["error_description"].startswith(name)
+            assert hint in response.json()["error_description"]
 
 
 def test_missing_credentials_are_an_invalid_client(ask):
-    for answer in (ask(client_id=""), ask(client_secret="")):
-        assert (answer.status_code, answer.json()["error"]) == (401, "invalid_client")
+    for response in (ask(client_id=""), ask(client_secret="")):
+        assert (response.status_code, response.json()["error"]) == (401, "invalid_client")
 
 
 @pytest.mark.parametrize("name", ["oauth-authorization-server", "openid-configuration"])
-def test_discovery_leads_to_tokens_and_keys(client, settings, name):
-    found = client.get(f"/.well-known/{name}").json()
-    assert (found["issuer"], found["token_endpoint"]) == (settings.API_URL, settings.TOKEN_URL)
-    assert client.get(found["jwks_uri"]).json() == tokens.public_jwks()
+def test_discovery_lists_the_token_endpoint_and_keys(client, settings, name):
+    metadata = client.get(f"/.well-known/{name}").json()
+    assert (metadata["issuer"], metadata["token_endpoint"]) == (settings.API_URL, settings.TOKEN_URL)
+    assert client.get(metadata["jwks_uri"]).json() == tokens.public_jwks()

@@ -1,4 +1,4 @@
-"""What a run says at its end."""
+"""The summary of a test run."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ REPORT = """<testsuites><testsuite tests="3" time="90">
 </testsuite></testsuites>"""
 
 
-def test_it_names_the_slowest_files_and_what_failed(tmp_path):
+def test_summary_lists_the_slowest_files_and_failures(tmp_path):
     (tmp_path / "engine.xml").write_text(REPORT)
     assert list(describe_reports(tmp_path.iterdir())) == [
         "The slowest files:",
@@ -22,6 +22,6 @@ def test_it_names_the_slowest_files_and_what_failed(tmp_path):
     ]
 
 
-def test_it_says_when_the_budget_is_overdrawn():
+def test_summary_reports_an_exceeded_budget():
     assert "OVER" not in describe_time("make test", 900, 15)
     assert "OVER" in describe_time("make test", 901, 15)

@@ -37,11 +37,11 @@ def append(path, text="\n"):
 
 
 def selected(root, *, status=0, meanwhile="true", if_changed=True):
-    """Run a script in pytest's place, and return which tests it was asked for."""
-    asked = root.parent / "asked"
-    command = ["sh", "-c", f'printf %s "$2" >{asked}; {meanwhile}; exit {status}', "pytest"]
-    assert run_tier(command, root, root.parent / "notes", if_changed=if_changed) == status
-    return asked.read_text()
+    """Run a stub instead of pytest, and return the marker expression that it received."""
+    selection = root.parent / "selection"
+    command = ["sh", "-c", f'printf %s "$2" >{selection}; {meanwhile}; exit {status}', "pytest"]
+    assert run_tier(command, root, root.parent / "stamps", if_changed=if_changed) == status
+    return selection.read_text()
 
 
 def test_after_a_green_run_any_clone_runs_the_smoke_test_until_a_run_fails(root):
@@ -60,26 +60,26 @@ def test_a_change_to_a_listed_or_imported_file_runs_them_all(root, name):
 
 
 @pytest.mark.parametrize("name", ["README.md", "tests/test_other.py", "tools/other.py", "testbed/__pycache__/a.pyc"])
-def test_another_change_does_not(root, name):
+def test_unrelated_change_runs_only_the_smoke_test(root, name):
     selected(root)
     append(root / name)
     assert selected(root) == SMOKE
 
 
 @pytest.mark.parametrize("variable", ["PYTEST_ADDOPTS", "FLOWPLANE_TEST_KUBECONFIG"])
-def test_a_part_of_the_tests_or_another_cluster_is_not_noted(root, monkeypatch, variable):
+def test_partial_run_or_other_cluster_is_not_recorded(root, monkeypatch, variable):
     monkeypatch.setenv(variable, "something")
     selected(root)
     monkeypatch.delenv(variable)
     assert selected(root) == WHOLE
 
 
-def test_a_run_during_which_a_file_changed_is_not_noted(root):
+def test_run_with_a_concurrent_edit_is_not_recorded(root):
     selected(root, meanwhile=f"echo >>{root}/charts/values.yaml")
-    assert not (root.parent / "notes").exists()
+    assert not (root.parent / "stamps").exists()
 
 
-def test_the_list_fits_this_checkout():
+def test_covered_files_match_the_checkout():
     assert [name for name in COVERED if not (CHECKOUT / name).exists()] == []
     found = {str(path.relative_to(CHECKOUT)) for path in covered_files(CHECKOUT)}
     assert {"tests/provisioning/backends/faults/proxy.py", "tests/factories.py", "testbed/box/go.sum"} <= found
