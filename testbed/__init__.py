@@ -1,1 +1,1 @@
-"""A real Kubernetes on one machine, for our tests: built from package registries only, without a container engine."""
+"""A real single-machine Kubernetes for tests, built only from package registries and without a container engine."""

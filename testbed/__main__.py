@@ -1,4 +1,4 @@
-"""`python -m testbed`: build, start, look at and end a Kubernetes of our own, and run a program beside it."""
+"""`python -m testbed`: build, start, inspect and destroy a test Kubernetes, and run commands inside it."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ SIMULATED_NODES = 3
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Do what the arguments say; return the exit status."""
-    given = list(sys.argv[1:] if argv is None else argv)
-    options = _parser().parse_args(given)
-    return run_as_command(lambda: int(options.action(Bed(options.home.resolve()), options, given)))
+    """Run the subcommand and return its exit status."""
+    cli_args = list(sys.argv[1:] if argv is None else argv)
+    options = _parser().parse_args(cli_args)
+    return run_as_command(lambda: int(options.action(Bed(options.home.resolve()), options, cli_args)))
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -40,41 +40,41 @@ def _parser() -> argparse.ArgumentParser:
     home = Path(os.environ.get("TESTBED_HOME", DEFAULT_HOME))
     parser.add_argument("--home", type=Path, default=home, help=f"folder for all state ({home})")
     actions = parser.add_subparsers(required=True)
-    make = actions.add_parser("build", help="compile the programs and make the images, unless the cache has them")
-    make.set_defaults(action=_build)
-    tidy = actions.add_parser("tidy", help="bring go.mod and go.sum in step, after a change to testbed/box")
+    build_parser = actions.add_parser("build", help="compile the programs and build the images, unless they are cached")
+    build_parser.set_defaults(action=_build)
+    tidy = actions.add_parser("tidy", help="update go.mod and go.sum after a change to testbed/box")
     tidy.set_defaults(action=_tidy)
-    up = actions.add_parser("up", help="start it, or what is missing of it")
+    up = actions.add_parser("up", help="start the testbed, or any components that are not running")
     up.add_argument("tier", choices=sorted(TIERS), nargs="?", default="all", help="what to start (all)")
-    up.add_argument("--name", default=plane.DEFAULT_NAME, help="of the control plane; others run beside it")
-    up.add_argument("--nodes", type=int, default=SIMULATED_NODES, help=f"simulated ones ({SIMULATED_NODES})")
+    up.add_argument("--name", default=plane.DEFAULT_NAME, help="control plane name; several can run at once")
+    up.add_argument("--nodes", type=int, default=SIMULATED_NODES, help=f"simulated nodes ({SIMULATED_NODES})")
     up.add_argument(
-        "--domain", default=plane.DOMAIN, help=f"the region's, whose names lead to the edge ({plane.DOMAIN})"
+        "--domain", default=plane.DOMAIN, help=f"region domain, which resolves to the edge ({plane.DOMAIN})"
     )
     up.add_argument(
-        "--audited", metavar="GROUP", default="", help="log each request of these users; when first started"
+        "--audited", metavar="GROUP", default="", help="log every request of this user group (first start only)"
     )
     up.set_defaults(action=_up)
-    down = actions.add_parser("down", help="end everything and remove all state")
-    down.add_argument("--name", help="end only this control plane")
+    down = actions.add_parser("down", help="stop everything and delete all state")
+    down.add_argument("--name", help="delete only this control plane")
     down.set_defaults(action=_down)
-    ours = actions.add_parser("product", help="make the product's own image and bring it to the node")
-    ours.set_defaults(action=_product)
-    look = actions.add_parser("status", help="say what runs, where, and in how much memory")
-    look.set_defaults(action=_status)
-    run = actions.add_parser("run", help="run a program inside, with the testbed's programs on its path")
-    run.add_argument("--name", default=plane.DEFAULT_NAME, help="the control plane it is told of")
+    product_parser = actions.add_parser("product", help="build the Flowplane image and import it on the node")
+    product_parser.set_defaults(action=_product)
+    status_parser = actions.add_parser("status", help="show running components, addresses and memory usage")
+    status_parser.set_defaults(action=_status)
+    run = actions.add_parser("run", help="run a command inside the testbed, with its programs on the PATH")
+    run.add_argument("--name", default=plane.DEFAULT_NAME, help="control plane to use")
     run.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")
     run.set_defaults(action=_run)
-    around = actions.add_parser("around", help="start it, run a program inside, end everything")
+    around = actions.add_parser("around", help="start the testbed, run a command inside it, then destroy it")
     around.add_argument("--tier", choices=sorted(TIERS), default="all", help="what to start (all)")
-    around.add_argument("--product", action="store_true", help="with the product's own image on the node")
+    around.add_argument("--product", action="store_true", help="also import the Flowplane image")
     around.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")
     around.set_defaults(action=_around)
     return parser
 
 
-def _build(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
+def _build(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
     programs, archives = _provide()
     print(f"programs: {programs.folder}")
     print("images:", *archives)
@@ -82,7 +82,7 @@ def _build(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
     return 0
 
 
-def _tidy(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
+def _tidy(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
     build.tidy()
     return 0
 
@@ -95,23 +95,23 @@ def _provide() -> tuple[Programs, list[Path]]:
     return programs, images.provide(cache, programs)
 
 
-def _up(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
+def _up(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
     if not bed.is_inside():
         if "node" in TIERS[options.tier]:
             _provide()
         else:
             build.provide(locate().cache)
-        # For tests, which cannot fetch anything inside.
+        # Download these now, because tests have no network access inside the testbed.
         definitions.provide(locate().cache)
         parts.provide(locate().cache)
         with step("namespaces"):
             bed.make()
-        return _inside(bed, given)
+        return _rerun_inside(bed, cli_args)
     programs = build.provide(locate().cache)
     with alone(bed.home):
         chosen = plane.provide(bed.planes, programs, options.name, options.domain)
         if "node" in TIERS[options.tier] and chosen.slot != 0:
-            raise SetupError("The real node belongs to the first control plane; the others have simulated ones only.")
+            raise SetupError("Only the first control plane can have the real node. Use simulated nodes for the others.")
         control.start(chosen, audited=options.audited)
         if "simulated" in TIERS[options.tier]:
             simulated.start(chosen, options.nodes)
@@ -121,81 +121,81 @@ def _up(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
     return 0
 
 
-def _product(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
-    # Made outside, where packages and wheels can be had; brought in from inside.
+def _product(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
+    # Build outside the testbed, where packages can be downloaded. Import from inside.
     archives = product.provide(locate().cache, build.provide(locate().cache))
     if not bed.is_inside():
-        return _inside(bed, given)
-    with step("the product's images imported"):
-        node.import_images(_named(bed, plane.DEFAULT_NAME), archives)
+        return _rerun_inside(bed, cli_args)
+    with step("Flowplane images imported"):
+        node.import_images(_get_plane(bed, plane.DEFAULT_NAME), archives)
     return 0
 
 
-def _down(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
+def _down(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
     if options.name is None:
-        with step(f"ended the testbed in {bed.home}"):
+        with step(f"destroyed the testbed in {bed.home}"):
             bed.end()
         return 0
     if not bed.is_inside():
-        return _inside(bed, given)
-    _named(bed, options.name).remove()
+        return _rerun_inside(bed, cli_args)
+    _get_plane(bed, options.name).remove()
     return 0
 
 
-def _status(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
+def _status(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
     if not bed.is_inside():
         if bed.keeper() is None:
-            print(f"No testbed runs in {bed.home}.")
+            print(f"No testbed is running in {bed.home}.")
             return 1
-        return _inside(bed, given)
+        return _rerun_inside(bed, cli_args)
     for line in status.describe(bed, _planes(bed)):
         print(line)
     return 0
 
 
-def _run(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
-    words = options.command[1:] if options.command[:1] == ["--"] else options.command
-    if not words:
-        raise SetupError("Say what to run after `--`.")
-    chosen = _named(bed, options.name)
+def _run(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
+    command = options.command[1:] if options.command[:1] == ["--"] else options.command
+    if not command:
+        raise SetupError("Specify a command after `--`.")
+    chosen = _get_plane(bed, options.name)
     variables = inside_variables(bed, chosen.programs.path, chosen.kubeconfig)
     if bed.is_inside():
-        os.execvpe(words[0], words, variables)
-    return bed.enter_and_run(words, variables)
+        os.execvpe(command[0], command, variables)
+    return bed.enter_and_run(command, variables)
 
 
-def _around(bed: Bed, options: argparse.Namespace, given: list[str]) -> int:
-    """Start a tier, run a program inside, end everything; a testbed that ran before stays."""
-    was_there = bed.keeper() is not None
+def _around(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
+    """Start a tier, run a command inside it, then destroy the testbed unless it was already running."""
+    was_running = bed.keeper() is not None
     home = ["--home", str(bed.home)]
     try:
-        # Processes of their own: whoever has entered the testbed cannot end it.
-        product_too = [[*home, "product"]] if options.product else []
-        for arguments in ([*home, "up", options.tier], *product_too, [*home, "run", *options.command]):
+        # Use subprocesses, because a process that has entered the testbed cannot destroy it.
+        product_step = [[*home, "product"]] if options.product else []
+        for arguments in ([*home, "up", options.tier], *product_step, [*home, "run", *options.command]):
             with subprocess.Popen(ourselves(arguments)) as child, passed_on(child):
                 status = child.wait()
             if status != 0:
                 return status
         return 0
     finally:
-        if not was_there:
-            with uninterrupted(), step("ended the testbed"):
+        if not was_running:
+            with uninterrupted(), step("destroyed the testbed"):
                 bed.end()
 
 
-def _inside(bed: Bed, given: list[str]) -> int:
-    """Say the same again from inside, where process numbers and addresses are those of the testbed."""
-    return bed.enter_and_run(ourselves(given), dict(os.environ))
+def _rerun_inside(bed: Bed, cli_args: list[str]) -> int:
+    """Run the same command again inside the testbed's PID and network namespaces."""
+    return bed.enter_and_run(ourselves(cli_args), dict(os.environ))
 
 
 def _planes(bed: Bed) -> list[Plane]:
     return plane.find_all(bed.planes, build.provide(locate().cache))
 
 
-def _named(bed: Bed, name: str) -> Plane:
-    for one in _planes(bed):
-        if one.name == name:
-            return one
+def _get_plane(bed: Bed, name: str) -> Plane:
+    for candidate in _planes(bed):
+        if candidate.name == name:
+            return candidate
     raise SetupError(f"No control plane {name!r} in {bed.home}: `python -m testbed up --name {name}` starts it.")
 
 

@@ -1,4 +1,4 @@
-"""The control plane's own processes: etcd, API server, controllers, scheduler, volumes."""
+"""The control plane components: etcd, API server, controllers, scheduler and volume provisioner."""
 
 from __future__ import annotations
 
@@ -20,36 +20,36 @@ if TYPE_CHECKING:
 NODE = "node"
 MANIFESTS = Path(__file__).resolve().parent / "manifests"
 MARKER = "flowplane-testbed"
-# Enough for a benchmark that makes hundreds of namespaces: the defaults (20, 30) hold everybody back.
+# The defaults (20, 30) would throttle a benchmark that creates hundreds of namespaces.
 REQUESTS = {"kube_api_qps": "300", "kube_api_burst": "600"}
-# And for thousands with their history: at etcd's default of 2 GiB it takes no more writes.
+# Thousands of namespaces and their history exceed etcd's default of 2 GiB, at which it rejects writes.
 STORE_BYTES = str(8 * 2**30)
-# As kubeadm has it. Without, the API server has no bookmark to send for a kind of which nothing changes.
+# Same as kubeadm. Without it, the API server sends no bookmarks for kinds that do not change.
 PROGRESS = "5s"
 
 
 def start(plane: Plane, *, audited: str = "") -> None:
-    """Start a control plane and return when it serves. About 5 s; what runs already stays as it is.
+    """Start any control plane components that are not running, and wait until they serve. Takes about 5 s.
 
-    Every request of the group `audited` gets a line in `log/audit.log`: who counts requests needs no proxy.
+    Requests from the group `audited` are logged to `log/audit.log`, so they can be counted without a proxy.
     """
     with step("certificates"):
         pki.provide(plane, NODE)
-    with step("etcd and kube-apiserver answer"):
+    with step("etcd and kube-apiserver ready"):
         _start_etcd(plane)
         _start_api_server(plane, audited)
         plane.wait_for("kube-apiserver is ready", "get", "--raw", "/readyz", seconds=90)
-    with step("controllers and scheduler at work"):
+    with step("controllers and scheduler running"):
         _start_controllers(plane)
         plane.wait_for(
-            "the default service account is there", "-n", "default", "get", "serviceaccount", "default", seconds=60
+            "the default service account exists", "-n", "default", "get", "serviceaccount", "default", seconds=60
         )
     plane.start("folder-volumes", *words(kubeconfig=str(plane.kubeconfig), root=str(plane.volumes)))
     apply_manifest(plane, "cluster.yaml", MARKER=MARKER, NAME=plane.name, DOMAIN=plane.domain)
 
 
 def apply_manifest(plane: Plane, name: str, **values: str) -> None:
-    """Apply one of our manifests with its `$NAMES` filled in."""
+    """Apply a file from `manifests` with its `$NAMES` substituted."""
     plane.apply(Template((MANIFESTS / name).read_text()).substitute(values))
 
 
@@ -57,7 +57,7 @@ def _start_etcd(plane: Plane) -> None:
     clients, peers = (f"http://127.0.0.1:{plane.port(number)}" for number in (1, 2))
     plane.start(
         "etcd",
-        "--unsafe-no-fsync",  # it is thrown away with the machine's first trouble
+        "--unsafe-no-fsync",  # the data is disposable
         *words(
             data_dir=str(plane.folder / "etcd"),
             quota_backend_bytes=STORE_BYTES,
@@ -73,7 +73,7 @@ def _start_etcd(plane: Plane) -> None:
 
 
 def _start_api_server(plane: Plane, audited: str) -> None:
-    key = _in(plane)
+    key = _pki_path(plane)
     plane.start(
         "kube-apiserver",
         *words(
@@ -103,18 +103,18 @@ def _start_api_server(plane: Plane, audited: str) -> None:
             enable_admission_plugins="NodeRestriction",
             allow_privileged="true",
             profiling="false",
-            **(_audit(plane, audited) if audited else {}),
+            **(_audit_flags(plane, audited) if audited else {}),
         ),
     )
 
 
-def _audit(plane: Plane, group: str) -> dict[str, str]:
-    """Return the API server's arguments for a log of one group's requests, without what they carry."""
+def _audit_flags(plane: Plane, group: str) -> dict[str, str]:
+    """Return the API server flags that log one group's requests, without their bodies."""
     rules = [{"level": "Metadata", "userGroups": [group]}, {"level": "None"}]
-    about = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "omitStages": ["RequestReceived"], "rules": rules}
+    document = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "omitStages": ["RequestReceived"], "rules": rules}
     policy = plane.folder / "audit.json"
-    policy.write_text(json.dumps(about))
-    # In one file, however large: whoever reads along would miss the end of one that is put away.
+    policy.write_text(json.dumps(document))
+    # Avoid rotation: a reader that tails the log would miss the end of a rotated file.
     return {
         "audit_policy_file": str(policy),
         "audit_log_path": str(plane.logs / "audit.log"),
@@ -123,25 +123,25 @@ def _audit(plane: Plane, group: str) -> dict[str, str]:
 
 
 def _start_controllers(plane: Plane) -> None:
-    key = _in(plane)
+    key = _pki_path(plane)
     plane.start(
         "kube-controller-manager",
-        *_identity(plane, "kube-controller-manager", port=3),
+        *_common_flags(plane, "kube-controller-manager", port=3),
         *words(
             use_service_account_credentials="true",
             service_account_private_key_file=key("service-accounts.key"),
             root_ca_file=key("ca.crt"),
             cluster_signing_cert_file=key("ca.crt"),
             cluster_signing_key_file=key("ca.key"),
-            # 10 by default, and a namespace's end is what a deleted engine cluster waits for longest.
+            # The default is 10, and namespace deletion is the slowest part of deleting an engine cluster.
             concurrent_namespace_syncs="20",
             concurrent_statefulset_syncs="20",
         ),
     )
-    plane.start("kube-scheduler", *_identity(plane, "kube-scheduler", port=4))
+    plane.start("kube-scheduler", *_common_flags(plane, "kube-scheduler", port=4))
 
 
-def _identity(plane: Plane, component: str, *, port: int) -> list[str]:
+def _common_flags(plane: Plane, component: str, *, port: int) -> list[str]:
     kubeconfig = str(plane.folder / f"{component}.kubeconfig")
     return words(
         kubeconfig=kubeconfig,
@@ -154,6 +154,6 @@ def _identity(plane: Plane, component: str, *, port: int) -> list[str]:
     )
 
 
-def _in(plane: Plane) -> Callable[[str], str]:
+def _pki_path(plane: Plane) -> Callable[[str], str]:
     """Return a function from the name of a key or certificate to its path."""
     return lambda name: str(plane.pki / name)

@@ -1,7 +1,7 @@
-"""Other projects' definitions of the kinds that our charts make objects of, so that a real API server judges these too.
+"""Third-party CRDs for the kinds that the charts render, so that a real API server validates those too.
 
-They come out of Go modules, by version and sum as the programs do, but apart from them: another version of these
-compiles nothing anew. No controller comes with them: that a route leads anywhere is not shown.
+They come from Go modules pinned by version and checksum. They are cached separately, so updating them recompiles
+nothing. No controllers are installed, so tests do not show that a route carries traffic.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from testbed.toolchain import run_go
 
 @dataclass(frozen=True)
 class Source:
-    """Files of a module; `sum` is what go.sum would say of the module."""
+    """Files from a Go module. `sum` is the module's go.sum checksum."""
 
     module: str
     version: str
@@ -28,7 +28,7 @@ class Source:
 SOURCES = (
     Source(
         "sigs.k8s.io/gateway-api",
-        "v1.6.3",  # the last one that this Go can unpack
+        "v1.6.3",  # the latest version that this Go can unpack
         "h1:lKpJa5bGlraC/QeACvCpsHLdmO6y0iKfzVl6gzaFEYc=",
         tuple(f"config/crd/standard/gateway.networking.k8s.io_{kind}.yaml" for kind in ("tlsroutes", "httproutes")),
     ),
@@ -48,17 +48,17 @@ def provide(cache: Path) -> Path:
     """Return the folder of the definitions, downloaded the first time (12 MB).
 
     Raises:
-        SetupError: Go's words, or a module is not the one that we know.
+        SetupError: Go failed, or a checksum does not match.
     """
     return keep(cache, "definitions", [repr(SOURCES).encode()], _fetch)
 
 
 def _fetch(folder: Path) -> None:
     for source in SOURCES:
-        wanted = f"{source.module}@{source.version}"
-        found = json.loads(run_go(folder, "mod", "download", "-json", wanted))
-        if found["Sum"] != source.sum:
-            raise SetupError(f"{wanted} has the sum {found['Sum']}, and we know {source.sum}.")
+        module = f"{source.module}@{source.version}"
+        download = json.loads(run_go(folder, "mod", "download", "-json", module))
+        if download["Sum"] != source.sum:
+            raise SetupError(f"{module} has checksum {download['Sum']}, expected {source.sum}.")
         for name in source.files:
-            file = Path(found["Dir"], name)
+            file = Path(download["Dir"], name)
             (folder / file.name).write_bytes(file.read_bytes())

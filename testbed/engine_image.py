@@ -1,4 +1,4 @@
-"""The engine's image as engine/Containerfile describes it, made without a container engine or a registry."""
+"""The engine's image as engine/Containerfile describes it, built without a container engine or a registry."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def read_instructions(name: str) -> list[str]:
 
 
 def read_recipe() -> Recipe:
-    """Return what the Containerfile says."""
+    """Parse the Containerfile."""
     arguments = dict(line.split("=", 1) for line in read_instructions("ARG"))
     return Recipe(
         suite=arguments["SUITE"],
@@ -53,34 +53,34 @@ def read_recipe() -> Recipe:
 
 
 def provide(cache: Path) -> list[Path]:
-    """Return the archives to import, in order. A change of the engine's source makes only the last, small one anew.
+    """Return the archives to import, in order. An engine source change rebuilds only the last, small one.
 
     Raises:
-        SetupError: a package or a wheel cannot be had.
+        SetupError: a package or a wheel cannot be downloaded.
     """
     recipe = read_recipe()
-    below = [
+    base_layers = [
         layers.provide_debian(cache, recipe.suite, ",".join(recipe.packages)),
         layers.provide_wheels(cache, LOCK, WHEELS),
     ]
-    base = layers.provide_base(cache, "engine-base", below)
+    base = layers.provide_base(cache, "engine-base", base_layers)
     sources = [CONTAINERFILE, Path(__file__), *LICENCES, *sorted(SOURCE.rglob("*.py"))]
 
-    def make(folder: Path) -> None:
+    def build(folder: Path) -> None:
         with TemporaryDirectory(dir=folder) as scratch:
             images = [
                 Image(
                     f"{REPOSITORY}:{release}",
-                    [*below, _write_code(Path(scratch), release)],
+                    [*base_layers, _write_code(Path(scratch), release)],
                     entrypoint=recipe.entrypoint,
                     user=recipe.user,
                     variables=recipe.variables,
                 )
                 for release in RELEASES
             ]
-            oci.write_archive(folder / oci.ARCHIVE, images, without=below)
+            oci.write_archive(folder / oci.ARCHIVE, images, without=base_layers)
 
-    return [base, keep(cache, "engine-images", [bytes(base), *layers.read_sources(sources)], make) / oci.ARCHIVE]
+    return [base, keep(cache, "engine-images", [bytes(base), *layers.read_sources(sources)], build) / oci.ARCHIVE]
 
 
 def _write_code(scratch: Path, release: str) -> Path:

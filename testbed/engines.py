@@ -1,8 +1,8 @@
-"""What a simulated engine answers when its management interface is asked: that it serves.
+"""A fake management interface that reports every simulated engine as serving.
 
-A program of its own, by the standard library alone. Simulated pods have made-up addresses; a route in the testbed's
-network makes all of them this machine's, so one server stands behind every pod, and an API server that passes a
-question on to a pod (`pods/proxy`) finds it. What is asked there is in `provisioning/backends/engine/node.py`.
+This is a standalone script that uses only the standard library. A route in the testbed makes all simulated pod
+addresses local, so this one server receives the `pods/proxy` requests for every pod. The client is
+`provisioning/backends/engine/node.py`.
 """
 
 from __future__ import annotations
@@ -22,26 +22,26 @@ ANSWERS = {
 
 
 class Engine(BaseHTTPRequestHandler):
-    """Any simulated engine. A connection for each question, as its default is: hundreds of pods keep none open."""
+    """A handler for any simulated engine. Keep-alive stays off, or hundreds of pods would hold connections open."""
 
     def do_GET(self) -> None:
-        """Answer, whichever pod was asked."""
-        answer = ANSWERS.get(self.path.partition("?")[0])
-        content = json.dumps(answer or {"error": "A simulated engine does not know this."}).encode()
-        self.send_response(200 if answer else 404)
+        """Send the same response for every pod."""
+        response = ANSWERS.get(self.path.partition("?")[0])
+        content = json.dumps(response or {"error": "Not supported by a simulated engine."}).encode()
+        self.send_response(200 if response else 404)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(content)))
         self.end_headers()
         self.wfile.write(content)
 
     def log_message(self, format: str, *arguments: object) -> None:  # noqa: A002 - the standard library's name
-        """Nothing: a line for each question would be thousands."""
+        """Suppress the request log, which would have thousands of lines."""
 
 
 class Engines(ThreadingHTTPServer):
-    """Listens wherever simulated pods may be, and nowhere else."""
+    """A server that accepts connections only to simulated pod addresses."""
 
-    # Every control plane of a testbed has such a server; all say the same.
+    # Each control plane of a testbed runs an identical server.
     allow_reuse_port = True
     daemon_threads = True
     request_queue_size = 128
@@ -51,7 +51,7 @@ class Engines(ThreadingHTTPServer):
         super().__init__(("0.0.0.0", PORT), Engine)
 
     def verify_request(self, request: socket.socket | tuple[bytes, socket.socket], client_address: object) -> bool:
-        """Refuse whoever asks the machine itself and not a pod."""
+        """Reject connections that are not addressed to a simulated pod."""
         assert isinstance(request, socket.socket)
         return ipaddress.ip_address(request.getsockname()[0]) in self._network
 

@@ -1,4 +1,4 @@
-"""The images that pods run from, made on this machine: no registry is asked, no container engine builds them."""
+"""The pod images, built locally without a registry or a container engine."""
 
 from __future__ import annotations
 
@@ -10,8 +10,7 @@ from testbed.oci import Image
 from testbed.shelf import keep
 
 SUITE = "trixie"
-# `bash` to `procps` is what a test looks around with; HAProxy is the edge, in the same file system because one of its
-# own would double the time to make them.
+# Diagnostic tools for tests, plus HAProxy for the edge. A separate file system for HAProxy would double the build time.
 PACKAGES = "bash,ca-certificates,curl,haproxy,iproute2,netcat-openbsd,procps"
 PAUSE = "localhost/pause:testbed"
 TOOLS = "localhost/tools:testbed"
@@ -20,19 +19,19 @@ EDGE_USER = 1001
 
 
 def provide(cache: Path, programs: Programs) -> list[Path]:
-    """Return the archives that every real node imports, made the first time (about two minutes).
+    """Return the archives that every real node imports, building them on first use (about two minutes).
 
     Raises:
-        SetupError: a package cannot be had.
+        SetupError: a package cannot be downloaded.
     """
     root = layers.provide_debian(cache, SUITE, PACKAGES)
     sources = (Path(__file__), Path(oci.__file__))
     inputs = [bytes(root), programs.pause.read_bytes(), *(source.read_bytes() for source in sources)]
 
-    def make(folder: Path) -> None:
+    def build(folder: Path) -> None:
         _write_images(folder, root, programs)
 
-    return [keep(cache, "images", inputs, make) / oci.ARCHIVE, *engine_image.provide(cache)]
+    return [keep(cache, "images", inputs, build) / oci.ARCHIVE, *engine_image.provide(cache)]
 
 
 def _write_images(folder: Path, base: Path, programs: Programs) -> None:

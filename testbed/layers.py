@@ -1,4 +1,4 @@
-"""The large layers of images, which seldom change: Debian's file systems and the wheels of a lock file."""
+"""The large image layers that rarely change: Debian file systems and the wheels of a lock file."""
 
 from __future__ import annotations
 
@@ -22,18 +22,18 @@ APT_SOURCES = (Path("/etc/apt/sources.list"), *sorted(Path("/etc/apt/sources.lis
 
 
 def provide_debian(cache: Path, suite: str, packages: str, *hooks: str) -> Path:
-    """Return a layer with these packages, separated by commas. A hook is a shell command that finds it in "$1"."""
+    """Return a layer with these comma-separated packages. Hooks are shell commands that get its root as "$1"."""
 
-    def make(folder: Path) -> None:
-        _make_rootfs(folder / "rootfs.tar", suite, packages, hooks)
+    def build(folder: Path) -> None:
+        _build_rootfs(folder / "rootfs.tar", suite, packages, hooks)
 
-    return keep(cache, "rootfs", map(str.encode, (suite, packages, *hooks, *NOT_IN_IMAGES)), make) / "rootfs.tar"
+    return keep(cache, "rootfs", map(str.encode, (suite, packages, *hooks, *NOT_IN_IMAGES)), build) / "rootfs.tar"
 
 
 def provide_wheels(cache: Path, lock: Path, place: str) -> Path:
-    """Return a layer that has the lock file's wheels installed in the folder `place`."""
+    """Return a layer that has the lock file's wheels installed in the folder `destination`."""
 
-    def make(folder: Path) -> None:
+    def build(folder: Path) -> None:
         wheels = folder / "wheels"
         argv = [str(VENV / "bin" / "uv"), "pip", "install", "--quiet", "--no-deps", "--require-hashes"]
         argv += ["--only-binary", ":all:", "--python-version", PYTHON, "--python-platform", "x86_64-unknown-linux-gnu"]
@@ -42,16 +42,16 @@ def provide_wheels(cache: Path, lock: Path, place: str) -> Path:
         oci.write_layer(folder / "wheels.tar", [(wheels, place)])
         shutil.rmtree(wheels)
 
-    return keep(cache, "wheels", [lock.read_bytes(), place.encode(), PYTHON.encode()], make) / "wheels.tar"
+    return keep(cache, "wheels", [lock.read_bytes(), place.encode(), PYTHON.encode()], build) / "wheels.tar"
 
 
 def provide_base(cache: Path, name: str, layers: Sequence[Path]) -> Path:
-    """Return an archive that brings these layers to the node, so that archives of our code can leave them out."""
+    """Return an archive with these base layers, so that the archives with code can omit them."""
 
-    def make(folder: Path) -> None:
+    def build(folder: Path) -> None:
         oci.write_archive(folder / oci.ARCHIVE, [oci.Image(f"localhost/{name}:testbed", layers)])
 
-    return keep(cache, name, [*map(bytes, layers), Path(oci.__file__).read_bytes()], make) / oci.ARCHIVE
+    return keep(cache, name, [*map(bytes, layers), Path(oci.__file__).read_bytes()], build) / oci.ARCHIVE
 
 
 def read_sources(files: Iterable[Path]) -> list[bytes]:
@@ -60,7 +60,7 @@ def read_sources(files: Iterable[Path]) -> list[bytes]:
 
 
 def compile_python(folder: Path) -> None:
-    """Compile beforehand, without a date that the layer would change: nothing can be written in the image."""
+    """Precompile, because images are read-only. Use hash-based .pyc files, because layers reset timestamps."""
     if f"{sys.version_info.major}.{sys.version_info.minor}" != PYTHON:
         print(f"    Not compiled, because this is not Python {PYTHON}: processes start more slowly.")
         return
@@ -68,7 +68,7 @@ def compile_python(folder: Path) -> None:
     run(argv, purpose="Compiling an image's Python code", cwd=folder)
 
 
-def _make_rootfs(target: Path, suite: str, packages: str, hooks: Sequence[str]) -> None:
+def _build_rootfs(target: Path, suite: str, packages: str, hooks: Sequence[str]) -> None:
     argv = [
         "mmdebstrap",
         "--quiet",
@@ -81,12 +81,12 @@ def _make_rootfs(target: Path, suite: str, packages: str, hooks: Sequence[str]) 
         str(target),
         *_mirror(),
     ]
-    with step(f"made a file system of Debian {suite}"):
-        run(argv, purpose="Making the images' file system", env=_plain_environment())
+    with step(f"built a Debian {suite} file system"):
+        run(argv, purpose="Building the images' file system", env=_plain_environment())
 
 
 def _mirror() -> list[str]:
-    """Return the Debian mirror that this machine's own apt uses; none leaves the choice to mmdebstrap."""
+    """Return the Debian mirror that the host's apt uses, or an empty list to let mmdebstrap choose."""
     for source in APT_SOURCES:
         if source.is_file():
             address = re.search(
@@ -98,5 +98,5 @@ def _mirror() -> list[str]:
 
 
 def _plain_environment() -> dict[str, str]:
-    # perl complains at length about a language that the new file system lacks.
+    # Perl prints long warnings if the new file system lacks the locale.
     return {**os.environ, "LC_ALL": "C.UTF-8"}

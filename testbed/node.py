@@ -1,4 +1,4 @@
-"""The one real node: containerd and runc, pods' network, kubelet, Services, NetworkPolicies, names, the edge."""
+"""The real node: containerd, runc, the pod network, kubelet, Services, NetworkPolicies, DNS and the edge."""
 
 from __future__ import annotations
 
@@ -22,11 +22,10 @@ if TYPE_CHECKING:
     from testbed.plane import Plane
 
 PODS_HERE = "10.244.0.0/24"
-# kube-network-policies marks a connection that it has let through, so that answers are not judged as connections of
-# their own. The mark travels with its verdict, which kernels without CONFIG_NETFILTER_NETLINK_GLUE_CT drop silently:
-# there, a pod that is isolated in both directions could not answer anybody. An answer exists only if the question was
-# let through, so marking it here, just before it is looked at (srcnat - 5 = 95), opens nothing. The mark is the label
-# 100, counted from the other end: 16 bytes, the first of which is the highest for it and the lowest for nft.
+# kube-network-policies labels each connection that it allows, so that replies are not evaluated as new connections.
+# Kernels without CONFIG_NETFILTER_NETLINK_GLUE_CT silently drop that label, so a pod isolated in both directions could
+# not reply. This rule labels replies just before they are evaluated (srcnat - 5 = 95). That is safe, because only an
+# allowed connection has replies. Label 28 here is its label 100: the two order the 16 bytes in opposite ways.
 ANSWERS = """
 table inet flowplane-answers
 delete table inet flowplane-answers
@@ -38,7 +37,7 @@ table inet flowplane-answers {
 }
 """
 RESOLVER_OPTIONS = "options timeout:2 attempts:3"
-# Plug-ins for file systems that nobody asks for; each says at length what it lacks.
+# These plugins are not used, and each logs long warnings about missing support.
 UNUSED = (
     *(f"io.containerd.snapshotter.v1.{name}" for name in ("btrfs", "zfs", "devmapper", "erofs", "blockfile")),
     "io.containerd.differ.v1.erofs",
@@ -57,7 +56,7 @@ disabled_plugins = {unused}
 [plugins.'io.containerd.cri.v1.images'.pinned_images]
   sandbox = "{pause}"
 [plugins.'io.containerd.cri.v1.runtime']
-  # Root of a small machine may lack CAP_SYS_RESOURCE; without this every pod fails there.
+  # Root on a small machine may lack CAP_SYS_RESOURCE; without this every pod fails there.
   restrict_oom_score_adj = true
 [plugins.'io.containerd.cri.v1.runtime'.containerd]
   default_runtime_name = "runc"
@@ -77,8 +76,8 @@ disabled_plugins = {unused}
 
 
 def start(bed: Bed, plane: Plane, archives: Sequence[Path]) -> None:
-    """Start the node and return when pods run, names resolve and the edge answers. About 15 s."""
-    with step("containerd answers"):
+    """Start the node and wait until pods run, DNS resolves and the edge is ready. Takes about 15 s."""
+    with step("containerd is ready"):
         _start_containerd(plane)
     with step("images imported"):
         import_images(plane, archives)
@@ -88,16 +87,16 @@ def start(bed: Bed, plane: Plane, archives: Sequence[Path]) -> None:
         _start_network_policies(plane)
         plane.wait_for("the node registers", "get", "node", NODE, seconds=60)
         plane.wait_for("the node is ready", "wait", "--for=condition=Ready", f"node/{NODE}", "--timeout=5s", seconds=90)
-    with step("names resolve and the edge is ready"):
-        _start_names_and_edge(plane)
-        # In place: programs inside see this very file through a mount.
+    with step("DNS and edge ready"):
+        _start_dns_and_edge(plane)
+        # Write in place, because this file is bind-mounted.
         bed.resolver.write_text(f"nameserver {plane.name_server}\n{RESOLVER_OPTIONS}\n")
 
 
 def _start_containerd(plane: Plane) -> None:
     folder, network = plane.folder / "containerd", plane.folder / "cni"
-    for one in (folder, network):
-        one.mkdir(exist_ok=True)
+    for directory in (folder, network):
+        directory.mkdir(exist_ok=True)
     configuration = folder / "config.toml"
     configuration.write_text(
         CONTAINERD.format(
@@ -109,8 +108,8 @@ def _start_containerd(plane: Plane) -> None:
             network=network,
         )
     )
-    # One pair of interfaces for each pod and no bridge: whatever goes from pod to pod passes the node's own filters,
-    # so Services and NetworkPolicies need no kernel module.
+    # One veth pair per pod and no bridge. All pod-to-pod traffic then passes the node's filters, so Services and
+    # NetworkPolicies need no kernel module.
     ranges = {"type": "host-local", "dataDir": str(plane.folder / "addresses"), "ranges": [[{"subnet": PODS_HERE}]]}
     pairs = {"type": "ptp", "mtu": 1500, "ipMasq": False, "ipam": {**ranges, "routes": [{"dst": "0.0.0.0/0"}]}}
     (network / "10-testbed.conflist").write_text(
@@ -118,22 +117,22 @@ def _start_containerd(plane: Plane) -> None:
     )
     path = os.pathsep.join((str(plane.programs.node_folder), os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"))
     plane.start("containerd", "--config", str(configuration), path=path)
-    wait_until(lambda: _ctr_answers(plane), f"containerd answers (see {plane.logs})", seconds=120)
+    wait_until(lambda: _is_containerd_ready(plane), f"containerd is ready (see {plane.logs})", seconds=120)
 
 
-def _ctr_answers(plane: Plane) -> bool:
+def _is_containerd_ready(plane: Plane) -> bool:
     return plane.containerd_socket.is_socket() and "Server" in _ctr(plane, "version")
 
 
 def import_images(plane: Plane, archives: Sequence[Path]) -> None:
-    """Before the kubelet starts: a pod whose image is missing waits longer each time it looks."""
+    """Import image archives. Call this before the kubelet starts: pods with a missing image go into backoff."""
     for archive in archives:
-        # One mark for each kind: another version takes over the images' names, so an earlier one is imported again.
+        # One marker per kind: each version takes over the image names, so an earlier version must be imported again.
         kind, _, version = archive.parent.name.rpartition("-")
-        mark = plane.folder / "containerd" / f"imported-{kind}"
-        if not mark.exists() or mark.read_text() != version:
+        marker = plane.folder / "containerd" / f"imported-{kind}"
+        if not marker.exists() or marker.read_text() != version:
             _ctr(plane, "--namespace", "k8s.io", "images", "import", "--local", str(archive))
-            mark.write_text(version)
+            marker.write_text(version)
 
 
 def _ctr(plane: Plane, *arguments: str) -> str:
@@ -144,7 +143,7 @@ def _ctr(plane: Plane, *arguments: str) -> str:
 def _start_kubelet(bed: Bed, plane: Plane) -> None:
     folder = plane.folder / "kubelet"
     folder.mkdir(exist_ok=True)
-    # Pods ask the cluster's name server and nobody else.
+    # Pods use only the cluster DNS.
     (plane.folder / "resolv.conf").touch()
     configuration = {
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
@@ -173,7 +172,7 @@ def _start_kubelet(bed: Bed, plane: Plane) -> None:
         "authorization": {"mode": "Webhook"},
         "makeIPTablesUtilChains": False,  # kube-proxy uses nftables
         "maxPods": 200,
-        "imageGCHighThresholdPercent": 100,  # an image that is removed cannot be had again
+        "imageGCHighThresholdPercent": 100,  # a deleted image cannot be pulled again
         "evictionHard": {"memory.available": "200Mi", "nodefs.available": "1%", "imagefs.available": "1%"},
         "nodeStatusUpdateFrequency": "5s",
         "syncFrequency": "10s",
@@ -204,10 +203,10 @@ def _start_kube_proxy(plane: Plane) -> None:
         "nodePortAddresses": ["primary"],
         "healthzBindAddress": f"127.0.0.1:{plane.port(6)}",
         "metricsBindAddress": f"127.0.0.1:{plane.port(7)}",
-        # Leave the kernel's own figures: they are the machine's.
+        # Leave the kernel's conntrack settings unchanged, because they belong to the host.
         "conntrack": {"maxPerCore": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
     }
-    # kube-proxy ends when this file is written again, even with the same content.
+    # kube-proxy exits when this file is rewritten, even with the same content.
     file = _write_once(plane.folder / "kube-proxy.json", configuration)
     plane.start("kube-proxy", *words(config=str(file), hostname_override=NODE))
 
@@ -225,10 +224,10 @@ def _start_network_policies(plane: Plane) -> None:
     )
     rules = plane.folder / "answers.nft"
     rules.write_text(ANSWERS)
-    run(["nft", "-f", str(rules)], purpose="Letting answers pass", cwd=plane.folder)
+    run(["nft", "-f", str(rules)], purpose="Allowing reply packets", cwd=plane.folder)
 
 
-def _start_names_and_edge(plane: Plane) -> None:
+def _start_dns_and_edge(plane: Plane) -> None:
     addresses = {"NAME_SERVER": plane.name_server, "EDGE": plane.edge}
     folder = str(plane.programs.node_folder)
     apply_manifest(plane, "dns.yaml", DOMAIN=plane.domain, IMAGE=images.PAUSE, PROGRAMS=folder, **addresses)

@@ -1,7 +1,7 @@
-"""Write container images as one archive of the Open Container Initiative's layout. Standard library only.
+"""Write container images to an OCI layout archive, using only the standard library.
 
-Layers are stored uncompressed: they travel from this disk to this disk, and so a layer's digest is that of its blob.
-Images that share a layer share the blob.
+Layers never leave this disk, so they are stored uncompressed, and a layer's digest equals that of its blob. Images that
+share a layer share the blob.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 @dataclass(frozen=True)
 class Image:
-    """What an image is made of, and how its program is started."""
+    """An image's layers and runtime configuration."""
 
     name: str
     layers: Sequence[Path]
@@ -54,18 +54,18 @@ class Image:
 
 
 def write_layer(target: Path, contents: Iterable[tuple[Path, str]]) -> Path:
-    """Write a layer of files and trees, each with its place in the image; the same contents give the same bytes."""
+    """Write a reproducible layer from pairs of a source file or tree and its path in the image."""
     with tarfile.open(target, "w", format=tarfile.PAX_FORMAT) as layer:
-        for source, place in contents:
+        for source, destination in contents:
             for path in (source, *sorted(source.rglob("*"))):
-                inside = f"{place}/{path.relative_to(source)}" if path != source else place
-                _add(layer, path, inside.lstrip("/"))
+                name = f"{destination}/{path.relative_to(source)}" if path != source else destination
+                _add(layer, path, name.lstrip("/"))
     return target
 
 
-def _add(layer: tarfile.TarFile, path: Path, place: str) -> None:
-    member = layer.gettarinfo(path, place)
-    if member.islnk():  # the same file twice in the tree: written twice, which every reader understands
+def _add(layer: tarfile.TarFile, path: Path, destination: str) -> None:
+    member = layer.gettarinfo(path, destination)
+    if member.islnk():  # store hard links as copies, which every reader supports
         member.type, member.size, member.linkname = tarfile.REGTYPE, path.stat().st_size, ""
     member.uid = member.gid = 0
     member.uname = member.gname = ""
@@ -78,7 +78,7 @@ def _add(layer: tarfile.TarFile, path: Path, place: str) -> None:
 
 
 def write_archive(target: Path, images: Iterable[Image], *, without: Iterable[Path] = ()) -> None:
-    """Write these images into one archive that containerd imports, `without` the layers that it has by then."""
+    """Write an archive for containerd to import. `without` lists layers that it will already have."""
     digests = {layer: f"sha256:{_hash_file(layer)}" for layer in without}
     manifests = []
     with tarfile.open(target, "w") as archive:

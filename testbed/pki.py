@@ -1,4 +1,4 @@
-"""One certificate authority, and who is who in a small cluster."""
+"""The certificate authority and the component certificates of a control plane."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ API_NAMES = (
 
 
 def provide(plane: Plane, node: str) -> None:
-    """Write keys, certificates and kubeconfigs, unless they are there. About half a second."""
+    """Write keys, certificates and kubeconfigs if they do not exist. Takes about half a second."""
     if plane.kubeconfig.exists():
         return
     folder = plane.pki
@@ -34,20 +34,24 @@ def provide(plane: Plane, node: str) -> None:
     _openssl(folder, "req", "-x509", *CURVE, *authority)
     _openssl(folder, "genrsa", "-out", "service-accounts.key", "2048")
     addresses = ("127.0.0.1", NODE_ADDRESS, plane.service_address(1))
-    _certify(folder, "apiserver", "/CN=kube-apiserver", [*(f"IP:{one}" for one in addresses), *_names(API_NAMES)])
-    _certify(folder, "apiserver-kubelet-client", "/O=system:masters/CN=kube-apiserver-kubelet-client")
-    _certify(folder, "front-proxy-client", "/CN=front-proxy-client")
-    _certify(folder, "admin", "/O=system:masters/CN=admin")
-    _certify(folder, "kubelet", f"/O=system:nodes/CN=system:node:{node}", [f"IP:{NODE_ADDRESS}", f"DNS:{node}"])
+    _issue_certificate(
+        folder, "apiserver", "/CN=kube-apiserver", [*(f"IP:{address}" for address in addresses), *_names(API_NAMES)]
+    )
+    _issue_certificate(folder, "apiserver-kubelet-client", "/O=system:masters/CN=kube-apiserver-kubelet-client")
+    _issue_certificate(folder, "front-proxy-client", "/CN=front-proxy-client")
+    _issue_certificate(folder, "admin", "/O=system:masters/CN=admin")
+    _issue_certificate(
+        folder, "kubelet", f"/O=system:nodes/CN=system:node:{node}", [f"IP:{NODE_ADDRESS}", f"DNS:{node}"]
+    )
     for component in ("kube-controller-manager", "kube-scheduler", "kube-proxy"):
-        _certify(folder, component, f"/CN=system:{component}")
+        _issue_certificate(folder, component, f"/CN=system:{component}")
     for component in ("kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet"):
         write_kubeconfig(plane, component, plane.folder / f"{component}.kubeconfig")
     write_kubeconfig(plane, "admin", plane.kubeconfig)
 
 
 def write_kubeconfig(plane: Plane, who: str, target: Path) -> None:
-    """Write the file with which a holder of one of our certificates reaches the API server. JSON is YAML too."""
+    """Write a kubeconfig that uses this user's client certificate. It is JSON, which is valid YAML."""
     cluster = {"server": plane.server, "certificate-authority-data": _encoded(plane.pki / "ca.crt")}
     user = {
         "client-certificate-data": _encoded(plane.pki / f"{who}.crt"),
@@ -65,7 +69,7 @@ def write_kubeconfig(plane: Plane, who: str, target: Path) -> None:
     write_whole(target, json.dumps(content, indent=1), mode=0o600)
 
 
-def _certify(folder: Path, name: str, subject: str, names: list[str] | None = None) -> None:
+def _issue_certificate(folder: Path, name: str, subject: str, names: list[str] | None = None) -> None:
     extensions = folder / f"{name}.ext"
     alternative = f"subjectAltName={','.join(names)}\n" if names else ""
     extensions.write_text(f"extendedKeyUsage=serverAuth,clientAuth\n{alternative}")

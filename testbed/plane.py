@@ -30,17 +30,17 @@ PORTS_EACH = 20
 FIRST_PORT = 16400
 POD_NETWORK = "10.244.0.0/16"
 SIMULATED_NETWORK = "10.245.0.1/16"
-# Components that are a few lines of Python; all others are in the compiled ones.
+# Components that are Python scripts. All others are compiled.
 SCRIPTS = {"engines": Path(__file__).resolve().with_name("engines.py")}
-# What this process has started and waits for nowhere: dropped, Python would warn of each as forgotten.
+# These children are never waited for. Keeping references avoids a ResourceWarning for each.
 _CHILDREN: list[subprocess.Popen[bytes]] = []
 
 
 @dataclass(frozen=True)
 class Plane:
-    """A control plane. All of them share the testbed's network, so each has ports of its own.
+    """A control plane. All control planes share the testbed's network, so each has its own ports.
 
-    `slot` numbers them; only the first, 0, has fixed Service addresses that a node carries.
+    `slot` numbers them. Only slot 0 has fixed Service addresses that a node serves.
     """
 
     folder: Path
@@ -94,7 +94,7 @@ class Plane:
 
     @property
     def edge(self) -> str:
-        """Where the region's names lead."""
+        """The address that the region's host names resolve to."""
         return self.service_address(20)
 
     def port(self, number: int) -> int:
@@ -108,31 +108,31 @@ class Plane:
         write_whole(self.folder / "plane.json", json.dumps({"slot": self.slot, "domain": self.domain}))
 
     def kubectl(self, *arguments: str) -> str:
-        """Run kubectl to its end and return what it said.
+        """Run kubectl and return its output.
 
         Raises:
-            SetupError: it failed; quotes it.
+            SetupError: kubectl failed. The message includes its output.
         """
         argv = [str(self.programs.box), "kubectl", "--kubeconfig", str(self.kubeconfig), *arguments]
         return run(argv, purpose=f"kubectl {' '.join(arguments[:3])}", cwd=self.folder)
 
     def succeeds(self, *arguments: str) -> bool:
-        """Tell whether kubectl succeeds."""
+        """Return whether kubectl succeeds."""
         argv = [str(self.programs.box), "kubectl", "--kubeconfig", str(self.kubeconfig), *arguments]
         return subprocess.run(argv, capture_output=True, check=False).returncode == 0
 
     def apply(self, objects: str) -> None:
-        """Make these objects (YAML) so."""
+        """Apply these objects, given as YAML."""
         argv = [str(self.programs.box), "kubectl", "--kubeconfig", str(self.kubeconfig), "apply", "-f", "-"]
-        done = subprocess.run(argv, input=objects, capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            # Admission may lag behind the API server by a moment: once more, and then with its words.
+        result = subprocess.run(argv, input=objects, capture_output=True, text=True, check=False)
+        if result.returncode != 0:
+            # Admission can briefly lag behind the API server. Retry once, this time raising on failure.
             source = self.folder / "refused.yaml"
             source.write_text(objects)
             self.kubectl("apply", "-f", str(source))
 
     def start(self, component: str, *arguments: str, path: str = "") -> None:
-        """Start a component unless it runs; its words go to `log/<component>.log`. Inside the testbed only."""
+        """Start a component unless it is running, logging to `log/<component>.log`. Call only inside the testbed."""
         if self.running(component) is not None:
             return
         env = {**os.environ, **({"PATH": path} if path else {})}
@@ -150,7 +150,7 @@ class Plane:
         write_whole(self.processes / component, str(child.pid))
 
     def running(self, component: str) -> Process | None:
-        """Return the process of a component, when it runs. Inside the testbed only: numbers are the namespace's."""
+        """Return a component's process if it is running. Call only inside the testbed, because PIDs are namespaced."""
         try:
             process = Process(int((self.processes / component).read_text()))
         except (OSError, ValueError):
@@ -169,22 +169,22 @@ class Plane:
         return sorted(path.name for path in self.processes.glob("[a-z]*")) if self.processes.exists() else []
 
     def stop(self) -> None:
-        """End the components, without ceremony: what they hold is thrown away."""
+        """Kill the components. Their state is disposable, so they need no graceful shutdown."""
         for component in self.components():
             process = self.running(component)
             if process is not None:
-                stop([process], lambda one, name=component: self.running(name) == one, first=signal.SIGKILL)  # type: ignore[misc]
+                stop([process], lambda target, name=component: self.running(name) == target, first=signal.SIGKILL)  # type: ignore[misc]
             with contextlib.suppress(FileNotFoundError):
                 (self.processes / component).unlink()
 
     def remove(self) -> None:
-        """End this control plane and delete its state; others go on.
+        """Stop this control plane and delete its state. Other control planes keep running.
 
         Raises:
-            SetupError: it has the real node, whose pods end only with the whole testbed.
+            SetupError: it has the real node, whose pods only stop with the whole testbed.
         """
         if self.running("containerd") is not None:
-            raise SetupError(f"{self.name!r} has the real node: end the whole testbed, without --name.")
+            raise SetupError(f"{self.name!r} has the real node. Omit --name to destroy the whole testbed.")
         self.stop()
         shutil.rmtree(self.folder)
 
@@ -194,12 +194,12 @@ class Plane:
 
 
 def recorded(folder: Path, programs: Programs) -> Plane | None:
-    """Return the control plane that lies in this folder, when there is one."""
+    """Return the control plane stored in this folder, or None."""
     try:
-        noted: dict[str, Any] = json.loads((folder / "plane.json").read_text())
+        record: dict[str, Any] = json.loads((folder / "plane.json").read_text())
     except (OSError, ValueError):
         return None
-    return Plane(folder, programs, int(noted["slot"]), str(noted["domain"]))
+    return Plane(folder, programs, int(record["slot"]), str(record["domain"]))
 
 
 def find_all(planes: Path, programs: Programs) -> list[Plane]:
@@ -210,7 +210,7 @@ def find_all(planes: Path, programs: Programs) -> list[Plane]:
 
 
 def provide(planes: Path, programs: Programs, name: str, domain: str) -> Plane:
-    """Return the control plane of this name, with a free slot when it is new."""
+    """Return the control plane with this name, creating it in a free slot if needed."""
     existing = find_all(planes, programs)
     for plane in existing:
         if plane.name == name:

@@ -1,6 +1,6 @@
-"""The image of the product, and servers for a trial of it: Debian's Python, PostgreSQL and Redis, our lock's wheels.
+"""The images of Flowplane and its evaluation databases, from Debian packages and the locked wheels.
 
-Only tests of the product in pods need them, so a node does not import them at its start.
+Only tests that run Flowplane in pods need them, so a node does not import them at startup.
 """
 
 from __future__ import annotations
@@ -31,30 +31,30 @@ LOCK = CHECKOUT / "requirements" / "runtime.txt"
 
 
 def provide(cache: Path, programs: Programs) -> list[Path]:
-    """Return the archives to import, in order. A change of our code makes only the last one anew.
+    """Return the archives to import, in order. A code change rebuilds only the last one.
 
     Raises:
-        SetupError: a package, a wheel or the front-end's files cannot be had.
+        SetupError: a package, a wheel or a front-end file is unavailable.
     """
     if missing := [name for name in FRONTEND if not (CHECKOUT / name).is_dir()]:
         raise SetupError(f"{missing[0]} is missing: `make setup` fetches it.")
-    below = [layers.provide_debian(cache, SUITE, PACKAGES, ACCOUNTS), layers.provide_wheels(cache, LOCK, WHEELS)]
-    base = layers.provide_base(cache, "product-base", below)
+    base_layers = [layers.provide_debian(cache, SUITE, PACKAGES, ACCOUNTS), layers.provide_wheels(cache, LOCK, WHEELS)]
+    base = layers.provide_base(cache, "product-base", base_layers)
     sources = layers.read_sources([Path(__file__), CHECKOUT / "package-lock.json", *_sources()])
 
-    def make(folder: Path) -> None:
-        _write_images(folder, below, programs)
+    def build(folder: Path) -> None:
+        _write_images(folder, base_layers, programs)
 
-    return [base, keep(cache, "product-images", [bytes(base), bytes(programs.folder), *sources], make) / oci.ARCHIVE]
+    return [base, keep(cache, "product-images", [bytes(base), bytes(programs.folder), *sources], build) / oci.ARCHIVE]
 
 
 def _sources() -> list[Path]:
-    """Return our files, those that Python makes of them left out."""
-    found = [path for name in CODE for path in (CHECKOUT / name, *sorted((CHECKOUT / name).rglob("*")))]
-    return [path for path in found if path.is_file() and "__pycache__" not in path.parts]
+    """Return Flowplane's source files, excluding bytecode."""
+    paths = [path for name in CODE for path in (CHECKOUT / name, *sorted((CHECKOUT / name).rglob("*")))]
+    return [path for path in paths if path.is_file() and "__pycache__" not in path.parts]
 
 
-def _write_images(folder: Path, below: list[Path], programs: Programs) -> None:
+def _write_images(folder: Path, base_layers: list[Path], programs: Programs) -> None:
     code = folder / "code"
     for path in _sources():
         target = code / path.relative_to(CHECKOUT)
@@ -63,17 +63,17 @@ def _write_images(folder: Path, below: list[Path], programs: Programs) -> None:
     layers.compile_python(code)
     frontend = [(CHECKOUT / name, f"{HOME}/{name}") for name in FRONTEND]
     helm = oci.write_layer(folder / "helm.tar", [(programs.folder / "helm", "/usr/local/bin/helm")])
-    ours = oci.write_layer(folder / "code.tar", [(code, HOME), *frontend])
+    code_layer = oci.write_layer(folder / "code.tar", [(code, HOME), *frontend])
     flowplane = Image(
         FLOWPLANE,
-        [*below, helm, ours],
+        [*base_layers, helm, code_layer],
         command=["python", "manage.py", "help"],
         user=f"{USER}:{USER}",
         folder=HOME,
         variables={"PYTHONPATH": WHEELS, "LC_ALL": "C.UTF-8"},
     )
-    servers = Image(SERVERS, below[:1], command=["bash"], user=f"{SERVERS_USER}:{SERVERS_USER}")
-    oci.write_archive(folder / oci.ARCHIVE, [flowplane, servers], without=below)
-    for layer in (helm, ours):
+    servers = Image(SERVERS, base_layers[:1], command=["bash"], user=f"{SERVERS_USER}:{SERVERS_USER}")
+    oci.write_archive(folder / oci.ARCHIVE, [flowplane, servers], without=base_layers)
+    for layer in (helm, code_layer):
         layer.unlink()
     shutil.rmtree(code)

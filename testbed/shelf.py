@@ -1,4 +1,4 @@
-"""What is built once and kept: folders in the cache, named by the content of what they are made from."""
+"""The build cache: folders named by a digest of their inputs."""
 
 from __future__ import annotations
 
@@ -15,22 +15,22 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
 
-def keep(cache: Path, name: str, inputs: Iterable[bytes], make: Callable[[Path], None]) -> Path:
-    """Return the folder for these inputs; `make` fills it the first time. One builder at a time, others wait."""
-    shelf = cache / "testbed"
-    shelf.mkdir(parents=True, exist_ok=True)
-    folder = shelf / f"{name}-{digest(*inputs)}"
+def keep(cache: Path, name: str, inputs: Iterable[bytes], build: Callable[[Path], None]) -> Path:
+    """Return the cached folder for these inputs, calling `build` to fill it on a miss. Builds run one at a time."""
+    root = cache / "testbed"
+    root.mkdir(parents=True, exist_ok=True)
+    folder = root / f"{name}-{digest(*inputs)}"
     if folder.exists():
         return folder
-    with alone(shelf):
+    with alone(root):
         if folder.exists():
             return folder
-        for leftover in shelf.glob(".unfinished-*"):
-            _remove(leftover)
-        unfinished = Path(mkdtemp(dir=shelf, prefix=".unfinished-"))
+        for stale in root.glob(".unfinished-*"):
+            _remove(stale)
+        unfinished = Path(mkdtemp(dir=root, prefix=".unfinished-"))
         try:
-            with step(f"made {folder.name} in {shelf}"):
-                make(unfinished)
+            with step(f"built {folder.name} in {root}"):
+                build(unfinished)
             unfinished.chmod(0o755)
             unfinished.rename(folder)
         finally:
@@ -39,7 +39,7 @@ def keep(cache: Path, name: str, inputs: Iterable[bytes], make: Callable[[Path],
 
 
 def files_below(folder: Path) -> list[bytes]:
-    """Return names and contents of all files below a folder, in an order that does not change."""
+    """Return the names and contents of all files under a folder, in a stable order."""
     found: list[bytes] = []
     for path in sorted(folder.rglob("*")):
         if path.is_file():
@@ -48,7 +48,7 @@ def files_below(folder: Path) -> list[bytes]:
 
 
 def _remove(folder: Path) -> None:
-    """Delete a folder, copies of the module cache with their write protection included."""
+    """Delete a folder, including read-only copies of the Go module cache."""
     for path in (folder, *folder.rglob("*")):
         if path.is_dir() and not path.is_symlink():
             with contextlib.suppress(OSError):

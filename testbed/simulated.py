@@ -1,7 +1,7 @@
-"""Simulated nodes: pods there become ready at once and run nothing, so hundreds of clusters fit on one machine.
+"""Simulated nodes, whose pods are ready immediately and run nothing, so hundreds of clusters fit on one machine.
 
-Asked through the API server on the engine's management port, each of them answers as an engine that serves
-(`engines.py`): whoever looks after engines finds nothing to do, as with real ones.
+On the management port, each pod responds like a serving engine (`engines.py`). The reconciler therefore finds nothing
+to do, as with healthy real engines.
 """
 
 from __future__ import annotations
@@ -17,17 +17,17 @@ from testbed.steps import step
 if TYPE_CHECKING:
     from testbed.plane import Plane
 
-# A pod comes here only when it asks for the label and tolerates the taint: a real one never lands here by chance.
+# A pod must select this label and tolerate the taint, so real pods never land on a simulated node by accident.
 LABEL = {"type": "simulated"}
 TAINT = "kwok.x-k8s.io/node"
-# Of pods that are to come to such a node.
+# Pod spec fields that schedule a pod on a simulated node.
 SCHEDULING = {"nodeSelector": LABEL, "tolerations": [{"key": TAINT, "operator": "Exists"}]}
 NETWORK = str(ipaddress.ip_interface(SIMULATED_NETWORK).network)
 SIZE = {"cpu": "64", "memory": "512Gi", "pods": "1000"}
 
 
 def start(plane: Plane, nodes: int) -> None:
-    """Start the simulator and see that there are this many nodes. About 1 s."""
+    """Start the simulator and create this many nodes. Takes about 1 s."""
     with step(f"{nodes} simulated nodes"):
         plane.start(
             "kwok",
@@ -43,9 +43,9 @@ def start(plane: Plane, nodes: int) -> None:
             ),
         )
         plane.start("engines", SIMULATED_NETWORK)
-        # Every address of the network is this machine's, so whoever asks a pod asks the one server behind all of them.
+        # Make the whole network local, so that requests to any simulated pod reach the one fake server.
         route = ["ip", "route", "replace", "local", NETWORK, "dev", "lo"]
-        run(route, purpose="Leading simulated pods' addresses here", cwd=plane.folder)
+        run(route, purpose="Routing simulated pod addresses", cwd=plane.folder)
         names = [f"simulated-{number}" for number in range(nodes)]
         plane.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": [_node(name) for name in names]}))
         ready = ("wait", "--for=condition=Ready", "--timeout=5s", *(f"node/{name}" for name in names))

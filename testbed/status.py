@@ -1,4 +1,4 @@
-"""What runs in a testbed, in words and figures. Inside the testbed only."""
+"""The status report of a testbed. Works only inside the testbed."""
 
 from __future__ import annotations
 
@@ -16,21 +16,21 @@ if TYPE_CHECKING:
 
 
 def describe(bed: Bed, planes: list[Plane]) -> Iterator[str]:
-    """Yield the lines: addresses, where the kubeconfig lies, processes with their memory."""
+    """Yield the report's lines: addresses, kubeconfig paths, and processes with their memory usage."""
     folders = list(Path("/proc").glob("[0-9]*"))
     memory = sum(_memory(folder)[1] for folder in folders)
-    yield f"testbed in {bed.home}: {len(folders)} processes with {memory:.0f} MiB of their own"
+    yield f"testbed in {bed.home}: {len(folders)} processes with {memory:.0f} MiB of private memory"
     for plane in planes:
         yield ""
         yield f"control plane {plane.name!r}: {plane.server}"
         yield f"  kubeconfig  {plane.kubeconfig}"
         yield f"  logs        {plane.logs}"
         if plane.running("kubelet"):
-            yield f"  node        {NODE_ADDRESS}, names from {plane.name_server}"
+            yield f"  node        {NODE_ADDRESS}, DNS at {plane.name_server}"
             yield f"  edge        *.{plane.domain}:443 at {plane.edge}"
         for component in plane.components():
             process = plane.running(component)
-            yield f"  {component:<24} {_words(process) if process else 'ended: look into its log'}"
+            yield f"  {component:<24} {_describe_process(process) if process else 'exited: see its log'}"
         if plane.succeeds("get", "--raw", "/readyz"):
             yield from (f"  {line}" for line in plane.kubectl("get", "nodes").splitlines())
             pods = plane.kubectl("get", "pods", "-A", "--no-headers", "--ignore-not-found").splitlines()
@@ -38,13 +38,13 @@ def describe(bed: Bed, planes: list[Plane]) -> Iterator[str]:
             yield f"  pods: {ready} running, {len(pods) - ready} others"
 
 
-def _words(process: Process) -> str:
-    resident, own = _memory(process.folder)
-    return f"process {process.pid:>6}  {resident:5.0f} MiB resident, {own:4.0f} MiB its own"
+def _describe_process(process: Process) -> str:
+    resident, private = _memory(process.folder)
+    return f"process {process.pid:>6}  {resident:5.0f} MiB resident, {private:4.0f} MiB private"
 
 
 def _memory(folder: Path) -> tuple[float, float]:
-    """Return resident and anonymous memory in MiB: the components share one file, which counts only once."""
+    """Return resident and anonymous memory in MiB. Only the latter adds up, because components share one binary."""
     try:
         lines = (line.split() for line in (folder / "status").read_text().splitlines())
         sizes = {words[0]: int(words[1]) / 1024 for words in lines if words[:1] and words[0] in ("VmRSS:", "RssAnon:")}

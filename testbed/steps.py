@@ -1,4 +1,4 @@
-"""One line for each thing that is done, with the time it took."""
+"""Progress output and polling."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ LOOK_SECONDS = 0.1
 
 @contextlib.contextmanager
 def step(what: str) -> Iterator[None]:
-    """Print what was done and how long it took, once it is done."""
-    begun = time.monotonic()
+    """Print the description and the elapsed time when the block completes."""
+    started = time.monotonic()
     yield
-    print(f"{time.monotonic() - begun:7.1f} s  {what}", flush=True)
+    print(f"{time.monotonic() - started:7.1f} s  {what}", flush=True)
 
 
 def wait_until(is_so: Callable[[], bool], what: str, *, seconds: float) -> None:
-    """Return when it is so.
+    """Poll until the condition is true.
 
     Raises:
-        SetupError: it is not so in time; names what was waited for.
+        SetupError: the timeout expired.
     """
     deadline = time.monotonic() + seconds
     while not is_so():
         if time.monotonic() > deadline:
-            raise SetupError(f"Waited {seconds:.0f} s in vain: {what}.")
+            raise SetupError(f"Timed out after {seconds:.0f} s waiting until {what}.")
         time.sleep(LOOK_SECONDS)

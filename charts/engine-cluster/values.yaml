@@ -1,83 +1,83 @@
-# One engine, alone in its namespace. Required: cluster, release.version, image.repository, tls, tokenKeys and
-# networkPolicy.clientsFrom. The chart refuses values that stand neither here nor in without-effect.yaml.
+# One engine in its own namespace. Required: cluster, release.version, image.repository, tls, tokenKeys and
+# networkPolicy.clientsFrom. The chart rejects values that are not listed here or in without-effect.yaml.
 
 global:
-  # Replaces the registry in the name of the image.
+  # Replaces the registry in the image name.
   imageRegistry: ""
   # Added to image.pullSecrets.
   imagePullSecrets: []
 
 cluster:
-  # Identity, for ever: the label flowplane.dev/cluster, and the folder of its backups.
+  # Permanent id. Used as the label flowplane.dev/cluster and as the folder for backups.
   id: ""
-  # Name that clients call it by; the certificate must hold it. An edge that routes by SNI looks for it.
+  # Host name that clients connect to. The certificate must cover it, and an edge uses it for SNI routing.
   hostName: ""
-  # What an access token must carry in "aud". Clusters that trust the same keys must not share one.
+  # Required "aud" claim of access tokens. Clusters that trust the same keys must have different audiences.
   audience: ""
 
 release:
-  # Release of the engine, such as "1.0.0". A later release copies the data before it opens it, for a rollback.
+  # Engine release, such as "1.0.0". A newer release copies the data before opening it, to allow a rollback.
   version: ""
 
 image:
-  # Without a tag, and without a default: README.md says how to build it.
+  # Image name without a tag. There is no default: README.md explains how to build the image.
   repository: ""
-  # Empty: release.version.
+  # Defaults to release.version.
   tag: ""
-  # sha256:...; with it the tag is only for people.
+  # sha256:... Takes precedence over the tag.
   digest: ""
   pullPolicy: IfNotPresent
-  # Names of Secrets for pulling it.
+  # Names of image pull Secrets.
   pullSecrets: []
 
 size:
-  # Each must be 1: several nodes or partitions are not available yet.
+  # Each must be 1: multiple nodes (`brokers`) or partitions are not supported yet.
   brokers: 1
   partitions: 1
   replicationFactor: 1
   # The pod's memory, as request and limit. The node may use (memoryMiB - 64) / 2; log server and snapshots need the rest.
   memoryMiB: 640
-  # What the data may take. The volume has 2 x diskMiB + 512, for rollback data and a reserve. Kubernetes does not let a
-  # StatefulSet change it later.
+  # Disk space for data. The volume is 2 x diskMiB + 512, to fit rollback data and a reserve. It cannot be changed
+  # later, because a StatefulSet's claim templates are immutable.
   diskMiB: 1024
-  # Thousandths of a core that the pod gets on a busy machine.
+  # CPU request in millicores.
   cpuMillis: 200
 
 resources:
   limits:
-    # Such as 500m or 2, where a policy demands a limit. It slows the engine even while the machine is idle.
+    # Such as 500m or 2, if a policy requires a limit. It throttles the engine even while the machine is idle.
     cpu: ""
 
 quota:
-  # Room in the namespace beyond the engine's size: for an injected sidecar, or to enlarge the claim by hand.
+  # Extra namespace quota beyond the engine's size: for an injected sidecar, or to expand the claim manually.
   extraCpuMillis: 0
   extraMemoryMiB: 0
   extraDiskMiB: 0
 
-# Pods to run; null: size.brokers. 0 suspends the cluster and keeps its volume.
+# Number of pods. Defaults to size.brokers. 0 suspends the cluster and keeps its volume.
 replicas: null
 
-# Which data the engine works on, as a string: "0" is the cluster's own, and every restore adds one.
+# The data timeline, as a string. "0" is the cluster's original data, and each restore adds one.
 dataEpoch: "0"
-# The backup that a dataEpoch above 0 begins with: "FOLDER/NUMBER" in the bucket of backupStore.
+# The backup that a timeline above 0 starts from: "FOLDER/NUMBER" in the backupStore bucket.
 restoreFrom: ""
-# Set this once the engine has served. It then refuses an empty volume, instead of beginning anew or with that backup.
+# Set this once the engine has served. An empty volume is then an error, instead of a fresh start or another restore.
 requireData: false
-# Any text. A change restarts the pod as updateStrategy says, which the engine needs to read new keys of backupStore.
+# Any text. Changing it restarts the pod according to updateStrategy. New backupStore keys need such a restart.
 digest: ""
 
 tls:
-  # Secret with the chain and its key (PEM) under secretKeys, or the two of them here. A new pair needs no restart.
+  # Certificate chain and private key (PEM), in an existing Secret or inline. A new pair needs no restart.
   existingSecret: ""
   secretKeys: {certificate: tls.crt, key: tls.key}
   certificate: ""
   key: ""
 
 tokenKeys:
-  # Public keys of access tokens: a JSON Web Key Set (RS256 or ES256), optionally with the accepted "issuers" beside the
-  # "keys". A change works within minutes and needs no restart.
+  # Public keys that verify access tokens: a JSON Web Key Set (RS256 or ES256), with an optional list of accepted
+  # "issuers" next to "keys". A change takes effect within minutes and needs no restart.
   jwks: ""
-  # ConfigMap that holds it under `key`, in place of jwks.
+  # Alternative to jwks: a ConfigMap that has the key set under `key`.
   existingConfigMap: ""
   key: certs
 
@@ -87,16 +87,16 @@ backupStore:
   endpoint: ""
   region: us-east-1
   bucket: ""
-  # Folder in the bucket; empty: cluster.id. No two clusters may share one.
+  # Folder in the bucket. Defaults to cluster.id. Must be unique to this cluster.
   basePath: ""
   pathStyle: true
-  # Secret with the two keys under secretKeys, or the two of them here.
+  # S3 credentials, in an existing Secret or inline.
   existingSecret: ""
   secretKeys: {accessKey: access-key, secretKey: secret-key}
   accessKey: ""
   secretKey: ""
   network:
-    # Where the store is: the engine may connect to these addresses and this port, and otherwise only to DNS.
+    # The store's addresses and port. Apart from DNS, this is the only egress allowed by default.
     cidr: ""
     port: 443
 
@@ -129,7 +129,7 @@ extraVolumes: []
 extraVolumeMounts: []
 
 caBundle:
-  # A Secret or a ConfigMap with certificate authorities (PEM) to trust beside the system's, for the backup store.
+  # A Secret or ConfigMap with extra CA certificates (PEM) to trust for the backup store.
   existingSecret: ""
   existingConfigMap: ""
   key: ca.crt
@@ -143,8 +143,8 @@ service:
   annotations: {}
 
 storage:
-  # StorageClass of the volumes; empty: the cluster's default. Take one that encrypts, whose volumes can be found again
-  # (reclaimPolicy Retain outlives a deleted namespace), and that puts them beside the pod (WaitForFirstConsumer).
+  # StorageClass of the volumes. Empty uses the Kubernetes default. Prefer a class with encryption, reclaimPolicy Retain
+  # (volumes survive a deleted namespace) and WaitForFirstConsumer (volumes are created where the pod runs).
   className: ""
   # Number and total size of other claims in the namespace, such as the former engine's. They are added to the quota.
   retained:
@@ -152,11 +152,11 @@ storage:
     mebibytes: 0
 
 networkPolicy:
-  # Refuse everything but what a policy of this chart allows. Needs a network that knows NetworkPolicy.
+  # Deny all traffic that this chart does not allow. Requires a network plugin that enforces NetworkPolicy.
   enabled: true
-  # Who may reach the clients' port: a list of NetworkPolicyPeer. Empty: nobody.
+  # Peers that may reach the client port: a list of NetworkPolicyPeer. Empty blocks all clients.
   clientsFrom: []
-  # Where names are resolved: a list of NetworkPolicyPeer.
+  # DNS servers: a list of NetworkPolicyPeer.
   dns:
     - namespaceSelector:
         matchLabels: {kubernetes.io/metadata.name: kube-system}
@@ -170,15 +170,15 @@ networkPolicy:
     - ipBlock: {cidr: 169.254.169.254/32}
   # The ports of those peers; OpenShift's DNS pods listen on 5353. A link-local address only ever gets port 53.
   dnsPorts: [53, 5353]
-  # Further egress rules, as in a NetworkPolicy: a mesh's control plane, more addresses of the store.
+  # Extra NetworkPolicy egress rules, for example for a service mesh's control plane or more store addresses.
   extraEgress: []
-  # Who may reach the management port: a list of NetworkPolicyPeer. Leave it empty: that port asks nobody for a token,
-  # and a caller can delete rollback data. Some networks count the API server on another node (pods/proxy) or a
-  # Prometheus as such; then name exactly that address.
+  # Peers that may reach the management port: a list of NetworkPolicyPeer. Leave it empty if you can: the port has no
+  # authentication, and a caller can delete rollback data. If your network blocks Prometheus or an API server on another
+  # node (pods/proxy), add exactly that address.
   managementFrom: []
 
 edge:
-  # How clients outside reach the engine, which ends TLS itself: none, tlsRoute, ingress, loadBalancer, nodePort.
+  # How external clients connect: none, tlsRoute, ingress, loadBalancer or nodePort. The engine terminates TLS itself.
   kind: none
   tlsRoute:
     # A Gateway whose listeners are TLS, mode Passthrough. v1 needs Gateway API 1.5; before that, use v1alpha2.
@@ -188,24 +188,24 @@ edge:
     # Name of its listener.
     grpcListener: ""
   ingress:
-    # Name your controller's class, and the annotation that makes it pass TLS through, such as
-    # {haproxy.org/ssl-passthrough: "true"}. README.md says what happens without them.
+    # Your controller's class and its TLS passthrough annotation, such as {haproxy.org/ssl-passthrough: "true"}.
+    # README.md describes the fallback.
     className: ""
     annotations: {}
   loadBalancer:
-    # May name the values: {"external-dns.alpha.kubernetes.io/hostname": "{{ .Values.cluster.hostName }}"}.
+    # May refer to values: {"external-dns.alpha.kubernetes.io/hostname": "{{ .Values.cluster.hostName }}"}.
     annotations: {}
     className: ""
     sourceRanges: []
     # Local keeps the client's address, which clientsFrom with ipBlock needs.
     trafficPolicy: Cluster
   nodePort:
-    # 0: the cluster chooses.
+    # 0 lets Kubernetes choose.
     grpc: 0
 
 monitoring:
   serviceMonitor:
-    # For the Prometheus operator; name its pods in networkPolicy.managementFrom, and read the warning there.
+    # For the Prometheus operator. Add the Prometheus pods to networkPolicy.managementFrom, and read the warning there.
     enabled: false
     interval: 30s
     labels: {}
@@ -214,15 +214,15 @@ monitoring:
 updateStrategy: RollingUpdate
 
 namespace:
-  # Make the Namespace as well, with Pod Security "restricted". Not for `helm install`, which needs the namespace first:
-  # for `helm template | kubectl apply`.
+  # Also create the Namespace, with Pod Security "restricted". Only for `helm template | kubectl apply`, because `helm
+  # install` needs the namespace to exist.
   create: false
-  # Flowplane also puts these on the namespaces that it makes.
+  # Flowplane also adds these to the namespaces that it creates.
   annotations: {}
   labels: {}
 
-# Who this is, in words; becomes annotations flowplane.dev/card.* of the namespace, if the chart makes it.
+# The cluster manifest. Stored in the namespace's flowplane.dev/card.* annotations if the chart creates the namespace.
 card: {}
 
-# The label app.kubernetes.io/managed-by; empty: Helm. Flowplane touches only what says "flowplane".
+# The label app.kubernetes.io/managed-by. Defaults to Helm. Flowplane only touches objects labelled "flowplane".
 managedBy: ""

@@ -1,4 +1,4 @@
-# Values of chart 0.1.0 that are still accepted and do nothing. Helm's notes and Flowplane's log name those that are set.
+# Values of chart 0.1.0 that are accepted but ignored. Helm's notes and Flowplane's log list any that are set.
 - beginAnew
 - edge.ingress.restHostName
 - edge.nodePort.rest

@@ -1,4 +1,4 @@
-# Values that Flowplane sets for each cluster. A region's values may repeat what stands here, and nothing else.
+# Values that Flowplane sets for each cluster. A region may set these keys only to the values shown here.
 # Edit the file in charts/engine-cluster; `python -m tests.charts.shared` copies it.
 backupStore.basePath: ""
 cluster: {}

@@ -1,6 +1,6 @@
-# Flowplane itself: web, worker, clock, watch, and the Job that migrates. Every value, with what it means;
-# values.schema.json refuses others. What has to be set: image.repository, addresses, mail.from, region, networkPolicy.
-# README.md says which Secrets have to be there first.
+# The Flowplane control plane: web, worker, clock, watch and the migration Job. values.schema.json rejects values that
+# are not listed here. Required: image.repository, addresses, mail.from, region and networkPolicy.
+# README.md lists the Secrets that you must create first.
 
 global:
   # Replaces the registry in the name of every image, the first region's engines included.
@@ -9,24 +9,24 @@ global:
   imagePullSecrets: []
 
 image:
-  # Layout: the code in /srv/flowplane with node_modules beside it, `python` and `helm` on the path.
+  # The image must have the code and node_modules in /srv/flowplane, and `python` and `helm` on the PATH.
   repository: ""
-  # Empty: the chart's appVersion.
+  # Defaults to the chart's appVersion.
   tag: ""
-  # sha256:...; with it the tag is only for people.
+  # sha256:... Takes precedence over the tag.
   digest: ""
   pullPolicy: IfNotPresent
-  # Names of Secrets for pulling it.
+  # Names of image pull Secrets.
   pullSecrets: []
 
 addresses:
-  # Where people and programs reach us, such as https://flowplane.example and https://api.flowplane.example.
+  # URLs of the console and the API, such as https://flowplane.example and https://api.flowplane.example.
   public: ""
   api: ""
-  # Further names that web answers to, such as web.flowplane.svc. Those of the two addresses need not be named.
+  # Extra host names that web accepts, such as web.flowplane.svc. The two above are always accepted.
   alsoAllowed: []
 
-# Addresses or CIDR networks of the proxies in front of web, whose X-Forwarded-For and X-Forwarded-Proto it believes.
+# Addresses or CIDR networks of the proxies in front of web, whose X-Forwarded-For and X-Forwarded-Proto it trusts.
 # null: all private networks (README.md says when to narrow that). []: none.
 trustedProxies: null
 
@@ -40,66 +40,67 @@ secrets:
     credentialPepper: credential-pepper
     emailUrl: email-url
     metricsToken: metrics-token
-  # Without effect; still accepted.
+  # Accepted but ignored.
   withLicense: false
-  # true: it also has metrics-token, which a scraper of /metrics must present. Without it nobody can read /metrics.
+  # Set to true if the Secret also has metrics-token, which scrapers must present. Without it, /metrics is inaccessible.
   withMetricsToken: false
 
 database:
-  # Secrets with the address, one for each role: postgresql://flowplane_owner:...@host/flowplane. Only the
-  # migration holds the owner's, and only web the app's.
+  # Secrets with the database URL, one per role: postgresql://flowplane_owner:...@host/flowplane. Only the migration
+  # gets the owner URL, and only web gets the app URL.
   ownerSecret: flowplane-database-owner
   appSecret: flowplane-database-app
   systemSecret: flowplane-database-system
   secretKeys: {owner: url, app: url, system: url}
 
 broker:
-  # Secret with Redis' address: redis://:password@host:6379/0. Messages only ring: nothing in it has to last.
+  # Secret with the Redis URL: redis://:password@host:6379/0. Messages are only notifications and need no persistence.
   existingSecret: flowplane-broker
   secretKeys: {url: url}
 
 authority:
-  # Secret with tls.crt and tls.key: the authority that signs engines' certificates. Only worker and clock get the key.
+  # Secret with tls.crt and tls.key of the CA that signs engine certificates. Only worker and clock get the key.
   existingSecret: flowplane-authority
   secretKeys: {certificate: tls.crt, key: tls.key}
 
 mail:
-  # Sender of our mails.
+  # Sender address of outgoing mail.
   from: ""
 
-# Without effect; still accepted.
+# Accepted but ignored.
 offering: ""
 
 options:
-  # How long a removed cluster can be taken back; how long a token that we sign is good.
+  # How long a cluster deletion can be undone.
   undoWindowSeconds: 86400
+  # How long an access token is valid.
   tokenLifetimeSeconds: 43200
-  # Whether people may protect their accounts by a second factor.
+  # Whether users may enable two-factor authentication.
   mfa: true
-  # json, or text for people.
+  # json or text.
   logFormat: json
-  # Requests of one organization at one web pod within ten seconds; 0: as many as come.
+  # Rate limits: requests per organization and web pod in ten seconds. 0 means unlimited.
   apiReads: 600
   apiWrites: 200
 
 region:
-  # The first region: by default the Kubernetes cluster that we run in. More are added on the operator site.
+  # The first region: by default the Kubernetes cluster that Flowplane runs in. Add more on the operator site.
   slug: ""
   name: ""
-  # Its engines are <cluster id>.<domain>; those names have to lead to its edge, on this port.
+  # Engines are reached at <cluster id>.<domain> on edgePort. These names must resolve to the region's edge.
   domain: ""
   edgePort: 443
-  # Without effect; still accepted.
+  # Accepted but ignored.
   edgeRestPort: null
-  # What one pod of ours asks of a region's API server within a second, at most.
+  # Maximum request rate from one Flowplane pod to a region's API server.
   requestsPerSecond: 50
   # Repository of the engine's image (engine/Containerfile), for all regions. Its tags are the releases.
   engineImage: ""
   # Values of charts/engine-cluster for this region: scheduling, storage, edge, networkPolicy and so on.
   # Engines inherit only `global` from this file.
   values: {}
-  # Secret with a kubeconfig for each region, <slug>.yaml. With it nobody here has rights in our own Kubernetes cluster:
-  # README.md says how to make them in the others.
+  # Secret with one kubeconfig per region, named <slug>.yaml. If set, Flowplane gets no permissions in the Kubernetes
+  # cluster that it runs in. README.md explains how to grant them in the others.
   kubeconfigSecret: ""
 
 backupStore:
@@ -115,22 +116,23 @@ backupStore:
 
 web:
   replicas: 2
-  # The whole name of another image for web alone: the release before, until all others are new (README.md).
+  # Full image name for web only. Keeps web on the previous release until the other processes are upgraded (README.md).
   image: ""
   memoryMiB: 384
   cpuMillis: 100
-  # Each process has the next five. As in a container, such as {limits: {cpu: 500m}}; it wins over the two above.
+  # Every process has the next five values.
+  # Container resources, such as {limits: {cpu: 500m}}. They override memoryMiB and cpuMillis.
   resources: {}
-  # Of its Deployment or Job.
+  # Added to the Deployment or Job.
   annotations: {}
-  # Added to those for all processes.
+  # Added to the top-level values of the same name.
   podLabels: {}
   podAnnotations: {}
   extraEnv: []
 
 worker:
   replicas: 2
-  # Turns that one worker takes at the same time.
+  # Concurrent reconciliations per worker.
   concurrency: 4
   memoryMiB: 512
   cpuMillis: 100
@@ -141,7 +143,7 @@ worker:
   extraEnv: []
 
 clock:
-  # Any number; a second one only takes over faster.
+  # Any number works. A second replica only speeds up failover.
   replicas: 1
   memoryMiB: 384
   cpuMillis: 50
@@ -152,7 +154,7 @@ clock:
   extraEnv: []
 
 watch:
-  # One is all there may be for a region, and it watches all of them.
+  # Always one replica, which watches all regions. A region allows only one watch process.
   memoryMiB: 384
   cpuMillis: 50
   resources: {}
@@ -199,8 +201,8 @@ extraVolumes: []
 extraVolumeMounts: []
 
 caBundle:
-  # A Secret or a ConfigMap with certificate authorities (PEM) to trust beside the system's, for the backup store,
-  # mail and Redis. PostgreSQL needs ?sslmode=verify-full&sslrootcert=/etc/ca-bundle/ca.crt in its addresses.
+  # A Secret or ConfigMap with extra CA certificates (PEM) to trust for the backup store, mail and Redis. For
+  # PostgreSQL, add ?sslmode=verify-full&sslrootcert=/etc/ca-bundle/ca.crt to the database URLs.
   existingSecret: ""
   existingConfigMap: ""
   key: ca.crt
@@ -210,7 +212,7 @@ serviceAccount:
   annotations: {}
 
 service:
-  # The Service `web`, which speaks plain HTTP: TLS has to end in front of it.
+  # The Service `web` serves plain HTTP, so TLS must terminate in front of it.
   type: ClusterIP
   annotations: {}
   loadBalancerSourceRanges: []
@@ -219,11 +221,11 @@ service:
   ipFamilyPolicy: ""
 
 ingress:
-  # One for both addresses, which ends TLS. Without it, lead something else to the Service `web`.
+  # One Ingress that terminates TLS for both addresses. Without it, route traffic to the Service `web` yourself.
   enabled: false
   className: ""
   annotations: {}
-  # Secret with the certificate of both names.
+  # Secret with a certificate for both host names.
   tlsSecret: ""
   # true: a load balancer holds the certificate (such as an AWS ALB), so there is no tlsSecret.
   externalTls: false
@@ -247,18 +249,18 @@ monitoring:
     labels: {}
 
 rbac:
-  # Make the roles of worker, clock and watch, and the policy that confines what they write. false: somebody else does.
+  # Create the roles for worker, clock and watch, and the policy that restricts their writes. false: provide your own.
   create: true
 
 networkPolicy:
-  # Refuse everything but what is said here. Needs a network that knows NetworkPolicy. Peers are lists of
-  # NetworkPolicyPeer, seen behind a Service: the address and port of the pod or host that answers at last.
+  # Deny all traffic that is not allowed here. Requires a network plugin that enforces NetworkPolicy. Peers are lists of
+  # NetworkPolicyPeer. For a Service, use the address and port of the pod or host behind it.
   enabled: true
-  # Who may reach web: the ingress controller's pods.
+  # Peers that may reach web: the ingress controller's pods.
   webFrom: []
-  # Who else may, for /metrics: Prometheus' pods.
+  # Additional peers, for /metrics: the Prometheus pods.
   metricsFrom: []
-  # Where names are resolved: a list of NetworkPolicyPeer.
+  # DNS servers: a list of NetworkPolicyPeer.
   dns:
     - namespaceSelector:
         matchLabels: {kubernetes.io/metadata.name: kube-system}
@@ -272,7 +274,7 @@ networkPolicy:
     - ipBlock: {cidr: 169.254.169.254/32}
   # The ports of those peers; OpenShift's DNS pods listen on 5353. A link-local address only ever gets port 53.
   dnsPorts: [53, 5353]
-  # Further egress rules, as in a NetworkPolicy: Redis Sentinel, a proxy, a mesh's control plane.
+  # Extra NetworkPolicy egress rules, for example for Redis Sentinel, a proxy or a service mesh's control plane.
   extraEgress: []
   database: {peers: [], port: 5432}
   broker: {peers: [], port: 6379}
@@ -281,9 +283,8 @@ networkPolicy:
   kubernetesApi: {peers: [], port: 6443}
   backupStore: {peers: [], port: 443}
 
-# For a trial only: a PostgreSQL and a Redis of our own, one pod each, without backups and without a second one that
-# takes over. Their Secrets are the same as for others: the hosts are trial-postgres and trial-redis, and passwords are
-# letters and digits.
+# For evaluation only: a bundled PostgreSQL and Redis, one pod each, without backups or failover. They use the same
+# Secrets as external servers. Use the hosts trial-postgres and trial-redis, and alphanumeric passwords.
 trial:
   postgres:
     enabled: false

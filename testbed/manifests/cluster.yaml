@@ -1,4 +1,4 @@
-# What every tier has. Tests work on a cluster only when it carries the marker.
+# Objects common to all tiers. Tests only use a cluster that has the marker.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: $MARKER, namespace: kube-system}

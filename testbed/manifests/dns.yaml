@@ -1,4 +1,4 @@
-# The cluster's name server. It also leads every name of the region's domain to the edge, as a public zone would.
+# Cluster DNS. It also resolves every name in the region's domain to the edge, as a public zone would.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: coredns, namespace: kube-system}
@@ -71,7 +71,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: coredns
-          # An image to stand in only; the program is the node's own.
+          # A placeholder image. The binary is mounted from the node.
           image: $IMAGE
           imagePullPolicy: Never
           command: [/programs/box, coredns]

@@ -1,5 +1,5 @@
-# The way in for clients. The first label of the name in the TLS greeting is the cluster's id, which names its Service:
-# nothing has to be told to the edge when a cluster comes or goes, and it reads nothing of what passes.
+# The entry point for clients. The first label of the SNI host name is the cluster id, which determines the Service. The
+# edge therefore needs no per-cluster configuration, and it does not decrypt traffic.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -28,7 +28,7 @@ data:
         log global
         option tcplog
         timeout connect 5s
-        # A worker waits for jobs in calls that are open for long.
+        # Job workers use long polling.
         timeout client 1h
         timeout server 1h
     frontend tls

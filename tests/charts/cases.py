@@ -1,4 +1,4 @@
-"""The values whose outputs are kept, and what Helm makes of them. `python -m tests.charts.cases` writes them anew."""
+"""Test values and rendering helpers for the engine chart. `python -m tests.charts.cases` writes the golden files."""
 
 from __future__ import annotations
 
@@ -47,18 +47,18 @@ TRIAL: Values = {
 }
 
 
-def merged(base: Mapping[str, Any], over: Mapping[str, Any]) -> Values:
-    """Return `base` with what `over` says, folder by folder, as Helm does it."""
+def merged(base: Mapping[str, Any], overrides: Mapping[str, Any]) -> Values:
+    """Return `base` deep-merged with `overrides`, as Helm merges values."""
     result = dict(base)
-    for name, value in over.items():
-        is_both = isinstance(value, Mapping) and isinstance(result.get(name), Mapping)
-        result[name] = merged(result[name], value) if is_both else value
+    for name, value in overrides.items():
+        are_mappings = isinstance(value, Mapping) and isinstance(result.get(name), Mapping)
+        result[name] = merged(result[name], value) if are_mappings else value
     return result
 
 
-def trial(**over: Any) -> Values:
-    """The smallest cluster, with other values."""
-    return merged(TRIAL, over)
+def trial(**overrides: Any) -> Values:
+    """Return the values of the smallest cluster, with overrides."""
+    return merged(TRIAL, overrides)
 
 
 STORE = {
@@ -98,11 +98,11 @@ BALANCER = {
     "sourceRanges": ["203.0.113.0/24"],
     "trafficPolicy": "Local",
 }
-# As OpenShift assigns them: no image has such an account.
+# Ids like those that OpenShift assigns. No image has such an account.
 ARBITRARY_USER = {"runAsUser": 1000680000, "runAsGroup": 0, "fsGroup": 1000680000}
 SCRAPER = [{"namespaceSelector": {}, "podSelector": {"matchLabels": {"app": "prometheus"}}}]
 
-# Of these, only the lines that differ from TRIAL's output are kept.
+# The golden files of these cases store only the diff against MINIMAL's output.
 VARIANTS: dict[str, Values] = {
     "suspended": trial(replicas=0),
     "retained": trial(storage={"retained": {"claims": 3, "mebibytes": 13824}}),
@@ -122,42 +122,42 @@ VARIANTS: dict[str, Values] = {
         networkPolicy={"enabled": False},
     ),
 }
-ALL: dict[str, Values] = {"trial": TRIAL, "managed": MANAGED} | VARIANTS
+ALL: dict[str, Values] = {"minimal": TRIAL, "managed": MANAGED} | VARIANTS
 
 
 def run_helm(helm: str, *arguments: str, values: Values | None = None) -> subprocess.CompletedProcess[str]:
     """Run Helm with values on its standard input."""
-    given = ("--values", "-") if values is not None else ()
+    flags = ("--values", "-") if values is not None else ()
     return subprocess.run(
-        [helm, *arguments, *given], input=json.dumps(values), capture_output=True, text=True, check=False, timeout=60
+        [helm, *arguments, *flags], input=json.dumps(values), capture_output=True, text=True, check=False, timeout=60
     )
 
 
 def render(
     helm: str, values: Values, *, chart: Path = CHART, release: str = "orders", namespace: str = NAMESPACE
 ) -> list[Object]:
-    """Return the objects that Helm makes."""
-    done = run_helm(helm, "template", release, str(chart), "--namespace", namespace, values=values)
-    assert done.returncode == 0, done.stderr
-    return [found for found in yaml.safe_load_all(done.stdout) if found]
+    """Return the rendered objects."""
+    result = run_helm(helm, "template", release, str(chart), "--namespace", namespace, values=values)
+    assert result.returncode == 0, result.stderr
+    return [obj for obj in yaml.safe_load_all(result.stdout) if obj]
 
 
 def find_warned(helm: str, chart: Path, values: Values) -> list[str]:
-    """Return the values that Helm's notes name as without effect."""
-    done = run_helm(helm, "install", "--dry-run=client", "notes", str(chart), values=values)
-    assert done.returncode == 0, done.stderr
-    warning = re.search(r"^WARNING: without effect.*: (.*)\.$", done.stdout, re.MULTILINE)
+    """Return the values that Helm's notes report as ignored."""
+    result = run_helm(helm, "install", "--dry-run=client", "notes", str(chart), values=values)
+    assert result.returncode == 0, result.stderr
+    warning = re.search(r"^WARNING: these values are ignored.*: (.*)\.$", result.stdout, re.MULTILINE)
     return warning[1].split(", ") if warning else []
 
 
 def one(objects: list[Object], kind: str, name: str) -> Object:
-    """Return the object of this kind and name, of which there is one."""
-    (found,) = (found for found in objects if (found["kind"], found["metadata"]["name"]) == (kind, name))
-    return found
+    """Return the only object with this kind and name."""
+    (obj,) = (obj for obj in objects if (obj["kind"], obj["metadata"]["name"]) == (kind, name))
+    return obj
 
 
 def of_plan(helm: str, entry: PlanTypeEntry) -> list[Object]:
-    """Return what the product itself makes of a new cluster of this size, in a region that adds nothing of its own."""
+    """Return the objects that Flowplane renders for a new cluster of this size, in a region without custom values."""
     desired = DesiredCluster(
         cluster_id=UUID(CLUSTER_ID),
         spec_generation=1,
@@ -175,20 +175,20 @@ def of_plan(helm: str, entry: PlanTypeEntry) -> list[Object]:
         host_name="",
     )
     region = KubernetesSettings("north", None, CHART, Path("ca.pem"), Path("ca.key"), helm, IMAGE)
-    return [dict(found) for found in Charts(region).kinds(Wish(desired, entry.brokers))]
+    return [dict(obj) for obj in Charts(region).kinds(Wish(desired, entry.brokers))]
 
 
 def require_kept(texts: Iterable[tuple[Path, str]], writer: str) -> None:
-    """Fail where an output is not the kept one, or is kept and not made; `writer` is the module that writes them."""
-    made = dict(texts)
-    kept = {path: path.read_text() for folder in {path.parent for path in made} for path in folder.glob("*.*")}
-    assert {str(path): text for path, text in kept.items()} == {str(path): text for path, text in made.items()}, (
-        f"`python -m {writer}` writes them anew; look at what it changes"
+    """Assert that the golden files are exactly `texts`. `writer` is the module that regenerates them."""
+    rendered = dict(texts)
+    golden = {path: path.read_text() for folder in {path.parent for path in rendered} for path in folder.glob("*.*")}
+    assert {str(path): text for path, text in golden.items()} == {str(path): text for path, text in rendered.items()}, (
+        f"Run `python -m {writer}` to regenerate the golden files, and review the diff"
     )
 
 
 def golden_texts(helm: str) -> Iterator[tuple[Path, str]]:
-    """Yield each kept output: its file and what belongs into it."""
+    """Yield the path and expected content of each golden file."""
     yield GOLDEN / "managed.yaml", to_text(render(helm, MANAGED))
     plain = render(helm, TRIAL)
     for name, values in VARIANTS.items():
@@ -200,44 +200,44 @@ def golden_texts(helm: str) -> Iterator[tuple[Path, str]]:
 
 
 def to_text(objects: list[Object]) -> str:
-    """Return objects as text for people."""
+    """Return the objects as YAML."""
     return yaml.safe_dump_all(objects, sort_keys=False, width=120, allow_unicode=True)
 
 
-def to_difference(without: Sequence[Object], objects: Sequence[Object]) -> str:
-    """Return what is gone (-) and what has come (+): a line for each value, which says where it stands."""
-    lines = difflib.unified_diff(_lines(without), _lines(objects), n=0, lineterm="")
+def to_difference(baseline: Sequence[Object], objects: Sequence[Object]) -> str:
+    """Return one line per removed (-) or added (+) value, with its path."""
+    lines = difflib.unified_diff(_lines(baseline), _lines(objects), n=0, lineterm="")
     return "".join(f"{line}\n" for line in list(lines)[2:] if not line.startswith("@@"))
 
 
 def _lines(objects: Sequence[Object]) -> list[str]:
-    return [line for found in objects for line in _below(found, f"{found['kind']}/{found['metadata']['name']} ")]
+    return [line for obj in objects for line in _flatten(obj, f"{obj['kind']}/{obj['metadata']['name']} ")]
 
 
-def _below(part: Any, path: str) -> Iterator[str]:
+def _flatten(part: Any, path: str) -> Iterator[str]:
     if isinstance(part, dict) and part:
         for name, value in part.items():
-            yield from _below(value, f"{path}.{name}")
+            yield from _flatten(value, f"{path}.{name}")
     elif isinstance(part, list) and part:
         for index, value in enumerate(part):
             name = value.get("name", index) if isinstance(value, dict) else index
-            yield from _below(value, f"{path}[{name}]")
+            yield from _flatten(value, f"{path}[{name}]")
     else:
         yield f"{path}: {json.dumps(part, ensure_ascii=False)}"
 
 
 def keep(texts: Callable[[str], Iterable[tuple[Path, str]]]) -> int:
-    """Write all kept outputs anew, and remove what is none any more; return the exit status."""
+    """Regenerate the golden files, delete obsolete ones, and return the exit status."""
     helm = shutil.which("helm")
     if helm is None:
-        print("There is no helm on PATH. `python -m testbed build` makes one.", file=sys.stderr)
+        print("There is no helm on PATH. `python -m testbed build` builds one.", file=sys.stderr)
         return 1
-    made = dict(texts(helm))
-    for folder in {path.parent for path in made}:
+    rendered = dict(texts(helm))
+    for folder in {path.parent for path in rendered}:
         folder.mkdir(exist_ok=True)
         for path in folder.glob("*.*"):
             path.unlink()
-    for path, text in made.items():
+    for path, text in rendered.items():
         path.write_text(text)
     return 0
 

@@ -1,4 +1,4 @@
-"""What the chart's tests share."""
+"""Shared fixtures for the chart tests."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from tests.provisioning.backends.tokens import Issuer
 
 @pytest.fixture(scope="session")
 def helm() -> str:
-    """The program that renders the chart."""
+    """The path of the Helm binary."""
     path = shutil.which("helm")
     if path is None:
-        pytest.fail("There is no helm on PATH. `make test-kubernetes` brings one, for these tests too.", pytrace=False)
+        pytest.fail("There is no helm on PATH. `make test-kubernetes` provides one.", pytrace=False)
     return path
 
 
 @pytest.fixture(scope="package")
 def tenant(kubernetes: Kubernetes, helm: str) -> Iterator[Installation]:
-    """An engine that Helm installed on the real node. Tests share it, and leave it serving."""
+    """An engine that Helm installed on the real node. Tests share it and must leave it serving."""
     with prepared(kubernetes, helm, Issuer()) as installation:
         installation.set()
         installation.wait()

@@ -1,4 +1,4 @@
-"""Engine clusters that Helm installs on a real node, as a person does it by hand."""
+"""Engine clusters installed directly with Helm on a real node."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ POD = "engine-0"
 
 @dataclass(frozen=True)
 class Installation:
-    """One release of Helm's."""
+    """A Helm release of the engine chart."""
 
     helm: str
     namespace: Namespace
@@ -40,19 +40,19 @@ class Installation:
 
     @property
     def address(self) -> str:
-        """Where a client reaches it through the edge."""
+        """The client address, through the edge."""
         return f"{self.values['cluster']['hostName']}:443"
 
     def set(self, chart: Path = CHART, **values: object) -> None:
-        """Install or upgrade it, with other values. Raises Refused."""
-        place = ("--kubeconfig", str(self.namespace.cluster.kubeconfig), "--namespace", self.namespace.name)
-        given = merged(self.values, values)
-        done = run_helm(self.helm, "upgrade", "--install", "engine", str(chart), *place, values=given)
-        if done.returncode != 0:
-            raise Refused(done.stderr)
+        """Install or upgrade the release with these overrides. Raise if Helm fails."""
+        flags = ("--kubeconfig", str(self.namespace.cluster.kubeconfig), "--namespace", self.namespace.name)
+        all_values = merged(self.values, values)
+        result = run_helm(self.helm, "upgrade", "--install", "engine", str(chart), *flags, values=all_values)
+        if result.returncode != 0:
+            raise Refused(result.stderr)
 
     def wait(self) -> None:
-        """Wait until the engine, as it was last set, answers through the edge."""
+        """Wait until the rollout completes and the engine responds through the edge."""
         self.namespace.kubectl("rollout", "status", "statefulset/engine", "--timeout=240s")
         assert eventually(lambda: self.ask(self.token) == "OK"), self.namespace.kubectl("logs", POD)
 
@@ -60,7 +60,7 @@ class Installation:
         return EngineClient(self.address, settings.CA_CERT_FILE, self.token)
 
     def ask(self, token: str | None) -> str:
-        """The status that a call with this token gets."""
+        """Return the gRPC status of a call with this token."""
         with self.client() as client:
             return client.ask(token)
 
@@ -76,7 +76,7 @@ class Installation:
 
 @contextmanager
 def prepared(kubernetes: Kubernetes, helm: str, issuer: Issuer) -> Iterator[Installation]:
-    """Make a namespace, as the chart has it, and the values for one cluster; nothing is installed yet."""
+    """Create the chart's namespace and the values for one cluster, without installing anything."""
     cluster_id = str(uuid.uuid4())
     host, namespace = f"{cluster_id}.{kubernetes.domain}", kubernetes.inside(f"fp-{cluster_id}")
     pair = provide_certificate(KeyPair(b"", b""), load_authority(settings.CA_CERT_FILE, settings.CA_KEY_FILE), [host])
@@ -99,15 +99,15 @@ def prepared(kubernetes: Kubernetes, helm: str, issuer: Issuer) -> Iterator[Inst
 
 def fulfil_orders(variables: Mapping[str, str], ledger: Path) -> None:
     """Run the example, a stock client, with the variables of an env file."""
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-m", "examples.order_fulfilment", "--folder", str(ledger), "run", "--count", "3"],
         cwd=CHECKOUT,
-        # No Ingress ends TLS in front of the token endpoint here.
+        # No Ingress terminates TLS in front of the token endpoint here.
         env={"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8", "OAUTHLIB_INSECURE_TRANSPORT": "1", **variables},
         capture_output=True,
         text=True,
         timeout=240,
         check=False,
     )
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert json.loads(done.stdout.splitlines()[-1])["event"] == "summary"
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert json.loads(result.stdout.splitlines()[-1])["event"] == "summary"

@@ -1,4 +1,4 @@
-"""The same for Flowplane's own chart: `python -m tests.charts.product_cases` writes its kept outputs anew."""
+"""Test values for the Flowplane chart. `python -m tests.charts.product_cases` writes the golden files."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ RELEASE = "north"
 
 
 def host(address: str) -> list[Object]:
-    """One machine, as a peer of a network policy."""
+    """Return a network policy peer list for one address."""
     return [{"ipBlock": {"cidr": f"{address}/32"}}]
 
 
@@ -33,7 +33,7 @@ COMMON: Values = {
         "kubernetesApi": {"peers": host("198.51.100.1")},
     },
 }
-# On servers of somebody else's.
+# With external PostgreSQL and Redis servers.
 EXTERNAL = merged(
     COMMON,
     {"networkPolicy": {"database": {"peers": host("198.51.100.32")}, "broker": {"peers": host("198.51.100.63")}}},
@@ -41,12 +41,12 @@ EXTERNAL = merged(
 TRIAL = merged(COMMON, {"trial": {"postgres": {"enabled": True}, "redis": {"enabled": True}}})
 
 
-def external(**over: Any) -> Values:
-    """The usual installation, with other values."""
-    return merged(EXTERNAL, over)
+def external(**overrides: Any) -> Values:
+    """Return the values of a typical installation, with overrides."""
+    return merged(EXTERNAL, overrides)
 
 
-# Of all but the first, only the lines that are not as without (the first of each pair) are kept.
+# Pairs of baseline and variant. The golden files store only the diff between the two.
 PARTS: dict[str, tuple[Values, Values]] = {
     "trial": (EXTERNAL, TRIAL),
     "everything": (
@@ -89,23 +89,23 @@ PARTS: dict[str, tuple[Values, Values]] = {
     "open-network": (EXTERNAL, external(networkPolicy={"enabled": False}, rbac={"create": False})),
 }
 ALL: dict[str, Values] = {"external": EXTERNAL} | {name: values for name, (_, values) in PARTS.items()}
-# Nobody may change these without its showing up by name.
+# These get their own golden file, so that permission changes stand out in review.
 RIGHTS = ("ClusterRole", "ClusterRoleBinding", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding")
 
 
 def render(helm: str, values: Values) -> list[Object]:
-    """Return the objects that Helm makes."""
+    """Return the rendered objects."""
     return cases.render(helm, values, chart=CHART, release=RELEASE, namespace=NAMESPACE)
 
 
 def golden_texts(helm: str) -> Iterator[tuple[Path, str]]:
-    """Yield each kept output: its file and what belongs into it."""
-    whole = render(helm, EXTERNAL)
-    rights = [found for found in whole if found["kind"] in RIGHTS]
-    yield GOLDEN / "rights.yaml", to_text(rights)
-    yield GOLDEN / "external.yaml", to_text([found for found in whole if found not in rights])
-    for name, (without, values) in PARTS.items():
-        yield GOLDEN / f"{name}.diff", to_difference(render(helm, without), render(helm, values))
+    """Yield the path and expected content of each golden file."""
+    objects = render(helm, EXTERNAL)
+    permissions = [obj for obj in objects if obj["kind"] in RIGHTS]
+    yield GOLDEN / "rights.yaml", to_text(permissions)
+    yield GOLDEN / "external.yaml", to_text([obj for obj in objects if obj not in permissions])
+    for name, (baseline, values) in PARTS.items():
+        yield GOLDEN / f"{name}.diff", to_difference(render(helm, baseline), render(helm, values))
 
 
 if __name__ == "__main__":

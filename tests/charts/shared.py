@@ -1,4 +1,4 @@
-"""What the product's chart takes from the engine's. `python -m tests.charts.shared` writes it anew.
+"""Files that the Flowplane chart derives from the engine chart. `python -m tests.charts.shared` regenerates them.
 
 Helm reads nothing outside a chart's folder, and each chart has to install from its folder alone.
 """
@@ -17,7 +17,7 @@ WIDTH = 120
 
 
 def derive_files() -> Iterator[tuple[Path, str]]:
-    """Yield each derived file of the product's chart, and what belongs into it."""
+    """Yield the path and expected content of each derived file."""
     for name in ("templates/_shared.tpl", "set-by-flowplane.yaml"):
         yield PRODUCT / name, (ENGINE / name).read_text()
     engine, product = (json.loads((chart / SCHEMA).read_text()) for chart in (ENGINE, PRODUCT))
@@ -27,7 +27,7 @@ def derive_files() -> Iterator[tuple[Path, str]]:
 
 
 def make_optional(schema: dict[str, Any]) -> dict[str, Any]:
-    """Return the schema of values that lie over defaults: each may be missing, or null to remove its default."""
+    """Return the schema for overrides: each value may be missing, or null to remove its default."""
     optional = {name: part for name, part in schema.items() if name != "required"}
     if isinstance(schema.get("type"), str):
         optional["type"] = [schema["type"], "null"]
@@ -37,7 +37,7 @@ def make_optional(schema: dict[str, Any]) -> dict[str, Any]:
 
 
 def format_json(part: Any, indent: str = "", key: str = "") -> str:
-    """Return JSON in which an object stands on one line if it fits."""
+    """Return JSON with each object on one line if it fits."""
     line = f"{indent}{key}{json.dumps(part)}"
     if len(line) < WIDTH or not isinstance(part, dict):
         return line

@@ -1,4 +1,4 @@
-"""What a person does with the chart, as its README says, on a real node with a real engine and without Flowplane."""
+"""The procedures in the engine chart's README, on a real node with a real engine and without Flowplane."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ BACKUP_UNUSABLE = 11
 @pytest.fixture
 def installation(kubernetes: Kubernetes, helm: str) -> Iterator[Installation]:
     """A namespace and the values for one cluster; nothing is installed yet."""
-    with prepared(kubernetes, helm, Issuer()) as made:
-        yield made
+    with prepared(kubernetes, helm, Issuer()) as new_installation:
+        yield new_installation
 
 
 @pytest.fixture(scope="module")
 def store(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Values]:
-    """The chart's values for a store that runs."""
+    """The chart values for a running backup store."""
     with served_store(tmp_path_factory.mktemp("backups"), node_address(kubernetes)) as served:
         address = urlsplit(served.endpoint)
         yield {
@@ -54,15 +54,15 @@ def start_instance(installation: Installation, number: int) -> None:
 
 
 def require_waiting(installation: Installation, numbers: set[int]) -> None:
-    """Complete the instances that wait, which must be exactly these."""
+    """Complete the waiting instances and assert that they are exactly these."""
     with installation.client() as client:
         assert client.complete_waiting() == numbers
 
 
-def test_an_engine_comes_back_alone_with_its_data_and_a_held_token_goes_on(tenant: Installation) -> None:
+def test_restarted_engine_keeps_its_data_and_accepts_existing_tokens(tenant: Installation) -> None:
     token, restarts = tenant.token, tenant.container_status()["restartCount"]
     start_instance(tenant, 1)
-    # The shell may end with the container, so its status says nothing.
+    # The shell may exit with the container, so ignore its status.
     tenant.namespace.can(POD, "bash", "-c", "kill -KILL $(grep -l 'flowplane_engin[e]' /proc/*/cmdline | cut -d/ -f3)")
     assert eventually(lambda: tenant.container_status()["restartCount"] > restarts)
     start_instance(tenant, 2)
@@ -95,7 +95,7 @@ def test_an_engine_is_upgraded_restored_and_rolled_back(installation: Installati
     require_waiting(installation, {1, 2})
 
 
-def test_what_cannot_start_says_why_and_does_not_begin_empty(installation: Installation, store: Values) -> None:
+def test_missing_backup_fails_startup_with_a_reason(installation: Installation, store: Values) -> None:
     def exit_code() -> int | None:
         return installation.container_status().get("lastState", {}).get("terminated", {}).get("exitCode")
 
@@ -126,7 +126,7 @@ def test_a_full_engine_refuses_work_and_its_pod_is_not_killed(installation: Inst
 
 
 def write_former_chart(installation: Installation, folder: Path) -> Path:
-    """A chart with the former engine's StatefulSet and claim by name; its pod only sleeps."""
+    """Write a chart with the former engine's StatefulSet and claim names. Its pod only sleeps."""
     objects = render(installation.helm, installation.values, namespace=installation.namespace.name)
     broker = json.loads(json.dumps(one(objects, "StatefulSet", "engine")).replace('"engine"', '"broker"'))
     pod = broker["spec"]["template"]["spec"]
@@ -154,5 +154,5 @@ def test_an_upgrade_does_not_remove_a_former_engine(installation: Installation, 
         installation.set()
     installation.set(storage={"retained": {"claims": 1, "mebibytes": 2560}})
     installation.wait()
-    kept = namespace.get("pvc/data-broker-0")
-    assert (kept["spec"], kept["metadata"].get("deletionTimestamp")) == (claim["spec"], None)
+    retained = namespace.get("pvc/data-broker-0")
+    assert (retained["spec"], retained["metadata"].get("deletionTimestamp")) == (claim["spec"], None)

@@ -1,4 +1,4 @@
-"""What Helm makes of the chart: kept outputs, what must hold in all of them, and what is refused."""
+"""Rendering of the engine chart: golden files, invariants and invalid values."""
 
 from __future__ import annotations
 
@@ -43,31 +43,31 @@ HARMLESS_VOLUMES = {"configMap", "secret"}
 
 @pytest.fixture(scope="module")
 def rendered(helm: str) -> dict[str, list[Object]]:
-    """All cases' objects, made once."""
+    """The objects of all cases, rendered once."""
     return {name: render(helm, values) for name, values in ALL.items()}
 
 
 @pytest.fixture(params=ALL)
 def objects(request: pytest.FixtureRequest, rendered: dict[str, list[Object]]) -> list[Object]:
-    """One case's objects after the other."""
+    """The objects of each case."""
     return rendered[request.param]
 
 
 def pod_of(objects: list[Object]) -> Object:
-    """The template of the chart's one pod."""
-    (template,) = (found["spec"]["template"] for found in objects if "template" in found.get("spec", {}))
+    """Return the chart's only pod template."""
+    (template,) = (obj["spec"]["template"] for obj in objects if "template" in obj.get("spec", {}))
     return template
 
 
 def container_of(objects: list[Object]) -> Object:
-    """That pod's one container."""
+    """Return the pod's only container."""
     spec = pod_of(objects)["spec"]
     (container,) = (*spec.get("initContainers", []), *spec["containers"])
     return container
 
 
 def variables(container: Object) -> dict[str, str]:
-    """A container's variables whose values stand in the template."""
+    """Return a container's environment variables that have literal values."""
     return {
         entry["name"].removeprefix("FLOWPLANE_ENGINE_"): entry["value"]
         for entry in container["env"]
@@ -80,40 +80,40 @@ def amount(quantity: str) -> Decimal:
     return Decimal(number) * UNITS[unit]
 
 
-def test_the_outputs_are_the_kept_ones(helm: str) -> None:
+def test_output_matches_the_golden_files(helm: str) -> None:
     require_kept(golden_texts(helm), "tests.charts.cases")
 
 
 @pytest.mark.parametrize("name", ALL)
-def test_helm_finds_nothing_to_complain_of(helm: str, name: str) -> None:
-    done = run_helm(helm, "lint", "--strict", str(CHART), "--namespace", NAMESPACE, values=ALL[name])
-    assert done.returncode == 0, done.stdout + done.stderr
+def test_helm_lint_passes(helm: str, name: str) -> None:
+    result = run_helm(helm, "lint", "--strict", str(CHART), "--namespace", NAMESPACE, values=ALL[name])
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
-def test_every_object_says_whose_it_is(objects: list[Object]) -> None:
+def test_every_object_has_ownership_labels(objects: list[Object]) -> None:
     managers = set()
-    for found in objects:
-        labels = found["metadata"]["labels"]
+    for obj in objects:
+        labels = obj["metadata"]["labels"]
         assert labels["app.kubernetes.io/name"] == "engine-cluster"
         assert labels["app.kubernetes.io/instance"] == "orders"
         assert labels["app.kubernetes.io/component"]
         assert labels["flowplane.dev/cluster"] == CLUSTER_ID
         managers.add(labels["app.kubernetes.io/managed-by"])
-        if found["kind"] == "Namespace":
-            assert found["metadata"]["name"] == NAMESPACE
+        if obj["kind"] == "Namespace":
+            assert obj["metadata"]["name"] == NAMESPACE
         else:
-            assert found["metadata"]["namespace"] == NAMESPACE
+            assert obj["metadata"]["namespace"] == NAMESPACE
     template = pod_of(objects)
     assert template["metadata"]["labels"]["flowplane.dev/cluster"] == CLUSTER_ID
     assert managers in ({"Helm"}, {"flowplane"})
 
 
 def test_no_two_objects_have_the_same_name(objects: list[Object]) -> None:
-    names = [(found["kind"], found["metadata"]["name"]) for found in objects]
+    names = [(obj["kind"], obj["metadata"]["name"]) for obj in objects]
     assert len(names) == len(set(names))
 
 
-def test_every_pod_is_as_restricted_as_kubernetes_knows(objects: list[Object]) -> None:
+def test_every_pod_meets_the_restricted_standard(objects: list[Object]) -> None:
     template = pod_of(objects)
     spec = template["spec"]
     assert spec["automountServiceAccountToken"] is False
@@ -135,14 +135,14 @@ def test_every_pod_is_as_restricted_as_kubernetes_knows(objects: list[Object]) -
     assert "livenessProbe" not in container
     assert not any("subPath" in mount for mount in container["volumeMounts"])
     assert not any("hostPort" in port for port in container.get("ports", []))
-    (account,) = (found for found in objects if found["kind"] == "ServiceAccount")
+    (account,) = (obj for obj in objects if obj["kind"] == "ServiceAccount")
     assert account["automountServiceAccountToken"] is False
-    namespaces = [found for found in objects if found["kind"] == "Namespace"]
+    namespaces = [obj for obj in objects if obj["kind"] == "Namespace"]
     for namespace in namespaces:
         assert namespace["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] == "restricted"
 
 
-def test_what_is_mounted_is_there(objects: list[Object]) -> None:
+def test_every_mount_has_a_volume(objects: list[Object]) -> None:
     owner, template = one(objects, "StatefulSet", "engine"), pod_of(objects)
     volumes = {volume["name"] for volume in template["spec"]["volumes"]}
     volumes |= {claim["metadata"]["name"] for claim in owner["spec"].get("volumeClaimTemplates", [])}
@@ -150,28 +150,28 @@ def test_what_is_mounted_is_there(objects: list[Object]) -> None:
     assert {mount["name"] for mount in container["volumeMounts"]} <= volumes
 
 
-def test_secrets_hold_what_the_server_keeps(objects: list[Object]) -> None:
-    for found in objects:
-        if found["kind"] == "Secret":
-            assert "stringData" not in found
-            for value in found["data"].values():
+def test_secrets_use_data_instead_of_string_data(objects: list[Object]) -> None:
+    for obj in objects:
+        if obj["kind"] == "Secret":
+            assert "stringData" not in obj
+            for value in obj["data"].values():
                 assert base64.b64decode(value, validate=True)
 
 
-def test_services_and_policies_find_the_pod(objects: list[Object]) -> None:
+def test_services_and_policies_select_the_pod(objects: list[Object]) -> None:
     labels = pod_of(objects)["metadata"]["labels"].items()
     ports = {port["name"] for port in container_of(objects)["ports"]}
-    for found in objects:
-        if found["kind"] == "Service":
-            assert found["spec"]["selector"].items() <= labels
-            assert {port["targetPort"] for port in found["spec"]["ports"]} <= ports
-        if found["kind"] == "NetworkPolicy":
-            assert found["spec"]["podSelector"].get("matchLabels", {}).items() <= labels
+    for obj in objects:
+        if obj["kind"] == "Service":
+            assert obj["spec"]["selector"].items() <= labels
+            assert {port["targetPort"] for port in obj["spec"]["ports"]} <= ports
+        if obj["kind"] == "NetworkPolicy":
+            assert obj["spec"]["podSelector"].get("matchLabels", {}).items() <= labels
 
 
 @pytest.mark.parametrize("name", ALL)
 def test_nothing_opens_the_management_port(name: str, rendered: dict[str, list[Object]]) -> None:
-    policies = [found for found in rendered[name] if found["kind"] == "NetworkPolicy"]
+    policies = [obj for obj in rendered[name] if obj["kind"] == "NetworkPolicy"]
     if not ALL[name]["networkPolicy"].get("enabled", True):
         assert not policies
         return
@@ -188,20 +188,20 @@ def test_nothing_opens_the_management_port(name: str, rendered: dict[str, list[O
     assert opened == (["management"] if ALL[name]["networkPolicy"].get("managementFrom") else [])
     for policy in policies:
         for rule in (*policy["spec"].get("ingress", []), *policy["spec"].get("egress", [])):
-            # An empty list of peers means everybody.
+            # An empty peer list allows all traffic.
             assert rule.get("from") or rule.get("to")
             assert all("endPort" not in port for port in rule["ports"])
 
 
-def test_only_whom_it_may_concern_reaches_the_clients_ports(rendered: dict[str, list[Object]], helm: str) -> None:
-    (rule,) = one(rendered["trial"], "NetworkPolicy", "clients")["spec"]["ingress"]
+def test_only_listed_peers_reach_the_client_port(rendered: dict[str, list[Object]], helm: str) -> None:
+    (rule,) = one(rendered["minimal"], "NetworkPolicy", "clients")["spec"]["ingress"]
     assert rule == {"from": TRIAL["networkPolicy"]["clientsFrom"], "ports": [{"port": 26500, "protocol": "TCP"}]}
 
-    nobody = render(helm, merged(TRIAL, {"networkPolicy": {"clientsFrom": []}}))
-    assert not [found for found in nobody if found["metadata"]["name"] == "clients"]
+    without_clients = render(helm, merged(TRIAL, {"networkPolicy": {"clientsFrom": []}}))
+    assert not [obj for obj in without_clients if obj["metadata"]["name"] == "clients"]
 
 
-def test_quantities_are_as_the_server_writes_them(objects: list[Object]) -> None:
+def test_quantities_are_canonical(objects: list[Object]) -> None:
     def quantities(part: Any, name: str = "") -> Iterator[str]:
         if isinstance(part, dict):
             for key, value in part.items():
@@ -219,8 +219,8 @@ def test_quantities_are_as_the_server_writes_them(objects: list[Object]) -> None
         assert not (unit in ("Mi", "Gi") and int(number) % 1024 == 0), quantity
 
 
-@pytest.mark.parametrize("name", ["trial", "managed", "suspended", "retained"])
-def test_the_quota_is_what_the_plan_holds(name: str, rendered: dict[str, list[Object]]) -> None:
+@pytest.mark.parametrize("name", ["minimal", "managed", "suspended", "retained"])
+def test_quota_matches_the_size(name: str, rendered: dict[str, list[Object]]) -> None:
     objects = rendered[name]
     hard = one(objects, "ResourceQuota", "engine")["spec"]["hard"]
     resources = container_of(objects)["resources"]
@@ -232,40 +232,40 @@ def test_the_quota_is_what_the_plan_holds(name: str, rendered: dict[str, list[Ob
     assert hard["requests.memory"] == hard["limits.memory"] == resources["limits"]["memory"]
     assert int(hard["persistentvolumeclaims"]) == 1 + retained["claims"]
     assert amount(hard["requests.storage"]) == volume + retained["mebibytes"] * 2**20
-    of_containers, of_claims = one(objects, "LimitRange", "engine")["spec"]["limits"]
-    assert of_containers["max"]["memory"] == resources["limits"]["memory"]
-    assert amount(of_claims["max"]["storage"]) == max(volume, retained["mebibytes"] * 2**20)
+    container_limits, claim_limits = one(objects, "LimitRange", "engine")["spec"]["limits"]
+    assert container_limits["max"]["memory"] == resources["limits"]["memory"]
+    assert amount(claim_limits["max"]["storage"]) == max(volume, retained["mebibytes"] * 2**20)
 
 
-def test_the_pod_says_what_it_was_started_with(rendered: dict[str, list[Object]]) -> None:
-    pod, told = pod_of(rendered["managed"]), variables(container_of(rendered["managed"]))
+def test_pod_annotations_match_its_settings(rendered: dict[str, list[Object]]) -> None:
+    pod, env = pod_of(rendered["managed"]), variables(container_of(rendered["managed"]))
     assert pod["spec"]["terminationGracePeriodSeconds"] == STOP_GRACE_SECONDS
-    assert (told["DATA_EPOCH"], told["RESTORE_FROM"]) == ("2", "another-cluster/1790000000")
+    assert (env["DATA_EPOCH"], env["RESTORE_FROM"]) == ("2", "another-cluster/1790000000")
     assert pod["metadata"]["annotations"] == {
         "flowplane.dev/digest": "0123456789abcdef",
         "flowplane.dev/release": "1.0.1",
-        "flowplane.dev/data-epoch": told["DATA_EPOCH"],
-        "flowplane.dev/restore-from": told["RESTORE_FROM"],
+        "flowplane.dev/data-epoch": env["DATA_EPOCH"],
+        "flowplane.dev/restore-from": env["RESTORE_FROM"],
     }
 
 
-def test_tokens_are_asked_for_everywhere(objects: list[Object]) -> None:
+def test_tls_and_tokens_are_always_configured(objects: list[Object]) -> None:
     container = container_of(objects)
-    told = variables(container)
+    env = variables(container)
     mounts = {mount["mountPath"]: mount["name"] for mount in container["volumeMounts"]}
-    assert told["AUDIENCE"] == TRIAL["cluster"]["audience"]
+    assert env["AUDIENCE"] == TRIAL["cluster"]["audience"]
     for setting, volume in {"TOKEN_KEYS": "token-keys", "TLS_CERTIFICATE": "tls", "TLS_KEY": "tls"}.items():
-        assert mounts[str(Path(told[setting]).parent)] == volume
+        assert mounts[str(Path(env[setting]).parent)] == volume
 
 
 def test_a_suspended_cluster_keeps_everything_but_its_pods(rendered: dict[str, list[Object]]) -> None:
-    plain, suspended = rendered["trial"], rendered["suspended"]
-    assert [found["metadata"]["name"] for found in plain] == [found["metadata"]["name"] for found in suspended]
+    plain, suspended = rendered["minimal"], rendered["suspended"]
+    assert [obj["metadata"]["name"] for obj in plain] == [obj["metadata"]["name"] for obj in suspended]
     assert one(suspended, "StatefulSet", "engine")["spec"]["replicas"] == 0
 
 
-def test_the_card_is_on_the_namespace(rendered: dict[str, list[Object]]) -> None:
-    (namespace,) = (found for found in rendered["managed"] if found["kind"] == "Namespace")
+def test_manifest_is_stored_on_the_namespace(rendered: dict[str, list[Object]]) -> None:
+    (namespace,) = (obj for obj in rendered["managed"] if obj["kind"] == "Namespace")
     assert namespace["metadata"]["annotations"] == {
         "flowplane.dev/epoch": "7",
         "flowplane.dev/card.organization": "org",
@@ -279,7 +279,7 @@ REFUSED: list[tuple[Values, str]] = [
     ({"cluster": {"hostName": "https://x"}}, "/cluster/hostName"),
     ({"cluster": {"nickname": "x"}}, "nickname"),
     ({"release": {"version": "latest"}}, "/release/version"),
-    ({"image": {"repository": ""}}, "image.repository: is needed, and has no default"),
+    ({"image": {"repository": ""}}, "image.repository: is required and has no default"),
     ({"size": {"brokers": 0}}, "/size/brokers"),
     ({"size": {"partitions": "3"}}, "/size/partitions"),
     ({"size": {"color": "red"}}, "color"),
@@ -303,7 +303,7 @@ REFUSED: list[tuple[Values, str]] = [
         {"extraEnv": [{"name": "FLOWPLANE_ENGINE_RESTORE_FROM", "value": "x"}]},
         "the chart sets FLOWPLANE_ENGINE_RESTORE_FROM",
     ),
-    ({"extraVolumes": [{"name": "data", "emptyDir": {}}]}, "the name data is taken"),
+    ({"extraVolumes": [{"name": "data", "emptyDir": {}}]}, "the name data is already in use"),
     ({"extraVolumeMounts": [{"name": "ca", "mountPath": "/ca"}]}, "there is no volume ca"),
     ({"nothing": 1}, "nothing"),
     ({"size": {"memoryMiB": 128}}, "/size/memoryMiB"),
@@ -317,28 +317,30 @@ REFUSED: list[tuple[Values, str]] = [
     ({"image": {"repository": "mirror.example/camunda/zeebe"}}, "is the former engine's image"),
     ({"restoreFrom": "7", "dataEpoch": "1"}, "/restoreFrom"),
     ({"restoreFrom": "orders/7"}, "restoreFrom: raise dataEpoch"),
-    ({"tls": {"key": ""}}, "tls: give existingSecret, or certificate and key."),
-    ({"tokenKeys": {"jwks": ""}}, "tokenKeys: give jwks or existingConfigMap."),
+    ({"tls": {"key": ""}}, "tls: set existingSecret, or certificate and key."),
+    ({"tokenKeys": {"jwks": ""}}, "tokenKeys: set jwks or existingConfigMap."),
     ({"tokenKeys": {"jwks": "{}"}}, "tokenKeys.jwks: must be a JSON document"),
     ({"tokenKeys": {"jwks": "nonsense"}}, "tokenKeys.jwks: must be a JSON document"),
-    ({"tokenKeys": {"jwks": '{"keys": [{"kty": "RSA", "d": "AQ"}]}'}}, "tokenKeys.jwks: holds a private key."),
-    ({"backupStore": {"enabled": True}}, "backupStore.endpoint: is needed"),
-    ({"backupStore": {**STORE, "accessKey": ""}}, "backupStore: give existingSecret, or accessKey and secretKey."),
-    ({"backupStore": {**STORE, "network": {"cidr": ""}}}, "backupStore.network.cidr: is needed"),
-    ({"edge": {"kind": "tlsRoute"}}, "edge.tlsRoute: give gateway and grpcListener"),
-    ({"monitoring": {"serviceMonitor": {"enabled": True}}}, "nobody may reach the management port"),
+    ({"tokenKeys": {"jwks": '{"keys": [{"kty": "RSA", "d": "AQ"}]}'}}, "tokenKeys.jwks: contains a private key."),
+    ({"backupStore": {"enabled": True}}, "backupStore.endpoint: is required"),
+    ({"backupStore": {**STORE, "accessKey": ""}}, "backupStore: set existingSecret, or accessKey and secretKey."),
+    ({"backupStore": {**STORE, "network": {"cidr": ""}}}, "backupStore.network.cidr: is required"),
+    ({"edge": {"kind": "tlsRoute"}}, "edge.tlsRoute: set gateway and grpcListener"),
+    ({"monitoring": {"serviceMonitor": {"enabled": True}}}, "the network policy blocks the management port"),
 ]
 
 
-@pytest.mark.parametrize(("over", "words"), REFUSED, ids=[json.dumps(over)[:60] for over, _ in REFUSED])
-def test_wrong_values_are_refused_with_their_name(helm: str, over: Values, words: str) -> None:
-    done = run_helm(helm, "template", "x", str(CHART), "--namespace", NAMESPACE, values=trial(**over))
-    assert done.returncode != 0, done.stdout
-    assert words in done.stderr
+@pytest.mark.parametrize(
+    ("overrides", "message"), REFUSED, ids=[json.dumps(overrides)[:60] for overrides, _ in REFUSED]
+)
+def test_invalid_values_are_rejected_by_name(helm: str, overrides: Values, message: str) -> None:
+    result = run_helm(helm, "template", "x", str(CHART), "--namespace", NAMESPACE, values=trial(**overrides))
+    assert result.returncode != 0, result.stdout
+    assert message in result.stderr
 
 
 WITHOUT_EFFECT = yaml.safe_load((CHART / "without-effect.yaml").read_text())
-FORMER_DEFAULTS = yaml.safe_load(Path(__file__).with_name("former-values.yaml").read_text())
+FORMER_DEFAULTS = yaml.safe_load(Path(__file__).with_name("previous-values.yaml").read_text())
 IDLE: Values = {
     "release": {"mainClass": "a.Main", "servesRest": True},
     "license": {"key": "a", "existingSecret": "b"},
@@ -351,15 +353,15 @@ IDLE: Values = {
 }
 
 
-def test_values_without_effect_are_accepted(helm: str) -> None:
-    """Guarantee: every value of the former chart is accepted, and one warning names those that do nothing."""
+def test_ignored_values_are_accepted(helm: str) -> None:
+    """Guarantee: every value of chart 0.1.0 is accepted, and one warning lists those that are ignored."""
     values = merged(FORMER_DEFAULTS, trial(**IDLE))
     assert render(helm, values) == render(helm, trial(networkPolicy={"dns": values["networkPolicy"]["dns"]}))
     assert find_warned(helm, CHART, values) == WITHOUT_EFFECT
     assert find_warned(helm, CHART, TRIAL) == []
 
 
-def test_quantities_of_any_size_are_whole(helm: str) -> None:
+def test_quantities_of_any_size_are_exact(helm: str) -> None:
     for memory, storage in itertools.product((1023, 2048), (256, 1048576)):
         objects = render(helm, trial(size={"memoryMiB": memory, "diskMiB": storage, "cpuMillis": 2000}))
         spec = one(objects, "StatefulSet", "engine")["spec"]
@@ -370,8 +372,8 @@ def test_quantities_of_any_size_are_whole(helm: str) -> None:
         assert amount(claim) == (2 * storage + 512) * 2**20
 
 
-def test_values_files_are_yaml_that_says_everything() -> None:
-    """Every value of the schema stands in values.yaml, with a comment, or in without-effect.yaml."""
+def test_values_file_documents_every_value() -> None:
+    """Every value in the schema appears in values.yaml, with a comment, or in without-effect.yaml."""
     text = (CHART / "values.yaml").read_text()
     schema = json.loads((CHART / "values.schema.json").read_text())
 
@@ -379,8 +381,8 @@ def test_values_files_are_yaml_that_says_everything() -> None:
         if "properties" not in part:
             return
         assert part["additionalProperties"] is False, path
-        idle = {name for name in part["properties"] if f"{path}.{name}".lstrip(".") in WITHOUT_EFFECT}
-        assert set(values) == set(part["properties"]) - idle, path
+        ignored = {name for name in part["properties"] if f"{path}.{name}".lstrip(".") in WITHOUT_EFFECT}
+        assert set(values) == set(part["properties"]) - ignored, path
         for name, value in values.items():
             compare(value, part["properties"][name], f"{path}.{name}")
 

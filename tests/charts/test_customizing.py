@@ -1,4 +1,4 @@
-"""The values with which a company fits both charts to its Kubernetes. These tests only render."""
+"""Platform customization values in both charts. These tests only render."""
 
 from __future__ import annotations
 
@@ -88,20 +88,20 @@ def web_of(objects: list[Object]) -> Object:
 
 
 def test_every_object_and_pod_gets_the_labels_and_annotations(objects: list[Object]) -> None:
-    for found in objects:
+    for obj in objects:
         for kind in ("Labels", "Annotations"):
-            assert BOTH[f"common{kind}"].items() <= found["metadata"][kind.lower()].items()
-            if template := found.get("spec", {}).get("template"):
+            assert BOTH[f"common{kind}"].items() <= obj["metadata"][kind.lower()].items()
+            if template := obj.get("spec", {}).get("template"):
                 assert (BOTH[f"common{kind}"] | BOTH[f"pod{kind}"]).items() <= template["metadata"][
                     kind.lower()
                 ].items()
-        annotations = found["metadata"]["annotations"]
-        assert ("corp.example/role" in annotations) is (found["kind"] == "ServiceAccount")
-        is_entry = found["kind"] == "Service" and found["metadata"]["name"] != "engines"
+        annotations = obj["metadata"]["annotations"]
+        assert ("corp.example/role" in annotations) is (obj["kind"] == "ServiceAccount")
+        is_entry = obj["kind"] == "Service" and obj["metadata"]["name"] != "engines"
         assert ("corp.example/internal" in annotations) is is_entry
 
 
-def test_every_pod_and_container_gets_the_additions(objects: list[Object]) -> None:
+def test_every_pod_and_container_gets_the_extras(objects: list[Object]) -> None:
     for component, spec in pods(objects):
         assert spec["imagePullSecrets"] == [{"name": "mirror"}, {"name": "own"}]
         assert ARBITRARY_USER.items() <= spec["securityContext"].items()
@@ -118,7 +118,7 @@ def test_every_pod_and_container_gets_the_additions(objects: list[Object]) -> No
 
 
 def test_dns_is_open_on_gke_and_openshift_and_link_local_addresses_get_only_port_53(objects: list[Object]) -> None:
-    rules = [rule for found in objects if found["kind"] == "NetworkPolicy" for rule in found["spec"].get("egress", ())]
+    rules = [rule for obj in objects if obj["kind"] == "NetworkPolicy" for rule in obj["spec"].get("egress", ())]
 
     def ports_to(peer: str) -> set[int]:
         return {port["port"] for rule in rules if peer in str(rule["to"]) for port in rule["ports"]}
@@ -136,7 +136,7 @@ def test_the_platform_may_assign_the_user(helm: str, context: Values | None) -> 
         assert spec["securityContext"].keys() == {"runAsNonRoot", "fsGroupChangePolicy", "seccompProfile"}
 
 
-def test_keys_of_secrets_have_any_name(engine: list[Object], product: list[Object]) -> None:
+def test_secret_key_names_are_configurable(engine: list[Object], product: list[Object]) -> None:
     assert secrets(pod(product, "worker")) == {
         "flowplane": {"secret-key", "KEYS", "credential-pepper", "email-url", "TOKEN"},
         "flowplane-database-system": {"uri"},
@@ -162,7 +162,7 @@ def test_prometheus_reaches_web_with_the_token(product: list[Object]) -> None:
     assert SCRAPER[0] in one(product, "NetworkPolicy", "web")["spec"]["ingress"][0]["from"]
 
 
-def test_web_serves_a_dual_stack_behind_a_balancer_that_ends_tls(product: list[Object]) -> None:
+def test_web_serves_dual_stack_behind_external_tls(product: list[Object]) -> None:
     assert "tls" not in one(product, "Ingress", "web")["spec"]
     assert "[::]:8000" in web_of(product)["command"]
 
@@ -172,7 +172,7 @@ def test_changed_values_reach_the_processes_and_the_job(helm: str, product: list
     change = {"region": {"values": {"storage": {"className": "fast"}}}, "migration": {"podLabels": {"a": "b"}}}
     changed = product_cases.render(helm, merged(PRODUCT, change))
     assert pod_of([one(product, "Deployment", "worker")]) != pod_of([one(changed, "Deployment", "worker")])
-    assert len({found["metadata"]["name"] for found in product + changed if found["kind"] == "Job"}) == 2
+    assert len({obj["metadata"]["name"] for obj in product + changed if obj["kind"] == "Job"}) == 2
 
 
 @pytest.mark.parametrize(
@@ -184,7 +184,7 @@ def test_changed_values_reach_the_processes_and_the_job(helm: str, product: list
         ({"service": {"type": "LoadBalancer"}, "trustedProxies": ["10.0.0.9"]}, "10.0.0.9"),
     ],
 )
-def test_web_is_told_its_proxies(helm: str, values: Values, trusted: str | None) -> None:
+def test_web_gets_the_trusted_proxies(helm: str, values: Values, trusted: str | None) -> None:
     assert variables(web_of(product_cases.render(helm, external(**values)))).get("FLOWPLANE_TRUSTED_PROXIES") == trusted
 
 
@@ -196,12 +196,12 @@ def test_a_memory_request_raises_the_default_limit_and_never_lowers_it(helm):
     assert limits == ["1Gi", "512Mi", "0.5G"]
 
 
-def test_engines_may_trust_the_certificate_of_our_authority(helm):
+def test_engines_may_trust_the_flowplane_ca_certificate(helm):
     values = {"caBundle": {"existingSecret": "flowplane-authority", "key": "tls.crt"}}
     assert region_values(product_cases.render(helm, external(region={"values": values}))) == values
 
 
-def test_another_image_of_web_gets_only_what_its_release_knows(helm: str, tmp_path: Path) -> None:
+def test_web_image_override_gets_only_supported_settings(helm: str, tmp_path: Path) -> None:
     web = web_of(product_cases.render(helm, external(web={"image": "other:1"}, trustedProxies=["10.0.0.1"])))
     (tmp_path / "python").write_text('#!/bin/sh\necho "${FLOWPLANE_TRUSTED_PROXIES-unset} $*"\n')
     (tmp_path / "python").chmod(0o755)
@@ -214,25 +214,28 @@ def test_another_image_of_web_gets_only_what_its_release_knows(helm: str, tmp_pa
     assert start(cases.CHART.parents[1]).startswith("10.0.0.1 -m hypercorn --config python:config.hypercorn ")
 
 
-def test_another_ingress_controller_gets_nothing_of_nginx(helm: str) -> None:
-    given = {"className": "haproxy", "annotations": {"haproxy.org/ssl-passthrough": "true"}}
-    assert "nginx" not in str(cases.render(helm, trial(edge={"kind": "ingress", "ingress": given})))
+def test_other_ingress_controllers_get_no_nginx_annotations(helm: str) -> None:
+    ingress = {"className": "haproxy", "annotations": {"haproxy.org/ssl-passthrough": "true"}}
+    assert "nginx" not in str(cases.render(helm, trial(edge={"kind": "ingress", "ingress": ingress})))
 
 
 def test_relying_on_ingress_nginx_gets_a_warning(helm: str) -> None:
     edge = {"edge": {"kind": "ingress"}}
     for chart, values in ((cases.CHART, trial(**edge)), (product_cases.CHART, external(region={"values": edge}))):
-        done = cases.run_helm(helm, "install", "--dry-run=client", "notes", str(chart), values=values)
-        assert "ingress-nginx, which is retired" in done.stdout
+        result = cases.run_helm(helm, "install", "--dry-run=client", "notes", str(chart), values=values)
+        assert "ingress-nginx, which is retired" in result.stdout
 
 
 @pytest.mark.parametrize(
     ("chart", "defaults", "values"),
-    [(cases.CHART, "former-values.yaml", cases.TRIAL), (product_cases.CHART, "former-product-values.yaml", EXTERNAL)],
+    [
+        (cases.CHART, "previous-values.yaml", cases.TRIAL),
+        (product_cases.CHART, "previous-product-values.yaml", EXTERNAL),
+    ],
     ids=["engine", "product"],
 )
 @pytest.mark.parametrize("is_changed", [False, True])
-def test_reused_values_make_the_same_pods(
+def test_reused_values_render_the_same_pods(
     helm: str, tmp_path: Path, chart: Path, defaults: str, values: Values, is_changed: bool
 ) -> None:
     values = merged(
@@ -241,10 +244,10 @@ def test_reused_values_make_the_same_pods(
     )
     reused = shutil.copytree(chart, tmp_path / "chart")
     shutil.copy(Path(__file__).with_name(defaults), reused / "values.yaml")
-    before, now = (dict(pods(cases.render(helm, values, chart=each, namespace="a"))) for each in (reused, chart))
+    before, now = (dict(pods(cases.render(helm, values, chart=path, namespace="a"))) for path in (reused, chart))
     assert before == now
 
 
 @pytest.mark.parametrize("values", [None, {"scheduling": None, "gateway": {"mode": "standalone"}}])
-def test_empty_and_former_region_values_are_accepted(helm: str, values: Values | None) -> None:
+def test_empty_and_obsolete_region_values_are_accepted(helm: str, values: Values | None) -> None:
     assert region_values(product_cases.render(helm, external(region={"values": values}))) == (values or {})

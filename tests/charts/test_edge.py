@@ -1,4 +1,4 @@
-"""Clients reach an engine by its name through the edge, and nothing else there."""
+"""The edge routes TLS connections to engines by host name and rejects everything else."""
 
 from __future__ import annotations
 
@@ -22,15 +22,15 @@ pytestmark = pytest.mark.kubernetes
 
 @pytest.fixture
 def token_url(tenant: Installation) -> Iterator[str]:
-    """The token endpoint of a person who runs the chart without Flowplane."""
+    """A minimal token endpoint, for running the chart without Flowplane."""
 
     class Tokens(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             self.rfile.read(int(self.headers["Content-Length"]))
             self.send_response(200)
             self.end_headers()
-            answer = {"access_token": tenant.token, "token_type": "Bearer", "expires_in": 600}
-            self.wfile.write(json.dumps(answer).encode())
+            body = {"access_token": tenant.token, "token_type": "Bearer", "expires_in": 600}
+            self.wfile.write(json.dumps(body).encode())
 
     with HTTPServer(("127.0.0.1", 0), Tokens) as server:
         Thread(target=server.serve_forever).start()
@@ -59,14 +59,14 @@ def shake_hands(host: str) -> None:
         context.wrap_socket(connection, server_hostname=host).close()
 
 
-def test_the_edge_hangs_up_on_a_name_that_is_no_cluster(kubernetes: Kubernetes, tenant: Installation) -> None:
+def test_edge_rejects_unknown_host_names(kubernetes: Kubernetes, tenant: Installation) -> None:
     shake_hands(tenant.values["cluster"]["hostName"])
     for name in ("www", uuid.uuid4()):
         with pytest.raises((ssl.SSLEOFError, ssl.SSLZeroReturnError, ConnectionResetError)):
             shake_hands(f"{name}.{kubernetes.domain}")
 
 
-def test_the_edge_hangs_up_on_what_is_not_tls(tenant: Installation) -> None:
+def test_edge_rejects_plaintext(tenant: Installation) -> None:
     with socket.create_connection((tenant.values["cluster"]["hostName"], 443), timeout=60) as connection:
         connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
         assert connection.recv(1) == b""

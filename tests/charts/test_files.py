@@ -1,4 +1,4 @@
-"""Files of the product's chart that have to agree with others. These tests need no Helm."""
+"""Consistency of the Flowplane chart's files with the rest of the repository. These tests do not need Helm."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from tests.charts.shared import PRODUCT, derive_files
 METRIC = re.compile(r"flowplane_[a-z_]+")
 
 
-def test_the_product_has_what_it_shares_with_the_engines_chart() -> None:
+def test_files_derived_from_the_engine_chart_are_current() -> None:
     for path, text in derive_files():
-        assert path.read_text() == text, "`python -m tests.charts.shared` writes it anew"
+        assert path.read_text() == text, "Run `python -m tests.charts.shared` to regenerate it"
 
 
 def test_alerts_name_metrics_and_runbook_sections_that_exist() -> None:
@@ -24,4 +24,6 @@ def test_alerts_name_metrics_and_runbook_sections_that_exist() -> None:
         assert set(METRIC.findall(rule["expr"])) <= set(METRIC.findall(sources)), rule["alert"]
         page, _, anchor = rule["annotations"]["runbook"].partition("#")
         headings = re.findall(r"^#+ (.+)", (CHECKOUT / page).read_text().lower(), re.MULTILINE)
-        assert anchor in {"", *(re.sub(r"[^\w -]", "", one).replace(" ", "-") for one in headings)}, rule["alert"]
+        assert anchor in {"", *(re.sub(r"[^\w -]", "", heading).replace(" ", "-") for heading in headings)}, rule[
+            "alert"
+        ]

@@ -1,4 +1,4 @@
-"""The image that the tests run is the one that engine/Containerfile describes for people."""
+"""The engine image used in tests matches engine/Containerfile."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from tests.charts.installations import POD, Installation
 
 LIST_WHEELS = """
 from importlib.metadata import distributions
-for one in distributions(): print(f"{one.name.lower().replace('_', '-')}=={one.version}")
+for wheel in distributions(): print(f"{wheel.name.lower().replace('_', '-')}=={wheel.version}")
 """
 
 
-def test_the_containerfile_copies_what_the_testbed_does() -> None:
+def test_containerfile_and_testbed_copy_the_same_files() -> None:
     lock, source, *licences = (str(path.relative_to(CHECKOUT)) for path in (LOCK, SOURCE, *LICENCES))
     assert read_instructions("COPY") == [
         f"{lock} /tmp/",
@@ -29,7 +29,7 @@ def test_the_containerfile_copies_what_the_testbed_does() -> None:
     assert set(in_context) == {lock, source, *licences}
 
 
-def test_the_containerfile_installs_nothing_beside_its_lists() -> None:
+def test_containerfile_installs_only_listed_packages() -> None:
     system, _pip, wheels, _compile = read_instructions("RUN")
     assert "--no-install-recommends ${PACKAGES} && rm" in system
     assert wheels.startswith("pip install --no-deps --require-hashes")
@@ -37,7 +37,7 @@ def test_the_containerfile_installs_nothing_beside_its_lists() -> None:
 
 
 @pytest.mark.kubernetes
-def test_a_pod_has_what_the_containerfile_lists(tenant: Installation) -> None:
+def test_running_pod_matches_the_containerfile(tenant: Installation) -> None:
     recipe = read_recipe()
 
     def run(*command: str) -> list[str]:

@@ -1,8 +1,7 @@
-"""Two tenants on one node: what a pod of one may reach and do, and that the policies are what holds it back.
+"""Isolation between two tenants on one node.
 
-Everything that must not be reached is asked for by the same probe, in the same pod, once with the policies and once
-without them: without them all of it must be reached, or what is "not reached" would prove nothing. A test that takes
-policies away waits until they hold again.
+Each forbidden target is probed from the same pod with and without the network policies. It must be reachable without
+them, or a failed probe would prove nothing. A test that removes policies waits until they are enforced again.
 """
 
 from __future__ import annotations
@@ -22,16 +21,16 @@ from tests.kubernetes import Kubernetes, Namespace, Refused, eventually
 pytestmark = [pytest.mark.kubernetes, pytest.mark.timeout(600)]
 
 PORTS = (26500, 9600)
-# Stands in for a cloud's metadata service: link-local and on the node as that is, but served by this test.
+# A fake cloud metadata service: link-local and on the node like a real one, but served by this test.
 LINK_LOCAL = "169.254.200.1"
-# Says which of the addresses it is given take a connection; all are tried at once.
+# Tries all given addresses in parallel and prints those that accept a connection.
 PROBE = """
 for target; do
   (timeout 2 bash -c "exec 3<>/dev/tcp/${target/:/\\/}" 2>/dev/null && echo "$target") &
 done
 wait
 """
-# A gRPC call without content; the answer's headers tell its status.
+# An empty gRPC call. The response headers contain its status.
 CALL = r"""
 printf '\0\0\0\0\0' | curl --silent --insecure --http2 --max-time 60 --data-binary @- --output /dev/null \
   --dump-header - --header 'content-type: application/grpc' --header "authorization: Bearer $2" \
@@ -62,7 +61,7 @@ UNREADY = {"exec": {"command": ["false"]}}
 
 @dataclass(frozen=True)
 class Tenants:
-    """Two clusters whose tokens are signed by the same keys, as all of one Flowplane are."""
+    """Two clusters that share token signing keys, like all clusters of one Flowplane installation."""
 
     one: Installation
     other: Installation
@@ -70,7 +69,7 @@ class Tenants:
 
 @contextmanager
 def without_policies(installation: Installation) -> Iterator[None]:
-    """Take a tenant's policies away for a while: what is left is what a network that knows none does."""
+    """Remove a tenant's policies temporarily, to simulate a network without NetworkPolicy support."""
     installation.set(networkPolicy={"enabled": False})
     assert installation.namespace.get("networkpolicy")["items"] == []
     try:
@@ -93,12 +92,14 @@ def metadata(tenants: Tenants) -> Iterator[str]:
     """A link-local address with a listener, in a pod that has the node's network."""
     default = tenants.one.namespace.cluster.inside("default")
     node = tenants.one.namespace.get("pod", POD)["spec"]["nodeName"]
-    box = BOX | {
+    container = BOX | {
         "command": ["bash", "-c", f"ip address replace {LINK_LOCAL}/32 dev lo && exec nc -lk {LINK_LOCAL} 80"],
         "securityContext": {"capabilities": {"add": ["NET_ADMIN"]}},
     }
-    box |= {"lifecycle": {"preStop": {"exec": {"command": ["ip", "address", "del", f"{LINK_LOCAL}/32", "dev", "lo"]}}}}
-    default.kubectl("apply", "-f", "-", objects=pod("metadata", box, hostNetwork=True, nodeName=node))
+    container |= {
+        "lifecycle": {"preStop": {"exec": {"command": ["ip", "address", "del", f"{LINK_LOCAL}/32", "dev", "lo"]}}}
+    }
+    default.kubectl("apply", "-f", "-", objects=pod("metadata", container, hostNetwork=True, nodeName=node))
     default.kubectl("wait", "--for=condition=Ready", "pod/metadata", "--timeout=240s")
     yield f"{LINK_LOCAL}:80"
     default.kubectl("delete", "pod", "metadata", "--wait=true")
@@ -106,15 +107,15 @@ def metadata(tenants: Tenants) -> Iterator[str]:
 
 @pytest.fixture
 def neighbour(tenants: Tenants) -> Iterator[Namespace]:
-    """The first tenant's namespace, with a pod beside the engine that has no labels.
+    """The first tenant's namespace, with an extra pod that has no labels.
 
     It is never ready: with the engine's labels the gateway's Service would send clients to it.
     """
     namespace = tenants.one.namespace
-    # The quota has no room for it. The policies must hold even without that fence.
+    # The quota has no room for it. The policies must work even without the quota.
     namespace.kubectl("delete", "resourcequota", "engine")
-    beside = pod("neighbour", BOX | {"readinessProbe": UNREADY})
-    assert eventually(lambda: bool(namespace.kubectl("apply", "-f", "-", objects=beside)))
+    manifest = pod("neighbour", BOX | {"readinessProbe": UNREADY})
+    assert eventually(lambda: bool(namespace.kubectl("apply", "-f", "-", objects=manifest)))
     try:
         namespace.kubectl("wait", "--for=jsonpath={.status.phase}=Running", "pod/neighbour", "--timeout=240s")
         yield namespace
@@ -124,32 +125,32 @@ def neighbour(tenants: Tenants) -> Iterator[Namespace]:
         assert eventually(lambda: used(namespace, "pods") == "1")
 
 
-def pod(name: str, *boxes: dict[str, Any], **spec: Any) -> str:
-    """A pod that waits; without more said, one that Pod Security "restricted" lets in."""
-    whole = {"terminationGracePeriodSeconds": 1, "containers": list(boxes) or [BOX], **spec}
-    return json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": whole})
+def pod(name: str, *containers: dict[str, Any], **spec: Any) -> str:
+    """Return an idle pod. By default it satisfies Pod Security "restricted"."""
+    pod_spec = {"terminationGracePeriodSeconds": 1, "containers": list(containers) or [BOX], **spec}
+    return json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": pod_spec})
 
 
 def reached(namespace: Namespace, source: str, targets: dict[str, str]) -> set[str]:
-    """Tell which of the targets take a connection from inside this pod."""
+    """Return the targets that accept a connection from this pod."""
     found = namespace.in_pod(source, "bash", "-c", PROBE, "probe", *targets.values()).split()
     return {name for name, address in targets.items() if address in found}
 
 
-def doors(installation: Installation, whose: str) -> dict[str, str]:
-    """Every port of the engine's pod."""
+def doors(installation: Installation, owner: str) -> dict[str, str]:
+    """Return the address of each port of the engine's pod."""
     address = installation.namespace.get("pod", POD)["status"]["podIP"]
-    return {f"{whose} {port}": f"{address}:{port}" for port in PORTS}
+    return {f"{owner} {port}": f"{address}:{port}" for port in PORTS}
 
 
 def name_server(kubernetes: Kubernetes) -> dict[str, str]:
-    """What every pod is allowed to reach."""
+    """Return the DNS server, which every pod may reach."""
     address = kubernetes.get("-n", "kube-system", "service/kube-dns")["spec"]["clusterIP"]
-    return {"names": f"{address}:53"}
+    return {"dns": f"{address}:53"}
 
 
 def surroundings(tenants: Tenants, metadata: str) -> dict[str, str]:
-    """What is nobody's business in a tenant's namespace: the other tenant, the control plane, the node, the edge."""
+    """Return the targets that a tenant must not reach: the other tenant, the control plane, the node and the edge."""
     kubernetes = tenants.one.namespace.cluster
     service = kubernetes.get("-n", "default", "service/kubernetes")["spec"]["clusterIP"]
     (slice_,) = kubernetes.get("-n", "default", "endpointslice", "-l", "kubernetes.io/service-name=kubernetes")["items"]
@@ -168,21 +169,22 @@ def surroundings(tenants: Tenants, metadata: str) -> dict[str, str]:
     }
 
 
-def reaches(namespace: Namespace, source: str, targets: dict[str, str], wanted: Set[str]) -> bool:
-    """Tell whether soon exactly these of the targets are reached: a policy takes hold a moment after it is made."""
-    return eventually(lambda: reached(namespace, source, targets) == wanted, seconds=60)
+def reaches(namespace: Namespace, source: str, targets: dict[str, str], expected: Set[str]) -> bool:
+    """Return whether exactly the expected targets become reachable. New policies take a moment to apply."""
+    return eventually(lambda: reached(namespace, source, targets) == expected, seconds=60)
 
 
 def require_held(namespace: Namespace, source: str, targets: dict[str, str], allowed: Set[str]) -> None:
-    """See that policies which have held for long let nothing else through, not even once, and let these through.
+    """Assert that established policies allow exactly these targets.
 
-    Only the second may take several probes: on a busy node a connection does not always come about in time.
+    A forbidden target must fail on the first probe. Allowed targets are retried, because a connection can time out on a
+    busy node.
     """
     assert reached(namespace, source, targets) <= allowed
     assert reaches(namespace, source, targets, allowed)
 
 
-def test_an_engine_reaches_names_and_nothing_else(tenants: Tenants, metadata: str) -> None:
+def test_engine_reaches_only_dns(tenants: Tenants, metadata: str) -> None:
     namespace, other = tenants.one.namespace, tenants.other.namespace
     allowed, forbidden = name_server(namespace.cluster), surroundings(tenants, metadata)
     everything = allowed | forbidden
@@ -191,79 +193,81 @@ def test_an_engine_reaches_names_and_nothing_else(tenants: Tenants, metadata: st
     assert other.get("pod", POD)["status"]["podIP"] in resolved
     with without_policies(tenants.one):
         theirs = {name for name in everything if name.startswith("the other's")}
-        assert reaches(namespace, POD, everything, everything.keys() - theirs), "the other guards itself"
+        assert reaches(namespace, POD, everything, everything.keys() - theirs), (
+            "the other tenant's policies still apply"
+        )
         with without_policies(tenants.other):
-            assert reaches(namespace, POD, everything, everything.keys()), "the probe is blind"
+            assert reaches(namespace, POD, everything, everything.keys()), "the probe must succeed without policies"
     assert reaches(namespace, POD, everything, allowed.keys())
 
 
-def test_a_pod_beside_the_engine_reaches_no_more(tenants: Tenants, metadata: str, neighbour: Namespace) -> None:
+def test_another_pod_in_the_namespace_reaches_only_dns(tenants: Tenants, metadata: str, neighbour: Namespace) -> None:
     own = doors(tenants.one, "own")
     allowed, forbidden = name_server(neighbour.cluster), own | surroundings(tenants, metadata)
     everything = allowed | forbidden
     assert reaches(neighbour, "neighbour", everything, allowed.keys())
 
-    # The engine's labels open nothing more.
+    # The engine's labels grant no extra access.
     labels = neighbour.get("pod", POD)["metadata"]["labels"]
     chosen = ("app.kubernetes.io/name", "app.kubernetes.io/component", "flowplane.dev/cluster")
     neighbour.kubectl("label", "pod", "neighbour", *(f"{name}={labels[name]}" for name in chosen))
     assert reaches(neighbour, "neighbour", everything, allowed.keys())
 
     with without_policies(tenants.one), without_policies(tenants.other):
-        assert reaches(neighbour, "neighbour", everything, everything.keys()), "the probe is blind"
+        assert reaches(neighbour, "neighbour", everything, everything.keys()), "the probe must succeed without policies"
     assert reaches(neighbour, "neighbour", everything, allowed.keys())
-    # One's own policies hold the neighbour back already: whether the other's hold again is seen from elsewhere.
+    # The first tenant's policies already block this pod, so check the other tenant's from the edge.
     edge = neighbour.cluster.inside("flowplane-edge")
     assert reaches(edge, "deployment/edge", doors(tenants.other, "other's"), {"other's 26500"})
 
 
-def test_the_edge_reaches_the_clients_ports_and_no_other(tenants: Tenants) -> None:
+def test_edge_reaches_only_the_client_port(tenants: Tenants) -> None:
     edge = tenants.one.namespace.cluster.inside("flowplane-edge")
-    targets = doors(tenants.one, "one's") | doors(tenants.other, "other's")
-    require_held(edge, "deployment/edge", targets, {"one's 26500", "other's 26500"})
+    targets = doors(tenants.one, "first's") | doors(tenants.other, "other's")
+    require_held(edge, "deployment/edge", targets, {"first's 26500", "other's 26500"})
 
 
 @pytest.fixture
 def workers(tenants: Tenants) -> Iterator[Namespace]:
-    """A namespace that the first tenant has for its workers, and has named to its engine."""
+    """A namespace for the first tenant's job workers, listed in its `clientsFrom`."""
     kubernetes, name = tenants.one.namespace.cluster, f"workers-{tenants.one.namespace.name}"
     kubernetes.kubectl("create", "namespace", name)
-    place = kubernetes.inside(name)
+    namespace = kubernetes.inside(name)
     own = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": name}}}
     tenants.one.set(networkPolicy={"clientsFrom": [*EDGE, own]})
     try:
-        place.kubectl("apply", "-f", "-", objects=pod("worker"))
-        place.kubectl("wait", "--for=condition=Ready", "pod/worker", "--timeout=240s")
-        yield place
+        namespace.kubectl("apply", "-f", "-", objects=pod("worker"))
+        namespace.kubectl("wait", "--for=condition=Ready", "pod/worker", "--timeout=240s")
+        yield namespace
     finally:
         tenants.one.set()
         kubernetes.kubectl("delete", "namespace", name, "--wait=false")
 
 
-def test_a_tenants_own_pod_uses_its_own_gateway_and_nothing_beside_it(tenants: Tenants, workers: Namespace) -> None:
-    one, other = tenants.one, tenants.other
-    targets = doors(one, "own") | doors(other, "the other's")
+def test_client_pod_reaches_only_its_own_gateway(tenants: Tenants, workers: Namespace) -> None:
+    first, other = tenants.one, tenants.other
+    targets = doors(first, "own") | doors(other, "the other's")
     assert reaches(workers, "worker", targets, {"own 26500"})
 
     def call(token: str) -> str:
-        return workers.in_pod("worker", "bash", "-c", CALL, "call", f"gateway.{one.namespace.name}.svc:26500", token)
+        return workers.in_pod("worker", "bash", "-c", CALL, "call", f"gateway.{first.namespace.name}.svc:26500", token)
 
-    assert eventually(lambda: "grpc-status: 0" in call(one.token), seconds=60)
+    assert eventually(lambda: "grpc-status: 0" in call(first.token), seconds=60)
     assert "grpc-status: 16" in call(other.token), "UNAUTHENTICATED"
 
 
-def test_the_node_itself_is_kept_from_nothing(tenants: Tenants, metadata: str) -> None:
-    """It has to be: the kubelet asks 9600 whether an engine is ready. So no pod may have the node's network."""
+def test_node_network_reaches_every_port(tenants: Tenants, metadata: str) -> None:
+    """The kubelet must reach port 9600 for the readiness probe, so no pod may use the host network."""
     kubernetes = tenants.one.namespace.cluster
     own = doors(tenants.one, "own")
     assert reaches(kubernetes.inside("default"), "metadata", own, own.keys())
     assert tenants.one.manage("/readyz") == {"ready": True}
 
 
-def test_a_token_opens_its_own_cluster_only(tenants: Tenants) -> None:
-    one, other = tenants.one, tenants.other
-    assert one.issuer is other.issuer, "the audience alone must tell them apart"
-    for mine, theirs in ((one, other), (other, one)):
+def test_token_is_valid_only_for_its_own_cluster(tenants: Tenants) -> None:
+    first, other = tenants.one, tenants.other
+    assert first.issuer is other.issuer, "the audience alone must tell them apart"
+    for mine, theirs in ((first, other), (other, first)):
         with mine.client() as client:
             assert client.ask(mine.token) == "OK"
             assert client.ask(theirs.token) == "UNAUTHENTICATED"
@@ -271,7 +275,7 @@ def test_a_token_opens_its_own_cluster_only(tenants: Tenants) -> None:
 
 
 @pytest.mark.parametrize(
-    ("wish", "box", "spec"),
+    ("violation", "container", "spec"),
     [
         ("privileged", {"securityContext": RESTRICTED | {"privileged": True, "allowPrivilegeEscalation": True}}, {}),
         ("hostPath", {}, {"volumes": [{"name": "node", "hostPath": {"path": "/"}}]}),
@@ -282,18 +286,18 @@ def test_a_token_opens_its_own_cluster_only(tenants: Tenants) -> None:
         ("unrestricted capabilities", {"securityContext": RESTRICTED | {"capabilities": {"drop": []}}}, {}),
     ],
 )
-def test_a_pod_that_wants_more_than_an_engine_is_refused(
-    tenants: Tenants, wish: str, box: dict[str, Any], spec: dict[str, Any]
+def test_pod_security_violations_are_rejected(
+    tenants: Tenants, violation: str, container: dict[str, Any], spec: dict[str, Any]
 ) -> None:
     namespace = tenants.one.namespace
-    # The quota is asked last, so this pod has passed Pod Security.
+    # The quota is checked last, so this pod has passed Pod Security.
     with pytest.raises(Refused, match="exceeded quota"):
         create(namespace, pod("harmless"))
-    with pytest.raises(Refused, match=f'violates PodSecurity "restricted.*{wish}'):
-        create(namespace, pod("harmful", BOX | box, **spec))
+    with pytest.raises(Refused, match=f'violates PodSecurity "restricted.*{violation}'):
+        create(namespace, pod("harmful", BOX | container, **spec))
 
 
-def test_the_plan_is_all_there_is(tenant: Installation) -> None:
+def test_quota_rejects_resources_beyond_the_size(tenant: Installation) -> None:
     namespace = tenant.namespace
     with pytest.raises(Refused, match=r"exceeded quota: engine.*limits\.memory.*pods.*requests\.cpu.*requests\.memory"):
         create(namespace, pod("second"))
@@ -306,35 +310,31 @@ def test_the_plan_is_all_there_is(tenant: Installation) -> None:
 
 
 def create(namespace: Namespace, objects: str) -> None:
-    """Let the API server judge it as if it were made.
-
-    Raises:
-        Refused: it would not be.
-    """
+    """Create the objects in a server-side dry run. Raise if the API server rejects them."""
     namespace.kubectl("create", "--dry-run=server", "-f", "-", objects=objects)
 
 
 def used(namespace: Namespace, resource: str) -> str:
-    """How much of it the quota counts."""
+    """Return the quota's current usage of a resource."""
     return str(namespace.get("resourcequota/engine")["status"].get("used", {}).get(resource))
 
 
-def test_an_engine_holds_no_key_to_the_api(tenants: Tenants) -> None:
+def test_engine_has_no_kubernetes_api_access(tenants: Tenants) -> None:
     namespace = tenants.one.namespace
     default = namespace.cluster.inside("default")
     keys = "/var/run/secrets/kubernetes.io"
-    look = ("bash", "-c", f"test -e {keys} || grep -q {keys} /proc/mounts")
+    find_token = ("bash", "-c", f"test -e {keys} || grep -q {keys} /proc/mounts")
     default.kubectl("apply", "-f", "-", objects=pod("careless"))
     try:
         default.kubectl("wait", "--for=condition=Ready", "pod/careless", "--timeout=240s")
-        assert default.can("careless", *look), "a pod that does not say no has one"
+        assert default.can("careless", *find_token), "pods get a token by default"
     finally:
         default.kubectl("delete", "pod", "careless", "--wait=false")
     assert namespace.can(POD, "true")
-    assert not namespace.can(POD, *look)
+    assert not namespace.can(POD, *find_token)
 
     account = f"--as=system:serviceaccount:{namespace.name}:engine"
     for right in (("get", "secrets"), ("list", "pods"), ("create", "pods", "--subresource=exec")):
-        ask = ("-n", namespace.name, "auth", "can-i", *right)
-        assert namespace.cluster.succeeds(*ask)
-        assert not namespace.cluster.succeeds(*ask, account)
+        can_i = ("-n", namespace.name, "auth", "can-i", *right)
+        assert namespace.cluster.succeeds(*can_i)
+        assert not namespace.cluster.succeeds(*can_i, account)

@@ -1,6 +1,7 @@
-"""Flowplane in pods of its own, with a trial's servers, and engines beside it: from sign-up to a cluster's last day.
+"""Flowplane in pods with the evaluation databases, from sign-up to cluster deletion.
 
-Engines are made on the same Kubernetes by the product's own account, and reached by name through the edge.
+Flowplane's own service account creates the engines in the same Kubernetes cluster. Clients reach them by host name
+through the edge.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.backends.kubernetes_stage import node_address
 from tests.provisioning.backends.tokens import EngineClient
 
-# Wants the product's image: `make test-kubernetes-long` makes it, or `python -m testbed product`.
+# Requires the Flowplane image, which `make test-kubernetes-long` or `python -m testbed product` builds.
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(1800)]
 
 NAMESPACE = "flowplane-trial"
@@ -46,9 +47,9 @@ PROCESSES = ("web", "worker", "clock", "watch")
 REGION = TRIAL["region"]["slug"]
 METRICS_TOKEN = secrets.token_hex(16)
 READY_SECONDS = 420
-# Long enough for an engine to stop and for somebody to change their mind.
+# Long enough to stop an engine and then undo the deletion.
 WINDOW_SECONDS = 60
-# What an operator does on the operator site.
+# Equivalent to adding a release on the operator site.
 OFFER_RELEASE = f"""
 from provisioning.models import Channel, Release
 Channel.objects.get(slug="next").releases.add(Release.objects.create(version="{NEW}", upgrades_from=["{OLD}"]))
@@ -60,7 +61,7 @@ VALUES = merged(
     {
         "image": {"repository": FLOWPLANE.partition(":")[0], "tag": FLOWPLANE.partition(":")[2], "pullPolicy": "Never"},
         "addresses": {"public": ADDRESS, "api": ADDRESS},
-        # Whoever tests comes from the node, where the API server is as well.
+        # Both the test and the API server use the node's address.
         "networkPolicy": {
             "webFrom": NODE,
             "kubernetesApi": {"peers": NODE, "port": FIRST_PORT},
@@ -96,7 +97,7 @@ def secret(name: str, **content: str) -> Object:
 
 
 def all_secrets(store: BackupStore) -> Iterator[Object]:
-    """What README.md says has to be there first."""
+    """Yield the Secrets that README.md requires."""
     yield secret("flowplane-backup-store", access_key=store.access_key, secret_key=store.secret_key)
     yield secret(
         "flowplane",
@@ -104,13 +105,13 @@ def all_secrets(store: BackupStore) -> Iterator[Object]:
         master_keys=SECRETS["master_keys"](),
         credential_pepper=SECRETS["credential_pepper"](),
         metrics_token=METRICS_TOKEN,
-        # The worker's own folder, where the test looks for what was sent.
+        # A folder in the worker's pod, where the test reads sent mail.
         email_url="mailbox:///tmp/mail",
     )
     for role in ("owner", "app", "system"):
-        word = secrets.token_hex(16)
+        password = secrets.token_hex(16)
         yield secret(
-            f"flowplane-database-{role}", uri=f"postgresql://flowplane_{role}:{word}@trial-postgres:5432/flowplane"
+            f"flowplane-database-{role}", uri=f"postgresql://flowplane_{role}:{password}@trial-postgres:5432/flowplane"
         )
     yield secret("flowplane-broker", url=f"redis://:{secrets.token_hex(16)}@trial-redis:6379/0")
     yield secret("registry", **{".dockerconfigjson": "{}"}) | {"type": "kubernetes.io/dockerconfigjson"}
@@ -126,46 +127,46 @@ def store(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> I
 
 @pytest.fixture(scope="module")
 def trial(kubernetes: Kubernetes, helm: str, store: BackupStore) -> Iterator[Namespace]:
-    """The whole product, ready."""
+    """A complete, ready Flowplane installation."""
     images = [image for node in kubernetes.get("nodes")["items"] for image in node["status"].get("images", ())]
     if not any(FLOWPLANE in image["names"] for image in images):
-        pytest.fail(f"No node has the image {FLOWPLANE}: `python -m testbed product` brings it.")
-    place = ("--kubeconfig", str(kubernetes.kubeconfig), "--namespace", NAMESPACE)
-    inside = kubernetes.inside(NAMESPACE)
-    run_helm(helm, "uninstall", RELEASE, *place)
+        pytest.fail(f"No node has the image {FLOWPLANE}: `python -m testbed product` imports it.")
+    flags = ("--kubeconfig", str(kubernetes.kubeconfig), "--namespace", NAMESPACE)
+    namespace = kubernetes.inside(NAMESPACE)
+    run_helm(helm, "uninstall", RELEASE, *flags)
     kubernetes.kubectl("delete", "namespace", NAMESPACE, "--ignore-not-found", "--timeout=240s")
     labels = {"pod-security.kubernetes.io/enforce": "restricted"}
     kubernetes.apply(
         json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE, "labels": labels}})
     )
-    for one in all_secrets(store):
-        inside.kubectl("apply", "-f", "-", objects=json.dumps(one))
-    where = {"endpoint": store.endpoint, "region": store.region, "bucket": store.bucket}
+    for obj in all_secrets(store):
+        namespace.kubectl("apply", "-f", "-", objects=json.dumps(obj))
+    location = {"endpoint": store.endpoint, "region": store.region, "bucket": store.bucket}
     port = {"port": urlsplit(store.endpoint).port}
     values = merged(
         VALUES,
         {
             "region": {"domain": kubernetes.domain, "values": {"backupStore": {"network": port}}},
-            "backupStore": {**where, "enabled": True, "pathStyle": True},
+            "backupStore": {**location, "enabled": True, "pathStyle": True},
             "networkPolicy": {"backupStore": port},
         },
     )
-    done = run_helm(helm, "install", RELEASE, str(CHART), *place, values=values)
-    assert done.returncode == 0, done.stderr
+    result = run_helm(helm, "install", RELEASE, str(CHART), *flags, values=values)
+    assert result.returncode == 0, result.stderr
     assert eventually(
         lambda: all(
-            inside.get("deployment", name)["status"].get("readyReplicas") == (2 if name == "web" else 1)
+            namespace.get("deployment", name)["status"].get("readyReplicas") == (2 if name == "web" else 1)
             for name in PROCESSES
         ),
         seconds=READY_SECONDS,
-    ), inside.kubectl("get", "pods")
-    yield inside
-    run_helm(helm, "uninstall", RELEASE, *place)
+    ), namespace.kubectl("get", "pods")
+    yield namespace
+    run_helm(helm, "uninstall", RELEASE, *flags)
     kubernetes.kubectl("delete", "namespace", NAMESPACE, "--wait=false")
 
 
 def mails(trial: Namespace) -> str | None:
-    """Return the text of what the worker or the clock has sent, None when nothing was."""
+    """Return the body of the mail sent by the worker or clock process, or None."""
     for name in ("worker", "clock"):
         try:
             sent = trial.kubectl("exec", f"deploy/{name}", "-c", name, "--", "sh", "-c", "cat /tmp/mail/*")
@@ -178,7 +179,7 @@ def mails(trial: Namespace) -> str | None:
 
 @pytest.fixture(scope="module")
 def customer(trial: Namespace) -> Customer:
-    """Somebody who has signed up through the forms, with the link in the mail."""
+    """A user who has signed up through the forms and confirmed their email address."""
     visitor = Customer(ADDRESS)
     login = {"email": "ada@example.org", "password": secrets.token_urlsafe(16)}
     assert visitor.submit("/accounts/signup/", email=login["email"], password1=login["password"])
@@ -189,14 +190,14 @@ def customer(trial: Namespace) -> Customer:
     return visitor
 
 
-def test_somebody_signs_up(customer: Visitor) -> None:
+def test_user_signs_up(customer: Visitor) -> None:
     assert customer.is_signed_in
     assert customer.api("GET", "/me")["kind"] == "person"
     members = customer.api("GET", "/members")["items"]
     assert [(member["email"], member["role"]) for member in members] == [("ada@example.org", "owner")]
 
 
-def test_it_is_ready_and_gets_somewhere(trial: Namespace) -> None:
+def test_migration_and_mail_readiness_checks_pass(trial: Namespace) -> None:
     checks = json.loads(Visitor(ADDRESS).page("/readyz"))["checks"]
     assert checks["migrations"]["ok"], checks
     assert checks["mail"]["ok"], checks
@@ -204,10 +205,10 @@ def test_it_is_ready_and_gets_somewhere(trial: Namespace) -> None:
 
 def test_each_web_pod_is_scraped_by_its_address(trial: Namespace) -> None:
     first, second = trial.get("pods", "-l", "app.kubernetes.io/component=web")["items"]
-    for one in (first, second):
-        address = f"http://{one['status']['podIP']}:8000/metrics"
-        answer = requests.get(address, headers={"Authorization": f"Bearer {METRICS_TOKEN}"}, timeout=30)
-        assert "flowplane_turns_overdue_seconds" in answer.text
+    for pod in (first, second):
+        address = f"http://{pod['status']['podIP']}:8000/metrics"
+        response = requests.get(address, headers={"Authorization": f"Bearer {METRICS_TOKEN}"}, timeout=30)
+        assert "flowplane_turns_overdue_seconds" in response.text
 
 
 # --- engines ----------------------------------------------------------------------------------------------------------
@@ -219,15 +220,15 @@ def cluster(customer: Customer) -> dict[str, Any]:
     return made(customer, channel="next", release=OLD)
 
 
-def made(customer: Customer, **wish: str) -> dict[str, Any]:
-    answer = customer.create_cluster(region=REGION, **wish)
-    operation = customer.finished(answer["operation"])
+def made(customer: Customer, **fields: str) -> dict[str, Any]:
+    response = customer.create_cluster(region=REGION, **fields)
+    operation = customer.finished(response["operation"])
     assert operation["state"] == "succeeded", operation
-    return customer.until(answer["cluster"]["id"], "healthy")
+    return customer.until(response["cluster"]["id"], "healthy")
 
 
 def acted(customer: Customer, method: str, path: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
-    """Ask for a change and see it through; its operation."""
+    """Request a change, wait for it to succeed, and return its operation."""
     operation = customer.finished(customer.api(method, path, body))
     assert operation["state"] == "succeeded", operation
     return operation
@@ -238,37 +239,37 @@ def home_of(kubernetes: Kubernetes, cluster: Mapping[str, Any]) -> Namespace:
 
 
 def credentials(customer: Customer, cluster: Mapping[str, Any]) -> dict[str, str]:
-    """The variables of a credential of its own, with the authority where we have it."""
+    """Create a credential and return its variables, with the local path of the CA certificate."""
     variables = customer.credential(cluster["id"])
-    kept = str(settings.CA_CERT_FILE)
-    return {name: kept if value.startswith("/") else value for name, value in variables.items()}
+    ca_file = str(settings.CA_CERT_FILE)
+    return {name: ca_file if value.startswith("/") else value for name, value in variables.items()}
 
 
 @contextmanager
 def engine_of(customer: Customer, cluster: Mapping[str, Any]) -> Iterator[EngineClient]:
-    """A stock client of the cluster, with a token from Flowplane."""
+    """Yield a stock client for the cluster, with a token from Flowplane."""
     variables = credentials(customer, cluster)
-    answer = requests.post(
+    response = requests.post(
         variables["ZEEBE_AUTHORIZATION_SERVER_URL"],
         data={"grant_type": "client_credentials", "audience": variables["ZEEBE_TOKEN_AUDIENCE"]},
         auth=(variables["ZEEBE_CLIENT_ID"], variables["ZEEBE_CLIENT_SECRET"]),
         timeout=30,
     )
-    assert answer.ok, answer.text
-    with EngineClient(variables["ZEEBE_ADDRESS"], settings.CA_CERT_FILE, answer.json()["access_token"]) as client:
+    assert response.ok, response.text
+    with EngineClient(variables["ZEEBE_ADDRESS"], settings.CA_CERT_FILE, response.json()["access_token"]) as client:
         client.await_answer()
         yield client
 
 
 def leave(customer: Customer, cluster: Mapping[str, Any], *numbers: int) -> None:
-    """Start instances that wait until somebody does their work."""
+    """Start process instances that wait for a job worker."""
     with engine_of(customer, cluster) as engine:
         engine.deploy()
         engine.create(*numbers)
 
 
 def finish(customer: Customer, cluster: Mapping[str, Any]) -> set[int]:
-    """Do the work of what waits; the numbers of all that waited."""
+    """Complete the waiting instances and return their numbers."""
     with engine_of(customer, cluster) as engine:
         return engine.complete_waiting()
 
@@ -282,82 +283,82 @@ def test_a_stock_client_fulfils_orders_through_the_edge(
     fulfil_orders(credentials(customer, cluster), tmp_path / "ledger")
 
 
-def test_what_somebody_opens_is_closed_before_anybody_looks(kubernetes: Kubernetes, cluster: dict[str, Any]) -> None:
-    """The watch hears of it: without one the next look would be minutes away."""
-    place = home_of(kubernetes, cluster)
-    closed = place.get("networkpolicy/default-deny")["spec"]
+def test_modified_network_policies_are_repaired_promptly(kubernetes: Kubernetes, cluster: dict[str, Any]) -> None:
+    """The watch process reports the change. Without it, the next reconciliation would be minutes away."""
+    namespace = home_of(kubernetes, cluster)
+    closed = namespace.get("networkpolicy/default-deny")["spec"]
     opened = {"spec": {"podSelector": {"matchLabels": {"nobody": "here"}}}}
-    place.kubectl("patch", "networkpolicy/default-deny", "--type=merge", "-p", json.dumps(opened))
-    assert eventually(lambda: place.get("networkpolicy/default-deny")["spec"] == closed, seconds=60)
-    place.kubectl("delete", "networkpolicy/clients")
-    assert eventually(lambda: "clients" in place.kubectl("get", "networkpolicy", "-o", "name"), seconds=60)
+    namespace.kubectl("patch", "networkpolicy/default-deny", "--type=merge", "-p", json.dumps(opened))
+    assert eventually(lambda: namespace.get("networkpolicy/default-deny")["spec"] == closed, seconds=60)
+    namespace.kubectl("delete", "networkpolicy/clients")
+    assert eventually(lambda: "clients" in namespace.kubectl("get", "networkpolicy", "-o", "name"), seconds=60)
 
 
-def test_a_cluster_is_resized_backed_up_copied_upgraded_taken_back_and_removed(
+def test_resize_backup_clone_upgrade_undo_and_delete(
     kubernetes: Kubernetes, trial: Namespace, customer: Customer, cluster: dict[str, Any]
 ) -> None:
-    at, place = f"/clusters/{cluster['id']}", home_of(kubernetes, cluster)
+    path, namespace = f"/clusters/{cluster['id']}", home_of(kubernetes, cluster)
     leave(customer, cluster, 1, 2)
 
-    acted(customer, "POST", f"{at}/resize", {"plan_type": "small-plus"})
+    acted(customer, "POST", f"{path}/resize", {"plan_type": "small-plus"})
     customer.until(cluster["id"], "healthy")
-    (engine,) = place.get("pod/engine-0")["spec"]["containers"]
+    (engine,) = namespace.get("pod/engine-0")["spec"]["containers"]
     assert engine["resources"]["limits"]["memory"] == "1Gi"
 
-    acted(customer, "POST", f"{at}/backups")
-    (backup,) = customer.api("GET", f"{at}/backups")["items"]
+    acted(customer, "POST", f"{path}/backups")
+    (backup,) = customer.api("GET", f"{path}/backups")["items"]
     leave(customer, cluster, 3)
-    copy = made(customer, channel="next", from_backup=backup["id"])
-    assert finish(customer, copy) == {1, 2}
-    purge = acted(customer, "DELETE", f"/clusters/{copy['id']}?purge=true")
-    assert {f"Namespace fp-{copy['id']}", "Pod engine-0", "StatefulSet engine"} <= set(purge["receipt"]["removed"])
+    clone = made(customer, channel="next", from_backup=backup["id"])
+    assert finish(customer, clone) == {1, 2}
+    purge = acted(customer, "DELETE", f"/clusters/{clone['id']}?purge=true")
+    assert {f"Namespace fp-{clone['id']}", "Pod engine-0", "StatefulSet engine"} <= set(purge["receipt"]["removed"])
 
     trial.in_pod("deploy/worker", "python", "manage.py", "shell", "--command", OFFER_RELEASE)
-    upgrade = acted(customer, "POST", f"{at}/upgrade", {"release": NEW})
+    upgrade = acted(customer, "POST", f"{path}/upgrade", {"release": NEW})
     assert upgrade["steps"][0]["kind"] == "take_backup"
     assert customer.until(cluster["id"], "healthy")["release"] == NEW
-    assert place.get("pod/engine-0")["spec"]["containers"][0]["image"] == f"{REPOSITORY}:{NEW}"
+    assert namespace.get("pod/engine-0")["spec"]["containers"][0]["image"] == f"{REPOSITORY}:{NEW}"
 
-    check_taken_back(customer, cluster, place)
-    check_removed(customer, cluster, place)
+    check_taken_back(customer, cluster, namespace)
+    check_removed(customer, cluster, namespace)
 
 
-def check_taken_back(customer: Customer, cluster: Mapping[str, Any], place: Namespace) -> None:
-    """While the window is open nothing runs and nothing is lost."""
+def check_taken_back(customer: Customer, cluster: Mapping[str, Any], namespace: Namespace) -> None:
+    """Check that the engine stops during the undo window and that undoing the deletion loses nothing."""
     deletion = customer.api("DELETE", f"/clusters/{cluster['id']}")
     customer.until(cluster["id"], "deletion_scheduled")
-    assert eventually(lambda: place.get("pods")["items"] == [], seconds=WINDOW_SECONDS / 2)
+    assert eventually(lambda: namespace.get("pods")["items"] == [], seconds=WINDOW_SECONDS / 2)
     acted(customer, "POST", f"/clusters/{cluster['id']}/restore")
-    back = customer.until(cluster["id"], "healthy")
-    assert back["endpoint"] == cluster["endpoint"]
+    restored = customer.until(cluster["id"], "healthy")
+    assert restored["endpoint"] == cluster["endpoint"]
     assert finish(customer, cluster) == {1, 2, 3}
     assert customer.api("GET", f"/operations/{deletion['id']}")["receipt"] is None
 
 
-def check_removed(customer: Customer, cluster: Mapping[str, Any], place: Namespace) -> None:
-    """After the window all of it goes, and the operation tells what that was."""
-    volume = place.get("pvc/data-engine-0")["spec"]["volumeName"]
+def check_removed(customer: Customer, cluster: Mapping[str, Any], namespace: Namespace) -> None:
+    """Check that everything is deleted after the undo window and listed in the deletion report."""
+    volume = namespace.get("pvc/data-engine-0")["spec"]["volumeName"]
     deletion = acted(customer, "DELETE", f"/clusters/{cluster['id']}")
-    receipt = deletion["receipt"]
+    report = deletion["receipt"]
     assert {
-        f"Namespace {place.name}",
+        f"Namespace {namespace.name}",
         f"PersistentVolumeClaim data-engine-0, volume {volume}",
         "StatefulSet engine",
         "Secret engine-tls",
         "NetworkPolicy default-deny",
-    } <= set(receipt["removed"])
-    assert len(receipt["kept"]) == 2, "its own backup, and the one before the upgrade"
-    assert not place.cluster.succeeds("get", "namespace", place.name)
+    } <= set(report["removed"])
+    assert len(report["kept"]) == 2, "the manual backup and the pre-upgrade backup"
+    assert not namespace.cluster.succeeds("get", "namespace", namespace.name)
     assert customer.request("GET", f"/clusters/{cluster['id']}").status_code == 404
 
 
-# --- the end ----------------------------------------------------------------------------------------------------------
+# --- shutdown ---------------------------------------------------------------------------------------------------------
 
 
-def test_nobody_is_restarted_and_everybody_ends_in_time(trial: Namespace) -> None:
-    everybody = f"app.kubernetes.io/component in ({','.join(PROCESSES)})"
-    pods = trial.get("pods", "-l", everybody)["items"]
-    assert {status["restartCount"] for one in pods for status in one["status"]["containerStatuses"]} == {0}
-    for one in pods:
-        # Well within its 30 s: nothing has to be killed.
-        trial.kubectl("delete", "pod", one["metadata"]["name"], "--wait=true", "--timeout=28s")
+def test_no_pod_restarts_and_all_exit_in_time(trial: Namespace) -> None:
+    selector = f"app.kubernetes.io/component in ({','.join(PROCESSES)})"
+    pods = trial.get("pods", "-l", selector)["items"]
+    assert {status["restartCount"] for pod in pods for status in pod["status"]["containerStatuses"]} == {0}
+    for pod in pods:
+        # Less than the 30 s grace period, so no pod was killed.
+        trial.kubectl("delete", "pod", pod["metadata"]["name"], "--wait=true", "--timeout=28s")

@@ -1,4 +1,4 @@
-"""A real API server takes all that the chart makes, and keeps every field as it was given."""
+"""A real API server accepts every object of the engine chart and stores each field unchanged."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.kubernetes import Kubernetes, Refused, eventually
 
 pytestmark = pytest.mark.kubernetes
 
-# Kinds of other projects, by cases that have one, and where each holds something that their definition does not allow.
+# For each case with a custom resource: its kind, and the place for a value that its CRD rejects.
 FOREIGN = {
     "edge-tls-route": ("TLSRoute", "rules", "backendRefs"),
     "observed": ("ServiceMonitor", "endpoints", "intervall"),
@@ -29,23 +29,23 @@ FOREIGN = {
 
 @pytest.fixture(scope="module")
 def definitions(kubernetes: Kubernetes) -> Iterator[None]:
-    """Other projects' kinds, which few clusters have; those that we bring are taken away again."""
-    brought = []
+    """Install any missing third-party CRDs, and delete those afterwards."""
+    installed = []
     for file in sorted(provide(locate().cache).iterdir()):
         name = yaml.safe_load(file.read_text())["metadata"]["name"]
         if not kubernetes.succeeds("get", "customresourcedefinition", name):
             kubernetes.kubectl("create", "-f", str(file))
-            brought.append(name)
-        # Asked for by its kind: the server serves one a moment after it is made.
+            installed.append(name)
+        # The API server takes a moment to serve a new kind.
         assert eventually(lambda name=name: kubernetes.succeeds("get", name, "-A"))  # type: ignore[misc]
     yield
-    for name in brought:
+    for name in installed:
         kubernetes.kubectl("delete", "customresourcedefinition", name)
 
 
 @pytest.fixture(scope="module")
 def namespace(kubernetes: Kubernetes) -> Iterator[str]:
-    """A namespace as the chart wants it; nothing ever runs in it."""
+    """A restricted namespace, as the chart expects. Nothing runs in it."""
     labels = {f"pod-security.kubernetes.io/{mode}": "restricted" for mode in ("enforce", "audit", "warn")}
     kubernetes.apply(
         json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE, "labels": labels}})
@@ -54,54 +54,52 @@ def namespace(kubernetes: Kubernetes) -> Iterator[str]:
     kubernetes.kubectl("delete", "namespace", NAMESPACE, "--wait=false")
 
 
-def differences(wanted: Any, kept: Any, path: str = "") -> Iterator[str]:
-    """Yield where something that was given is not there, or not as it was given; what the server adds is its own."""
-    if isinstance(wanted, dict) and isinstance(kept, dict):
-        for name, value in wanted.items():
-            yield from differences(value, kept.get(name), f"{path}.{name}")
-    elif isinstance(wanted, list) and isinstance(kept, list) and len(wanted) == len(kept):
-        for index, (value, other) in enumerate(zip(wanted, kept, strict=True)):
+def differences(applied: Any, stored: Any, path: str = "") -> Iterator[str]:
+    """Yield the applied fields that are missing or changed. Fields that the server added are ignored."""
+    if isinstance(applied, dict) and isinstance(stored, dict):
+        for name, value in applied.items():
+            yield from differences(value, stored.get(name), f"{path}.{name}")
+    elif isinstance(applied, list) and isinstance(stored, list) and len(applied) == len(stored):
+        for index, (value, other) in enumerate(zip(applied, stored, strict=True)):
             yield from differences(value, other, f"{path}[{index}]")
-    elif wanted != kept:
-        yield f"{path}: {wanted!r} is kept as {kept!r}"
+    elif applied != stored:
+        yield f"{path}: {applied!r} is stored as {stored!r}"
 
 
 def require_kept_by_server(cluster: Kubernetes, objects: list[Object], manager: str) -> None:
-    """Fail where a server-side apply, which changes nothing, would not keep what it is given, or add to a rule."""
+    """Assert that a server-side dry run preserves every field and adds nothing to policy objects."""
     options = ("--server-side", f"--field-manager={manager}", "--dry-run=server", "--force-conflicts", "-o", "json")
-    answer = cluster.kubectl("apply", *options, "-f", "-", objects=yaml.safe_dump_all(objects))
-    kept = {(found["kind"], found["metadata"]["name"]): found for found in json.loads(answer)["items"]}
-    found = {
-        f"{wanted['kind']}/{wanted['metadata']['name']}": list(
-            differences(wanted, kept[wanted["kind"], wanted["metadata"]["name"]])
+    output = cluster.kubectl("apply", *options, "-f", "-", objects=yaml.safe_dump_all(objects))
+    stored = {(obj["kind"], obj["metadata"]["name"]): obj for obj in json.loads(output)["items"]}
+    changes = {
+        f"{applied['kind']}/{applied['metadata']['name']}": list(
+            differences(applied, stored[applied["kind"], applied["metadata"]["name"]])
         )
-        for wanted in objects
+        for applied in objects
     }
-    assert not {name: lines for name, lines in found.items() if lines}
-    assert {where_it_differs(one, kept[key_of(one)]) for one in objects if one["kind"] in RULES} <= {""}
+    assert not {name: lines for name, lines in changes.items() if lines}
+    assert {where_it_differs(policy, stored[key_of(policy)]) for policy in objects if policy["kind"] in RULES} <= {""}
 
 
 @pytest.mark.usefixtures("definitions", "namespace")
 @pytest.mark.parametrize("name", ALL)
-def test_the_server_keeps_what_it_is_given(kubernetes: Kubernetes, helm: str, name: str) -> None:
+def test_server_stores_objects_unchanged(kubernetes: Kubernetes, helm: str, name: str) -> None:
     require_kept_by_server(kubernetes, render(helm, ALL[name]), "flowplane")
 
 
 @pytest.mark.usefixtures("definitions", "namespace")
 @pytest.mark.parametrize("name", FOREIGN)
-def test_the_server_knows_other_projects_kinds(kubernetes: Kubernetes, helm: str, name: str) -> None:
-    """It refuses a field that their definition lacks, so what it keeps above is what they mean by it."""
+def test_server_validates_custom_resources(kubernetes: Kubernetes, helm: str, name: str) -> None:
+    """The server rejects fields that violate the CRD, so the test above really validates these kinds."""
     kind, part, field = FOREIGN[name]
-    found = next(found for found in render(helm, ALL[name]) if found["kind"] == kind)
-    found["spec"][part][0][field] = "nonsense"
+    obj = next(obj for obj in render(helm, ALL[name]) if obj["kind"] == kind)
+    obj["spec"][part][0][field] = "nonsense"
     with pytest.raises(Refused, match=rf"spec\.{part}\[0\]\.{field}"):
-        require_kept_by_server(kubernetes, [found], "flowplane")
+        require_kept_by_server(kubernetes, [obj], "flowplane")
 
 
 @pytest.mark.usefixtures("definitions")
-def test_the_server_keeps_the_customized_product_with_its_route_and_monitoring(
-    kubernetes: Kubernetes, helm: str
-) -> None:
+def test_server_stores_the_customized_flowplane_chart_unchanged(kubernetes: Kubernetes, helm: str) -> None:
     objects = render(helm, PRODUCT, chart=product_cases.CHART, namespace="default")
-    assert {"HTTPRoute", "ServiceMonitor", "PrometheusRule"} <= {found["kind"] for found in objects}
+    assert {"HTTPRoute", "ServiceMonitor", "PrometheusRule"} <= {obj["kind"] for obj in objects}
     require_kept_by_server(kubernetes, objects, "helm")

@@ -1,7 +1,7 @@
-"""A machine of its own, as far as the kernel tells: whatever a testbed leaves on it can be counted.
+"""An isolated host made of Linux namespaces, for detecting anything that a testbed leaves behind.
 
-On the machine itself, or in the testbed that the tests run in, pods of other tests come and go meanwhile: what they add
-could not be told from what is left behind. Here nothing else runs.
+On the real host or in the shared testbed, pods of other tests start and stop, and their changes would look like leaks.
+Nothing else runs in these namespaces.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ from pathlib import Path
 from testbed.bed import CONTROL_GROUPS, KERNEL_SETTINGS, PRIVATE_FOLDERS
 
 NAMESPACES = ("--net", "--mount", "--pid")
-# Buries what is left to it, as a first process has to, and says when it is there.
+# Reaps orphaned processes, as PID 1 must, and prints a line when it is ready.
 FIRST = "import signal\nsignal.signal(signal.SIGCHLD, signal.SIG_IGN)\nprint(flush=True)\nwhile True: signal.pause()"
 COMMANDS = (
-    "from embedded.processes import processes\nprint(*sorted(str(one.command) for one in processes()), sep='\\n')"
+    "from embedded.processes import processes\nprint(*sorted(str(item.command) for item in processes()), sep='\\n')"
 )
-# Where programs of a node leave things by habit, whatever they are told. These are empty to begin with; and others.
+# Paths that node components write to regardless of configuration. The EMPTY ones start out empty.
 EMPTY = (*PRIVATE_FOLDERS, "/var/lib/cni", "/var/lib/kubelet", "/opt/containerd", "/dev/shm")
 FOLDERS = ("/etc", "/opt", "/var/lib")
 SETTINGS = (*KERNEL_SETTINGS, "net/ipv4/ip_forward", "net/ipv4/conf/all/route_localnet")
@@ -29,63 +29,63 @@ SETTINGS = (*KERNEL_SETTINGS, "net/ipv4/ip_forward", "net/ipv4/conf/all/route_lo
 
 @dataclass(frozen=True)
 class Machine:
-    """Namespaces for network, mounts and processes; `pid` is the first process in them, as seen from outside."""
+    """Network, mount and PID namespaces. `pid` is the host PID of their init process."""
 
     pid: int
 
     def run(self, *command: str) -> str:
-        """Run a command there to its end and return what it said."""
+        """Run a command in the namespaces and return its output."""
         enter = ["nsenter", "--target", str(self.pid), *NAMESPACES, "--wd", "--"]
-        done = subprocess.run([*enter, *command], check=False, capture_output=True, text=True)
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
+        result = subprocess.run([*enter, *command], check=False, capture_output=True, text=True)
+        assert result.returncode == 0, result.stdout + result.stderr
+        return result.stdout
 
     def network(self) -> list[str]:
-        """What its network is, in lines: interfaces, addresses, ways, names, and what is done to packets."""
-        asked = (
+        """Return lines that describe the interfaces, addresses, routes, network namespaces and packet filters."""
+        commands = (
             ("ip", "address"),
             ("ip", "route", "show", "table", "all"),
             ("ip", "rule"),
             ("ip", "netns"),
             ("nft", "list", "ruleset"),
-            # Made with the first rule of iptables' own; those of its newer make are nftables'.
+            # Legacy iptables tables appear here with their first rule. iptables-nft rules are listed by nft.
             ("sh", "-c", "cat /proc/self/net/ip_tables_names /proc/self/net/ip6_tables_names 2>/dev/null || true"),
         )
-        return [line for command in asked for line in self.run(*command).splitlines()]
+        return [line for command in commands for line in self.run(*command).splitlines()]
 
     def state(self) -> list[str]:
-        """What else a node changes, in lines: mounts, files, settings of the kernel."""
-        asked = (
+        """Return lines that describe the mounts, files and kernel settings."""
+        commands = (
             ("cat", "/proc/self/mounts"),
             ("find", *FOLDERS, "-maxdepth", "2"),
-            ("find", *(one for one in EMPTY if Path(one).exists())),
+            ("find", *(folder for folder in EMPTY if Path(folder).exists())),
             ("grep", "", *(f"/proc/sys/{name}" for name in SETTINGS)),
         )
-        return [line for command in asked for line in sorted(self.run(*command).splitlines())]
+        return [line for command in commands for line in sorted(self.run(*command).splitlines())]
 
     def processes(self) -> list[str]:
-        """The commands of all processes."""
+        """Return the command lines of all processes."""
         return self.run(sys.executable, "-c", COMMANDS).splitlines()
 
 
 @contextmanager
 def machine() -> Iterator[Machine]:
-    """Yield an empty machine; all that runs in it ends with it."""
-    begin = ["unshare", *NAMESPACES, "--fork", "--mount-proc", "--kill-child", sys.executable, "-c", FIRST]
-    with subprocess.Popen(begin, stdout=subprocess.PIPE, cwd=Path(__file__).parents[2]) as unshare:
+    """Yield an empty machine, and kill all its processes on exit."""
+    command = ["unshare", *NAMESPACES, "--fork", "--mount-proc", "--kill-child", sys.executable, "-c", FIRST]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, cwd=Path(__file__).parents[2]) as unshare:
         try:
             assert unshare.stdout
-            assert unshare.stdout.readline(), "the kernel lets us have no namespaces"
-            (first,) = Path(f"/proc/{unshare.pid}/task/{unshare.pid}/children").read_text().split()
-            made = Machine(int(first))
+            assert unshare.stdout.readline(), "the kernel does not allow creating namespaces"
+            (init_pid,) = Path(f"/proc/{unshare.pid}/task/{unshare.pid}/children").read_text().split()
+            host = Machine(int(init_pid))
             for folder in EMPTY:
                 if Path(folder).exists():
-                    made.run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", folder)
-            yield made
+                    host.run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", folder)
+            yield host
         finally:
             unshare.kill()
 
 
 def groups(name: str) -> list[str]:
-    """Control groups of this name, which are the same for all namespaces."""
+    """Return the control groups with this name. All namespaces share them."""
     return [str(path) for path in (*CONTROL_GROUPS.glob(name), *CONTROL_GROUPS.glob(f"*/{name}"))]

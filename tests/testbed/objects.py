@@ -1,4 +1,4 @@
-"""What the tests put into the testbed, as YAML; PLACE stands for the namespace."""
+"""YAML manifests for the testbed tests. PLACE is a placeholder for the namespace."""
 
 from __future__ import annotations
 
@@ -96,7 +96,7 @@ spec:
   egress: [{ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]}]
 """
 
-# Nobody reaches anybody, but for the client the web servers: a web server's answer is no connection of its own.
+# Allows only connections from the client to the web servers. Replies must pass without their own rule.
 ISOLATED = """
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

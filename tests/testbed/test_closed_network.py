@@ -1,4 +1,4 @@
-"""No packet finds a way out of a testbed. The kernel is asked for the way; none is sent."""
+"""A testbed has no route to the outside. These tests query the routing table and send no packets."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ import pytest
 from testbed.bed import NODE_ADDRESS, Bed
 
 pytestmark = [pytest.mark.kubernetes]
-# Of each private network, and one of the world; the machine around may have a use for them. None is the testbed's own
-# (172.31.250.0/24, 10.96.0.0/12, 10.244.0.0/15).
+# Addresses from each private range, which the host may use, and one from outside them. None is in the testbed's own
+# ranges (172.31.250.0/24, 10.96.0.0/12, 10.244.0.0/15).
 ELSEWHERE = (
     *("10.0.0.1", "10.88.0.1", "10.255.255.254"),
     *("172.16.0.1", "172.17.0.1", "172.31.251.1", "172.31.255.254"),
@@ -26,9 +26,9 @@ def way_to(address: str, *origin: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.parametrize("address", ELSEWHERE)
-def test_there_is_no_way_out(address: str) -> None:
-    assert Bed(Path(os.environ["TESTBED_HOME"])).is_inside(), "this test is about a testbed's network"
+def test_outside_addresses_have_no_route(address: str) -> None:
+    assert Bed(Path(os.environ["TESTBED_HOME"])).is_inside(), "this test must run inside a testbed"
     assert way_to(NODE_ADDRESS).returncode == 0
-    asked = way_to(address)
-    assert asked.returncode != 0
-    assert "Network is unreachable" in asked.stderr
+    result = way_to(address)
+    assert result.returncode != 0
+    assert "Network is unreachable" in result.stderr

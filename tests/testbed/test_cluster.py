@@ -1,4 +1,4 @@
-"""What pods may rely on, on the real node: volumes, names, Services, policies, limits."""
+"""Kubernetes features on the real node: volumes, DNS, Services, policies and limits."""
 
 from __future__ import annotations
 
@@ -37,37 +37,37 @@ def _volumes(kubernetes: Kubernetes) -> list[str]:
     return [namespace for namespace in claims if namespace == NAME]
 
 
-def test_every_claim_has_a_volume_of_its_own(site: Namespace) -> None:
+def test_every_claim_has_its_own_volume(site: Namespace) -> None:
     claims = site.get("persistentvolumeclaim")["items"]
     assert {claim["status"]["phase"] for claim in claims} == {"Bound"}
     assert len({claim["spec"]["volumeName"] for claim in claims}) == 2
 
 
-def test_pods_and_services_have_names(site: Namespace) -> None:
+def test_pods_and_services_have_dns_names(site: Namespace) -> None:
     pod = site.get("pod/web-0")["status"]["podIP"]
     assert pod in site.in_pod("client", "getent", "hosts", f"web-0.web.{NAME}.svc.cluster.local")
     address = site.get("service/site")["spec"]["clusterIP"]
     assert address in site.in_pod("client", "getent", "hosts", "site")
 
 
-def test_a_pod_answers_by_its_name_and_through_its_service(site: Namespace) -> None:
+def test_pod_is_reachable_by_name_and_through_its_service(site: Namespace) -> None:
     assert eventually(lambda: site.can("client", *FETCH, "http://web-1.web:8080/"))
     assert eventually(lambda: site.can("client", *FETCH, "http://site/"))
 
 
 def test_a_program_in_the_testbed_reaches_services_by_name(site: Namespace) -> None:
-    def answer() -> bool:
+    def responds() -> bool:
         try:
             with urllib.request.urlopen(f"http://site.{NAME}.svc.cluster.local/", timeout=3) as response:
                 return response.read() in {b"web-0", b"web-1"}
         except OSError:
             return False
 
-    assert eventually(answer)
+    assert eventually(responds)
 
 
-def test_no_packet_of_a_pod_leaves_it(site: Namespace) -> None:
-    """A pod's only link ends at the node, whose kernel is asked where it would forward a packet. None is sent."""
+def test_pods_have_no_route_to_the_outside(site: Namespace) -> None:
+    """A pod's only link goes to the node, so query the node's forwarding routes. No packet is sent."""
     client, server = (site.get("pod", name)["status"]["podIP"] for name in ("client", "web-0"))
     links = json.loads(site.in_pod("client", "ip", "-json", "link", "show", "up"))
     (peer,) = (link["link_index"] for link in links if link.get("ifname", "lo") != "lo")
@@ -91,58 +91,60 @@ def test_a_restricted_namespace_refuses_a_privileged_pod(site: Namespace) -> Non
         site.kubectl("apply", "-f", "-", objects=objects.PRIVILEGED)
 
 
-def test_a_limit_that_is_not_given_is_the_namespace_s(site: Namespace) -> None:
+def test_limit_range_sets_the_default_limit(site: Namespace) -> None:
     assert site.get("pod/client")["spec"]["containers"][0]["resources"]["limits"]["memory"] == "64Mi"
 
 
-def test_a_quota_holds_back_what_exceeds_it(site: Namespace) -> None:
+def test_quota_rejects_excess_pods(site: Namespace) -> None:
     site.kubectl("scale", "statefulset/web", "--replicas=6")
     try:
         assert eventually(lambda: "exceeded quota" in site.kubectl("get", "events"))
-        # With the client these would be seven. A quota that is counted anew from a late cache may let one more in.
+        # With the client there would be seven pods. A quota recalculated from a stale cache may admit one extra.
         assert len(site.get("pod")["items"]) < 7
     finally:
         site.kubectl("scale", "statefulset/web", "--replicas=2")
-        # The client is the third; whoever comes next wants room for a pod.
+        # The client is the third pod. Later tests need quota for one more.
         assert eventually(lambda: used_pods(site) == "3", seconds=90)
 
 
 def used_pods(site: Namespace) -> str:
-    """How many the quota counts."""
+    """Return the number of pods that the quota counts."""
     return str(site.get("resourcequota/quota")["status"]["used"]["pods"])
 
 
-def test_a_policy_lets_in_only_whom_it_names(site: Namespace) -> None:
+def test_ingress_policy_allows_only_listed_peers(site: Namespace) -> None:
     reach = (*FETCH, "http://web-1.web:8080/")
     site.kubectl("apply", "-f", "-", objects=objects.ONLY_KNOWN_CLIENTS)
     try:
-        assert eventually(lambda: not site.can("client", *reach)), "a stranger came in"
+        assert eventually(lambda: not site.can("client", *reach)), "an unlisted client connected"
         site.kubectl("label", "pod", "client", "known=yes")
-        assert eventually(lambda: site.can("client", *reach)), "a friend did not"
+        assert eventually(lambda: site.can("client", *reach)), "a listed client was blocked"
     finally:
         site.kubectl("label", "pod", "client", "known-")
         site.kubectl("delete", "networkpolicy", "web")
     assert eventually(lambda: site.can("client", *reach))
 
 
-def test_a_policy_lets_out_only_to_what_it_names(site: Namespace) -> None:
+def test_egress_policy_allows_only_listed_destinations(site: Namespace) -> None:
     reach = (*FETCH, "http://web-1.web:8080/")
     site.kubectl("apply", "-f", "-", objects=objects.ONLY_NAMES_OUT)
     try:
-        assert eventually(lambda: not site.can("client", *reach)), "a connection got out"
-        assert site.can("client", "getent", "hosts", "site"), "names are not answered"
+        assert eventually(lambda: not site.can("client", *reach)), "egress was not blocked"
+        assert site.can("client", "getent", "hosts", "site"), "DNS was blocked"
     finally:
         site.kubectl("delete", "networkpolicy", "client")
     assert eventually(lambda: site.can("client", *reach))
 
 
-def test_pods_that_are_isolated_both_ways_still_answer(site: Namespace) -> None:
+def test_pods_isolated_in_both_directions_can_reply(site: Namespace) -> None:
     site.kubectl("apply", "-f", "-", objects=objects.ISOLATED)
     try:
         reach = (*FETCH, "http://web-1.web:8080/")
-        assert eventually(lambda: not site.can("web-0", *reach)), "a server asked another"
-        assert eventually(lambda: site.can("client", *reach)), "an answer was held back"
-        assert eventually(lambda: site.can("client", *reach) and not site.can("web-0", *reach)), "not both at once"
+        assert eventually(lambda: not site.can("web-0", *reach)), "one server reached another"
+        assert eventually(lambda: site.can("client", *reach)), "a reply was blocked"
+        assert eventually(lambda: site.can("client", *reach) and not site.can("web-0", *reach)), (
+            "both rules must apply together"
+        )
     finally:
         site.kubectl("delete", "networkpolicy", "isolated", "in", "out")
 

@@ -1,6 +1,6 @@
-"""What is started in a testbed ends with it, and leaves the machine as it was.
+"""Destroying a testbed stops all its processes and leaves the host unchanged.
 
-These tests run in a testbed themselves: their own ones are made inside it, which the kernel allows.
+These tests already run inside a testbed, so the testbeds that they create are nested.
 """
 
 from __future__ import annotations
@@ -28,25 +28,25 @@ def command(home: Path, *arguments: str) -> list[str]:
 
 
 def on_testbed(home: Path, *arguments: str) -> str:
-    """Run `python -m testbed` to its end and return what it said."""
+    """Run `python -m testbed` and return its output."""
     return subprocess.run(command(home, *arguments), check=True, capture_output=True, text=True).stdout
 
 
 def running(home: Path) -> tuple[str, list[tuple[str, str]]]:
-    """Return which process keeps a testbed, and its components with their processes."""
+    """Return the record of the testbed's init process, and its components with their PIDs."""
     status = on_testbed(home, "status")
     return Bed(home).record.read_text(), re.findall(r"^  (\S+) +process +(\d+)", status, re.MULTILINE)
 
 
 def differing(lines: list[str], others: list[str]) -> list[str]:
-    """Return what stands more often in one of the two."""
+    """Return the lines that occur more often in one list than in the other."""
     more, less = Counter(lines), Counter(others)
     return sorted([*(more - less), *(less - more)])
 
 
 @pytest.fixture
 def home() -> Iterator[Path]:
-    """A folder for a testbed with a node: a socket's path has 107 letters at most, and a pod's sockets lie deep."""
+    """A short path for a testbed with a node. Socket paths are limited to 107 characters, and a pod's are deep."""
     with TemporaryDirectory(prefix="bed-") as folder:
         yield Path(folder, "bed")
 
@@ -56,28 +56,28 @@ def home() -> Iterator[Path]:
 )
 def test_a_testbed_leaves_nothing_behind(home: Path, tier: str, is_killed: bool) -> None:
     group = Bed(home).control_group
-    with machine() as around:
-        processes, network, state = around.processes(), around.network(), around.state()
+    with machine() as host:
+        processes, network, state = host.processes(), host.network(), host.state()
         try:
-            around.run(*command(home, "up", tier))
-            assert "kube-apiserver" in around.run(*command(home, "status"))
-            assert len(around.processes()) > len(processes)
+            host.run(*command(home, "up", tier))
+            assert "kube-apiserver" in host.run(*command(home, "status"))
+            assert len(host.processes()) > len(processes)
             assert bool(groups(group))
-            # It keeps to itself while it is there, too.
-            assert differing(around.network(), network) == []
-            assert differing(around.state(), state) == []
+            # The host is also unchanged while the testbed runs.
+            assert differing(host.network(), network) == []
+            assert differing(host.state(), state) == []
             if is_killed:
-                around.run("kill", "-KILL", str(json.loads(Bed(home).record.read_text())["pid"]))
-                assert eventually(lambda: around.processes() == processes), "only files are left to remove"
+                host.run("kill", "-KILL", str(json.loads(Bed(home).record.read_text())["pid"]))
+                assert eventually(lambda: host.processes() == processes), "only files are left to remove"
         finally:
-            around.run(*command(home, "down"))
-        assert around.processes() == processes
-        assert differing(around.network(), network) == []
-        assert differing(around.state(), state) == []
+            host.run(*command(home, "down"))
+        assert host.processes() == processes
+        assert differing(host.network(), network) == []
+        assert differing(host.state(), state) == []
         assert not groups(group)
         assert not home.exists()
-        # Once more is harmless.
-        around.run(*command(home, "down"))
+        # `down` is idempotent.
+        host.run(*command(home, "down"))
 
 
 def test_a_second_control_plane_runs_beside_the_first(tmp_path: Path) -> None:
@@ -86,12 +86,12 @@ def test_a_second_control_plane_runs_beside_the_first(tmp_path: Path) -> None:
         on_testbed(home, "up", "control")
         first = running(home)
         assert "kube-apiserver" in dict(first[1])
-        # Once more changes nothing.
+        # `up` is idempotent.
         on_testbed(home, "up", "control")
         assert running(home) == first
         on_testbed(home, "up", "simulated", "--name", "second", "--nodes", "1")
-        said = on_testbed(home, "run", "--name", "second", "--", "kubectl", "get", "nodes", "-o", "name")
-        assert "node/simulated-0" in said
+        output = on_testbed(home, "run", "--name", "second", "--", "kubectl", "get", "nodes", "-o", "name")
+        assert "node/simulated-0" in output
         on_testbed(home, "down", "--name", "second")
         status = on_testbed(home, "status")
         assert "'default'" in status
@@ -100,10 +100,10 @@ def test_a_second_control_plane_runs_beside_the_first(tmp_path: Path) -> None:
         on_testbed(home, "down")
 
 
-def test_a_folder_that_is_not_ours_is_not_emptied(tmp_path: Path) -> None:
+def test_folder_without_the_marker_is_not_deleted(tmp_path: Path) -> None:
     (tmp_path / "precious").touch()
     argv = [sys.executable, "-m", "testbed", "--home", str(tmp_path), "down"]
-    done = subprocess.run(argv, check=False, capture_output=True, text=True)
-    assert done.returncode == 1
-    assert "not ours to remove" in done.stderr
+    result = subprocess.run(argv, check=False, capture_output=True, text=True)
+    assert result.returncode == 1
+    assert "Refusing to delete" in result.stderr
     assert (tmp_path / "precious").exists()

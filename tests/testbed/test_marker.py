@@ -1,4 +1,4 @@
-"""Tests use a cluster only if it was made for tests, and say so of each that they do not use."""
+"""Tests only use a cluster that is marked for testing, and explain why they reject any other."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ CHOOSE = (sys.executable, "-c", PROGRAM)
 
 
 class Inside:
-    """A testbed of our own, whose marker we may take away."""
+    """A separate testbed, whose marker the tests may delete."""
 
     def __init__(self, home: Path) -> None:
         self._testbed = [sys.executable, "-m", "testbed", "--home", str(home)]
@@ -26,25 +26,25 @@ class Inside:
         return subprocess.run([*self._testbed, *arguments], check=False, capture_output=True, text=True)
 
     def run(self, *command: str) -> subprocess.CompletedProcess[str]:
-        """Run a command whose `KUBECONFIG` and `TESTBED_KUBECONFIG` lead to this cluster."""
+        """Run a command whose `KUBECONFIG` and `TESTBED_KUBECONFIG` point to this cluster."""
         return self.testbed("run", "--", *command)
 
 
 @pytest.fixture(scope="module")
 def inside(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Inside]:
-    made = Inside(tmp_path_factory.mktemp("marker") / "bed")
-    up = made.testbed("up", "control")
+    testbed = Inside(tmp_path_factory.mktemp("marker") / "bed")
+    up = testbed.testbed("up", "control")
     assert up.returncode == 0, up.stderr
-    yield made
-    made.testbed("down")
+    yield testbed
+    testbed.testbed("down")
 
 
-def test_the_marked_one_is_used(inside: Inside) -> None:
+def test_marked_cluster_is_used(inside: Inside) -> None:
     assert inside.run(*CHOOSE).stdout.strip().endswith("admin.kubeconfig")
 
 
-def test_the_one_of_the_shell_is_not(inside: Inside) -> None:
-    """Not even if it carries the marker: whoever has set KUBECONFIG has not said that tests may use it."""
+def test_kubeconfig_from_the_shell_is_ignored(inside: Inside) -> None:
+    """Setting KUBECONFIG does not give tests permission to use a cluster, even one with the marker."""
     as_in_a_shell = ("env", "--unset", VARIABLE)
     assert inside.run(*as_in_a_shell, "kubectl", "get", "--raw", "/readyz").stdout == "ok"
     refused = inside.run(*as_in_a_shell, *CHOOSE)
@@ -52,8 +52,8 @@ def test_the_one_of_the_shell_is_not(inside: Inside) -> None:
     assert "There is no Kubernetes for this test: run `make test-kubernetes`" in refused.stderr
 
 
-def test_one_without_the_marker_is_not(inside: Inside) -> None:
-    """Last of all: afterwards it has none."""
+def test_unmarked_cluster_is_rejected(inside: Inside) -> None:
+    """Must run last: it deletes the marker."""
     inside.run("kubectl", "-n", "kube-system", "delete", "configmap", "flowplane-testbed")
     refused = inside.run(*CHOOSE)
     assert refused.returncode != 0

@@ -16,7 +16,7 @@ def tree(folder: Path) -> Path:
     return folder
 
 
-def test_the_same_contents_give_the_same_layer(tmp_path: Path) -> None:
+def test_layers_are_reproducible(tmp_path: Path) -> None:
     layers = [
         write_layer(tmp_path / f"{name}.tar", [(tree(tmp_path / name), "/opt/engine")]) for name in ("one", "two")
     ]
@@ -41,8 +41,8 @@ def test_images_share_a_layer_and_carry_their_names(tmp_path: Path) -> None:
         assert index_file
         index = json.load(index_file)
     assert len(names) == len(set(names))
-    assert [one["annotations"]["io.containerd.image.name"] for one in index["manifests"]] == [
-        one.name for one in images
+    assert [manifest["annotations"]["io.containerd.image.name"] for manifest in index["manifests"]] == [
+        image.name for image in images
     ]
     # One layer, and a configuration and a manifest for each.
     assert sum(1 for name in names if name.startswith("blobs/")) == 5

@@ -1,4 +1,4 @@
-"""A simulated pod answers as an engine that is well, and only where it was asked as one."""
+"""A simulated pod responds like a healthy engine, and only on its pod address."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ PROXY = f"/api/v1/namespaces/{NAME}/pods/simulated:9600/proxy"
 
 @dataclass(frozen=True)
 class KubectlDoor:
-    """A `Door` to the simulated pod, as the backend has one: through the API server."""
+    """A `NodeClient` that reaches the simulated pod through the API server, as the backend does."""
 
     cluster: Kubernetes
 
@@ -44,19 +44,19 @@ def pod(kubernetes: Kubernetes) -> Iterator[Namespace]:
     kubernetes.kubectl("delete", "namespace", NAME, "--wait=true", "--timeout=240s")
 
 
-def test_a_simulated_pod_looks_like_an_engine_that_is_well(pod: Namespace) -> None:
+def test_simulated_pod_reports_a_healthy_engine(pod: Namespace) -> None:
     report = Node(KubectlDoor(pod.cluster)).report()
     assert (report.status, report.keeps_previous) == (NodeStatus.SERVING, False)
 
 
-def test_what_it_does_not_know_is_refused(pod: Namespace) -> None:
+def test_unknown_paths_are_rejected(pod: Namespace) -> None:
     with pytest.raises(Refused, match="the server could not find"):
         pod.cluster.kubectl("get", "--raw", f"{PROXY}/backup")
 
 
-def test_the_machine_itself_answers_nothing(pod: Namespace) -> None:
+def test_loopback_address_is_not_served(pod: Namespace) -> None:
     address = pod.get("pod/simulated")["status"]["podIP"]
-    with urllib.request.urlopen(f"http://{address}:9600/readyz", timeout=5) as answer:
-        assert json.load(answer) == {"ready": True}
+    with urllib.request.urlopen(f"http://{address}:9600/readyz", timeout=5) as response:
+        assert json.load(response) == {"ready": True}
     with pytest.raises((urllib.error.URLError, ConnectionError)):
         urllib.request.urlopen("http://127.0.0.1:9600/readyz", timeout=5)

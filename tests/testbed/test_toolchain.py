@@ -1,4 +1,4 @@
-"""Nobody has to install Go."""
+"""The testbed works without a system-wide Go."""
 
 from __future__ import annotations
 
@@ -24,10 +24,8 @@ def test_a_machine_without_go_compiles_a_program(path):
     assert subprocess.run([path / "hello"], capture_output=True, check=True).stderr == b"hello"
 
 
-@pytest.mark.parametrize(
-    ("script", "is_taken"), [("echo go1.19.8", False), ("exit 1", False), ("echo go1.100.0", True)]
-)
-def test_the_machines_go_is_taken_only_when_it_is_new_enough(path, script, is_taken):
+@pytest.mark.parametrize(("script", "is_used"), [("echo go1.19.8", False), ("exit 1", False), ("echo go1.100.0", True)])
+def test_host_go_is_used_only_if_new_enough(path, script, is_used):
     (path / "go").write_text(f"#!/bin/sh\n{script}\n")
     (path / "go").chmod(0o755)
-    assert toolchain.find_go() == (path / "go" if is_taken else toolchain.LOCKED)
+    assert toolchain.find_go() == (path / "go" if is_used else toolchain.LOCKED)

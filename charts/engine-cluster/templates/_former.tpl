@@ -1,6 +1,6 @@
 {{/*
-Chart 0.1.0 ran another engine, whose data ours cannot read. Helm deletes what a new chart no longer renders, so an upgrade
-would stop that engine and put an empty one behind its address. `lookup` finds nothing under `helm template`.
+Chart 0.1.0 ran the former engine, whose data this engine cannot read. Helm deletes objects that a chart no longer renders,
+so an upgrade would replace that engine with an empty one. `lookup` finds nothing under `helm template`.
 */}}
 {{- define "engine-cluster.protectFormerEngine" -}}
 {{- $help := "See \"Coming from chart 0.1.0\" in the chart's README.md." -}}

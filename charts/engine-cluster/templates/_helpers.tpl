@@ -1,4 +1,4 @@
-{{/* Labels of every object. No chart version among them: a new chart would then restart every engine. */}}
+{{/* Labels for every object. The chart version is omitted, or each new chart would restart every engine. */}}
 {{- define "engine-cluster.labels" -}}
 app.kubernetes.io/name: engine-cluster
 app.kubernetes.io/instance: {{ .root.Release.Name | quote }}
@@ -7,14 +7,14 @@ app.kubernetes.io/managed-by: {{ .root.Values.managedBy | default .root.Release.
 flowplane.dev/cluster: {{ .root.Values.cluster.id | quote }}
 {{- end }}
 
-{{/* Labels that select the engine's pod; they can never change. */}}
+{{/* Selector labels for the engine's pod. They are immutable. */}}
 {{- define "engine-cluster.selector" -}}
 app.kubernetes.io/name: engine-cluster
 app.kubernetes.io/component: engine
 flowplane.dev/cluster: {{ .Values.cluster.id | quote }}
 {{- end }}
 
-{{/* Labels and annotations of an object; it may have further `labels` and `annotations`. */}}
+{{/* Labels and annotations of an object, including optional extra `labels` and `annotations`. */}}
 {{- define "engine-cluster.metadata" -}}
 {{ include "shared.labelsAndAnnotations" (set . "own" (include "engine-cluster.labels" .)) }}
 {{- end }}

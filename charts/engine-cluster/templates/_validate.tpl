@@ -1,38 +1,38 @@
-{{/* What a schema cannot say: how values fit each other. Each refusal is a sentence that names what would help. */}}
+{{/* Cross-field checks that the schema cannot express. Each error says how to fix it. */}}
 {{- define "engine-cluster.validate" -}}
 {{- include "engine-cluster.protectFormerEngine" . -}}
 {{- if not .Values.image.repository -}}
-{{- fail "image.repository: is needed, and has no default. The chart's README.md says how to build the engine's image." -}}
+{{- fail "image.repository: is required and has no default. The chart's README.md says how to build the engine's image." -}}
 {{- end -}}
 {{- if gt (int .Values.replicas) 1 -}}
 {{- fail "replicas: must be 0 or 1. A second pod would be a separate engine behind the same address." -}}
 {{- end -}}
 {{- if not (or .Values.tls.existingSecret (and .Values.tls.certificate .Values.tls.key)) -}}
-{{- fail "tls: give existingSecret, or certificate and key. Tokens must not travel in clear." -}}
+{{- fail "tls: set existingSecret, or certificate and key. Tokens must not be sent unencrypted." -}}
 {{- end -}}
 {{- if not (or .Values.tokenKeys.existingConfigMap .Values.tokenKeys.jwks) -}}
-{{- fail "tokenKeys: give jwks or existingConfigMap. Without keys the engine lets nobody in." -}}
+{{- fail "tokenKeys: set jwks or existingConfigMap. Without keys the engine rejects every client." -}}
 {{- end -}}
 {{- if .Values.tokenKeys.jwks -}}
 {{- if not (kindIs "slice" (get (fromJson .Values.tokenKeys.jwks) "keys")) -}}
 {{- fail "tokenKeys.jwks: must be a JSON document with a list under \"keys\"." -}}
 {{- end -}}
 {{- if regexMatch "\"(d|p|q|k)\"\\s*:" .Values.tokenKeys.jwks -}}
-{{- fail "tokenKeys.jwks: holds a private key. Only the public half belongs here, and the one you gave is burnt." -}}
+{{- fail "tokenKeys.jwks: contains a private key. Include only public keys, and treat this key as compromised." -}}
 {{- end -}}
 {{- end -}}
 {{- if .Values.backupStore.enabled -}}
 {{- range $name := list "endpoint" "bucket" -}}
 {{- if not (get $.Values.backupStore $name) -}}
-{{- fail (printf "backupStore.%s: is needed when backupStore.enabled." $name) -}}
+{{- fail (printf "backupStore.%s: is required when backupStore.enabled is true." $name) -}}
 {{- end -}}
 {{- end -}}
 {{- if not (or .Values.backupStore.existingSecret (and .Values.backupStore.accessKey .Values.backupStore.secretKey)) -}}
-{{- fail "backupStore: give existingSecret, or accessKey and secretKey." -}}
+{{- fail "backupStore: set existingSecret, or accessKey and secretKey." -}}
 {{- end -}}
 {{- end -}}
 {{- if and .Values.restoreFrom (eq .Values.dataEpoch "0") -}}
-{{- fail "restoreFrom: raise dataEpoch with it. Epoch 0 is the cluster's own data, so nothing would be restored." -}}
+{{- fail "restoreFrom: raise dataEpoch as well. Timeline 0 is the cluster's original data, so nothing would be restored." -}}
 {{- end -}}
 {{- include "shared.validateEngine" (dict "values" .Values "at" "") -}}
 {{- end }}

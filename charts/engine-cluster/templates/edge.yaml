@@ -26,7 +26,7 @@ spec:
           weight: 1
 {{- else if eq .Values.edge.kind "ingress" }}
 {{- $ingress := .Values.edge.ingress }}
-{{- /* Values that ask no other controller for passthrough rely on the former default, ingress-nginx. */}}
+{{- /* Fall back to ingress-nginx, the previous default, unless an annotation enables passthrough for another controller. */}}
 {{- $annotations := dict "nginx.ingress.kubernetes.io/ssl-passthrough" "true" "nginx.ingress.kubernetes.io/backend-protocol" "GRPCS" }}
 {{- range $name, $value := $ingress.annotations }}
 {{- if and (contains "passthrough" (print $name $value)) (not (hasPrefix "nginx." $name)) }}{{ $annotations = dict }}{{ end }}

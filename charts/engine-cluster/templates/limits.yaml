@@ -1,4 +1,4 @@
-{{- /* The namespace has room for one pod, its volume and the retained volumes, and for what `quota` adds. */ -}}
+{{- /* The quota covers one pod, its volume, the retained volumes and the extras in `quota`. */ -}}
 {{- $quota := .Values.quota | default dict -}}
 {{- $memory := include "shared.mebibytes" (add .Values.size.memoryMiB $quota.extraMemoryMiB) -}}
 {{- $retained := .Values.storage.retained | default dict -}}
@@ -30,7 +30,7 @@ metadata:
   {{- include "engine-cluster.metadata" (dict "root" . "component" "limits") | nindent 2 }}
 spec:
   limits:
-    # The quota would refuse a container that names no resources.
+    # Without defaults, the quota would reject a container that specifies no resources.
     - type: Container
       default:
         memory: 64Mi

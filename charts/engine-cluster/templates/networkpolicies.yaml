@@ -1,7 +1,7 @@
 {{- if .Values.networkPolicy.enabled }}
-# Nothing goes in or out but what is allowed below. The management port 9600 is in no policy: it asks nobody for a token.
-# What still reaches it depends on the network: the kubelet, from the pod's own node, always; the API server
-# (pods/proxy) where it runs on that node or the network lets nodes through. Else name it in networkPolicy.managementFrom.
+# Deny all traffic that is not allowed below. The management port 9600 stays closed because it has no authentication.
+# The kubelet can always reach it. The API server (pods/proxy) can if it runs on the pod's node or the network plugin
+# allows traffic from nodes. Otherwise add the API server to networkPolicy.managementFrom.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

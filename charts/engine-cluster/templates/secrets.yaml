@@ -1,4 +1,4 @@
-{{- /* `data`, never `stringData`: the server keeps only the first, so that alone can be compared with what was applied. */ -}}
+{{- /* Never use `stringData`: the API server stores only `data`, so only `data` can be checked for drift. */ -}}
 {{- if not .Values.tls.existingSecret }}
 ---
 apiVersion: v1

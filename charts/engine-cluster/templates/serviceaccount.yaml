@@ -1,4 +1,4 @@
-# The engine asks Kubernetes for nothing: an account without rights, and no token of it in any pod.
+# The engine never calls the Kubernetes API, so this account has no permissions and its token is not mounted.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

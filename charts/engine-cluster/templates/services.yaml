@@ -1,5 +1,5 @@
 {{- $edge := .Values.edge -}}
-# The pod's own name, and where metrics are scraped: also while the engine is not ready.
+# Provides the pod's DNS name and the metrics endpoint, even while the engine is not ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -24,7 +24,7 @@ kind: Service
 metadata:
   name: gateway
   namespace: {{ .Release.Namespace }}
-  {{- /* Another choice makes this object another one, so that what the former one has left is looked for. */}}
+  {{- /* Changing an option changes this object, which makes Flowplane look for objects left by the previous option. */}}
   {{- $annotations := dict "flowplane.dev/options" (printf "edge=%s,serviceMonitor=%t" $edge.kind .Values.monitoring.serviceMonitor.enabled) }}
   {{- if eq $edge.kind "loadBalancer" }}
   {{- range $name, $value := $edge.loadBalancer.annotations }}{{ $_ := set $annotations $name (tpl $value $) }}{{ end }}

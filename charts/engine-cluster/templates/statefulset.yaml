@@ -7,12 +7,12 @@ metadata:
 spec:
   serviceName: engines
   replicas: {{ include "engine-cluster.replicas" . }}
-  # With OrderedReady, a pod that is not ready would hold up the change that repairs it.
+  # With OrderedReady, a pod that is not ready would block the change that repairs it.
   podManagementPolicy: Parallel
   revisionHistoryLimit: 3
   updateStrategy:
     type: {{ .Values.updateStrategy }}
-  # The volume outlives the pod and the StatefulSet; it goes with the namespace.
+  # The volume outlives the pod and the StatefulSet; it is deleted with the namespace.
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain
@@ -30,7 +30,7 @@ spec:
       serviceAccountName: engine
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # As process 1 the node would ignore SIGTERM until it serves, for example while it fetches a backup.
+      # As PID 1 the node would ignore SIGTERM during startup, for example while it downloads a backup.
       shareProcessNamespace: true
       terminationGracePeriodSeconds: 30
       {{- include "shared.podSecurityContext" (dict "root" .) | nindent 6 }}
@@ -48,7 +48,7 @@ spec:
             - name: management
               containerPort: 9600
               protocol: TCP
-          # No liveness probe: a node that fetches a backup does not answer, and a restart would make it begin again.
+          # No liveness probe: a node does not respond while it downloads a backup, and a restart would repeat that.
           readinessProbe:
             httpGet:
               path: /readyz
@@ -73,7 +73,7 @@ spec:
             runAsNonRoot: true
             capabilities:
               drop: [ALL]
-          # Whole folders: the kubelet never updates a file that is mounted by subPath.
+          # Mount whole directories: the kubelet never updates a file that is mounted by subPath.
           volumeMounts:
             - name: data
               mountPath: /volume
@@ -94,7 +94,7 @@ spec:
             name: {{ .Values.tokenKeys.existingConfigMap | default "token-keys" | quote }}
             defaultMode: 292 # 0444
         {{- include "shared.extraVolumes" . | indent 8 }}
-  # Kubernetes never lets these be changed, so they get no commonLabels.
+  # Claim templates are immutable, so they get no commonLabels.
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

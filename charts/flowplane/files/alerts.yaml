@@ -1,4 +1,4 @@
-# Alerts for the table in docs/runbook.md. Name this file in Prometheus' rule_files, or set the chart's
+# Alerts for the table in docs/runbook.md. List this file in Prometheus' rule_files, or set the chart's
 # monitoring.prometheusRule.enabled. Every web process reports the whole fleet, so the rules take max(), never sum().
 groups:
   - name: flowplane
@@ -7,40 +7,40 @@ groups:
         expr: max without (instance, pod) (flowplane_installation_set_back) == 1
         labels: {severity: critical}
         annotations:
-          summary: The database is older than a region remembers.
-          runbook: docs/runbook.md#the-database-was-set-back
+          summary: The database is stale. A region has seen a newer copy.
+          runbook: docs/runbook.md#stale-database
       - alert: FlowplaneClustersHeld
         expr: max without (instance, pod) (flowplane_clusters_held{hold="set_back"}) > 0
         labels: {severity: critical}
         annotations:
           summary: Reconciliation of {{ $value }} clusters is paused.
-          runbook: docs/runbook.md#a-hold
+          runbook: docs/runbook.md#paused-clusters
       - alert: FlowplaneDeletionsHeld
         expr: max without (instance, pod) (flowplane_clusters_held{hold="unexplained"}) > 0
         labels: {severity: critical}
         annotations:
           summary: Unrequested deletions of {{ $value }} clusters are paused.
-          runbook: docs/runbook.md#the-breaker-for-removals
+          runbook: docs/runbook.md#deletion-limit
       - alert: FlowplaneLeftoversWaiting
         expr: max without (instance, pod) (flowplane_leftovers_waiting) > 0
         labels: {severity: warning}
         annotations:
-          summary: Orphaned resources wait for an operator.
-          runbook: docs/runbook.md#leftovers
+          summary: Orphaned resources are waiting for an operator.
+          runbook: docs/runbook.md#orphans
       - alert: FlowplaneClustersMissing
         expr: max without (instance, pod) (flowplane_clusters_missing) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: Clusters are missing from their regions.
-          runbook: docs/runbook.md#leftovers
+          runbook: docs/runbook.md#orphans
       - alert: FlowplaneLeftoversNotRemoved
         expr: max without (instance, pod) (flowplane_leftovers_removing) > 0
         for: 3h
         labels: {severity: warning}
         annotations:
-          summary: The removal of orphaned resources does not end.
-          runbook: docs/runbook.md#leftovers
+          summary: The deletion of orphaned resources is stuck.
+          runbook: docs/runbook.md#orphans
       - alert: FlowplaneBackupsOverdue
         expr: max without (instance, pod) (flowplane_backups_overdue) > 0
         for: 1h
@@ -68,20 +68,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Clusters are stalled and need an operator.
-          runbook: docs/runbook.md#a-parked-cluster
+          runbook: docs/runbook.md#quarantined-clusters
       - alert: FlowplaneRegionSilent
         expr: max without (instance, pod) (flowplane_region_silent_seconds) > 60
         labels: {severity: critical}
         annotations:
-          summary: The region {{ $labels.region }} does not answer.
-          runbook: docs/runbook.md#a-region-does-not-answer
+          summary: The region {{ $labels.region }} is unreachable.
+          runbook: docs/runbook.md#a-region-is-unreachable
       - alert: FlowplaneRegionNotWatched
         expr: max without (instance, pod) (flowplane_region_watched) == 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: No watch process follows the region {{ $labels.region }}.
-          runbook: docs/runbook.md#redis-is-gone
+          summary: No watch process is watching the region {{ $labels.region }}.
+          runbook: docs/runbook.md#redis-is-unavailable
       - alert: FlowplaneDeletionStuck
         expr: max without (instance, pod) (flowplane_operation_step_seconds{step="remove"}) > 900
         labels: {severity: warning}
@@ -106,12 +106,12 @@ groups:
         expr: max without (instance, pod) (flowplane_turns_overdue_seconds) > 120
         labels: {severity: critical}
         annotations:
-          summary: Clusters wait for a worker. Check worker, clock, PostgreSQL and Redis.
-          runbook: docs/runbook.md#postgresql-is-read-only-full-or-away
+          summary: Clusters are waiting for a worker. Check worker, clock, PostgreSQL and Redis.
+          runbook: docs/runbook.md#postgresql-is-read-only-full-or-unavailable
       - alert: FlowplaneMetricsAbsent
         expr: absent(flowplane_turns_overdue_seconds)
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: No web process delivers metrics, so no other alert can fire.
-          runbook: docs/runbook.md#postgresql-is-read-only-full-or-away
+          summary: No web process reports metrics, so no other alert can fire.
+          runbook: docs/runbook.md#postgresql-is-read-only-full-or-unavailable

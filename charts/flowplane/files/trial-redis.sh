@@ -1,7 +1,7 @@
-# Redis for a trial: nothing is written to disk, because messages only ring. The password comes from our address of it.
+# Evaluation Redis. Messages are only notifications, so nothing is persisted. The password comes from the broker URL.
 set -eu
 address="$(cat /etc/trial/url)"
-case "$address" in *://*:*@*) ;; *) echo "the broker's address must have a password: redis://:letters@trial-redis:6379/0" >&2 && exit 64 ;; esac
+case "$address" in *://*:*@*) ;; *) echo "the broker URL must have a password: redis://:letters@trial-redis:6379/0" >&2 && exit 64 ;; esac
 address="${address#*://*:}"
 umask 077
 printf 'requirepass "%s"\n' "${address%%@*}" >/tmp/redis.conf

@@ -1,26 +1,26 @@
-{{/* Labels of every object. No chart version among them: a new chart would then restart every process. */}}
+{{/* Labels for every object. The chart version is omitted, or each new chart would restart every process. */}}
 {{- define "flowplane.labels" -}}
 {{ include "flowplane.selector" . }}
 app.kubernetes.io/managed-by: {{ .root.Release.Service | quote }}
 {{- end }}
 
-{{/* Labels that choose pods; they can never change. */}}
+{{/* Selector labels for pods. They are immutable. */}}
 {{- define "flowplane.selector" -}}
 app.kubernetes.io/name: flowplane
 app.kubernetes.io/instance: {{ .root.Release.Name | quote }}
 app.kubernetes.io/component: {{ .component }}
 {{- end }}
 
-{{/* All pods of ours. */}}
-{{- define "flowplane.everybody" -}}
+{{/* Selects all pods of this release. */}}
+{{- define "flowplane.allPods" -}}
 matchLabels:
   app.kubernetes.io/name: flowplane
   app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
-{{/* Pods of ours by what they do. */}}
-{{- define "flowplane.some" -}}
-{{ include "flowplane.everybody" .root }}
+{{/* Selects this release's pods of the given `components`. */}}
+{{- define "flowplane.componentPods" -}}
+{{ include "flowplane.allPods" .root }}
 matchExpressions:
   - key: app.kubernetes.io/component
     operator: In
@@ -43,13 +43,13 @@ namespace: {{ .root.Release.Namespace }}
 {{- $labels := merge (dict) ($process.podLabels | default dict) ($values.podLabels | default dict) -}}
 {{- $annotations := merge (dict) ($process.podAnnotations | default dict) ($values.podAnnotations | default dict) -}}
 {{- if has .component (list "worker" "clock" "watch") -}}
-{{- /* They read the region's values once, so a change has to restart them. */ -}}
+{{- /* These processes read the region's values once, so a change has to restart them. */ -}}
 {{- $_ := set $annotations "checksum/region-values" (include "flowplane.regionValues" .root | sha256sum) -}}
 {{- end -}}
 {{ include "shared.labelsAndAnnotations" (dict "root" .root "own" (include "flowplane.selector" .) "labels" $labels "annotations" $annotations) }}
 {{- end }}
 
-{{/* Name of what lies outside our namespace, where installations meet. */}}
+{{/* Name prefix for cluster-scoped objects. It includes the namespace so that installations do not collide. */}}
 {{- define "flowplane.clusterWide" -}}
 flowplane-{{ .Release.Namespace }}
 {{- end }}
@@ -58,12 +58,12 @@ flowplane-{{ .Release.Namespace }}
 {{ include "shared.image" (dict "root" . "image" .Values.image.repository) }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
-{{/* Whether our own Kubernetes cluster is a region of ours. */}}
+{{/* Whether the Kubernetes cluster that Flowplane runs in is also a region. */}}
 {{- define "flowplane.runsEngines" -}}
 {{ if not .Values.region.kubeconfigSecret }}yes{{ end }}
 {{- end }}
 
-{{/* A process's `resources`, with its cpuMillis and memoryMiB where they say nothing. */}}
+{{/* A process's `resources`, with its cpuMillis and memoryMiB as defaults. */}}
 {{- define "flowplane.resources" -}}
 {{- /* A limit below the request would be refused. */ -}}
 {{- $memory := include "shared.mebibytes" .memoryMiB -}}
@@ -94,7 +94,7 @@ securityContext:
     drop: [ALL]
 {{- end }}
 
-{{/* What every pod of the chart has, whatever it does. `user` is for an image that needs its own. */}}
+{{/* Fields common to all pods. `user` is for an image that needs a specific user id. */}}
 {{- define "flowplane.podCommon" -}}
 serviceAccountName: {{ .account }}
 automountServiceAccountToken: {{ .token | default false }}
@@ -110,8 +110,8 @@ enableServiceLinks: false
 {{- end }}
 
 {{/*
-Processes of one kind prefer different nodes and zones. Zones are no second constraint: on nodes without a zone label
-the scheduler would then ignore both.
+Pods of one process prefer different nodes and zones. Zones use affinity instead of a second constraint, because the
+scheduler would ignore both constraints on nodes without a zone label.
 */}}
 {{- define "flowplane.spread" -}}
 topologySpreadConstraints:

@@ -1,4 +1,4 @@
-{{/* The names of the two addresses, without port, as JSON. */}}
+{{/* The host names of the public and API addresses, without ports, as JSON. */}}
 {{- define "flowplane.publicHosts" -}}
 {{- $hosts := list -}}
 {{- range list .Values.addresses.public .Values.addresses.api -}}
@@ -7,7 +7,7 @@
 {{ $hosts | uniq | toJson }}
 {{- end }}
 
-{{/* All names of web. */}}
+{{/* All host names that web accepts. */}}
 {{- define "flowplane.hosts" -}}
 {{ concat (include "flowplane.publicHosts" . | fromJsonArray) .Values.addresses.alsoAllowed | uniq | join "," }}
 {{- end }}
@@ -25,12 +25,12 @@
 {{- end }}
 
 {{/*
-Settings of a process. What is secret is a file: it is in no environment, which child processes inherit. Who has no use
-for a secret does not get it: `isEngineer` are worker and clock, which take turns.
+Settings of a process. Secrets are passed as files, because child processes inherit the environment. Each process gets
+only the secrets that it needs. `isReconciler` is true for the worker and clock processes.
 */}}
 {{- define "flowplane.settings" -}}
 {{- $values := .root.Values -}}
-{{- $isEngineer := has .component (list "worker" "clock") -}}
+{{- $isReconciler := has .component (list "worker" "clock") -}}
 {{- $folder := "/etc/flowplane" }}
   - {name: PYTHONUNBUFFERED, value: "1"}
   - {name: PYTHONDONTWRITEBYTECODE, value: "1"}
@@ -55,14 +55,14 @@ for a secret does not get it: `isEngineer` are worker and clock, which take turn
   - {name: FLOWPLANE_API_WRITES, value: {{ int64 $values.options.apiWrites | quote }}}
   - {name: FLOWPLANE_REGION_REQUESTS_PER_SECOND, value: {{ int64 $values.region.requestsPerSecond | quote }}}
   - {name: FLOWPLANE_FRONTEND_DIR, value: /srv/flowplane}
-  # No engine ever runs in a pod of ours: it would be gone with the pod.
+  # Never run a local engine in these pods: it would be lost with the pod.
   - {name: FLOWPLANE_HOME, value: /nonexistent}
   - {name: FLOWPLANE_CACHE, value: /nonexistent}
   {{- if and (eq .component "web") $values.web.image }}
-  # Releases before our own engine do not start without these two.
+  # Releases that ran the former engine require these two.
   - {name: FLOWPLANE_JAVA_HOME, value: /nonexistent}
   - {name: FLOWPLANE_OFFERING, value: {{ $values.offering | default "internal" }}}
-  # They also refuse a setting that they do not know, so web's command passes this on where it is known.
+  # They also reject unknown settings, so web's command passes this on only if the release supports it.
   - {name: TRUSTED_PROXIES, value: {{ include "flowplane.trustedProxies" .root | quote }}}
   {{- else if eq .component "web" }}
   {{- with include "flowplane.trustedProxies" .root }}
@@ -73,13 +73,13 @@ for a secret does not get it: `isEngineer` are worker and clock, which take turn
   - {name: FLOWPLANE_CA_KEY_FILE, value: {{ $folder }}/authority.key}
   - {name: FLOWPLANE_ENGINE_IMAGE, value: {{ $values.region.engineImage | quote }}}
   - {name: FLOWPLANE_EDGE_PORT, value: {{ int $values.region.edgePort | quote }}}
-  {{- if or $isEngineer (eq .component "watch") }}
+  {{- if or $isReconciler (eq .component "watch") }}
   - {name: FLOWPLANE_REGION_VALUES_DIR, value: {{ $folder }}/regions}
   {{- end }}
-  {{- if and $values.region.kubeconfigSecret (or $isEngineer (eq .component "watch")) }}
+  {{- if and $values.region.kubeconfigSecret (or $isReconciler (eq .component "watch")) }}
   - {name: FLOWPLANE_KUBECONFIG_DIR, value: /etc/kubeconfigs}
   {{- end }}
-  {{- if and $values.backupStore.enabled $isEngineer }}
+  {{- if and $values.backupStore.enabled $isReconciler }}
   - {name: FLOWPLANE_BACKUP_S3_ENDPOINT, value: {{ $values.backupStore.endpoint | quote }}}
   - {name: FLOWPLANE_BACKUP_S3_REGION, value: {{ $values.backupStore.region | quote }}}
   - {name: FLOWPLANE_BACKUP_S3_BUCKET, value: {{ $values.backupStore.bucket | quote }}}
@@ -92,10 +92,10 @@ for a secret does not get it: `isEngineer` are worker and clock, which take turn
   {{- end }}
 {{- end }}
 
-{{/* The files that those settings name, and nothing else. */}}
+{{/* A volume with only the files that those settings refer to. */}}
 {{- define "flowplane.settingsVolume" -}}
 {{- $values := .root.Values -}}
-{{- $isEngineer := has .component (list "worker" "clock") -}}
+{{- $isReconciler := has .component (list "worker" "clock") -}}
 - name: {{ .name | default "settings" }}
   projected:
     defaultMode: 0440
@@ -116,13 +116,13 @@ for a secret does not get it: `isEngineer` are worker and clock, which take turn
           name: {{ $values.broker.existingSecret | quote }}
           items:
             - {key: {{ ($values.broker.secretKeys).url | default "url" | quote }}, path: broker-url}
-      {{- if or $isEngineer (eq .component "web") }}
+      {{- if or $isReconciler (eq .component "web") }}
       - secret:
           name: {{ $values.authority.existingSecret | quote }}
           items:
             - {key: {{ ($values.authority.secretKeys).certificate | default "tls.crt" | quote }}, path: authority.crt}
       {{- end }}
-      {{- if $isEngineer }}
+      {{- if $isReconciler }}
             - {key: {{ ($values.authority.secretKeys).key | default "tls.key" | quote }}, path: authority.key}
       {{- if $values.backupStore.enabled }}
       - secret:
@@ -132,7 +132,7 @@ for a secret does not get it: `isEngineer` are worker and clock, which take turn
             - {key: {{ ($values.backupStore.secretKeys).secretKey | default "secret-key" | quote }}, path: store-secret-key}
       {{- end }}
       {{- end }}
-      {{- if or $isEngineer (eq .component "watch") }}
+      {{- if or $isReconciler (eq .component "watch") }}
       - configMap:
           name: regions
           items:
@@ -140,7 +140,7 @@ for a secret does not get it: `isEngineer` are worker and clock, which take turn
       {{- end }}
 {{- end }}
 
-{{/* Volumes of a process that runs on: settings, a place for its pulse, a place to render charts in. */}}
+{{/* Volumes of a long-running process: settings, the heartbeat file and scratch space for rendering charts. */}}
 {{- define "flowplane.volumes" -}}
 volumes:
   {{- include "flowplane.settingsVolume" . | nindent 2 }}
@@ -173,8 +173,8 @@ volumeMounts:
 {{- end }}
 
 {{/*
-New code waits until its migrations are applied, and old processes serve meanwhile. A failed migration so keeps new
-processes from starting, instead of having them start on tables that they do not know.
+New pods wait until their migrations are applied, while old pods keep serving. After a failed migration, new code
+therefore never runs against the old schema.
 */}}
 {{- define "flowplane.waitForMigrations" -}}
 initContainers:
@@ -190,16 +190,16 @@ initContainers:
 {{- end }}
 
 {{/*
-Progress, not life: a pulse that is too old has the process replaced. It has one without a database, a broker or a
-region as well, so what they lack never restarts everybody at once.
+These probes check progress: a process whose heartbeat is too old is restarted. The heartbeat continues while the
+database, the broker or a region is down, so an outage never restarts all processes at once.
 */}}
-{{- define "flowplane.pulseProbes" -}}
+{{- define "flowplane.heartbeatProbes" -}}
 startupProbe:
   exec:
     command: [python, -I, /srv/flowplane/common/pulse.py, /run/flowplane/pulse, "60"]
   periodSeconds: 5
   timeoutSeconds: 5
-  # A first comparison of regions' registers waits for those that are silent.
+  # The first check of the region records waits for unreachable regions.
   failureThreshold: 60
 livenessProbe:
   exec:

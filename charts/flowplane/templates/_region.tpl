@@ -8,7 +8,7 @@
 {{ toYaml $values }}
 {{- end }}
 
-{{/* Refuses now what the engine's chart would refuse when a customer creates a cluster. */}}
+{{/* Rejects values at install time that the engine chart would only reject when a customer creates a cluster. */}}
 {{- define "flowplane.validateRegion" -}}
 {{- $values := deepCopy (.Values.region.values | default dict) -}}
 {{- range $path, $allowed := .Files.Get "set-by-flowplane.yaml" | fromYaml -}}
@@ -27,7 +27,7 @@
 {{- include "flowplane.refuseOwnSecrets" (dict "root" . "field" "" "part" (pick $values "caBundle" "extraEnv" "extraEnvFrom" "extraVolumes")) -}}
 {{- end }}
 
-{{/* What engines' pods name is copied into every tenant's namespace. Of our own Secrets only a certificate may go there. */}}
+{{/* Secrets that engine pods refer to are copied to every tenant namespace. From Flowplane's own, allow only certificates. */}}
 {{- define "flowplane.refuseOwnSecrets" -}}
 {{- $v := .root.Values -}}
 {{- if and .part (has .field (list "caBundle" "secret" "secretRef" "secretKeyRef" "nodePublishSecretRef")) -}}
@@ -36,7 +36,7 @@
 {{- $certificates := list "ca.crt" (($v.authority.secretKeys).certificate | default "tls.crt") -}}
 {{- range .part.items | default (list .part) -}}
 {{- if and (has $name $own) (not (has (.key | default (ternary "ca.crt" "" (eq $.field "caBundle"))) $certificates)) -}}
-{{- fail (printf "region.values: Flowplane's own Secret %s would be copied to every engine. Name only its certificate's key, or another Secret." $name) -}}
+{{- fail (printf "region.values: Flowplane's own Secret %s would be copied to every engine. Select only its certificate entry, or use another Secret." $name) -}}
 {{- end -}}
 {{- end -}}
 {{- else if or (kindIs "map" .part) (kindIs "slice" .part) -}}

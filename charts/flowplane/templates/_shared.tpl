@@ -1,6 +1,6 @@
 {{/*
-Templates of both charts. Edit the file in charts/engine-cluster; `python -m tests.charts.shared` copies it.
-Any optional value may be missing: a region gives only some, and `helm upgrade --reuse-values` brings no new defaults.
+Templates shared by both charts. Edit the file in charts/engine-cluster; `python -m tests.charts.shared` copies it.
+Any optional value may be missing: a region sets only some, and `helm upgrade --reuse-values` adds no new defaults.
 */}}
 
 {{/* The entries of a dict that are not empty. */}}
@@ -12,7 +12,7 @@ Any optional value may be missing: a region gives only some, and `helm upgrade -
 {{- end }}
 {{- end }}
 
-{{/* The chart's `own` labels (YAML), further `labels` and `annotations`, and the common ones. */}}
+{{/* The chart's `own` labels (YAML), extra `labels` and `annotations`, and the common ones. */}}
 {{- define "shared.labelsAndAnnotations" -}}
 labels:
   {{- .own | nindent 2 }}
@@ -23,7 +23,7 @@ labels:
 {{- include "shared.fields" (dict "annotations" (merge (dict) (.annotations | default dict) (.root.Values.commonAnnotations | default dict))) }}
 {{- end }}
 
-{{/* A quantity as the API server writes it back (1Gi, not 1024Mi), so that it does not read as drift. */}}
+{{/* A quantity in the API server's canonical form (1Gi, not 1024Mi), so that it is not mistaken for drift. */}}
 {{- define "shared.mebibytes" -}}
 {{- $size := int64 . -}}
 {{- if eq $size 0 -}}0
@@ -33,13 +33,13 @@ labels:
 {{- end -}}
 {{- end }}
 
-{{/* The same for thousandths of a core: 1, not 1000m. */}}
+{{/* Millicores in canonical form: 1, not 1000m. */}}
 {{- define "shared.cores" -}}
-{{- $share := int64 . -}}
-{{- if eq (mod $share 1000) 0 -}}{{ div $share 1000 }}{{- else -}}{{ $share }}m{{- end -}}
+{{- $millis := int64 . -}}
+{{- if eq (mod $millis 1000) 0 -}}{{ div $millis 1000 }}{{- else -}}{{ $millis }}m{{- end -}}
 {{- end }}
 
-{{/* 500m or 0.5 as 500. */}}
+{{/* A CPU quantity in millicores: 500m and 0.5 both become 500. */}}
 {{- define "shared.millis" -}}
 {{- if hasSuffix "m" (toString .) -}}{{ trimSuffix "m" . }}{{- else -}}{{ mulf . 1000 | ceil | int64 }}{{- end -}}
 {{- end }}
@@ -62,11 +62,11 @@ labels:
 {{- include "shared.fields" (dict "imagePullSecrets" (uniq $secrets)) -}}
 {{- end }}
 
-{{/* `user`, if given, replaces the ids that are set. OnRootMismatch spares the kubelet a walk over the volume. */}}
+{{/* `user`, if given, replaces the ids that are set. OnRootMismatch avoids a recursive chown of the volume. */}}
 {{- define "shared.podSecurityContext" -}}
 {{- $given := deepCopy (.root.Values.podSecurityContext | default dict) -}}
 {{- if lt (len (.root.Values.caBundle | default dict)) 3 -}}
-{{- /* Our defaults are missing: these are an older chart's reused values, in which no id was removed on purpose. */ -}}
+{{- /* Missing defaults mean that an older chart's values are being reused, so the ids were not removed on purpose. */ -}}
 {{- range list "runAsUser" "runAsGroup" "fsGroup" }}{{ if not (hasKey $given .) }}{{ $_ := set $given . 1001 }}{{ end }}{{ end -}}
 {{- end -}}
 {{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
@@ -115,18 +115,18 @@ securityContext:
 {{- end }}
 {{- end }}
 
-{{/* networkPolicy.extraEgress, with the protocol that the API server would add: rules are compared whole. */}}
+{{/* networkPolicy.extraEgress, with the protocol that the API server would add: policies are compared exactly. */}}
 {{- define "shared.extraEgress" -}}
 {{- $rules := deepCopy . -}}
 {{- range $rules }}{{ range .ports }}{{ $_ := set . "protocol" (.protocol | default "TCP") }}{{ end }}{{ end -}}
 {{ toYaml $rules }}
 {{- end }}
 
-{{/* A container's variables: the chart's `own` (YAML), then `extra`. Server-side apply refuses a repeated name. */}}
+{{/* A container's variables: the chart's `own` (YAML), then `extra`. Server-side apply rejects duplicate names. */}}
 {{- define "shared.environment" -}}
 {{- $all := fromYamlArray .own -}}
 {{- if include "shared.caBundleName" .root -}}
-{{- /* OpenSSL still reads the system's folder of authorities beside this file. */ -}}
+{{- /* OpenSSL still reads the system's CA directory in addition to this file. */ -}}
 {{- $all = append $all (dict "name" "SSL_CERT_FILE" "value" "/etc/ca-bundle/ca.crt") -}}
 {{- end -}}
 {{- $all = concat $all (.root.Values.extraEnv | default list) (.extra | default list) -}}
@@ -134,7 +134,7 @@ securityContext:
 {{- range $all -}}
 {{- $name := regexReplaceAll "^(FLOWPLANE_.*)_FILE$" .name "${1}" -}}
 {{- if hasKey $seen $name -}}
-{{- fail (printf "extraEnv: %s is set already. Name it once, or use the chart's value for it." .name) -}}
+{{- fail (printf "extraEnv: %s is already set. Set it only once, or use the chart's value for it." .name) -}}
 {{- end -}}
 {{- $_ := set $seen $name true -}}
 {{- end -}}
@@ -169,23 +169,23 @@ securityContext:
 {{- end }}
 {{- end }}
 
-{{/* Refuses additions in `values` that do not fit the chart's own `volumes` and `paths`. `at` prefixes each value's name. */}}
+{{/* Rejects extras in `values` that conflict with the chart's `volumes` and `paths`. `at` prefixes value names in errors. */}}
 {{- define "shared.validateExtras" -}}
 {{- if and (.values.caBundle).existingSecret (.values.caBundle).existingConfigMap -}}
-{{- fail (printf "%scaBundle: give existingSecret or existingConfigMap, not both." .at) -}}
+{{- fail (printf "%scaBundle: set existingSecret or existingConfigMap, not both." .at) -}}
 {{- end -}}
 {{- $volumes := .volumes -}}
 {{- if include "shared.caBundleName" (dict "Values" .values) }}{{ $volumes = append $volumes "ca-bundle" }}{{ end -}}
 {{- range .values.extraVolumes -}}
 {{- if has .name $volumes -}}
-{{- fail (printf "%sextraVolumes: the name %s is taken. Choose another." $.at .name) -}}
+{{- fail (printf "%sextraVolumes: the name %s is already in use. Choose another." $.at .name) -}}
 {{- end -}}
 {{- $volumes = append $volumes .name -}}
 {{- end -}}
 {{- $paths := append .paths "/etc/ca-bundle" -}}
 {{- range .values.extraVolumeMounts -}}
 {{- if has (clean .mountPath) $paths -}}
-{{- fail (printf "%sextraVolumeMounts: the path %s is taken. Choose another." $.at .mountPath) -}}
+{{- fail (printf "%sextraVolumeMounts: the path %s is already in use. Choose another." $.at .mountPath) -}}
 {{- end -}}
 {{- $paths = append $paths (clean .mountPath) -}}
 {{- if not (has .name $volumes) -}}
@@ -200,20 +200,20 @@ securityContext:
 {{- end -}}
 {{- end }}
 
-{{/* Refuses `values` of the engine's chart that a region can get wrong. */}}
+{{/* Validates the engine chart's `values` that a region can set. */}}
 {{- define "shared.validateEngine" -}}
 {{- $values := .values -}}
-{{- $isClosed := ne (toString ($values.networkPolicy).enabled) "false" -}}
+{{- $hasPolicies := ne (toString ($values.networkPolicy).enabled) "false" -}}
 {{- include "shared.validateExtras" (dict "values" $values "at" .at "volumes" (list "data" "tls" "token-keys") "paths" (list "/volume" "/tls" "/token-keys")) -}}
 {{- range $values.extraVolumes -}}
 {{- if or .ephemeral .persistentVolumeClaim -}}
-{{- fail (printf "%sextraVolumes: %s needs a claim, and an engine has only that of its data. Use emptyDir." $.at .name) -}}
+{{- fail (printf "%sextraVolumes: %s needs a claim, but an engine may only have its data claim. Use emptyDir." $.at .name) -}}
 {{- end -}}
 {{- end -}}
 {{- include "shared.validateCpuLimit" (dict "at" .at "limit" (($values.resources).limits).cpu "request" (($values.size).cpuMillis | default 200)) -}}
 {{- range $name := list "brokers" "partitions" "replicationFactor" -}}
 {{- if gt (int (get ($values.size | default dict) $name)) 1 -}}
-{{- fail (printf "%ssize.%s: must be 1. Several nodes or partitions are not available yet." $.at $name) -}}
+{{- fail (printf "%ssize.%s: must be 1. Multiple nodes or partitions are not supported yet." $.at $name) -}}
 {{- end -}}
 {{- end -}}
 {{- range $values.extraEnv -}}
@@ -221,14 +221,14 @@ securityContext:
 {{- fail (printf "%sextraEnv: the chart sets %s. Use the chart's value for it." $.at .name) -}}
 {{- end -}}
 {{- end -}}
-{{- if and ($values.backupStore).enabled $isClosed (not ($values.backupStore.network).cidr) -}}
-{{- fail (printf "%sbackupStore.network.cidr: is needed, or the engine cannot reach the store (such as 198.51.100.7/32)." .at) -}}
+{{- if and ($values.backupStore).enabled $hasPolicies (not ($values.backupStore.network).cidr) -}}
+{{- fail (printf "%sbackupStore.network.cidr: is required so that the engine can reach the store (for example 198.51.100.7/32)." .at) -}}
 {{- end -}}
 {{- if and (eq (toString ($values.edge).kind) "tlsRoute") (not (and ($values.edge.tlsRoute).gateway ($values.edge.tlsRoute).grpcListener)) -}}
-{{- fail (printf "%sedge.tlsRoute: give gateway and grpcListener, the Gateway and its listener for gRPC." .at) -}}
+{{- fail (printf "%sedge.tlsRoute: set gateway and grpcListener, the Gateway and its listener for gRPC." .at) -}}
 {{- end -}}
-{{- if and (($values.monitoring).serviceMonitor).enabled $isClosed (not ($values.networkPolicy).managementFrom) -}}
-{{- fail (printf "%smonitoring.serviceMonitor: nobody may reach the management port. Name the scraper's pods in networkPolicy.managementFrom, or leave this off; that port has no authentication." .at) -}}
+{{- if and (($values.monitoring).serviceMonitor).enabled $hasPolicies (not ($values.networkPolicy).managementFrom) -}}
+{{- fail (printf "%smonitoring.serviceMonitor: the network policy blocks the management port. Add the scraper's pods to networkPolicy.managementFrom, or disable the ServiceMonitor. That port has no authentication." .at) -}}
 {{- end -}}
 {{- end }}
 
@@ -236,6 +236,6 @@ securityContext:
 {{- if and (eq (toString (.edge).kind) "ingress") (not (.edge.ingress).className) }}
 
 WARNING: the engines' edge.ingress.className is not set, so they fall back to ingress-nginx, which is retired and gets no
-security fixes. Name your controller's class, or use edge.kind tlsRoute.
+security fixes. Set your controller's class, or use edge.kind tlsRoute.
 {{- end }}
 {{- end }}

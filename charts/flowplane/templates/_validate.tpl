@@ -1,38 +1,38 @@
-{{/* What a schema cannot say. Each refusal is a sentence that names what would help. */}}
+{{/* Checks that the schema cannot express. Each error says how to fix it. */}}
 {{- define "flowplane.validate" -}}
 {{- if eq .Release.Namespace "flowplane-system" -}}
-{{- fail "Not into flowplane-system: a region's memory lies there, and has to outlive us. Choose another namespace." -}}
+{{- fail "Cannot install into flowplane-system: it stores region state that must outlive this release. Choose another namespace." -}}
 {{- end -}}
 {{- if hasPrefix "fp-" .Release.Namespace -}}
-{{- fail "Not into a namespace fp-...: those are engine clusters' own. Choose another namespace." -}}
+{{- fail "Cannot install into an fp-... namespace: that prefix is reserved for engine clusters. Choose another namespace." -}}
 {{- end -}}
 {{- range $name, $value := dict "image.repository" .Values.image.repository "addresses.public" .Values.addresses.public "addresses.api" .Values.addresses.api "mail.from" .Values.mail.from "region.slug" .Values.region.slug "region.domain" .Values.region.domain -}}
 {{- if not $value -}}
-{{- fail (printf "%s: has to be set." $name) -}}
+{{- fail (printf "%s: is required." $name) -}}
 {{- end -}}
 {{- end -}}
 {{- if regexMatch "^$|(^|/)camunda/zeebe$" .Values.region.engineImage -}}
-{{- fail "region.engineImage: has to be set, and the former default camunda/zeebe does not count. Build engine/Containerfile and name its repository; see docs/kubernetes.md." -}}
+{{- fail "region.engineImage: is required, and the previous default camunda/zeebe is not supported. Build engine/Containerfile and set its repository; see docs/kubernetes.md." -}}
 {{- end -}}
 {{- if .Values.backupStore.enabled -}}
 {{- range $name := list "endpoint" "bucket" -}}
 {{- if not (get $.Values.backupStore $name) -}}
-{{- fail (printf "backupStore.%s: is needed when backupStore.enabled." $name) -}}
+{{- fail (printf "backupStore.%s: is required when backupStore.enabled is true." $name) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
 {{- if and .Values.ingress.enabled (not (and .Values.ingress.className (or .Values.ingress.tlsSecret .Values.ingress.externalTls))) -}}
-{{- fail "ingress: give className and tlsSecret. Passwords and tokens must not travel in clear. If a load balancer holds the certificate, set ingress.externalTls instead of tlsSecret." -}}
+{{- fail "ingress: set className and tlsSecret. Passwords and tokens must not be sent unencrypted. If a load balancer holds the certificate, set ingress.externalTls instead of tlsSecret." -}}
 {{- end -}}
 {{- if and (.Values.httpRoute).enabled (not .Values.httpRoute.parentRefs) -}}
-{{- fail "httpRoute.parentRefs: is needed: the Gateway and its HTTPS listener." -}}
+{{- fail "httpRoute.parentRefs: is required. Set it to the Gateway and its HTTPS listener." -}}
 {{- end -}}
 {{- if ((.Values.monitoring).serviceMonitor).enabled -}}
 {{- if not .Values.secrets.withMetricsToken -}}
 {{- fail "monitoring.serviceMonitor: needs secrets.withMetricsToken, or /metrics refuses Prometheus." -}}
 {{- end -}}
 {{- if and .Values.networkPolicy.enabled (not .Values.networkPolicy.metricsFrom) -}}
-{{- fail "networkPolicy.metricsFrom: is needed, or Prometheus cannot reach web." -}}
+{{- fail "networkPolicy.metricsFrom: is required so that Prometheus can reach web." -}}
 {{- end -}}
 {{- end -}}
 {{- range $name, $process := pick .Values "web" "worker" "clock" "watch" "migration" -}}
@@ -41,24 +41,24 @@
 {{- end -}}
 {{- include "shared.validateExtras" (dict "values" .Values "at" "" "volumes" (list "settings" "settings-owner" "settings-system" "tmp" "run" "kubeconfigs") "paths" (list "/etc/flowplane" "/tmp" "/run/flowplane" "/etc/kubeconfigs")) -}}
 {{- if and (ne ((.Values.service).type | default "ClusterIP") "ClusterIP") (not (kindIs "slice" .Values.trustedProxies)) -}}
-{{- fail "trustedProxies: is needed with this service.type, because any client may arrive from a node's private address. Name your proxies, or give []." -}}
+{{- fail "trustedProxies: is required with this service.type, because any client may arrive from a node's private address. List your proxies, or set it to []." -}}
 {{- end -}}
 {{- if .Values.networkPolicy.enabled -}}
 {{- $policy := .Values.networkPolicy -}}
 {{- if and (not $policy.database.peers) (not .Values.trial.postgres.enabled) -}}
-{{- fail "networkPolicy.database.peers: is needed, or nobody reaches PostgreSQL." -}}
+{{- fail "networkPolicy.database.peers: is required so that Flowplane can reach PostgreSQL." -}}
 {{- end -}}
 {{- if and (not $policy.broker.peers) (not .Values.trial.redis.enabled) -}}
-{{- fail "networkPolicy.broker.peers: is needed, or nobody reaches Redis." -}}
+{{- fail "networkPolicy.broker.peers: is required so that Flowplane can reach Redis." -}}
 {{- end -}}
 {{- if not $policy.mail.peers -}}
-{{- fail "networkPolicy.mail.peers: is needed, or no mail is sent, and nobody can sign up." -}}
+{{- fail "networkPolicy.mail.peers: is required. Without it, no mail is sent and users cannot sign up." -}}
 {{- end -}}
 {{- if not $policy.kubernetesApi.peers -}}
-{{- fail "networkPolicy.kubernetesApi.peers: is needed, or no region is reached: the addresses of the API servers themselves, not of the Service `kubernetes`." -}}
+{{- fail "networkPolicy.kubernetesApi.peers: is required so that Flowplane can reach its regions. Use the addresses of the API servers themselves, not of the Service `kubernetes`." -}}
 {{- end -}}
 {{- if and .Values.backupStore.enabled (not $policy.backupStore.peers) -}}
-{{- fail "networkPolicy.backupStore.peers: is needed, or backups cannot be looked after." -}}
+{{- fail "networkPolicy.backupStore.peers: is required so that Flowplane can manage backups." -}}
 {{- end -}}
 {{- end -}}
 {{- include "flowplane.validateRegion" . -}}

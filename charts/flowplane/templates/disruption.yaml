@@ -2,7 +2,7 @@
 {{- range list "web" "worker" "clock" }}
 {{- if gt (int (get $root.Values .).replicas) 1 }}
 ---
-# Only where there is another one: a budget for a single pod could only say "never", and nodes could not be emptied.
+# Only with multiple replicas: a budget for a single pod could only forbid all evictions, which blocks node drains.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,6 +1,6 @@
 {{- /*
-A plain Job beside the Deployments, whose new pods wait for what it does: see README.md for why it is no Helm hook. Its
-name holds its content, because a Job cannot be changed and another release of ours needs another one.
+A plain Job that new pods wait for. README.md explains why it is not a Helm hook. Its name contains a hash of its
+content, because Jobs are immutable and each Flowplane release needs a new one.
 */ -}}
 {{- $this := dict "root" . "component" "migration" "account" "migration" "annotations" .Values.migration.annotations -}}
 {{- $region := .Values.region -}}
@@ -50,7 +50,7 @@ kind: Job
 metadata:
   {{- include "flowplane.metadata" (merge (dict "name" (printf "migration-%s" (print (include "flowplane.podMetadata" $this) $pod | sha256sum | trunc 10))) $this) | nindent 2 }}
 spec:
-  # A migration gives up after 5 s when others hold a lock, and a trial's PostgreSQL has to come up first.
+  # Allow retries: a migration fails after waiting 5 s for a lock, and the evaluation PostgreSQL may still be starting.
   backoffLimit: 10
   template:
     metadata:

@@ -2,14 +2,14 @@
 {{- $root := . -}}
 {{- $policy := .Values.networkPolicy -}}
 {{- $stores := list (dict "name" "database" "trial" "postgres" "from" (list "web" "worker" "clock" "watch" "migration")) (dict "name" "broker" "trial" "redis" "from" (list "web" "worker" "clock" "watch")) -}}
-# Nothing of ours goes in or out but what is allowed below. What others run in this namespace is theirs.
+# Deny all traffic of this release's pods that is not allowed below. Other pods in the namespace are not affected.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   {{- include "flowplane.metadata" (dict "root" . "component" "network" "name" "default-deny") | nindent 2 }}
 spec:
   podSelector:
-    {{- include "flowplane.everybody" . | nindent 4 }}
+    {{- include "flowplane.allPods" . | nindent 4 }}
   policyTypes: [Ingress, Egress]
 ---
 apiVersion: networking.k8s.io/v1
@@ -18,7 +18,7 @@ metadata:
   {{- include "flowplane.metadata" (dict "root" . "component" "network" "name" "names") | nindent 2 }}
 spec:
   podSelector:
-    {{- include "flowplane.everybody" . | nindent 4 }}
+    {{- include "flowplane.allPods" . | nindent 4 }}
   policyTypes: [Egress]
   egress:
     {{- include "shared.dnsRules" $policy | trim | nindent 4 }}
@@ -30,7 +30,7 @@ metadata:
   {{- include "flowplane.metadata" (dict "root" $root "component" "network" "name" "extra-egress") | nindent 2 }}
 spec:
   podSelector:
-    {{- include "flowplane.everybody" $root | nindent 4 }}
+    {{- include "flowplane.allPods" $root | nindent 4 }}
   policyTypes: [Egress]
   egress:
     {{- include "shared.extraEgress" . | nindent 4 }}
@@ -54,8 +54,8 @@ spec:
 {{- end }}
 {{- range $stores }}
 {{- $isTrial := (get $root.Values.trial .trial).enabled }}
-{{- $where := get $policy .name }}
-{{- $port := ternary (ternary 5432 6379 (eq .trial "postgres")) (int $where.port) $isTrial }}
+{{- $target := get $policy .name }}
+{{- $port := ternary (ternary 5432 6379 (eq .trial "postgres")) (int $target.port) $isTrial }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -63,7 +63,7 @@ metadata:
   {{- include "flowplane.metadata" (dict "root" $root "component" "network" "name" .name) | nindent 2 }}
 spec:
   podSelector:
-    {{- include "flowplane.some" (dict "root" $root "components" .from) | nindent 4 }}
+    {{- include "flowplane.componentPods" (dict "root" $root "components" .from) | nindent 4 }}
   policyTypes: [Egress]
   egress:
     - to:
@@ -72,7 +72,7 @@ spec:
             matchLabels:
               {{- include "flowplane.selector" (dict "root" $root "component" (printf "trial-%s" .trial)) | nindent 14 }}
         {{- else }}
-        {{- toYaml $where.peers | nindent 8 }}
+        {{- toYaml $target.peers | nindent 8 }}
         {{- end }}
       ports:
         - {port: {{ $port }}, protocol: TCP}
@@ -90,16 +90,16 @@ spec:
   ingress:
     - from:
         - podSelector:
-            {{- include "flowplane.some" (dict "root" $root "components" .from) | nindent 12 }}
+            {{- include "flowplane.componentPods" (dict "root" $root "components" .from) | nindent 12 }}
       ports:
         - {port: {{ $port }}, protocol: TCP}
 {{- end }}
 {{- end }}
-{{- $doors := list (dict "name" "kubernetes-api" "where" $policy.kubernetesApi "from" (list "worker" "clock" "watch")) (dict "name" "mail" "where" $policy.mail "from" (list "worker" "clock")) -}}
+{{- $destinations := list (dict "name" "kubernetes-api" "target" $policy.kubernetesApi "from" (list "worker" "clock" "watch")) (dict "name" "mail" "target" $policy.mail "from" (list "worker" "clock")) -}}
 {{- if .Values.backupStore.enabled }}
-{{- $doors = append $doors (dict "name" "backup-store" "where" $policy.backupStore "from" (list "worker" "clock")) }}
+{{- $destinations = append $destinations (dict "name" "backup-store" "target" $policy.backupStore "from" (list "worker" "clock")) }}
 {{- end }}
-{{- range $doors }}
+{{- range $destinations }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -107,12 +107,12 @@ metadata:
   {{- include "flowplane.metadata" (dict "root" $root "component" "network" "name" .name) | nindent 2 }}
 spec:
   podSelector:
-    {{- include "flowplane.some" (dict "root" $root "components" .from) | nindent 4 }}
+    {{- include "flowplane.componentPods" (dict "root" $root "components" .from) | nindent 4 }}
   policyTypes: [Egress]
   egress:
     - to:
-        {{- toYaml .where.peers | nindent 8 }}
+        {{- toYaml .target.peers | nindent 8 }}
       ports:
-        - {port: {{ int .where.port }}, protocol: TCP}
+        - {port: {{ int .target.port }}, protocol: TCP}
 {{- end }}
 {{- end }}

@@ -17,7 +17,8 @@ metadata:
   {{- include "flowplane.metadata" $this | nindent 2 }}
 spec:
   {{- if eq .component "watch" }}
-  # One at a time: the old one goes first. Without a watch, changes are noticed by the clock, which is only later.
+  # Only one watch process may run, so the old one stops first. Meanwhile the clock process detects changes, more
+  # slowly.
   replicas: 1
   strategy:
     type: Recreate
@@ -35,7 +36,7 @@ spec:
       {{- include "flowplane.podMetadata" $this | nindent 6 }}
     spec:
       {{- include "flowplane.podCommon" $this | nindent 6 }}
-      # At SIGTERM it ends what it has begun. What it leaves is taken up by whoever is next, once a lease of 20 s is over.
+      # On SIGTERM the process finishes its current work. Another takes over the rest once the 20 s lease expires.
       terminationGracePeriodSeconds: {{ .grace }}
       {{- include "flowplane.waitForMigrations" $this | nindent 6 }}
       containers:
@@ -45,7 +46,7 @@ spec:
           workingDir: /srv/flowplane
           command: {{ .command | toJson }}
           {{- include "flowplane.environment" $this | nindent 10 }}
-          {{- include "flowplane.pulseProbes" . | nindent 10 }}
+          {{- include "flowplane.heartbeatProbes" . | nindent 10 }}
           {{- include "flowplane.resources" $size | nindent 10 }}
           {{- include "flowplane.containerSecurity" $this | nindent 10 }}
           {{- include "flowplane.mounts" $this | nindent 10 }}

@@ -3,9 +3,9 @@
 {{- $name := include "flowplane.clusterWide" . -}}
 {{- $edge := ((.Values.region.values).edge).kind | default "none" -}}
 {{- $metadata := include "flowplane.labelsAndAnnotations" (dict "root" . "component" "rights") -}}
-# What worker and clock do for engines: what provisioning/backends/kubernetes asks for, verb by verb. A cluster's
-# namespace is made for it, so this is a role for all namespaces; the policy below confines what is written.
-# To apply is "patch", and "create" for what is not there yet; a rule that somebody added to is replaced, "update".
+# For the worker and clock processes: exactly the verbs that provisioning/backends/kubernetes uses. Engine namespaces
+# are created on demand, so the role is cluster-wide, and the admission policy below restricts writes.
+# Server-side apply needs "patch", plus "create" for new objects. Replacing a modified policy object needs "update".
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -62,7 +62,7 @@ rules:
     verbs: [list, create, patch, delete]
   {{- end }}
 ---
-# What the watch does: it asks for metadata only, but Kubernetes has no right that is for metadata only.
+# For the watch process. It requests only metadata, but Kubernetes has no metadata-only permission.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -111,8 +111,8 @@ subjects:
   {{- end }}
 {{- end }}
 ---
-# Rights on all namespaces would be rights on everything: whoever makes a pod beside a secret reads it. So nothing is
-# written but where engines are, engines' namespaces stay restricted, and nobody's else are removed.
+# Cluster-wide write access would grant everything, because a pod can read any Secret in its namespace. This policy
+# limits writes to engine namespaces, keeps them restricted, and protects other namespaces from deletion.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -126,7 +126,7 @@ spec:
         apiVersions: ["*"]
         operations: [CREATE, UPDATE, DELETE, CONNECT]
         resources: ["*/*"]
-    # To ask what one may do is no change.
+    # Access reviews change nothing.
     excludeResourceRules:
       - apiGroups: [authentication.k8s.io, authorization.k8s.io]
         apiVersions: ["*"]
@@ -144,7 +144,7 @@ spec:
       expression: >-
         !variables.isNamespace ? request.namespace :
         request.operation == "DELETE" ? request.name : object.metadata.name
-    # What a namespace said before, and what it is to say.
+    # The namespace's labels before and after the request.
     - name: before
       expression: >-
         variables.isNamespace && request.operation in ["UPDATE", "DELETE"] ? oldObject.metadata.?labels.orValue({}) : {}
@@ -160,11 +160,11 @@ spec:
     - expression: >-
         !variables.isNamespace || request.operation == "CREATE" ||
         variables.before[?"app.kubernetes.io/managed-by"].orValue("") == "flowplane"
-      message: Flowplane changes and removes no namespace that does not say that it is managed by flowplane.
+      message: Flowplane may only change or delete namespaces labelled as managed by flowplane.
     - expression: >-
         !variables.isNamespace || request.operation == "DELETE" || variables.place == "flowplane-system" ||
         variables.after[?"pod-security.kubernetes.io/enforce"].orValue("") == "restricted"
-      message: The namespace of an engine cluster enforces the Pod Security Standard "restricted".
+      message: The namespace of an engine cluster must enforce the Pod Security Standard "restricted".
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -3,7 +3,7 @@
 {{- if or .Values.trial.postgres.enabled .Values.trial.redis.enabled }}{{ $names = append $names "trial" }}{{ end -}}
 {{- range $names }}
 ---
-# Who is to have a token of it says so in the pod.
+# Pods that need a token opt in through their spec.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,6 +1,6 @@
 {{- $root := . -}}
 {{- if or .Values.trial.postgres.enabled .Values.trial.redis.enabled }}
-# For a trial only. The scripts of its servers.
+# Startup scripts for the evaluation databases.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -59,19 +59,19 @@ spec:
           command: [bash, /scripts/postgres.sh]
           ports:
             - {name: postgres, containerPort: 5432, protocol: TCP}
-          # SIGINT, which ends sessions: at SIGTERM it would wait for ours, which never end by themselves.
+          # SIGINT closes open sessions. On SIGTERM, PostgreSQL would wait forever for Flowplane to close them.
           lifecycle:
             preStop:
               exec:
                 command: [bash, -c, "kill -INT 1; sleep 2"]
           startupProbe:
-            exec: &answers
+            exec: &listening
               command: [bash, -c, 'exec 3<>/dev/tcp/127.0.0.1/5432']
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 90
           readinessProbe:
-            exec: *answers
+            exec: *listening
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3

@@ -9,7 +9,7 @@ metadata:
   {{- include "flowplane.metadata" $this | nindent 2 }}
 spec:
   replicas: {{ int .Values.web.replicas }}
-  # None goes before another one is ready.
+  # An old pod stops only after a new one is ready.
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
@@ -21,7 +21,7 @@ spec:
       {{- include "flowplane.podMetadata" $this | nindent 6 }}
     spec:
       {{- include "flowplane.podCommon" $this | nindent 6 }}
-      # 5 s until nobody sends new requests, 20 s for those that have begun, and some air.
+      # 5 s for new requests to stop arriving, 20 s for requests in progress, and a margin.
       terminationGracePeriodSeconds: 30
       {{- include "flowplane.waitForMigrations" $this | nindent 6 }}
       containers:
@@ -31,7 +31,7 @@ spec:
           workingDir: /srv/flowplane
           command:
             {{- if .Values.web.image }}
-            # This image may be of a release that serves by WSGI.
+            # This image may be an older release that uses WSGI.
             - /bin/sh
             - -c
             - |
@@ -52,8 +52,8 @@ spec:
             preStop:
               exec:
                 command: [sleep, "5"]
-          # Answered by the threads that answer everybody, so it shows that requests get through. Not /readyz, which says
-          # whether the installation gets anywhere: a stuck engine must not take away the console that shows it.
+          # /healthz runs on the normal request threads, so it shows that requests are served. /readyz covers the whole
+          # installation, and a stuck engine must not take the console offline.
           startupProbe:
             httpGet: &healthz
               path: /healthz

@@ -238,10 +238,10 @@ spec:
     message: Flowplane writes to the namespaces of engine clusters only, and ConfigMaps to flowplane-system.
   - expression: '!variables.isNamespace || request.operation == "CREATE" || variables.before[?"app.kubernetes.io/managed-by"].orValue("")
       == "flowplane"'
-    message: Flowplane changes and removes no namespace that does not say that it is managed by flowplane.
+    message: Flowplane may only change or delete namespaces labelled as managed by flowplane.
   - expression: '!variables.isNamespace || request.operation == "DELETE" || variables.place == "flowplane-system" || variables.after[?"pod-security.kubernetes.io/enforce"].orValue("")
       == "restricted"'
-    message: The namespace of an engine cluster enforces the Pod Security Standard "restricted".
+    message: The namespace of an engine cluster must enforce the Pod Security Standard "restricted".
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

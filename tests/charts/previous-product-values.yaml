@@ -1,4 +1,4 @@
-# Earlier defaults of charts/flowplane, which `helm upgrade --reuse-values` puts in place of today's.
+# Previous defaults of charts/flowplane, which `helm upgrade --reuse-values` uses instead of the current ones.
 image:
   repository: ''
   tag: ''
