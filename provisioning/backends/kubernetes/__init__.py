@@ -1,7 +1,8 @@
-"""Engine clusters as pods of a Kubernetes cluster; what lies where is in docs/adr/0014.
+"""Run engine clusters as Kubernetes pods. docs/adr/0014 describes the layout of the objects.
 
-Reading order: `settings`, `kinds`, `names`; `backend`; then `api` with `connection`, `budget` and `errors`; `fence`;
-`charts`, `apply` and `drift`; `holdings`, `look`, `pods` and `observe`; `watch`, `system`, `inventory`, `former`. What
-a node is asked is in `backends.engine`. Nothing is imported here: the Kubernetes client's package costs 35 MiB, which
-only a process with such a region is to pay.
+Reading order: `settings`, `kinds`, `names`; `backend`; then `api` with `connection`, `throttle` and `errors`; `fence`;
+`charts`, `apply` and `drift`; `workload`, `observer`, `pods` and `observation`; `watch`, `system`, `inventory`,
+`former`. Requests to engine nodes are in `backends.engine`.
+
+This module imports nothing: the `kubernetes` package takes 35 MiB, and only processes with a Kubernetes region need it.
 """

@@ -1,7 +1,7 @@
-"""A region's API server: raw JSON over one pool of connections.
+"""Client for a region's API server: raw JSON over one connection pool.
 
-Every method is one request (a list: one for each page of objects), and raises `Temporary` or `Permanent` with a public
-sentence. All that we ask may be asked twice, so a connection that was cut is tried once more.
+Each method sends one request (one per page for lists) and raises `Temporary` or `Permanent` with a public message.
+Every request is safe to repeat, so it is retried once if the connection drops.
 """
 
 from __future__ import annotations
@@ -29,20 +29,20 @@ from provisioning.backends.kubernetes.names import MANAGER
 from provisioning.errors import RegionUnreachable
 
 TIMEOUT = urllib3.Timeout(connect=2.0, read=8.0)
-# Objects in a page of a list; what is without its content is a kilobyte or two.
+# Objects per page of a list. A metadata-only object takes one or two kilobytes.
 PAGE = 500
 METADATA_PAGE = 2000
-# A server need not send bookmarks, but it ends a watch on time. A watch without either sign of life is dead.
+# Bookmarks are optional, but the server always closes a watch at its timeout. If neither happens, the watch has hung.
 WATCH_SECONDS = 60
 SILENCE_SECONDS = 75.0
-# What the server answers when it does not reach a pod, or there is none.
+# The API server returns these if a pod is unreachable or does not exist.
 UNREACHED = frozenset({404, 500, 502, 503, 504})
 METADATA_ONLY = "application/json;as=PartialObjectMetadata{list};g=meta.k8s.io;v=v1"
 
 
 @dataclass(frozen=True, slots=True)
 class Listing:
-    """What a list held, and from where a watch goes on."""
+    """The items of a list, and the version from which a watch can continue."""
 
     items: tuple[Object, ...]
     resource_version: str
@@ -50,7 +50,7 @@ class Listing:
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """One request to come; `what` names its object in a sentence."""
+    """A request to the API server. `subject` names its object in error messages."""
 
     method: str
     path: str
@@ -61,16 +61,16 @@ class Request:
     accept: str = "application/json"
 
 
-# What the server says of an object that has the same name and is another one; of namespaces it says it otherwise.
-_ANOTHER = re.compile("UID in (the )?precondition")
+# The server's message when the name belongs to a different object. The wording differs for namespaces.
+_UID_MISMATCH = re.compile("UID in (the )?precondition")
 
 
 class Api:
-    """One client of one region's API server; one per process, for any number of threads."""
+    """A thread-safe client for one region's API server, shared by the whole process."""
 
-    def __init__(self, connect: Callable[[], Connection], gate: Gate) -> None:
+    def __init__(self, connect: Callable[[], Connection], throttle: Gate) -> None:
         self._connect = connect
-        self._gate = gate
+        self._throttle = throttle
         self._lock = threading.Lock()
         self._connection: Connection | None = None
         self._clock_skew_seconds = 0.0
@@ -78,103 +78,109 @@ class Api:
 
     @property
     def now(self) -> datetime:
-        """The time as the region has it, by its last answer."""
+        """The current time by the region's clock, estimated from its last response."""
         return datetime.fromtimestamp(datetime.now(UTC).timestamp() + self._clock_skew_seconds, UTC)
 
     def get(self, kind: Kind, namespace: str, name: str) -> Object | None:
-        """Return one object, None when it is not there."""
+        """Return an object, or None if it does not exist."""
         try:
-            return self._ask(Request("GET", kind.path(namespace, name), f"{kind.name} {name}", {}))
+            return self._request_json(Request("GET", kind.path(namespace, name), f"{kind.name} {name}", {}))
         except Missing:
             return None
 
     def find(
         self, kind: Kind, namespace: str = "", *, selector: str = "", fields: str = "", is_metadata_only: bool = False
     ) -> Listing:
-        """Return all objects of a kind, of one namespace or of all."""
+        """List the objects of a kind, in one namespace or in all namespaces."""
         items: list[Object] = []
         page_size = METADATA_PAGE if is_metadata_only else PAGE
         query = {"limit": str(page_size), "labelSelector": selector, "fieldSelector": fields}
         accept = METADATA_ONLY.format(list="List") if is_metadata_only else "application/json"
         while True:
-            page = self._ask(Request("GET", kind.path(namespace), f"list of {kind.plural}", query, accept=accept))
+            page = self._request_json(
+                Request("GET", kind.path(namespace), f"list of {kind.plural}", query, accept=accept)
+            )
             items += page.get("items") or ()
-            about = page.get("metadata") or {}
-            if not about.get("continue"):
-                return Listing(tuple(items), str(about.get("resourceVersion", "")))
-            query = {**query, "continue": str(about["continue"])}
+            metadata = page.get("metadata") or {}
+            if not metadata.get("continue"):
+                return Listing(tuple(items), str(metadata.get("resourceVersion", "")))
+            query = {**query, "continue": str(metadata["continue"])}
 
-    def create(self, kind: Kind, namespace: str, wished: Object) -> Object:
-        """Make an object that must not be there yet; `Changed` when it is."""
-        what = f"{kind.name} {name_in(wished)}"
-        return self._ask(Request("POST", kind.path(namespace), what, {"fieldManager": MANAGER}, wished))
+    def create(self, kind: Kind, namespace: str, obj: Object) -> Object:
+        """Create an object. Raise `ObjectChanged` if it already exists."""
+        subject = f"{kind.name} {name_in(obj)}"
+        return self._request_json(Request("POST", kind.path(namespace), subject, {"fieldManager": MANAGER}, obj))
 
-    def apply(self, kind: Kind, namespace: str, wished: Object) -> Object:
-        """Make an object as it is wished, whoever else has set one of these fields; fields of others stay.
+    def apply(self, kind: Kind, namespace: str, obj: Object) -> Object:
+        """Apply an object server-side, taking over conflicting fields and keeping all others.
 
-        With a `resourceVersion` in it, only while the object is of that version.
+        If the object has a `resourceVersion`, the live object must still have that version.
         """
-        name = name_in(wished)
+        name = name_in(obj)
         query = {"fieldManager": MANAGER, "force": "true"}
-        return self._ask(
+        return self._request_json(
             Request(
                 "PATCH",
                 kind.path(namespace, name),
                 f"{kind.name} {name}",
                 query,
-                wished,
+                obj,
                 content_type="application/apply-patch+yaml",
             )
         )
 
     def merge(self, kind: Kind, namespace: str, name: str, change: Object) -> Object:
-        """Change some fields of an object that is there."""
-        path, what = kind.path(namespace, name), f"{kind.name} {name}"
+        """Apply a JSON merge patch to an existing object."""
+        path, subject = kind.path(namespace, name), f"{kind.name} {name}"
         query = {"fieldManager": MANAGER}
-        return self._ask(Request("PATCH", path, what, query, change, content_type="application/merge-patch+json"))
+        return self._request_json(
+            Request("PATCH", path, subject, query, change, content_type="application/merge-patch+json")
+        )
 
     def edit(self, kind: Kind, namespace: str, name: str, operations: Sequence[Mapping[str, Any]]) -> Object:
-        """Change an object by the operations of RFC 6902, all or none; `Invalid` when one does not apply to it."""
-        path, what = kind.path(namespace, name), f"{kind.name} {name}"
+        """Apply a JSON patch (RFC 6902) atomically. Raise `ObjectInvalid` if an operation fails."""
+        path, subject = kind.path(namespace, name), f"{kind.name} {name}"
         query = {"fieldManager": MANAGER}
-        return self._ask(Request("PATCH", path, what, query, operations, content_type="application/json-patch+json"))
+        return self._request_json(
+            Request("PATCH", path, subject, query, operations, content_type="application/json-patch+json")
+        )
 
-    def replace(self, kind: Kind, namespace: str, wished: Object) -> Object:
-        """Make an object exactly this, fields of others gone, while it is of the version it names; else `Changed`."""
-        path, what = kind.path(namespace, name_in(wished)), f"{kind.name} {name_in(wished)}"
-        return self._ask(Request("PUT", path, what, {"fieldManager": MANAGER}, wished))
+    def replace(self, kind: Kind, namespace: str, obj: Object) -> Object:
+        """Replace an object, dropping other managers' fields. Raise `ObjectChanged` if its version is outdated."""
+        path, subject = kind.path(namespace, name_in(obj)), f"{kind.name} {name_in(obj)}"
+        return self._request_json(Request("PUT", path, subject, {"fieldManager": MANAGER}, obj))
 
     def delete(
         self, kind: Kind, namespace: str, name: str, *, uid: str, version: str = "", in_order: bool = False
     ) -> None:
-        """Begin to remove this very object; one that is gone, or another one by now, is success.
+        """Start deleting the object with this UID. Succeed if it is already gone or has been replaced.
 
         Args:
-            version: only while it is as it was read, for whoever goes by what is noted on it: who it belongs to.
-            in_order: it stays until all that belongs to it is gone.
+            version: delete only this version. Use it if the decision depends on metadata, such as ownership labels.
+            foreground: keep the object until its dependents are gone.
 
         Raises:
-            Changed: it is of another version by now.
+            ObjectChanged: the object no longer has `version`.
         """
         policy = "Foreground" if in_order else "Background"
-        kind_of_body = {"kind": "DeleteOptions", "apiVersion": "v1"}
+        type_meta = {"kind": "DeleteOptions", "apiVersion": "v1"}
         preconditions = {"uid": uid, **({"resourceVersion": version} if version else {})}
-        body = {**kind_of_body, "preconditions": preconditions, "propagationPolicy": policy}
+        body = {**type_meta, "preconditions": preconditions, "propagationPolicy": policy}
         try:
-            self._ask(Request("DELETE", kind.path(namespace, name), f"{kind.name} {name}", {}, body))
+            self._request_json(Request("DELETE", kind.path(namespace, name), f"{kind.name} {name}", {}, body))
         except Missing:
             return
         except Changed as error:
-            # The server compares the UID first, and says which of the two differs.
-            if version and not _ANOTHER.search(error.internal):
+            # The server checks the UID first and reports which precondition failed.
+            if version and not _UID_MISMATCH.search(error.internal):
                 raise
 
     def watch(self, kind: Kind, selector: str, resource_version: str) -> Iterator[tuple[str, Object]]:
-        """Yield (event, metadata) from a version on, bookmarks included, until the server ends it.
+        """Yield (event type, metadata) after a version, including bookmarks, until the server closes the watch.
 
         Raises:
-            Expired: the version is too old; list again.
-            RegionUnreachable: no answer, or a silence longer than a watch lasts.
+            VersionExpired: the version is too old. The caller must list again.
+            RegionUnreachable: the server did not respond, or the watch stayed idle past its timeout.
         """
         query = {
             "watch": "true",
@@ -185,68 +191,68 @@ class Api:
         }
         accept = METADATA_ONLY.format(list="")
         request = Request("GET", kind.path(), f"watch of {kind.plural}", query, accept=accept)
-        self._gate.take_token()
-        patience = urllib3.Timeout(connect=2.0, read=SILENCE_SECONDS)
+        self._throttle.take_token()
+        timeout = urllib3.Timeout(connect=2.0, read=SILENCE_SECONDS)
         try:
-            response = self._insist(request, patience, is_stream=True)
+            response = self._send_authenticated(request, timeout, is_stream=True)
         except ReadTimeoutError as error:
-            raise self._silence(error) from error
+            raise self._unreachable(error) from error
         with closing(response):
             if response.status >= 400:
-                self._refuse(response, request)
+                self._raise_for_status(response, request)
             try:
                 for line in _lines(response):
                     yield _to_event(json.loads(line))
             except (HTTPError, ValueError) as error:
-                raise RegionUnreachable("The region's watch fell silent.", internal=repr(error)[:300]) from error
+                raise RegionUnreachable("The region's watch stopped responding.", internal=repr(error)[:300]) from error
 
-    def ask_pod(self, namespace: str, pod: str, port: int, method: str, path: str, limits: Limits) -> Answer | None:
-        """Ask a program in a pod, through the API server; None when it does not answer."""
-        place = f"/api/v1/namespaces/{namespace}/pods/{pod}:{port}/proxy/{path}"
-        request = Request(method, place, "pod's answer", {})
-        timeout = urllib3.Timeout(connect=limits.connect, read=limits.read)
-        with self._gate.passing():
+    def ask_pod(self, namespace: str, pod: str, port: int, method: str, path: str, timeouts: Limits) -> Answer | None:
+        """Send a request to a pod through the API server's proxy. Return None if the pod does not respond."""
+        proxy_path = f"/api/v1/namespaces/{namespace}/pods/{pod}:{port}/proxy/{path}"
+        request = Request(method, proxy_path, "pod proxy", {})
+        timeout = urllib3.Timeout(connect=timeouts.connect, read=timeouts.read)
+        with self._throttle.passing():
             try:
-                response = self._insist(request, timeout)
+                response = self._send_authenticated(request, timeout)
             except ReadTimeoutError:
-                # The engine's silence, not the region's: the breaker is not for this.
+                # The engine timed out, not the region, so the circuit breaker does not count it.
                 return None
-        if response.status >= 400 and _is_the_servers(response):
+        if response.status >= 400 and _is_from_api_server(response):
             if response.status in UNREACHED:
                 return None
-            self._refuse(response, request)
+            self._raise_for_status(response, request)
         return Answer(response.status, response.data)
 
-    def _ask(self, request: Request) -> Object:
-        with self._gate.passing():
-            response = self._say(request)
+    def _request_json(self, request: Request) -> Object:
+        with self._throttle.passing():
+            response = self._request(request)
         if response.status >= 400:
-            self._refuse(response, request)
-        self._note_time(response.headers.get("Date"))
+            self._raise_for_status(response, request)
+        self._record_clock_skew(response.headers.get("Date"))
         try:
             return dict(response.json())
         except (ValueError, TypeError) as error:
-            raise RegionUnreachable("The region's answer cannot be read.", internal=repr(error)[:300]) from error
+            raise RegionUnreachable("The region's response cannot be parsed.", internal=repr(error)[:300]) from error
 
-    def _say(self, request: Request) -> urllib3.BaseHTTPResponse:
+    def _request(self, request: Request) -> urllib3.BaseHTTPResponse:
         try:
-            return self._insist(request, TIMEOUT)
+            return self._send_authenticated(request, TIMEOUT)
         except ReadTimeoutError as error:
-            raise self._silence(error) from error
+            raise self._unreachable(error) from error
 
-    def _insist(
+    def _send_authenticated(
         self, request: Request, timeout: urllib3.Timeout, *, is_stream: bool = False
     ) -> urllib3.BaseHTTPResponse:
-        """Ask, and once more with fresh credentials when they are refused.
+        """Send a request. If the credentials are rejected, reload them and retry once.
 
         Raises:
-            ReadTimeoutError: the connection stands, and no answer came.
+            ReadTimeoutError: the connection is open but no response arrived.
         """
-        connection = self._current()
+        connection = self._get_connection()
         response = self._send(request, connection, timeout, is_stream=is_stream)
-        if response.status == UNAUTHORIZED and _is_the_servers(response):
-            self._renew(connection)
-            response = self._send(request, self._current(), timeout, is_stream=is_stream)
+        if response.status == UNAUTHORIZED and _is_from_api_server(response):
+            self._discard_connection(connection)
+            response = self._send(request, self._get_connection(), timeout, is_stream=is_stream)
         return response
 
     def _send(
@@ -272,67 +278,67 @@ class Api:
                     preload_content=not is_stream,
                 )
             except ProtocolError as error:
-                # A connection that the server had closed meanwhile.
+                # The server may have closed a pooled connection.
                 if is_last:
-                    raise self._silence(error) from error
+                    raise self._unreachable(error) from error
             except ReadTimeoutError:
                 raise
             except HTTPError as error:
-                raise self._silence(error) from error
+                raise self._unreachable(error) from error
             else:
-                self._gate.note_answer()
+                self._throttle.note_answer()
                 return response
         raise AssertionError
 
-    def _silence(self, error: HTTPError) -> RegionUnreachable:
-        self._gate.note_silence()
-        return RegionUnreachable("The region does not answer.", internal=repr(error)[:300])
+    def _unreachable(self, error: HTTPError) -> RegionUnreachable:
+        self._throttle.note_silence()
+        return RegionUnreachable("The region is not responding.", internal=repr(error)[:300])
 
-    def _refuse(self, response: urllib3.BaseHTTPResponse, request: Request) -> None:
+    def _raise_for_status(self, response: urllib3.BaseHTTPResponse, request: Request) -> None:
         if response.status == TOO_MANY or (response.status >= 500 and "Retry-After" in response.headers):
-            self._gate.note_pause(pause_in(response.headers))
+            self._throttle.note_pause(pause_in(response.headers))
         raise refusal(response.status, response.data, response.headers, request.what)
 
-    def _current(self) -> Connection:
+    def _get_connection(self) -> Connection:
         with self._lock:
             if self._connection is None:
                 self._connection = self._connect()
             return self._connection
 
-    def _renew(self, refused: Connection) -> None:
-        """Forget credentials that were refused, unless another thread has done so already."""
+    def _discard_connection(self, refused: Connection) -> None:
+        """Drop a connection whose credentials were rejected, unless another thread already has."""
         with self._lock:
             if self._connection is refused:
                 self._connection = None
 
-    def _note_time(self, date: str | None) -> None:
+    def _record_clock_skew(self, date: str | None) -> None:
         if date:
-            told = parsedate_to_datetime(date).timestamp()
-            # The header has whole seconds, so a difference below that says nothing.
-            skew = told - datetime.now(UTC).timestamp()
+            server_time = parsedate_to_datetime(date).timestamp()
+            # The header has a resolution of one second, so a small difference is noise.
+            skew = server_time - datetime.now(UTC).timestamp()
             self._clock_skew_seconds = skew if abs(skew) > 1.5 else 0.0
 
 
 def _lines(response: urllib3.BaseHTTPResponse) -> Iterator[bytes]:
     rest = b""
     for chunk in response.stream(65536, decode_content=True):
-        *whole, rest = (rest + chunk).split(b"\n")
-        yield from (line for line in whole if line)
+        *complete, rest = (rest + chunk).split(b"\n")
+        yield from (line for line in complete if line)
 
 
 def _to_event(event: Mapping[str, Any]) -> tuple[str, Object]:
-    kind, found = str(event["type"]), event["object"]
+    kind, obj = str(event["type"]), event["object"]
     if kind == "ERROR":
-        if found.get("code") == 410:
-            raise Expired("The region's history is gone.", internal=str(found)[:300])
-        raise RegionUnreachable("The region's watch ended.", internal=str(found)[:300])
-    return kind, found
+        if obj.get("code") == 410:
+            raise Expired("The region's change history has expired.", internal=str(obj)[:300])
+        raise RegionUnreachable("The region's watch failed.", internal=str(obj)[:300])
+    return kind, obj
 
 
-def _is_the_servers(response: urllib3.BaseHTTPResponse) -> bool:
-    """Whether the API server itself speaks, and not a pod behind it: a node's own 503 is an answer."""
+def _is_from_api_server(response: urllib3.BaseHTTPResponse) -> bool:
+    """Return whether the response came from the API server rather than a pod. A node can also return 503."""
     try:
         return bool(response.json().get("kind") == "Status")
     except (ValueError, AttributeError):
-        # What the proxy says in plain words.
+        # The pod proxy reports some errors as plain text.
         return b"trying to reach service" in response.data or b"proxy error" in response.data

@@ -1,4 +1,4 @@
-"""Make a cluster's objects as they are wished, and remove those that are not wished any more."""
+"""Apply a cluster's desired objects and prune those that are no longer desired."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Identity
 from provisioning.backends.kubernetes.drift import Key, differs, key_of, where_it_differs
 from provisioning.backends.kubernetes.errors import Changed, Missing, explaining_unserved
-from provisioning.backends.kubernetes.fence import ATTEMPTS, Ground, require_held
+from provisioning.backends.kubernetes.fence import ATTEMPTS, Ground, require_workload
 from provisioning.backends.kubernetes.holdings import Holdings
 from provisioning.backends.kubernetes.kinds import (
     RULES,
@@ -45,190 +45,196 @@ logger = logging.getLogger(__name__)
 
 
 def names_in_certificate(desired: DesiredCluster) -> list[str]:
-    """Return what clients may call an engine: outside, and from inside the region."""
+    """Return the engine's host names: the external one and the one inside the region."""
     return [desired.host_name, f"gateway.{namespace_of(desired.cluster_id)}.svc"]
 
 
-def provide_identity(api: Api, ground: Ground, desired: DesiredCluster, authority: Authority) -> Identity:
-    """Return the cluster's certificate (a new one where need be) and the region's token keys. Two requests at most."""
-    held = None if ground.is_new else api.get(SECRET, ground.namespace, TLS)
-    pair = provide_certificate(pair_in(held), authority, names_in_certificate(desired))
+def provide_identity(api: Api, fenced: Ground, desired: DesiredCluster, authority: Authority) -> Identity:
+    """Return the cluster's certificate, reissued if needed, and the region's token keys. At most two requests."""
+    secret = None if fenced.is_new else api.get(SECRET, fenced.namespace, TLS)
+    pair = provide_certificate(pair_in(secret), authority, names_in_certificate(desired))
     return Identity(pair, system.read_keys(api))
 
 
 def pair_in(secret: Object | None) -> KeyPair:
-    """Return the certificate that a Secret holds, an empty one when it holds none."""
+    """Return the key pair in a Secret, or an empty pair if it has none."""
     data = (secret or {}).get("data") or {}
-    return KeyPair(_decoded(data.get("tls.crt")), _decoded(data.get("tls.key")))
+    return KeyPair(_decode(data.get("tls.crt")), _decode(data.get("tls.key")))
 
 
-def finish(rendered: Iterable[Object], held: Holdings, *, starts: int) -> tuple[Object, ...]:
-    """Return what the chart made with what only we know: how often it was started, and which keys it has."""
-    return tuple(_finished(one, held, starts) for one in rendered)
+def finish(rendered: Iterable[Object], workload: Holdings, *, starts: int) -> tuple[Object, ...]:
+    """Add what the chart cannot know to rendered objects, such as the start count and the token keys' digest."""
+    return tuple(_finalize_object(obj, workload, starts) for obj in rendered)
 
 
-def lay_down(api: Api, ground: Ground, finished: Iterable[Object]) -> None:
-    """Apply objects in their order; one request each, and of rules that are there only one for each that differs.
+def lay_down(api: Api, fenced: Ground, finalized: Iterable[Object]) -> None:
+    """Apply objects in order, with one request each. Existing policy objects are only written if they differ.
 
-    An apply leaves what others added to a list of ours (a port, a variable, a container), although a list is one thing;
-    where that is so, it takes one more.
+    Server-side apply keeps list entries that other managers added (a port, a variable, a container). Flowplane treats a
+    list as one value, so removing such entries takes another request.
     """
-    finished = tuple(finished)
-    rules = {} if ground.is_new else _rules(api, ground, finished)
-    for one in finished:
-        if one["kind"] == STATEFUL_SET.name:
-            put(api, ground, one)
-        elif (there := rules.get(key_of(one))) is not None:
-            if where_it_differs(one, there):
-                _replace_rule(api, ground, one, there)
+    finalized = tuple(finalized)
+    policies = {} if fenced.is_new else _list_policies(api, fenced, finalized)
+    for obj in finalized:
+        if obj["kind"] == STATEFUL_SET.name:
+            put(api, fenced, obj)
+        elif (live := policies.get(key_of(obj))) is not None:
+            if where_it_differs(obj, live):
+                _replace_policy(api, fenced, obj, live)
         else:
-            _make(api, ground, one)
+            _apply_object(api, fenced, obj)
 
 
-def _make(api: Api, ground: Ground, wished: Object) -> None:
-    """Apply an object; if others have added to its lists, write these whole. Entries of theirs in a map stay.
+def _apply_object(api: Api, fenced: Ground, desired: Object) -> None:
+    """Apply an object and overwrite lists that other managers extended. Their map entries are kept.
 
     Raises:
-        Changed: somebody changed it meanwhile.
+        ObjectChanged: the object was modified concurrently.
     """
-    with explaining_unserved(kind_of(wished)):
-        made = api.apply(kind_of(wished), ground.namespace, wished)
-    content = {name: part for name, part in wished.items() if name not in {"apiVersion", "kind", "metadata"}}
+    with explaining_unserved(kind_of(desired)):
+        applied = api.apply(kind_of(desired), fenced.namespace, desired)
+    content = {name: part for name, part in desired.items() if name not in {"apiVersion", "kind", "metadata"}}
     if "spec" in content:
-        # A StatefulSet never lets its claims be changed.
+        # A StatefulSet's claim templates are immutable.
         content["spec"] = {name: part for name, part in content["spec"].items() if name != "volumeClaimTemplates"}
-    if differs(content, made):
-        change = {"metadata": {"resourceVersion": meta(made).get("resourceVersion")}, **content}
-        api.merge(kind_of(wished), ground.namespace, name_in(wished), change)
+    if differs(content, applied):
+        change = {"metadata": {"resourceVersion": meta(applied).get("resourceVersion")}, **content}
+        api.merge(kind_of(desired), fenced.namespace, name_in(desired), change)
 
 
-def _rules(api: Api, ground: Ground, finished: Iterable[Object]) -> dict[Key, Object]:
-    """Return the rules that are there, whoever made them: one with a name of ours becomes ours. A request per kind."""
-    kinds = {kind_of(one) for one in finished if one["kind"] in RULES}
-    return {key_of(one, kind.name): one for kind in kinds for one in api.find(kind, ground.namespace).items}
+def _list_policies(api: Api, fenced: Ground, finalized: Iterable[Object]) -> dict[Key, Object]:
+    """Return all existing policy objects, with one request per kind.
+
+    The owner does not matter: Flowplane takes over any object that has the name of a rendered one.
+    """
+    kinds = {kind_of(obj) for obj in finalized if obj["kind"] in RULES}
+    return {key_of(obj, kind.name): obj for kind in kinds for obj in api.find(kind, fenced.namespace).items}
 
 
-def _replace_rule(api: Api, ground: Ground, wished: Object, there: Object | None) -> None:
-    """Put the wished rule in the place of the one that is there; labels and notes that others gave it stay.
+def _replace_policy(api: Api, fenced: Ground, desired: Object, live: Object | None) -> None:
+    """Replace a live policy object with the desired one, keeping third-party labels and annotations.
 
     Raises:
-        Temporary: it changes all the time.
+        Temporary: every attempt hit a conflict.
     """
-    kind = kind_of(wished)
+    kind = kind_of(desired)
     for _ in range(ATTEMPTS):
-        if there is None:
-            api.apply(kind, ground.namespace, wished)
+        if live is None:
+            api.apply(kind, fenced.namespace, desired)
             return
-        about = {name: value for name, value in meta(there).items() if name != "managedFields"}
-        ours = meta(wished)
+        metadata = {name: value for name, value in meta(live).items() if name != "managedFields"}
+        desired_metadata = meta(desired)
         for name in ("labels", "annotations"):
-            about[name] = {**(about.get(name) or {}), **(ours.get(name) or {})}
+            metadata[name] = {**(metadata.get(name) or {}), **(desired_metadata.get(name) or {})}
         try:
-            api.replace(kind, ground.namespace, {**wished, "metadata": about})
+            api.replace(kind, fenced.namespace, {**desired, "metadata": metadata})
         except Changed:
-            there = next(iter(api.find(kind, ground.namespace, fields=f"metadata.name={name_in(wished)}").items), None)
+            live = next(iter(api.find(kind, fenced.namespace, fields=f"metadata.name={name_in(desired)}").items), None)
         else:
             return
-    raise Temporary(f"The {kind.name} {name_in(wished)} changes all the time.", retry_after_seconds=1.0)
+    raise Temporary(f"The {kind.name} {name_in(desired)} keeps changing.", retry_after_seconds=1.0)
 
 
-def put(api: Api, ground: Ground, workload: Object) -> None:
-    """Apply the StatefulSet in the version that was read; as `on_version`."""
+def put(api: Api, fenced: Ground, stateful_set: Object) -> None:
+    """Apply the StatefulSet at the version that was read. See `retry_on_conflict`."""
 
-    def act(version: str) -> None:
-        _make(api, ground, _with(workload, **({"resourceVersion": version} if version else {})))
+    def write(version: str) -> None:
+        _apply_object(api, fenced, _with_metadata(stateful_set, **({"resourceVersion": version} if version else {})))
 
-    on_version(api, ground, str(meta(workload).get("resourceVersion", "")), act)
+    on_version(api, fenced, str(meta(stateful_set).get("resourceVersion", "")), write)
 
 
-def on_version(api: Api, ground: Ground, version: str, act: Callable[[str], None]) -> None:
-    """Do something to the StatefulSet while it is of a version, unless a newer turn has come.
+def on_version(api: Api, fenced: Ground, version: str, write: Callable[[str], None]) -> None:
+    """Write the StatefulSet at a version, and retry on conflict unless a newer reconciliation has taken over.
 
-    Its status, which is Kubernetes' to write, changes the version all the time. So when it has changed, it is read
-    again first and the fence after that: a newer turn raises the fence, then reads, then writes.
+    Kubernetes' own status updates change the version often. After a conflict, the StatefulSet is read first and the
+    fence second. The order matters: a newer reconciliation raises the fencing token, then reads, then writes.
 
     Raises:
-        Fenced: a newer turn has come.
-        Temporary: it changes all the time.
+        Fenced: a newer reconciliation has taken over.
+        Temporary: every attempt hit a conflict.
     """
     for _ in range(ATTEMPTS):
         try:
-            return act(version)
+            return write(version)
         except Changed:
-            version = str(meta(api.get(STATEFUL_SET, ground.namespace, ENGINE) or {}).get("resourceVersion", ""))
-            require_held(api, ground)
-    raise Temporary("The engine's StatefulSet changes all the time.", retry_after_seconds=1.0)
+            version = str(meta(api.get(STATEFUL_SET, fenced.namespace, ENGINE) or {}).get("resourceVersion", ""))
+            require_workload(api, fenced)
+    raise Temporary("The engine's StatefulSet keeps changing.", retry_after_seconds=1.0)
 
 
 def prune(
-    api: Api, ground: Ground, kinds: Iterable[Kind], finished: Iterable[Object], *, where_allowed: bool = False
+    api: Api, fenced: Ground, kinds: Iterable[Kind], finalized: Iterable[Object], *, where_allowed: bool = False
 ) -> None:
-    """Remove what carries this cluster's label and ours, and is not wished any more. One request for each kind.
+    """Delete this cluster's Flowplane-managed objects that are no longer desired. Lists each kind once.
 
     Args:
-        where_allowed: pass over kinds that the region does not know, or does not let us list: what it was once asked
-            for, and is not any more.
+        skip_unavailable: skip kinds that the region does not serve or does not let Flowplane list. Use it for kinds
+            that the region's values no longer enable.
 
     Raises:
-        Changed: somebody changed such an object meanwhile; its labels may be gone.
+        ObjectChanged: an object was modified concurrently, so it may have lost its labels.
     """
-    wished, selector = {key_of(one) for one in finished}, selector_of(ground.cluster_id)
+    desired, selector = {key_of(obj) for obj in finalized}, selector_of(fenced.cluster_id)
     for kind in kinds:
         try:
-            found = api.find(kind, ground.namespace, selector=selector, is_metadata_only=True).items
+            found = api.find(kind, fenced.namespace, selector=selector, is_metadata_only=True).items
         except (Missing, Permanent) as error:
             if not where_allowed:
                 raise
-            logger.debug("not looked for in %s: %s (%s)", ground.namespace, kind.plural, error.internal)
+            logger.debug("skipped pruning in %s: %s (%s)", fenced.namespace, kind.plural, error.internal)
             continue
-        for one in found:
-            is_ours = labels(one).get(MANAGED_BY) == MANAGER and not meta(one).get("ownerReferences")
-            if is_ours and (kind.name, name_in(one)) not in wished:
-                version = str(meta(one)["resourceVersion"])
-                api.delete(kind, ground.namespace, name_in(one), uid=str(meta(one)["uid"]), version=version)
+        for obj in found:
+            is_managed = labels(obj).get(MANAGED_BY) == MANAGER and not meta(obj).get("ownerReferences")
+            if is_managed and (kind.name, name_in(obj)) not in desired:
+                version = str(meta(obj)["resourceVersion"])
+                api.delete(kind, fenced.namespace, name_in(obj), uid=str(meta(obj)["uid"]), version=version)
 
 
-def _finished(rendered: Object, held: Holdings, starts: int) -> Object:
+def _finalize_object(rendered: Object, workload: Holdings, starts: int) -> Object:
     if rendered["kind"] == STATEFUL_SET.name:
-        return _finished_workload(rendered, held, starts)
+        return _finalize_stateful_set(rendered, workload, starts)
     if rendered["kind"] == "ConfigMap" and name_in(rendered) == TOKEN_KEYS:
-        return _with(rendered, annotations={KEYS_DIGEST: system.digest_of(str(rendered["data"]["certs"]))})
+        return _with_metadata(rendered, annotations={KEYS_DIGEST: system.digest_of(str(rendered["data"]["certs"]))})
     return rendered
 
 
-def _finished_workload(rendered: Object, held: Holdings, starts: int) -> Object:
-    about: dict[str, Any] = {"annotations": {STARTS: str(starts)}}
-    if held.version:
-        about["resourceVersion"] = held.version
-    finished = _with(rendered, **about)
-    if held.stateful_set is None:
-        return finished
-    # A StatefulSet never lets its claims be changed; another size of disk is for clusters to come.
-    live = held.stateful_set["spec"].get("volumeClaimTemplates")
-    return {**finished, "spec": {**finished["spec"], "volumeClaimTemplates": [_bare(one) for one in live or ()]}}
+def _finalize_stateful_set(rendered: Object, workload: Holdings, starts: int) -> Object:
+    metadata: dict[str, Any] = {"annotations": {STARTS: str(starts)}}
+    if workload.version:
+        metadata["resourceVersion"] = workload.version
+    finalized = _with_metadata(rendered, **metadata)
+    if workload.stateful_set is None:
+        return finalized
+    # A StatefulSet's claim templates are immutable, so a new disk size only applies to new clusters.
+    live = workload.stateful_set["spec"].get("volumeClaimTemplates")
+    return {
+        **finalized,
+        "spec": {**finalized["spec"], "volumeClaimTemplates": [_without_server_fields(claim) for claim in live or ()]},
+    }
 
 
-def _bare(claim: Object) -> Object:
-    """Return a claim's template as somebody wrote it: without what the server added."""
-    about = {name: value for name, value in meta(claim).items() if name != "creationTimestamp"}
-    return {**{name: value for name, value in claim.items() if name != "status"}, "metadata": about}
+def _without_server_fields(claim: Object) -> Object:
+    """Return a claim template without the fields that the server added."""
+    metadata = {name: value for name, value in meta(claim).items() if name != "creationTimestamp"}
+    return {**{name: value for name, value in claim.items() if name != "status"}, "metadata": metadata}
 
 
-def _with(rendered: Object, **about: Any) -> Object:
-    metadata = {**meta(rendered), **about}
-    if "annotations" in about:
-        metadata["annotations"] = {**notes_in(rendered), **about["annotations"]}
+def _with_metadata(rendered: Object, **overrides: Any) -> Object:
+    metadata = {**meta(rendered), **overrides}
+    if "annotations" in overrides:
+        metadata["annotations"] = {**notes_in(rendered), **overrides["annotations"]}
     return {**rendered, "metadata": metadata}
 
 
-def _decoded(content: Any) -> bytes:
+def _decode(content: Any) -> bytes:
     try:
         return base64.b64decode(content or "")
     except (ValueError, TypeError):
         return b""
 
 
-def without_version(finished: Object) -> Mapping[str, Any]:
-    """Return an object as it is compared: its version is only for applying it."""
-    about = {name: value for name, value in meta(finished).items() if name != "resourceVersion"}
-    return {**finished, "metadata": about}
+def without_version(finalized: Object) -> Mapping[str, Any]:
+    """Return an object without its `resourceVersion`, which matters for applying but not for comparing."""
+    metadata = {name: value for name, value in meta(finalized).items() if name != "resourceVersion"}
+    return {**finalized, "metadata": metadata}

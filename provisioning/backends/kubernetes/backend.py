@@ -36,29 +36,31 @@ from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Observe
 
 
 class KubernetesBackend:
-    """A `ClusterBackend`. Keeps nothing of any cluster in memory but what the chart renders to."""
+    """A `ClusterBackend` for Kubernetes. It caches rendered charts, but no cluster state."""
 
     def __init__(self, settings: KubernetesSettings) -> None:
         self._settings = settings
         self._api = Api(partial(connect, settings.kubeconfig), Gate(settings.budget))
-        self._healing = Healing()
+        self._repair_limit = Healing()
         self._keys = system.TokenKeys(self._api)
         self.former = KubernetesFormerEngines(self._api)
 
     @property
     def requests(self) -> int:
-        """How many requests this process has made of the region."""
+        """The number of requests that this process has sent to the region."""
         return self._api.requests
 
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
-        """See `ClusterBackend`. One request when nothing is there, or is to be; four while it comes up, a dozen when
-        all is well.
+        """See `ClusterBackend`.
+
+        Takes one request if the cluster is absent or being deleted, four while it starts, and about a dozen once it is
+        healthy.
 
         Raises:
-            RegionUnreachable: the API server does not answer.
-            Permanent: a namespace with the cluster's name is somebody else's.
+            RegionUnreachable: the API server is not responding.
+            Permanent: a namespace has the cluster's name but does not belong to it.
         """
-        return self._lookout.observe(desired)
+        return self._observer.observe(desired)
 
     def check_configuration(self) -> list[str]:
         """Return warnings about the region's values; raise `Permanent` if no engine could start with them."""
@@ -66,7 +68,7 @@ class KubernetesBackend:
         return list(check_region(self._api, self._charts, self._settings))
 
     def prepare(self, release: DesiredRelease) -> None:
-        """See `ClusterBackend`. The kubelet fetches the image when a pod needs it; the region must name one."""
+        """See `ClusterBackend`. Only checks that an image is configured: the kubelet pulls it on demand."""
         self._settings.require_image()
 
     def check_move(self, desired: DesiredCluster) -> None:
@@ -77,126 +79,132 @@ class KubernetesBackend:
         """
         self._settings.require_image()
         if desired.size.brokers > 1 or desired.size.partitions > 1:
-            _refuse_several()
+            _refuse_multi_node()
         self._charts.kinds(Wish(desired))
 
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
-        """See `ClusterBackend`. Applies everything; a pod that runs is left alone, whatever it was started with.
+        """See `ClusterBackend`. Applies all objects, but never restarts a running pod, even an outdated one.
 
-        With no nodes this repairs drift, and removes the objects that are not wished.
+        With no nodes, this repairs drift and prunes objects that are not desired.
 
         Raises:
-            NoCapacity: a quota of the region's does not allow an object.
-            Fenced: a newer turn has taken over.
-            Permanent: something that only a person can mend.
+            NoCapacity: an object exceeds a quota in the region.
+            Fenced: a newer reconciliation has taken over.
+            Permanent: the failure needs manual intervention.
         """
-        # Before anything is made: a refusal must not leave an empty namespace behind.
+        # Check first, so that a refusal does not leave an empty namespace behind.
         self.check_move(desired)
         is_repair = not tuple(nodes)
         if is_repair:
-            self._healing.begin(desired.cluster_id)
-        ground = self._enter_or_found(desired, epoch)
-        if ground.is_new:
-            self._lay_down(desired, ground, Holdings(), starts=1)
+            self._repair_limit.begin(desired.cluster_id)
+        fenced = self._acquire_or_create(desired, epoch)
+        if fenced.is_new:
+            self._apply_all(desired, fenced, Holdings(), starts=1)
             return
-        held = read_holdings(self._api, desired.cluster_id)
-        if is_repair and held.replicas and held.wish(desired).requires_data and not held.template.requires_data:
+        workload = read_holdings(self._api, desired.cluster_id)
+        if (
+            is_repair
+            and workload.replicas
+            and workload.wish(desired).requires_data
+            and not workload.template.requires_data
+        ):
             # Every cluster gets here once, when it first serves. Any other drift is left to the next comparison.
-            workload = self._charts.render_workload(held.wish(desired))
-            apply.lay_down(self._api, ground, apply.finish([workload], held, starts=held.starts))
+            stateful_set = self._charts.render_workload(workload.wish(desired))
+            apply.lay_down(self._api, fenced, apply.finish([stateful_set], workload, starts=workload.starts))
             return
-        is_start = not is_repair and not held.replicas
-        finished = self._lay_down(desired, ground, held, starts=max(held.starts + is_start, 1))
-        if is_repair or (held.stateful_set is None and FORMER_STOPPED in ground.annotations):
-            apply.prune(self._api, ground, kinds_in(self._settings.values), finished)
-        apply.prune(self._api, ground, unused_kinds_in(self._settings.values), finished, where_allowed=True)
+        is_start = not is_repair and not workload.replicas
+        finalized = self._apply_all(desired, fenced, workload, starts=max(workload.starts + is_start, 1))
+        if is_repair or (workload.stateful_set is None and FORMER_STOPPED in fenced.annotations):
+            apply.prune(self._api, fenced, kinds_in(self._settings.values), finalized)
+        apply.prune(self._api, fenced, unused_kinds_in(self._settings.values), finalized, where_allowed=True)
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
-        """See `ClusterBackend`. Sets the number of pods to none.
+        """See `ClusterBackend`. Scales the StatefulSet to zero.
 
-        The kubelet ends by force what does not end in time. A pod on a silent machine stays, for two engines on one
-        volume would be worse than none.
+        The kubelet kills a pod that does not exit in time. A pod on an unreachable machine is not force deleted: two
+        engines on one volume would be worse than none.
         """
-        ground = fence.enter(self._api, desired.cluster_id, epoch, _wished(desired))
-        if ground is None or not tuple(nodes):
+        fenced = fence.enter(self._api, desired.cluster_id, epoch, _desired_annotations(desired))
+        if fenced is None or not tuple(nodes):
             return
 
         def scale_down(version: str) -> None:
             change = {"metadata": {"resourceVersion": version}, "spec": {"replicas": 0}}
-            self._api.merge(STATEFUL_SET, ground.namespace, ENGINE, change)
+            self._api.merge(STATEFUL_SET, fenced.namespace, ENGINE, change)
 
-        held = read_holdings(self._api, desired.cluster_id)
-        if held.replicas:
-            apply.on_version(self._api, ground, held.version, scale_down)
-        elif held.stateful_set is None and held.pod is not None:
-            # Its StatefulSet was deleted by hand, so nothing else would end it.
-            self._delete_pod(ground, held.pod.uid)
+        workload = read_holdings(self._api, desired.cluster_id)
+        if workload.replicas:
+            apply.on_version(self._api, fenced, workload.version, scale_down)
+        elif workload.stateful_set is None and workload.pod is not None:
+            # The StatefulSet was deleted manually, so nothing else would stop the pod.
+            self._delete_pod(fenced, workload.pod.uid)
 
     def rescale(self, desired: DesiredCluster, *, epoch: int) -> None:
         """See `ClusterBackend`."""
-        _refuse_several()
+        _refuse_multi_node()
 
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
         """See `ClusterBackend`."""
-        _refuse_several()
+        _refuse_multi_node()
 
     def rebalance(self, desired: DesiredCluster, *, epoch: int) -> None:
         """See `ClusterBackend`."""
-        _refuse_several()
+        _refuse_multi_node()
 
     def back_up(self, desired: DesiredCluster, *, epoch: int) -> None:
         """See `ClusterBackend`.
 
         Raises:
-            Permanent: the region has no store, or the engine does not know it.
-            Temporary: the engine does not answer.
+            Permanent: the region has no backup store, or the engine was started without it.
+            Temporary: the engine is not responding.
         """
         assert desired.backup is not None
         self._require_store()
-        self._node(self._enter(desired, epoch)).back_up(desired.backup)
+        self._node(self._acquire(desired, epoch)).back_up(desired.backup)
 
     def restore(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """See `ClusterBackend`. A running node fetches beside its data; one that failed to at its start is replaced.
+        """See `ClusterBackend`. Raises the same errors as `back_up`.
 
-        Raises as `back_up`.
+        A running node downloads the backup next to its current data. A pod whose download failed at startup is
+        replaced.
         """
         self._require_store()
-        ground = self._enter(desired, epoch)
-        held = read_holdings(self._api, desired.cluster_id)
-        pod = held.live_pod
+        fenced = self._acquire(desired, epoch)
+        workload = read_holdings(self._api, desired.cluster_id)
+        pod = workload.live_pod
         if pod is None:
             return
         if not pod.has_data(desired.data):
-            self._node(ground).restore(desired.data)
+            self._node(fenced).restore(desired.data)
         elif explain_failed_restore(pod.exit_status):
             # The store's settings may have been corrected, and the kubelet would wait for up to five minutes.
-            self._lay_down(desired, ground, held, starts=held.starts + pod.restarts + 1)
-            self._delete_pod(ground, pod.uid)
+            self._apply_all(desired, fenced, workload, starts=workload.starts + pod.restarts + 1)
+            self._delete_pod(fenced, pod.uid)
 
     def let_go(self, desired: DesiredCluster, *, epoch: int) -> None:
         """See `ClusterBackend`."""
-        self._node(self._enter(desired, epoch)).delete_previous()
+        self._node(self._acquire(desired, epoch)).delete_previous()
 
     def delete(self, cluster_id: UUID, *, epoch: int) -> bool:
-        """See `ClusterBackend`. The namespace goes with all that is in it; whatever holds it up is never stripped.
+        """See `ClusterBackend`. Deletes the namespace with all its contents, and never strips finalizers.
 
         Raises:
-            Permanent: a namespace with its name is somebody else's.
-            Temporary: somebody changed the namespace meanwhile; it may be somebody else's by now.
+            Permanent: a namespace has the cluster's name but does not belong to it.
+            Temporary: the namespace was modified concurrently, so its owner may have changed.
         """
-        ground = fence.enter(self._api, cluster_id, epoch, {REMOVING: "true"})
-        if ground is not None and ground.is_going:
-            # Nothing can be made in it any more, and once it is gone this is called again.
+        fenced = fence.enter(self._api, cluster_id, epoch, {REMOVING: "true"})
+        if fenced is not None and fenced.is_going:
+            # Nothing can be created in a terminating namespace, and `delete` is called again once it is gone.
             return False
-        # Written before anything goes, and also when nothing is there: see `fence`.
-        fence.remember(self._api, cluster_id, epoch, is_first=ground is not None)
-        if ground is None:
+        # Record the deletion first, even if there is no namespace. See `fence`.
+        fence.remember(self._api, cluster_id, epoch, is_first=fenced is not None)
+        if fenced is None:
             return self._api.get(NAMESPACE, "", namespace_of(cluster_id)) is None
-        self._api.delete(NAMESPACE, "", ground.namespace, uid=ground.uid, version=ground.version)
+        self._api.delete(NAMESPACE, "", fenced.namespace, uid=fenced.uid, version=fenced.version)
         return False
 
     def belongings(self, cluster_id: UUID) -> Sequence[str]:
-        """See `ClusterBackend`. What Kubernetes itself makes of these objects goes with them, unnamed."""
+        """See `ClusterBackend`. Objects that Kubernetes derives from these are deleted too, but not listed."""
         return tuple(list_belongings(self._api, kinds_in(self._settings.values), cluster_id))
 
     def drop_backup(self, backup: BackupRef) -> bool:
@@ -204,12 +212,12 @@ class KubernetesBackend:
 
         Raises:
             Permanent: the region has no store.
-            Temporary: the store does not answer, or refuses.
+            Temporary: the store is not responding or refused the request.
         """
         return self._require_store().remove(backup)
 
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
-        """See `ClusterBackend`. One request while nothing changes."""
+        """See `ClusterBackend`. Takes one request if the keys are unchanged."""
         self._keys.publish(jwks)
 
     def write_register(self, register: Mapping[str, Any]) -> None:
@@ -221,11 +229,11 @@ class KubernetesBackend:
         return system.read_register(self._api)
 
     def inventory(self) -> Iterator[Find]:
-        """See `ClusterBackend`. Three lists, and one request to the store."""
+        """See `ClusterBackend`. Lists three kinds and sends one request to the backup store."""
         return take_inventory(self._api, Store(self._settings.store) if self._settings.store else None)
 
     def changes(self, hears: Callable[[float], None]) -> Generator[UUID, None, None]:
-        """See `ClusterBackend`. May be closed. One process per region is enough."""
+        """See `ClusterBackend`. Closing the generator stops the watch. One process per region is enough."""
         return Watch(self._api, (*ALWAYS, *kinds_in(self._settings.values)), hears).run()
 
     @cached_property
@@ -233,63 +241,65 @@ class KubernetesBackend:
         return Charts(self._settings)
 
     @cached_property
-    def _lookout(self) -> Lookout:
+    def _observer(self) -> Lookout:
         return Lookout(self._api, self._charts, self._settings, lambda: self._authority)
 
     @cached_property
     def _authority(self) -> Authority:
         return load_authority(self._settings.ca_cert, self._settings.ca_key)
 
-    def _node(self, ground: Ground) -> Node:
-        return Node(ProxyDoor(self._api, ground.namespace))
+    def _node(self, fenced: Ground) -> Node:
+        return Node(ProxyDoor(self._api, fenced.namespace))
 
-    def _lay_down(self, desired: DesiredCluster, ground: Ground, held: Holdings, *, starts: int) -> tuple[Object, ...]:
+    def _apply_all(
+        self, desired: DesiredCluster, fenced: Ground, workload: Holdings, *, starts: int
+    ) -> tuple[Object, ...]:
         """Apply all objects of a running cluster, and return them."""
-        identity = apply.provide_identity(self._api, ground, desired, self._authority)
-        rendered = self._charts.render(held.wish(desired), identity)
+        secrets = apply.provide_identity(self._api, fenced, desired, self._authority)
+        rendered = self._charts.render(workload.wish(desired), secrets)
         copied = copies.read_copies(self._api, self._settings, desired.cluster_id, rendered)
         copies.delete_retyped(self._api, desired.cluster_id, copied)
-        finished = (*copied, *apply.finish(rendered, held, starts=starts))
-        apply.lay_down(self._api, ground, finished)
-        return finished
+        finalized = (*copied, *apply.finish(rendered, workload, starts=starts))
+        apply.lay_down(self._api, fenced, finalized)
+        return finalized
 
-    def _delete_pod(self, ground: Ground, uid: str) -> None:
-        fence.require_held(self._api, ground)
-        self._api.delete(POD, ground.namespace, ENGINE_POD, uid=uid)
+    def _delete_pod(self, fenced: Ground, uid: str) -> None:
+        fence.require_held(self._api, fenced)
+        self._api.delete(POD, fenced.namespace, ENGINE_POD, uid=uid)
 
-    def _enter(self, desired: DesiredCluster, epoch: int) -> Ground:
-        ground = fence.enter(self._api, desired.cluster_id, epoch, _wished(desired))
-        if ground is None:
+    def _acquire(self, desired: DesiredCluster, epoch: int) -> Ground:
+        fenced = fence.enter(self._api, desired.cluster_id, epoch, _desired_annotations(desired))
+        if fenced is None:
             fence.require_not_deleted(self._api, desired.cluster_id, epoch)
-            raise Temporary("Nothing of the cluster is in the region.", internal=namespace_of(desired.cluster_id))
-        return ground
+            raise Temporary("The cluster does not exist in the region.", internal=namespace_of(desired.cluster_id))
+        return fenced
 
-    def _enter_or_found(self, desired: DesiredCluster, epoch: int) -> Ground:
+    def _acquire_or_create(self, desired: DesiredCluster, epoch: int) -> Ground:
         extra = extra_metadata(self._settings.values, desired.cluster_id)
-        notes = {**extra["annotations"], **_wished(desired)}
-        ground = fence.enter(self._api, desired.cluster_id, epoch, notes, extra_labels=extra["labels"])
-        if ground is None:
+        annotations = {**extra["annotations"], **_desired_annotations(desired)}
+        fenced = fence.enter(self._api, desired.cluster_id, epoch, annotations, extra_labels=extra["labels"])
+        if fenced is None:
             try:
-                ground = fence.found(self._api, desired, epoch, extra)
+                fenced = fence.found(self._api, desired, epoch, extra)
             except Changed:
-                ground = self._enter(desired, epoch)
-        if ground.is_going:
-            raise Temporary("What was there of the cluster is being removed first.", retry_after_seconds=2.0)
-        return ground
+                fenced = self._acquire(desired, epoch)
+        if fenced.is_going:
+            raise Temporary("Waiting for the cluster's previous namespace to be deleted.", retry_after_seconds=2.0)
+        return fenced
 
     def _require_store(self) -> Store:
         if self._settings.store is None:
             raise Permanent(
-                "The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and what belongs to it, and suspend "
-                "and resume the cluster once."
+                "The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and the related settings, then "
+                "suspend and resume the cluster."
             )
         return Store(self._settings.store)
 
 
-def _wished(desired: DesiredCluster) -> Mapping[str, str | None]:
-    """Return the notes on the namespace of a cluster that is to be there: a removal that was begun is called off."""
+def _desired_annotations(desired: DesiredCluster) -> Mapping[str, str | None]:
+    """Return the namespace annotations of a cluster that should exist. They clear any deletion marker."""
     return {CARD: card_of(desired), REMOVING: None}
 
 
-def _refuse_several() -> NoReturn:
+def _refuse_multi_node() -> NoReturn:
     raise Permanent("Engines on Kubernetes have one node and one partition each.")

@@ -1,4 +1,4 @@
-"""Who a cluster is and how it is wished, noted on its namespace for the day on which its row is lost."""
+"""The cluster manifest: identity and desired state, stored on the namespace in case the database row is lost."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from provisioning.spec import DesiredCluster, is_managed
 
 
 def card_of(desired: DesiredCluster) -> str:
-    """Return a cluster's card, as its namespace gets it."""
-    card = {**desired.card, "spec_generation": desired.spec_generation, "audience": desired.audience}
-    return json.dumps(card, sort_keys=True)
+    """Return a cluster's manifest as the value of the namespace annotation."""
+    manifest = {**desired.card, "spec_generation": desired.spec_generation, "audience": desired.audience}
+    return json.dumps(manifest, sort_keys=True)
 
 
 def card_in(namespace: Object) -> Mapping[str, Any]:
-    """Return the card that a namespace has, {} where it has none that can be read."""
+    """Return the manifest on a namespace, or {} if it is missing or unreadable."""
     try:
-        card = json.loads(notes_in(namespace).get(CARD, ""))
+        manifest = json.loads(notes_in(namespace).get(CARD, ""))
     except ValueError:
         return {}
-    return card if isinstance(card, dict) else {}
+    return manifest if isinstance(manifest, dict) else {}
 
 
 def release_left_alone(namespace: Object) -> str:
-    """Return the release of a namespace's former engine until its owner has stopped it, else ""."""
+    """Return the release of the namespace's former engine, or "" if it has none or the owner has stopped it."""
     release = str(card_in(namespace).get("release", ""))
     return "" if is_managed(release) or FORMER_STOPPED in notes_in(namespace) else release

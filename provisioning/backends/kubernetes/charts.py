@@ -1,7 +1,7 @@
-"""A wish as objects: the chart, rendered by Helm once for each set of values, and stamped with a cluster's identity.
+"""Render a cluster's desired state as Kubernetes objects.
 
-Helm sees placeholders in place of whose cluster it is, so its 40 ms are spent once for all clusters of a size and a
-release; and no secret of any cluster reaches it.
+Helm renders the chart with placeholders, and the cluster's own values are substituted afterwards. All clusters of one
+size and release therefore share a single 40 ms Helm run, and no cluster's secrets reach Helm.
 """
 
 from __future__ import annotations
@@ -39,11 +39,11 @@ from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.spec import DesiredCluster
 
 HELM_SECONDS = 20.0
-# A region has a handful of sizes and releases, each with a few data epochs; one rendering is some 20 kB.
+# A region has a handful of sizes and releases, each with a few timelines. One cache entry takes about 20 kB.
 MAX_KEPT = 64
-# No cluster is without these. What is not rendered is removed, so a chart that came to us torn would end every engine.
+# Every cluster has these. Objects that are not rendered get pruned, so an incomplete chart would stop every engine.
 ESSENTIAL = frozenset({kind.name for kind in (SERVICE_ACCOUNT, SECRET, CONFIG_MAP, SERVICE, STATEFUL_SET)})
-# What Helm is told in place of an identity. None is part of another, and none looks like anything that is rendered.
+# Placeholders for cluster-specific values. None may contain another, or resemble anything else that is rendered.
 CLUSTER_ID = "5eed0f1a-0000-4000-8000-c1a57e21d000"
 SOURCE = "5eed0f1a-0000-4000-8000-bac0bac0bac0/1"
 HOST_NAME = "placeholder-host.flowplane.invalid"
@@ -58,7 +58,7 @@ STORE_SECRET = "placeholder-store-secret"  # noqa: S105
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """What tells one cluster's objects from another's of the same size and release."""
+    """A cluster's TLS key pair and token keys, substituted after Helm has run."""
 
     pair: KeyPair
     jwks: str
@@ -66,12 +66,12 @@ class Identity:
 
 @dataclass(frozen=True, slots=True)
 class Wish:
-    """What a cluster's objects are made from, besides its identity.
+    """Everything that a cluster's objects are rendered from, except its secrets.
 
     Attributes:
-        replicas: pods that are to run.
-        retained_mib: the sizes of a former engine's claims, which the quota has to leave room for.
-        requires_data: an empty volume counts as a lost one.
+        replicas: the number of pods to run.
+        retained_mib: the sizes of a former engine's claims, which the quota must allow for.
+        requires_data: treat an empty volume as data loss.
     """
 
     desired: DesiredCluster
@@ -81,36 +81,36 @@ class Wish:
 
 
 class Charts:
-    """Renders the objects of one region's clusters; for any number of threads."""
+    """Renders the objects of one region's clusters. Thread-safe."""
 
     def __init__(self, settings: KubernetesSettings) -> None:
         self._settings = settings
-        self._chart = _digest_of(settings.chart)
-        self._kept: OrderedDict[str, tuple[Object, ...]] = OrderedDict()
+        self._chart_digest = _digest_of(settings.chart)
+        self._cache: OrderedDict[str, tuple[Object, ...]] = OrderedDict()
         self._lock = Lock()
 
-    def render(self, wish: Wish, identity: Identity) -> tuple[Object, ...]:
+    def render(self, inputs: Wish, secrets: Identity) -> tuple[Object, ...]:
         """Return all objects of a cluster, in the order in which they are applied.
 
         Raises:
-            Permanent: the chart does not take the region's values, or does not make what every cluster has.
+            Permanent: the chart rejects the region's values or omits a required kind.
         """
-        stamps = self._stamps(wish.desired, identity)
-        return tuple(_stamp(found, stamps) for found in self._rendered(wish))
+        substitutions = self._substitutions(inputs.desired, secrets)
+        return tuple(_substitute(obj, substitutions) for obj in self._render_cached(inputs))
 
-    def render_workload(self, wish: Wish) -> Object:
-        """Return the StatefulSet alone, which holds no certificate or key."""
-        rendered = self.render(wish, Identity(KeyPair(b"", b""), ""))
-        return next(one for one in rendered if one["kind"] == STATEFUL_SET.name)
+    def render_workload(self, inputs: Wish) -> Object:
+        """Return only the StatefulSet, which contains no certificate or key."""
+        rendered = self.render(inputs, Identity(KeyPair(b"", b""), ""))
+        return next(obj for obj in rendered if obj["kind"] == STATEFUL_SET.name)
 
-    def kinds(self, wish: Wish) -> tuple[Object, ...]:
-        """Return the same objects without an identity: good for telling which there are."""
-        return self._rendered(wish)
+    def kinds(self, inputs: Wish) -> tuple[Object, ...]:
+        """Return the objects with their placeholders, for callers that need no cluster-specific values."""
+        return self._render_cached(inputs)
 
-    def values(self, wish: Wish) -> dict[str, Any]:
-        """Return what Helm is told: placeholders for the identity, everything else as it is wished."""
-        desired = wish.desired
-        made = {
+    def values(self, inputs: Wish) -> dict[str, Any]:
+        """Return the values for Helm, with placeholders for everything that identifies the cluster."""
+        desired = inputs.desired
+        values = {
             "cluster": {"id": CLUSTER_ID, "hostName": HOST_NAME, "audience": AUDIENCE},
             "release": {"version": desired.release.version},
             "image": {
@@ -118,21 +118,21 @@ class Charts:
                 "tag": self._settings.tags.get(desired.release.version, desired.release.version),
             },
             "size": {"memoryMiB": desired.size.memory_mib, "diskMiB": desired.size.disk_mib},
-            "storage": {"retained": {"claims": len(wish.retained_mib), "mebibytes": sum(wish.retained_mib)}},
-            "replicas": wish.replicas,
+            "storage": {"retained": {"claims": len(inputs.retained_mib), "mebibytes": sum(inputs.retained_mib)}},
+            "replicas": inputs.replicas,
             "dataEpoch": str(desired.data.epoch),
             "restoreFrom": SOURCE if desired.data.source else "",
-            "requireData": wish.requires_data,
+            "requireData": inputs.requires_data,
             "digest": DIGEST,
             "tls": {"certificate": CERTIFICATE, "key": PRIVATE_KEY},
             "tokenKeys": {"jwks": KEYS},
-            "backupStore": self._store(),
+            "backupStore": self._store_values(),
             "managedBy": MANAGER,
         }
         # Only the reconciler may restart an engine: the template also changes while it serves.
-        return _merged(made, {**self._settings.values, "updateStrategy": "OnDelete"})
+        return _merge(values, {**self._settings.values, "updateStrategy": "OnDelete"})
 
-    def _store(self) -> dict[str, Any]:
+    def _store_values(self) -> dict[str, Any]:
         store = self._settings.store
         if store is None:
             return {"enabled": False}
@@ -146,7 +146,7 @@ class Charts:
             "secretKey": STORE_SECRET,
         }
 
-    def _stamps(self, desired: DesiredCluster, identity: Identity) -> dict[str, str]:
+    def _substitutions(self, desired: DesiredCluster, secrets: Identity) -> dict[str, str]:
         store = self._settings.store
         return {
             CLUSTER_ID: str(desired.cluster_id),
@@ -154,25 +154,25 @@ class Charts:
             HOST_NAME: desired.host_name,
             AUDIENCE: desired.audience,
             DIGEST: desired.digest,
-            CERTIFICATE: identity.pair.chain.decode(),
-            PRIVATE_KEY: identity.pair.key.decode(),
-            KEYS: identity.jwks,
+            CERTIFICATE: secrets.pair.chain.decode(),
+            PRIVATE_KEY: secrets.pair.key.decode(),
+            KEYS: secrets.jwks,
             ACCESS_KEY: store.access_key if store else "",
             STORE_SECRET: store.secret_key if store else "",
         }
 
-    def _rendered(self, wish: Wish) -> tuple[Object, ...]:
-        values = json.dumps(self.values(wish), sort_keys=True)
-        key = sha256(f"{self._chart} {values}".encode()).hexdigest()
+    def _render_cached(self, inputs: Wish) -> tuple[Object, ...]:
+        values = json.dumps(self.values(inputs), sort_keys=True)
+        key = sha256(f"{self._chart_digest} {values}".encode()).hexdigest()
         with self._lock:
-            if key in self._kept:
-                self._kept.move_to_end(key)
-                return self._kept[key]
+            if key in self._cache:
+                self._cache.move_to_end(key)
+                return self._cache[key]
         rendered = tuple(sorted(self._run_helm(values), key=in_order))
         with self._lock:
-            self._kept[key] = rendered
-            while len(self._kept) > MAX_KEPT:
-                self._kept.popitem(last=False)
+            self._cache[key] = rendered
+            while len(self._cache) > MAX_KEPT:
+                self._cache.popitem(last=False)
         return rendered
 
     def _run_helm(self, values: str) -> Sequence[Object]:
@@ -180,7 +180,7 @@ class Charts:
         namespace = namespace_of(UUID(CLUSTER_ID))
         command = [self._settings.helm, "template", CLUSTER_ID, str(self._settings.chart)]
         try:
-            ran = subprocess.run(
+            result = subprocess.run(
                 [*command, "--namespace", namespace, *_kube_version_option(self._settings.chart), "--values", "-"],
                 input=values,
                 capture_output=True,
@@ -192,13 +192,13 @@ class Charts:
             raise explain_helm_error(str(error.stderr)[:1000], self._settings.values) from error
         except (OSError, subprocess.TimeoutExpired) as error:
             raise Permanent(
-                "Helm cannot be run, so no object can be made. Check what FLOWPLANE_HELM names.", internal=repr(error)
+                "Helm could not be run, so no objects can be rendered. Check FLOWPLANE_HELM.", internal=repr(error)
             ) from error
-        rendered = [found for found in yaml.load_all(ran.stdout, Loader=yaml.CSafeLoader) if found]
-        if missing := ESSENTIAL - {found["kind"] for found in rendered}:
+        rendered = [obj for obj in yaml.load_all(result.stdout, Loader=yaml.CSafeLoader) if obj]
+        if missing := ESSENTIAL - {obj["kind"] for obj in rendered}:
             raise Permanent(
-                "The chart that engine clusters are made from does not make all that a cluster needs, so nothing is "
-                "changed. Lay it whole where FLOWPLANE_CHART says.",
+                "The engine chart does not render all required objects, so nothing was changed. Install the complete "
+                "chart at FLOWPLANE_CHART.",
                 internal=f"missing: {', '.join(sorted(missing))}",
             )
         return rendered
@@ -210,52 +210,50 @@ def _kube_version_option(chart: Path) -> tuple[str, ...]:
     return ("--kube-version", oldest[1]) if oldest else ()
 
 
-def _merged(base: Mapping[str, Any], over: Mapping[str, Any]) -> dict[str, Any]:
-    """Return `base` with what `over` says, folder by folder, as Helm does it."""
+def _merge(base: Mapping[str, Any], overrides: Mapping[str, Any]) -> dict[str, Any]:
+    """Merge `overrides` into `base` recursively, as Helm does."""
     merged = dict(base)
-    for name, value in over.items():
-        is_both = isinstance(value, Mapping) and isinstance(merged.get(name), Mapping)
-        merged[name] = _merged(merged[name], value) if is_both else value
+    for name, value in overrides.items():
+        are_mappings = isinstance(value, Mapping) and isinstance(merged.get(name), Mapping)
+        merged[name] = _merge(merged[name], value) if are_mappings else value
     return merged
 
 
-def _stamp(found: Object, stamps: Mapping[str, str]) -> Object:
-    stamped: Object = _replace(found, stamps)
-    if found["kind"] == "Secret":
-        data = {name: _restamp(value, stamps) for name, value in (found.get("data") or {}).items()}
-        return {**stamped, "data": data}
-    return stamped
+def _substitute(obj: Object, substitutions: Mapping[str, str]) -> Object:
+    substituted: Object = _replace(obj, substitutions)
+    if obj["kind"] == "Secret":
+        data = {name: _replace_encoded(value, substitutions) for name, value in (obj.get("data") or {}).items()}
+        return {**substituted, "data": data}
+    return substituted
 
 
-def _replace(part: Any, stamps: Mapping[str, str]) -> Any:
+def _replace(part: Any, substitutions: Mapping[str, str]) -> Any:
     if isinstance(part, str):
-        for placeholder, value in stamps.items():
+        for placeholder, value in substitutions.items():
             if placeholder in part:
                 part = part.replace(placeholder, value)
         return part
     if isinstance(part, dict):
-        return {_replace(name, stamps): _replace(value, stamps) for name, value in part.items()}
+        return {_replace(name, substitutions): _replace(value, substitutions) for name, value in part.items()}
     if isinstance(part, list):
-        return [_replace(one, stamps) for one in part]
+        return [_replace(item, substitutions) for item in part]
     return part
 
 
-def _restamp(encoded: str, stamps: Mapping[str, str]) -> str:
-    """Stamp what a Secret holds: it is hidden in base64."""
+def _replace_encoded(encoded: str, substitutions: Mapping[str, str]) -> str:
+    """Substitute the placeholders in a Secret's base64-encoded value."""
     content = base64.b64decode(encoded).decode()
-    return base64.b64encode(_replace(content, stamps).encode()).decode()
+    return base64.b64encode(_replace(content, substitutions).encode()).decode()
 
 
 def _digest_of(chart: Path) -> str:
-    """Return what tells this version of the chart from another.
+    """Return a digest of the chart's files.
 
     Raises:
         Permanent: there is no chart.
     """
     if not (chart / "Chart.yaml").is_file():
-        raise Permanent(
-            "The chart that engine clusters are made from is missing. Check FLOWPLANE_CHART.", internal=str(chart)
-        )
+        raise Permanent("The engine chart is missing. Check FLOWPLANE_CHART.", internal=str(chart))
     digest = sha256()
     for path in sorted(path for path in chart.rglob("*") if path.is_file()):
         digest.update(f"{path.relative_to(chart)}\0".encode())

@@ -1,7 +1,7 @@
-"""How a region is reached: its address and our credentials, as the Kubernetes client's package loads them.
+"""Load a region's address and credentials with the `kubernetes` package.
 
-That package is what knows kubeconfig files, programs that fetch tokens, and a pod's own account, whose token changes
-every hour. Nothing else of it is used: answers are read as they come.
+The package handles kubeconfig files, credential plugins and in-cluster service accounts, whose tokens rotate hourly.
+Its API classes are not used: responses are read as raw JSON.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from provisioning.errors import RegionUnreachable
 
 @dataclass(frozen=True, slots=True)
 class Connection:
-    """One client's way to a region; for any number of threads."""
+    """The address, credentials and connection pool for a region. Thread-safe."""
 
     configuration: Any
     http: urllib3.PoolManager
@@ -32,16 +32,16 @@ class Connection:
         return str(self.configuration.host).rstrip("/")
 
     def headers(self) -> dict[str, str]:
-        """Return what proves who we are, renewed when its time is over."""
-        proof = (self.configuration.auth_settings().get("BearerToken") or {}).get("value")
-        return {"Authorization": str(proof)} if proof else {}
+        """Return the authentication headers, refreshing the token if it has expired."""
+        token = (self.configuration.auth_settings().get("BearerToken") or {}).get("value")
+        return {"Authorization": str(token)} if token else {}
 
 
 def connect(kubeconfig: Path | None) -> Connection:
-    """Read the credentials anew.
+    """Load the credentials and create a connection pool.
 
     Raises:
-        RegionUnreachable: there are none, or they cannot be read.
+        RegionUnreachable: the credentials are missing or unreadable.
     """
     configuration = Configuration()
     try:
@@ -52,13 +52,13 @@ def connect(kubeconfig: Path | None) -> Connection:
                 str(kubeconfig), client_configuration=configuration, persist_config=False
             )
         if "://" not in str(configuration.host):
-            raise ValueError("it names no server")
+            raise ValueError("no server URL is configured")
         configuration.connection_pool_maxsize = 32
         configuration.retries = False
         http = RESTClientObject(configuration).pool_manager
     except (ConfigException, YAMLError, OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise RegionUnreachable(
-            "The credentials for this region cannot be read. Lay its kubeconfig where FLOWPLANE_KUBECONFIG_DIR says.",
+            "The credentials for this region cannot be read. Put its kubeconfig in FLOWPLANE_KUBECONFIG_DIR.",
             internal=repr(error)[:500],
         ) from error
     return Connection(configuration, http)

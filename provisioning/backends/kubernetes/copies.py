@@ -1,4 +1,4 @@
-"""Copy the Secrets and ConfigMaps that an engine's pod names into its namespace: a pod can use no others."""
+"""Copy the Secrets and ConfigMaps that an engine's pod references. A pod can only use those in its own namespace."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from provisioning.backends.kubernetes.names import COMPONENT, cluster_of, labels
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 
 _COPY = "copy"
-# Drift ignores surplus keys, so this annotation is what shows that a key has left the original.
+# Drift detection ignores extra keys, so this annotation shows when a key was removed from the original.
 _KEYS = "flowplane.dev/keys"
-# The fields of a pod that name another object.
+# The pod fields that reference another object.
 _FIELDS = {
     **dict.fromkeys(("imagePullSecrets", "secret", "secretRef", "secretKeyRef", "nodePublishSecretRef"), SECRET),
     **dict.fromkeys(("configMap", "configMapRef", "configMapKeyRef"), CONFIG_MAP),
@@ -25,7 +25,7 @@ _FIELDS = {
 
 @dataclass(frozen=True, slots=True)
 class Reference:
-    """An object that a pod names, and the keys that it reads; none means all."""
+    """An object that a pod references, and the keys that it reads. An empty set means all keys."""
 
     kind: Kind
     name: str
@@ -33,13 +33,13 @@ class Reference:
 
 
 def find_references(rendered: Sequence[Object]) -> list[Reference]:
-    """Return what the pod names and the chart does not make."""
-    # Kubernetes puts its own authority into every namespace.
+    """Return the objects that the pod references but the chart does not render."""
+    # Kubernetes adds its own CA certificate to every namespace.
     present = {(CONFIG_MAP.name, "kube-root-ca.crt"), *map(key_of, rendered)}
     uses: dict[tuple[Kind, str], list[frozenset[str]]] = {}
-    for one in _walk([one["spec"]["template"]["spec"] for one in rendered if one["kind"] == STATEFUL_SET.name]):
-        if one.name and (one.kind.name, one.name) not in present:
-            uses.setdefault((one.kind, one.name), []).append(one.keys)
+    for reference in _walk([obj["spec"]["template"]["spec"] for obj in rendered if obj["kind"] == STATEFUL_SET.name]):
+        if reference.name and (reference.kind.name, reference.name) not in present:
+            uses.setdefault((reference.kind, reference.name), []).append(reference.keys)
     return [Reference(*named, frozenset().union(*keys) if all(keys) else frozenset()) for named, keys in uses.items()]
 
 
@@ -62,9 +62,9 @@ def read_original(api: Api, settings: KubernetesSettings, reference: Reference) 
 
 
 def read_copies(api: Api, settings: KubernetesSettings, cluster_id: UUID, rendered: Sequence[Object]) -> list[Object]:
-    """Return the copies that a cluster should have. Makes no request if its pod names nothing.
+    """Return the copies that a cluster should have. Makes no request if its pod references nothing.
 
-    An object that another tool has put into the namespace stays that tool's. A copy outlives its original, so that
+    An object that another tool has put into the namespace is left unchanged. A copy outlives its original, so that
     the pod can still restart.
     """
     copies = []
@@ -86,12 +86,12 @@ def delete_retyped(api: Api, cluster_id: UUID, copies: Iterable[Object]) -> None
             api.delete(SECRET, namespace, name_in(copy), uid=meta(present)["uid"])
 
 
-def _is_copy(found: Object, cluster_id: UUID) -> bool:
-    return cluster_of(found) == cluster_id and labels(found).get(COMPONENT) == _COPY
+def _is_copy(obj: Object, cluster_id: UUID) -> bool:
+    return cluster_of(obj) == cluster_id and labels(obj).get(COMPONENT) == _COPY
 
 
 def _make_copy(original: Object, reference: Reference, settings: KubernetesSettings, cluster_id: UUID) -> Object:
-    # Only what the pod reads: the Secret of a certificate authority may also hold its private key.
+    # Copy only the keys that the pod reads: the Secret of a certificate authority may also hold its private key.
     content = {
         field: {key: value for key, value in original[field].items() if not reference.keys or key in reference.keys}
         for field in ("data", "binaryData")

@@ -1,4 +1,4 @@
-"""A node's management interface, through the API server: no network policy opens it to anybody."""
+"""Reach a node's management interface through the API server, because no network policy allows direct access."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from provisioning.backends.kubernetes.names import ENGINE_POD, MANAGEMENT_PORT
 
 @dataclass(frozen=True, slots=True)
 class ProxyDoor:
-    """A `Door` to the node in a namespace. With `must_answer`, its silence raises `Temporary`."""
+    """A `NodeClient` for the node in a namespace. With `must_respond`, a missing response raises `Temporary`."""
 
     api: Api
     namespace: str
     must_answer: bool = False
 
     def ask(self, method: str, path: str, *, limits: Limits) -> Answer | None:
-        """See `Door`."""
-        answer = self.api.ask_pod(self.namespace, ENGINE_POD, MANAGEMENT_PORT, method, path, limits)
-        if answer is None and self.must_answer:
-            raise Temporary("The engine does not answer.")
-        return answer
+        """See `NodeClient`."""
+        response = self.api.ask_pod(self.namespace, ENGINE_POD, MANAGEMENT_PORT, method, path, limits)
+        if response is None and self.must_answer:
+            raise Temporary("The engine is not responding.")
+        return response

@@ -1,4 +1,4 @@
-"""Whether what is in a namespace is what was rendered. Pure."""
+"""Detect drift by comparing live objects with rendered ones. Pure."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from kubernetes.utils import parse_quantity
 from provisioning.backends.kubernetes.kinds import RULES, Object, name_in
 
 Key = tuple[str, str]
-# One value each, whatever they are in: another label beside ours chooses other pods.
-_WHOLE = frozenset({"selector"})
+# Compared as one value in every kind, because an extra label changes which pods are selected.
+_ATOMIC_FIELDS = frozenset({"selector"})
 # A region's values may spell out what the API server drops (an empty default), or rewrites (1024Mi as 1Gi).
 _DROPPED_IF_EMPTY = frozenset(
     {"value", "readOnly", "subPath", "subPathExpr", "medium", "prefix", "key", "operator", "effect"}
@@ -20,86 +20,86 @@ _DROPPED_IF_EMPTY = frozenset(
 _QUANTITIES = frozenset({"sizeLimit", "divisor"})
 
 
-def key_of(found: Object, kind: str = "") -> Key:
-    """Return an object's kind and name; objects in a list do not say their kind."""
-    return kind or str(found.get("kind", "")), name_in(found)
+def key_of(obj: Object, kind: str = "") -> Key:
+    """Return an object's kind and name. Pass `kind` for list items, which do not include it."""
+    return kind or str(obj.get("kind", "")), name_in(obj)
 
 
-def first_difference(rendered: Iterable[Object], found: Mapping[Key, Object]) -> str:
-    """Return which object drifted, "" when none did; one that was not rendered counts, too.
+def first_difference(rendered: Iterable[Object], live: Mapping[Key, Object]) -> str:
+    """Describe the first object that is missing, changed or extra. Return "" if there is no drift.
 
-    What others have added to an object (fields, labels, finalizers) is theirs, and no difference; but a rule says
-    another thing with an addition, so there is none in it.
+    Fields, labels and finalizers added by third parties are not drift. The exception is the spec of a policy object,
+    where any addition changes the meaning.
     """
-    wished = {key_of(one): one for one in rendered}
-    for key, one in wished.items():
-        if key not in found:
+    desired = {key_of(obj): obj for obj in rendered}
+    for key, obj in desired.items():
+        if key not in live:
             return f"{key[0]} {key[1]} is missing"
-        if path := where_it_differs(one, found[key]):
+        if path := where_it_differs(obj, live[key]):
             return f"{key[0]} {key[1]} differs at {path}"
-    surplus = next((key for key in found if key not in wished), None)
-    return f"{surplus[0]} {surplus[1]} is not wished" if surplus else ""
+    extra = next((key for key in live if key not in desired), None)
+    return f"{extra[0]} {extra[1]} is not desired" if extra else ""
 
 
-def where_it_differs(rendered: Object, found: Object) -> str:
-    """Return where an object is not as it was rendered, "" when it is."""
-    if path := differs(_comparable(rendered), found):
+def where_it_differs(rendered: Object, live: Object) -> str:
+    """Return the path at which a live object differs from the rendered one, or "" if they match."""
+    if path := differs(_comparable(rendered), live):
         return path
-    is_other = rendered["kind"] in RULES and _pruned(rendered.get("spec")) != _pruned(found.get("spec"))
-    return ".spec" if is_other else ""
+    has_other_spec = rendered["kind"] in RULES and _normalize(rendered.get("spec")) != _normalize(live.get("spec"))
+    return ".spec" if has_other_spec else ""
 
 
-def differs(wished: Any, found: Any, path: str = "") -> str:
-    """Return where something that was wished is not there, "" when all of it is. An empty wish is none."""
-    if isinstance(wished, Mapping):
-        return _differing_field(wished, found if isinstance(found, Mapping) else {}, path)
-    if isinstance(wished, Sequence) and not isinstance(wished, str):
-        return _differing_item(wished, found if isinstance(found, Sequence) else (), path)
-    return "" if wished == found or (wished is None and not found) else path or "."
+def differs(desired: Any, live: Any, path: str = "") -> str:
+    """Return the path of the first desired value that `live` lacks, or "". Empty values may be absent."""
+    if isinstance(desired, Mapping):
+        return _diff_mapping(desired, live if isinstance(live, Mapping) else {}, path)
+    if isinstance(desired, Sequence) and not isinstance(desired, str):
+        return _diff_sequence(desired, live if isinstance(live, Sequence) else (), path)
+    return "" if desired == live or (desired is None and not live) else path or "."
 
 
-def _differing_field(wished: Mapping[str, Any], found: Mapping[str, Any], path: str) -> str:
-    for name, value in wished.items():
-        if _means_the_same(name, value, found.get(name)):
+def _diff_mapping(desired: Mapping[str, Any], live: Mapping[str, Any], path: str) -> str:
+    for name, value in desired.items():
+        if _is_equivalent(name, value, live.get(name)):
             continue
-        if name not in found or (name in _WHOLE and _pruned(value) != _pruned(found[name])):
+        if name not in live or (name in _ATOMIC_FIELDS and _normalize(value) != _normalize(live[name])):
             return f"{path}.{name}"
-        if where := differs(value, found[name], f"{path}.{name}"):
+        if where := differs(value, live[name], f"{path}.{name}"):
             return where
     return ""
 
 
-def _means_the_same(name: str, wished: Any, found: Any) -> bool:
-    if not found:
-        return wished in (None, {}, []) or (name in _DROPPED_IF_EMPTY and not wished)
-    if name in _QUANTITIES and wished:
+def _is_equivalent(name: str, desired: Any, live: Any) -> bool:
+    if not live:
+        return desired in (None, {}, []) or (name in _DROPPED_IF_EMPTY and not desired)
+    if name in _QUANTITIES and desired:
         with suppress(ValueError):
-            return bool(parse_quantity(wished) == parse_quantity(found))  # type: ignore[no-untyped-call]
+            return bool(parse_quantity(desired) == parse_quantity(live))  # type: ignore[no-untyped-call]
     return False
 
 
-def _differing_item(wished: Sequence[Any], found: Sequence[Any], path: str) -> str:
-    if len(wished) != len(found):
+def _diff_sequence(desired: Sequence[Any], live: Sequence[Any], path: str) -> str:
+    if len(desired) != len(live):
         return path
-    pairs = zip(wished, found, strict=True)
+    pairs = zip(desired, live, strict=True)
     return next(
-        (where for number, (one, other) in enumerate(pairs) if (where := differs(one, other, f"{path}[{number}]"))), ""
+        (where for index, (item, other) in enumerate(pairs) if (where := differs(item, other, f"{path}[{index}]"))), ""
     )
 
 
-def _pruned(part: Any) -> Any:
-    """Return a part without what says nothing: fields that are null, and empty lists. An empty choice says: all."""
+def _normalize(part: Any) -> Any:
+    """Return a value without null fields and empty lists. An empty selector is kept, because it selects everything."""
     if isinstance(part, Mapping):
         return {
-            name: _pruned(value)
+            name: _normalize(value)
             for name, value in part.items()
             if value not in (None, [], ()) and (name, value) != ("matchLabels", {})
         }
     if isinstance(part, Sequence) and not isinstance(part, str):
-        return [_pruned(one) for one in part]
+        return [_normalize(item) for item in part]
     return part
 
 
 def _comparable(rendered: Object) -> Object:
-    """Return what can be compared: an object in a list says neither its kind nor its version."""
+    """Return an object without `kind` and `apiVersion`, which list items do not include."""
     return {name: value for name, value in rendered.items() if name not in {"kind", "apiVersion"}}

@@ -1,4 +1,4 @@
-"""What a region's API server refuses, in our words."""
+"""Translate the API server's error responses into Flowplane errors."""
 
 from __future__ import annotations
 
@@ -13,65 +13,67 @@ from provisioning.errors import NoCapacity, RegionUnreachable
 
 UNAUTHORIZED, FORBIDDEN, NOT_FOUND, CONFLICT, GONE, INVALID, TOO_MANY = 401, 403, 404, 409, 410, 422, 429
 DEFAULT_PAUSE_SECONDS = 1.0
-# Kinds that other projects define, and what to do where a region lacks them.
+# Custom resources from other projects, and the advice to give if a region lacks them.
 _UNSERVED = {
     TLS_ROUTE.name: "Install the Gateway API, or set edge.tlsRoute.apiVersion in the region's values: v1 needs "
     "Gateway API 1.5, and earlier ones have v1alpha2.",
-    SERVICE_MONITOR.name: "Install the Prometheus operator, or switch off monitoring.serviceMonitor in the region's "
+    SERVICE_MONITOR.name: "Install the Prometheus operator, or disable monitoring.serviceMonitor in the region's "
     "values.",
 }
 
 
 class Missing(Temporary):
-    """The object, or its namespace, is not there (any more)."""
+    """The object or its namespace does not exist."""
 
     code = "region_changed"
 
 
 class Changed(Temporary):
-    """Somebody changed the object since it was read."""
+    """The object was modified after it was read."""
 
     code = "region_changed"
 
 
 class Expired(Temporary):
-    """A watch or a list cannot go on from where it was."""
+    """The resource version is too old for a watch or a list to continue."""
 
     code = "region_changed"
 
 
 class Invalid(Permanent):
-    """What was sent cannot be made of the object, or the object would break a rule of its kind."""
+    """The patch cannot be applied, or the resulting object fails validation."""
 
 
-def refusal(status: int, body: bytes, headers: Mapping[str, str], what: str) -> ControlPlaneError:
-    """Return the error for an answer of 400 or above; `what` names the object in a sentence."""
-    answer = _content(body)
-    reason, message = str(answer.get("reason", "")), str(answer.get("message", ""))[:500]
+def refusal(status: int, body: bytes, headers: Mapping[str, str], subject: str) -> ControlPlaneError:
+    """Return the error for a status of 400 or above. `subject` names the object in the message."""
+    content = _parse_body(body)
+    reason, message = str(content.get("reason", "")), str(content.get("message", ""))[:500]
     internal = f"{status} {reason} {message}"
     if status == UNAUTHORIZED:
-        return RegionUnreachable("The region does not accept our credentials. Renew them.", internal=internal)
+        return RegionUnreachable("The region rejected Flowplane's credentials. Renew them.", internal=internal)
     if status == TOO_MANY or (status >= 500 and "Retry-After" in headers):
         return Temporary("The region's API server is busy.", retry_after_seconds=pause_in(headers), internal=internal)
     if status == NOT_FOUND:
-        return Missing(f"The region has no {what}.", internal=internal)
+        return Missing(f"The region has no {subject}.", internal=internal)
     if status == GONE or reason == "Expired":
-        return Expired("The region's history is gone.", internal=internal)
-    if _is_terminating(answer, message):
-        return Temporary("The cluster's namespace is being removed.", internal=internal)
+        return Expired("The region's change history has expired.", internal=internal)
+    if _is_terminating(content, message):
+        return Temporary("The cluster's namespace is being deleted.", internal=internal)
     if status == CONFLICT:
-        return Changed(f"The {what} was changed at the same time.", retry_after_seconds=1.0, internal=internal)
+        return Changed(f"The {subject} was modified concurrently.", retry_after_seconds=1.0, internal=internal)
     if status == FORBIDDEN:
-        return _forbidden(what, message, internal)
+        return _forbidden(subject, message, internal)
     if status >= 500:
-        return Temporary("The region's API server has trouble.", internal=internal)
-    unfit = Invalid if status == INVALID else Permanent
-    return unfit(f"The region refuses the {what}. Check the chart's values for this region.", internal=internal)
+        return Temporary("The region's API server returned an error.", internal=internal)
+    error_class = Invalid if status == INVALID else Permanent
+    return error_class(
+        f"The region rejected the {subject}. Check the chart's values for this region.", internal=internal
+    )
 
 
 @contextmanager
 def explaining_unserved(kind: Kind) -> Iterator[None]:
-    """Raise `Permanent` where a list or an apply finds that the region lacks this kind: no retry would help."""
+    """Raise `Permanent` if the region does not serve this kind, because retrying would not help."""
     try:
         yield
     except Missing as error:
@@ -82,30 +84,31 @@ def explaining_unserved(kind: Kind) -> Iterator[None]:
 
 
 def pause_in(headers: Mapping[str, str]) -> float:
-    """Return for how many seconds the server asks to be left alone."""
+    """Return the pause in seconds that the server requested."""
     try:
         return max(0.0, float(headers.get("Retry-After", DEFAULT_PAUSE_SECONDS)))
     except ValueError:
         return DEFAULT_PAUSE_SECONDS
 
 
-def _forbidden(what: str, message: str, internal: str) -> ControlPlaneError:
+def _forbidden(subject: str, message: str, internal: str) -> ControlPlaneError:
     if "exceeded quota" in message:
-        return NoCapacity(f"The region's quota does not allow the {what}.", internal=internal, resource="quota")
+        return NoCapacity(f"The region's quota does not allow the {subject}.", internal=internal, resource="quota")
     if "is forbidden: User" in message:
         return Permanent(
-            f"The region does not allow us to touch the {what}. Give us the rights of docs/region-rights.yaml.",
+            f"Flowplane is not allowed to access the {subject} in this region. Grant it the permissions in "
+            "docs/region-rights.yaml.",
             internal=internal,
         )
-    return Permanent(f"A rule of the region refuses the {what}.", internal=internal)
+    return Permanent(f"A policy in the region rejected the {subject}.", internal=internal)
 
 
-def _is_terminating(answer: Mapping[str, Any], message: str) -> bool:
-    causes = (answer.get("details") or {}).get("causes") or ()
-    return any(one.get("reason") == "NamespaceTerminating" for one in causes) or "being terminated" in message
+def _is_terminating(content: Mapping[str, Any], message: str) -> bool:
+    causes = (content.get("details") or {}).get("causes") or ()
+    return any(cause.get("reason") == "NamespaceTerminating" for cause in causes) or "being terminated" in message
 
 
-def _content(body: bytes) -> Mapping[str, Any]:
+def _parse_body(body: bytes) -> Mapping[str, Any]:
     try:
         content = json.loads(body)
     except ValueError:

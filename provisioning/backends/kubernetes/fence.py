@@ -1,8 +1,8 @@
-"""Let only the newest turn act on a cluster: its namespace carries the highest epoch that was seen.
+"""Let only the newest reconciliation act on a cluster. The cluster's namespace stores the highest fencing token seen.
 
-What was deleted has no namespace any more; its epoch is remembered in `flowplane-system`. A turn that makes a namespace
-looks there after that and takes it back if need be: whoever deletes writes there first, so one of the two sees the
-other. Looking before as well would cost every first start a request.
+A deleted cluster has no namespace, so its token is recorded in `flowplane-system`. A reconciliation that creates a
+namespace checks that record afterwards, and deletes the namespace if its own token is older. A deletion writes the
+record first, so at least one side sees the other. Checking beforehand too would add a request to every first start.
 """
 
 from __future__ import annotations
@@ -35,21 +35,21 @@ from provisioning.backends.kubernetes.system import ensure_config_map
 from provisioning.errors import Fenced
 from provisioning.spec import DesiredCluster
 
-# Somebody else writes the same namespace: Kubernetes' own controllers do now and then, a second turn hardly ever.
+# Writes to a namespace can conflict: occasionally with Kubernetes' controllers, rarely with another reconciliation.
 ATTEMPTS = 4
-# A ConfigMap holds a megabyte, some 15,000 of these.
+# A ConfigMap holds one megabyte, or about 15,000 records.
 MAX_REMEMBERED = 10_000
-# An empty ConfigMap has no `data` to which one more could be added.
+# This key keeps the ConfigMap from being empty. An empty one has no `data` for a JSON patch to add to.
 _ABOUT = "about"
 
 
 @dataclass(frozen=True, slots=True)
 class Ground:
-    """A cluster's namespace, held for one turn.
+    """A cluster's namespace, acquired for one reconciliation.
 
     Attributes:
-        is_new: this very call made it, so nothing can be in it.
-        is_going: it is on its way out.
+        is_new: the namespace was just created, so it is empty.
+        is_terminating: the namespace is being deleted.
     """
 
     cluster_id: UUID
@@ -61,21 +61,21 @@ class Ground:
     is_going: bool = False
 
 
-def require_ours(found: Object, cluster_id: UUID, *, may_be_former: bool = False) -> None:
-    """Refuse a namespace that has a cluster's name and is not that cluster's: it is neither used nor removed.
+def require_ours(namespace: Object, cluster_id: UUID, *, may_be_former: bool = False) -> None:
+    """Check that a namespace belongs to the cluster. A foreign namespace is never used or deleted.
 
     Raises:
-        Permanent: it is somebody else's, or that of a former engine which its owner has not stopped.
+        Permanent: the namespace is foreign, or has a former engine that its owner has not stopped.
     """
-    if cluster_of(found) != cluster_id or labels(found).get(MANAGED_BY) != MANAGER:
+    if cluster_of(namespace) != cluster_id or labels(namespace).get(MANAGED_BY) != MANAGER:
         raise Permanent(
-            f"A namespace called {namespace_of(cluster_id)} is in the region and is not this cluster's. Remove it, or "
-            "give it its labels back, if it is.",
-            internal=str(dict(labels(found)))[:300],
+            f"The namespace {namespace_of(cluster_id)} exists in the region but is not labelled as this cluster's. "
+            "Delete it, or restore its labels if it belongs to the cluster.",
+            internal=str(dict(labels(namespace)))[:300],
         )
-    if not may_be_former and (release := release_left_alone(found)):
+    if not may_be_former and (release := release_left_alone(namespace)):
         raise Permanent(
-            f"The cluster's engine is of release {release}, which Flowplane does not manage: it is left as it is.",
+            f"The cluster's engine runs release {release}, which Flowplane does not manage. It is left unchanged.",
             internal=namespace_of(cluster_id),
         )
 
@@ -84,61 +84,63 @@ def enter(
     api: Api,
     cluster_id: UUID,
     epoch: int,
-    notes: Mapping[str, str | None] | None = None,
+    annotations: Mapping[str, str | None] | None = None,
     *,
     extra_labels: Mapping[str, str] | None = None,
     may_be_former: bool = False,
 ) -> Ground | None:
-    """Raise the cluster's epoch, note something with it and label it as it was; None when there is no namespace.
+    """Raise the namespace's fencing token, set annotations and restore labels. Return None if there is no namespace.
 
-    One request to read, one to write.
+    Takes one request to read and one to write.
 
     Raises:
-        Fenced: a newer turn has been here.
-        Permanent: the namespace is somebody else's.
-        Temporary: it is on its way out, or changes all the time.
+        Fenced: a newer reconciliation has taken over.
+        Permanent: the namespace does not belong to the cluster.
+        Temporary: the namespace is terminating, or every attempt hit a conflict.
     """
     name = namespace_of(cluster_id)
     for _ in range(ATTEMPTS):
-        found = api.get(NAMESPACE, "", name)
-        if found is None:
+        namespace = api.get(NAMESPACE, "", name)
+        if namespace is None:
             return None
-        require_ours(found, cluster_id, may_be_former=may_be_former)
-        _require_newest(cluster_id, epoch, int(notes_in(found).get(EPOCH, 0)))
+        require_ours(namespace, cluster_id, may_be_former=may_be_former)
+        _require_newest(cluster_id, epoch, int(notes_in(namespace).get(EPOCH, 0)))
         try:
-            return _raise(api, cluster_id, found, {EPOCH: str(epoch), **(notes or {})}, extra_labels or {})
+            return _update_metadata(
+                api, cluster_id, namespace, {EPOCH: str(epoch), **(annotations or {})}, extra_labels or {}
+            )
         except Changed:
             continue
-    raise Temporary("The cluster's namespace is being changed all the time.", internal=name)
+    raise Temporary("The cluster's namespace keeps changing.", internal=name)
 
 
 def found(api: Api, desired: DesiredCluster, epoch: int, extra: Object) -> Ground:
-    """Make a cluster's namespace. Two requests. Raises as `enter`, and `Changed` when it is there by now."""
-    made = api.create(NAMESPACE, "", namespace_for(desired, epoch, extra))
-    ground = _ground(desired.cluster_id, made, is_new=True)
+    """Create a cluster's namespace in two requests. Raises like `acquire`, and `ObjectChanged` if it exists."""
+    created = api.create(NAMESPACE, "", namespace_for(desired, epoch, extra))
+    fenced = _to_fenced(desired.cluster_id, created, is_new=True)
     try:
         require_not_deleted(api, desired.cluster_id, epoch)
     except Fenced:
-        api.delete(NAMESPACE, "", ground.namespace, uid=ground.uid)
+        api.delete(NAMESPACE, "", fenced.namespace, uid=fenced.uid)
         raise
-    return ground
+    return fenced
 
 
 def labels_for(cluster_id: UUID) -> Mapping[str, str]:
-    """Return the labels of a cluster's namespace: whose it is, and what pods may do there."""
+    """Return the ownership and pod security labels of a cluster's namespace."""
     return {**labels_of(cluster_id, "namespace"), **POD_SECURITY}
 
 
 def lacks(cluster_id: UUID, namespace: Object, extra_labels: Mapping[str, str]) -> Mapping[str, str]:
-    """Return the labels that somebody took from the namespace, or changed."""
-    there = labels(namespace)
+    """Return the expected labels that the namespace lacks or has with another value."""
+    current = labels(namespace)
     return {
-        name: value for name, value in {**extra_labels, **labels_for(cluster_id)}.items() if there.get(name) != value
+        name: value for name, value in {**extra_labels, **labels_for(cluster_id)}.items() if current.get(name) != value
     }
 
 
 def namespace_for(desired: DesiredCluster, epoch: int, extra: Object | None = None) -> Object:
-    """Return a cluster's namespace as it is made, with the labels and annotations of `extra`."""
+    """Build a cluster's Namespace object, including the labels and annotations in `extra`."""
     extra = extra or {}
     return {
         "apiVersion": "v1",
@@ -152,73 +154,73 @@ def namespace_for(desired: DesiredCluster, epoch: int, extra: Object | None = No
 
 
 def require_not_deleted(api: Api, cluster_id: UUID, epoch: int) -> None:
-    """Refuse a turn from before the cluster's deletion. One request."""
+    """Raise `Fenced` if the token is older than the cluster's deletion. One request."""
     known = api.get(CONFIG_MAP, SYSTEM, FENCES) or {}
     _require_newest(cluster_id, epoch, int((known.get("data") or {}).get(str(cluster_id), 0)))
 
 
-def require_held(api: Api, ground: Ground) -> None:
-    """Make sure that no newer turn has come since the ground was entered. One request.
+def require_held(api: Api, fenced: Ground) -> None:
+    """Check that the fence is still held. One request.
 
     Raises:
-        Fenced: one has.
-        Missing: the namespace is gone.
+        Fenced: a newer reconciliation has taken over.
+        ObjectMissing: the namespace no longer exists.
     """
-    now = api.get(NAMESPACE, "", ground.namespace)
-    if now is None or str(meta(now)["uid"]) != ground.uid:
-        raise Missing("The cluster's namespace is gone.", internal=ground.namespace)
-    _require_newest(ground.cluster_id, int(ground.annotations.get(EPOCH, 0)), int(notes_in(now).get(EPOCH, 0)))
+    live = api.get(NAMESPACE, "", fenced.namespace)
+    if live is None or str(meta(live)["uid"]) != fenced.uid:
+        raise Missing("The cluster's namespace no longer exists.", internal=fenced.namespace)
+    _require_newest(fenced.cluster_id, int(fenced.annotations.get(EPOCH, 0)), int(notes_in(live).get(EPOCH, 0)))
 
 
 def remember(api: Api, cluster_id: UUID, epoch: int, *, is_first: bool) -> None:
-    """Keep the epoch of a cluster that is being deleted. One request where `is_first` is right, else two or three.
+    """Record the fencing token of a deletion. Takes one request if `is_first` is right, otherwise two or three.
 
-    All deletions write one object, each its own field: the server is told what that field was, and not of which version
-    the object was, or a hundred at once would begin again for each other's sake.
+    All deletions write to one ConfigMap, each to its own key. The patch tests that key's value instead of the resource
+    version. Otherwise a hundred concurrent deletions would keep forcing each other to retry.
 
     Args:
-        is_first: nothing is known of an earlier deletion of this cluster. A guess, which the server corrects.
+        is_first: the caller knows of no earlier deletion of this cluster. The server catches a wrong guess.
 
     Raises:
-        Fenced: a newer turn has deleted it.
-        Temporary: others delete the same cluster, too often.
-        Permanent: the region does not take it.
+        Fenced: a newer reconciliation has deleted the cluster.
+        Temporary: every attempt conflicted with another deletion of the same cluster.
+        Permanent: the region rejected the patch.
     """
-    place = f"/data/{cluster_id}"
-    tested = known = None if is_first else _remembered(api).get(str(cluster_id))
-    refusal: Exception | None = None
+    path = f"/data/{cluster_id}"
+    tested = known = None if is_first else _read_deletions(api).get(str(cluster_id))
+    last_error: Exception | None = None
     for _ in range(ATTEMPTS):
         _require_newest(cluster_id, epoch, int(known or 0))
         if known == str(epoch):
             return
         operations: list[dict[str, Any]] = [
-            {"op": "test", "path": place, "value": known},
-            {"op": "add", "path": place, "value": str(epoch)},
+            {"op": "test", "path": path, "value": known},
+            {"op": "add", "path": path, "value": str(epoch)},
         ]
         try:
             written = api.edit(CONFIG_MAP, SYSTEM, FENCES, operations)
         except (Missing, Changed, Invalid) as error:
-            refusal, tested, known = error, known, _remembered(api).get(str(cluster_id))
+            last_error, tested, known = error, known, _read_deletions(api).get(str(cluster_id))
         else:
-            _forget_some(api, written, cluster_id)
+            _evict_records(api, written, cluster_id)
             return
-    if isinstance(refusal, Invalid) and tested == known:
-        raise refusal
-    raise Temporary("The same cluster is being deleted by others at this moment.", retry_after_seconds=1.0)
+    if isinstance(last_error, Invalid) and tested == known:
+        raise last_error
+    raise Temporary("Another process is deleting this cluster.", retry_after_seconds=1.0)
 
 
-def _remembered(api: Api) -> Mapping[str, str]:
-    """Return what is known of deletions; makes a place for it where there is none."""
+def _read_deletions(api: Api) -> Mapping[str, str]:
+    """Return the deletion records, creating their ConfigMap if needed."""
     data: Mapping[str, str] = (api.get(CONFIG_MAP, SYSTEM, FENCES) or {}).get("data") or {}
     if not data:
-        ensure_config_map(api, FENCES, {_ABOUT: "The epoch of each deleted cluster's last turn, by the cluster's id."})
+        ensure_config_map(api, FENCES, {_ABOUT: "The last fencing token of each deleted cluster, by cluster id."})
     return data
 
 
-def _forget_some(api: Api, written: Object, latest: UUID) -> None:
-    """Where there are too many, forget a tenth of them, whichever: only a turn that overslept asks for one.
+def _evict_records(api: Api, written: Object, latest: UUID) -> None:
+    """Evict a random tenth of the records at the limit. They only matter to a reconciliation that outlived its lease.
 
-    Whoever writes next sees to it, should this one not.
+    After a conflict, the eviction is left to the next writer.
     """
     names = [name for name in written["data"] if name not in (_ABOUT, str(latest))]
     if len(names) >= MAX_REMEMBERED:
@@ -228,31 +230,38 @@ def _forget_some(api: Api, written: Object, latest: UUID) -> None:
             api.merge(CONFIG_MAP, SYSTEM, FENCES, {"metadata": expected, "data": dict.fromkeys(surplus)})
 
 
-def _raise(
-    api: Api, cluster_id: UUID, namespace: Object, notes: Mapping[str, str | None], extra_labels: Mapping[str, str]
+def _update_metadata(
+    api: Api,
+    cluster_id: UUID,
+    namespace: Object,
+    annotations: Mapping[str, str | None],
+    extra_labels: Mapping[str, str],
 ) -> Ground:
-    held, lacking = notes_in(namespace), lacks(cluster_id, namespace, extra_labels)
-    is_as_wished = not lacking and all(held.get(name) == value for name, value in notes.items())
-    if meta(namespace).get("deletionTimestamp") or is_as_wished:
-        return _ground(cluster_id, namespace)
-    about = {"resourceVersion": meta(namespace)["resourceVersion"], "annotations": notes, "labels": lacking}
-    change = {"metadata": about}
-    return _ground(cluster_id, api.merge(NAMESPACE, "", namespace_of(cluster_id), change))
+    current, missing = notes_in(namespace), lacks(cluster_id, namespace, extra_labels)
+    is_up_to_date = not missing and all(current.get(name) == value for name, value in annotations.items())
+    if meta(namespace).get("deletionTimestamp") or is_up_to_date:
+        return _to_fenced(cluster_id, namespace)
+    metadata = {"resourceVersion": meta(namespace)["resourceVersion"], "annotations": annotations, "labels": missing}
+    change = {"metadata": metadata}
+    return _to_fenced(cluster_id, api.merge(NAMESPACE, "", namespace_of(cluster_id), change))
 
 
-def _ground(cluster_id: UUID, namespace: Object, *, is_new: bool = False) -> Ground:
-    about = meta(namespace)
+def _to_fenced(cluster_id: UUID, namespace: Object, *, is_new: bool = False) -> Ground:
+    metadata = meta(namespace)
     return Ground(
         cluster_id,
-        str(about["name"]),
-        str(about["uid"]),
-        str(about["resourceVersion"]),
+        str(metadata["name"]),
+        str(metadata["uid"]),
+        str(metadata["resourceVersion"]),
         notes_in(namespace),
         is_new,
-        bool(about.get("deletionTimestamp")),
+        bool(metadata.get("deletionTimestamp")),
     )
 
 
 def _require_newest(cluster_id: UUID, epoch: int, highest: int) -> None:
     if epoch < highest:
-        raise Fenced("A newer turn has taken over this cluster.", internal=f"{cluster_id}: epoch {epoch} < {highest}")
+        raise Fenced(
+            "A newer reconciliation has taken over this cluster.",
+            internal=f"{cluster_id}: fencing token {epoch} < {highest}",
+        )

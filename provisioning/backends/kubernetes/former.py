@@ -1,4 +1,4 @@
-"""Former engines (releases 8.x) in a region: the StatefulSet `broker`, its claims, and gateways and Jobs beside it."""
+"""Former engines (releases 8.x) in a region: the StatefulSet `broker`, its claims, gateways and Jobs."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ from provisioning.backends.kubernetes.names import (
 )
 from provisioning.backends.kubernetes.pods import Pod
 
-# What runs a former engine. The new engine takes over or prunes the other objects; the Service keeps the endpoint.
+# The kinds that run a former engine. The new engine takes over or prunes the rest. The Service keeps the endpoint.
 _RUNNERS = (STATEFUL_SET, DEPLOYMENT, JOB, DISRUPTION_BUDGET, POD)
 
 
@@ -47,23 +47,23 @@ class KubernetesFormerEngines:
 
     def look(self, cluster_id: UUID) -> FormerEngine:
         """See `FormerEngines`. An engine whose pod Kubernetes is about to replace counts as running."""
-        is_wanted = any(one["spec"]["replicas"] for one in self._find(STATEFUL_SET, cluster_id))
+        has_replicas = any(obj["spec"]["replicas"] for obj in self._find(STATEFUL_SET, cluster_id))
         claims = self.api.find(CLAIM, namespace_of(cluster_id), selector=selector_of(cluster_id)).items
         return FormerEngine(
-            is_running=is_wanted or any(not Pod(one).is_finished for one in self._find(POD, cluster_id)),
-            places=tuple(_describe(one) for one in claims if is_former_claim(one)),
-            has_successor=any(name_in(one) == ENGINE_CLAIM for one in claims),
+            is_running=has_replicas or any(not Pod(pod).is_finished for pod in self._find(POD, cluster_id)),
+            places=tuple(_describe(claim) for claim in claims if is_former_claim(claim)),
+            has_successor=any(name_in(claim) == ENGINE_CLAIM for claim in claims),
         )
 
     def stop(self, cluster_id: UUID, *, epoch: int) -> bool:
         """See `FormerEngines`. The StatefulSet's claims outlive it."""
-        ground = fence.enter(self.api, cluster_id, epoch, may_be_former=True)
-        if ground is None:
+        fenced = fence.enter(self.api, cluster_id, epoch, may_be_former=True)
+        if fenced is None:
             return True
-        left = {kind: self._find(kind, cluster_id) for kind in _RUNNERS}
-        for kind, found in left.items():
-            self._delete(kind, found)
-        if any(left.values()):
+        remaining = {kind: self._find(kind, cluster_id) for kind in _RUNNERS}
+        for kind, objects in remaining.items():
+            self._delete(kind, objects)
+        if any(remaining.values()):
             return False
         fence.enter(self.api, cluster_id, epoch, {FORMER_STOPPED: "true"}, may_be_former=True)
         return True
@@ -78,7 +78,7 @@ class KubernetesFormerEngines:
             raise Temporary("The former engine has to be stopped before its data is deleted.")
         if fence.enter(self.api, cluster_id, epoch, may_be_former=True) is None:
             return True
-        claims = [one for one in self._find(CLAIM, cluster_id) if is_former_claim(one)]
+        claims = [claim for claim in self._find(CLAIM, cluster_id) if is_former_claim(claim)]
         self._delete(CLAIM, claims)
         return not claims
 
@@ -86,16 +86,18 @@ class KubernetesFormerEngines:
         selector = f"{selector_of(cluster_id)},{MANAGED_BY}={MANAGER},{COMPONENT}!={ENGINE}"
         return self.api.find(kind, namespace_of(cluster_id), selector=selector).items
 
-    def _delete(self, kind: Kind, found: Iterable[Object]) -> None:
-        for about in map(meta, found):
-            # A pod goes with its owner, which would otherwise replace it.
-            if about.get("deletionTimestamp") or (kind is POD and about.get("ownerReferences")):
+    def _delete(self, kind: Kind, objects: Iterable[Object]) -> None:
+        for metadata in map(meta, objects):
+            # Let the owner delete its pod. It would replace a pod that is deleted directly.
+            if metadata.get("deletionTimestamp") or (kind is POD and metadata.get("ownerReferences")):
                 continue
-            # An owner stays until its pods are gone, so no pod can appear after we have seen none.
-            self.api.delete(kind, about["namespace"], about["name"], uid=about["uid"], in_order=kind is not CLAIM)
+            # Foreground deletion keeps an owner until its pods are gone, so no pod can appear after an empty list.
+            self.api.delete(
+                kind, metadata["namespace"], metadata["name"], uid=metadata["uid"], in_order=kind is not CLAIM
+            )
 
 
 def _describe(claim: Object) -> str:
     volume = claim["spec"].get("volumeName")
-    place = f"{CLAIM.name} {name_in(claim)} in the namespace {meta(claim)['namespace']}"
-    return f"{place}, volume {volume}" if volume else place
+    location = f"{CLAIM.name} {name_in(claim)} in the namespace {meta(claim)['namespace']}"
+    return f"{location}, volume {volume}" if volume else location

@@ -1,4 +1,4 @@
-"""How often a cluster's objects are put right before somebody has to look: two writers would flip a field for ever."""
+"""Limit how often a cluster's drift is repaired. Without a limit, two writers could overwrite each other forever."""
 
 from __future__ import annotations
 
@@ -10,25 +10,25 @@ from uuid import UUID
 
 from common.errors import Temporary
 
-# Whoever edits by hand does not do it eight times in ten minutes; whatever does so by itself is told to a person.
+# A person does not edit an object eight times in ten minutes. That many repairs point to automation and are reported.
 MAX_HEALS = 8
 WITHIN_SECONDS = 600.0
-# Whatever else is the matter with the cluster is looked at meanwhile.
+# Shorter than the window, so that the cluster's other problems are still noticed.
 AGAIN_SECONDS = 60.0
 
 
 @dataclass(slots=True)
 class Healing:
-    """What this process has put right of late, by cluster."""
+    """Tracks this process's recent repairs per cluster."""
 
     clock: Callable[[], float] = time.monotonic
     _times: dict[UUID, deque[float]] = field(default_factory=dict)
 
     def begin(self, cluster_id: UUID) -> None:
-        """Count one.
+        """Count a repair that is about to start.
 
         Raises:
-            Temporary: there were too many; nothing is to be done.
+            Temporary: the limit is reached. The caller must not repair.
         """
         now = self.clock()
         times = self._times.setdefault(cluster_id, deque())
@@ -36,8 +36,8 @@ class Healing:
             times.popleft()
         if len(times) >= MAX_HEALS:
             raise Temporary(
-                "Something in the region changes this cluster's objects again and again, so they are left as they are "
-                "for a while. Find out what it is.",
+                "Something in the region keeps changing this cluster's objects, so repairs are paused for a while. "
+                "Find out what is changing them.",
                 retry_after_seconds=min(AGAIN_SECONDS, WITHIN_SECONDS - (now - times[0])),
             )
         times.append(now)

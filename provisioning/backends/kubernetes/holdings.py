@@ -1,4 +1,4 @@
-"""What is there of a cluster: its StatefulSet, pod and claims."""
+"""A cluster's workload: its StatefulSet, pod and claims."""
 
 from __future__ import annotations
 
@@ -38,12 +38,12 @@ class Holdings:
 
     @property
     def template(self) -> Pod:
-        """The pod that the StatefulSet would make now."""
+        """The pod that the StatefulSet would create now."""
         return Pod(self._spec.get("template") or {})
 
     @property
     def version(self) -> str:
-        """The version of the StatefulSet, "" when there is none."""
+        """The StatefulSet's resource version, or "" if it does not exist."""
         return str(meta(self.stateful_set or {}).get("resourceVersion", ""))
 
     @property
@@ -52,28 +52,29 @@ class Holdings:
 
     @property
     def live_pod(self) -> Pod | None:
-        """The pod, unless it has ended for good. One whose container keeps ending is live."""
+        """The pod, unless it is in a terminal phase. A pod in a crash loop counts as live."""
         return None if self.pod is None or self.pod.is_finished else self.pod
 
     @property
     def has_claim(self) -> bool:
-        return any(name_in(one) == ENGINE_CLAIM for one in self.claims)
+        return any(name_in(claim) == ENGINE_CLAIM for claim in self.claims)
 
     @property
     def retained_mib(self) -> tuple[int, ...]:
         """The size of each claim that a former engine has left."""
-        sizes = [one["spec"]["resources"]["requests"]["storage"] for one in self.claims if is_former_claim(one)]
+        sizes = [claim["spec"]["resources"]["requests"]["storage"] for claim in self.claims if is_former_claim(claim)]
         return tuple(math.ceil(parse_quantity(size) / 2**20) for size in sizes)  # type: ignore[no-untyped-call]
 
     def wish(self, desired: DesiredCluster) -> Wish:
-        """Return what the objects of this cluster are rendered from while it runs."""
+        """Return the input for rendering this cluster's objects while it runs."""
         requires_data = desired.requires_data or self._has_served(desired.data)
         return Wish(desired, retained_mib=self.retained_mib, requires_data=requires_data)
 
     def _has_served(self, data: DesiredData) -> bool:
-        """Whether a node has worked on this data. A pod on a new volume must not begin empty, or restore again.
+        """Return whether a node has served this data.
 
-        The first ready pod makes the template read as drift, and from its repair on the template remembers.
+        If so, a pod on a new volume must not start empty or restore again. The first ready pod makes the template show
+        up as drift, and the repair stores the fact in the template.
         """
         is_serving = self.pod is not None and self.pod.is_ready and self.pod.has_data(data)
         return is_serving or (self.template.requires_data and self.template.has_data(data))
@@ -84,12 +85,12 @@ class Holdings:
 
 
 def read_holdings(api: Api, cluster_id: UUID) -> Holdings:
-    """Read them in three requests.
+    """Read a cluster's workload in three requests.
 
-    A writer calls this after it has raised the epoch, so an older writer's version of the StatefulSet is refused.
+    Writers call this after raising the fencing token, so an older writer's version of the StatefulSet is refused.
     """
     namespace, selector = namespace_of(cluster_id), selector_of(cluster_id)
     stateful_set = api.get(STATEFUL_SET, namespace, ENGINE)
     pods = api.find(POD, namespace, selector=selector).items
     claims = api.find(CLAIM, namespace, selector=selector).items
-    return Holdings(stateful_set, next((Pod(one) for one in pods if name_in(one) == ENGINE_POD), None), claims)
+    return Holdings(stateful_set, next((Pod(pod) for pod in pods if name_in(pod) == ENGINE_POD), None), claims)

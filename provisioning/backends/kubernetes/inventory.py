@@ -1,4 +1,4 @@
-"""Everything of any cluster that is in a region, whether or not anybody wishes it there."""
+"""List the cluster resources in a region, including those of clusters that the database does not know."""
 
 from __future__ import annotations
 
@@ -23,41 +23,41 @@ from provisioning.backends.kubernetes.pods import parse_time
 
 logger = logging.getLogger(__name__)
 
-_WORDS = ((NAMESPACE, "The namespace"), (POD, "The pod"), (CLAIM, "The volume claim"))
+_KIND_PREFIXES = ((NAMESPACE, "The namespace"), (POD, "The pod"), (CLAIM, "The volume claim"))
 
 
 @dataclass(slots=True)
-class _Parts:
-    """What was found of one cluster."""
+class _ClusterParts:
+    """The resources found for one cluster."""
 
-    words: list[str] = field(default_factory=list)
+    descriptions: list[str] = field(default_factory=list)
     since: list[datetime] = field(default_factory=list)
-    card: Mapping[str, object] = field(default_factory=dict)
-    epoch: int = 0
+    manifest: Mapping[str, object] = field(default_factory=dict)
+    fencing_token: int = 0
 
 
 def take_inventory(api: Api, store: Store | None) -> Iterator[Find]:
-    """Yield a find for each cluster of which anything is there.
+    """Yield each cluster that has any resource in the region.
 
-    A request for each 2,000 objects of three kinds.
+    Lists three kinds, with one request per 2,000 objects.
     """
-    found: defaultdict[UUID, _Parts] = defaultdict(_Parts)
-    for kind, words in _WORDS:
-        for one in api.find(kind, selector=OURS, is_metadata_only=True).items:
-            _add(found, kind, words, one)
+    found: defaultdict[UUID, _ClusterParts] = defaultdict(_ClusterParts)
+    for kind, prefix in _KIND_PREFIXES:
+        for obj in api.find(kind, selector=OURS, is_metadata_only=True).items:
+            _add_object(found, kind, prefix, obj)
     _find_backups(store, found)
     for cluster_id, parts in sorted(found.items()):
         since = min(parts.since, default=None)
-        yield Find(cluster_id, parts.card, tuple(parts.words), since, parts.epoch)
+        yield Find(cluster_id, parts.manifest, tuple(parts.descriptions), since, parts.fencing_token)
 
 
 def list_belongings(api: Api, kinds: Iterable[Kind], cluster_id: UUID) -> Iterator[str]:
-    """Yield kind and name of everything in a cluster's namespace, whoever made it: it goes with the namespace.
+    """Yield the kind and name of the objects in a cluster's namespace, including third-party ones.
 
-    One request, and one for each kind when there is such a namespace.
+    All of them are deleted with the namespace. Takes one request, plus one per kind if the namespace exists.
 
     Raises:
-        Permanent: a namespace with its name is somebody else's.
+        Permanent: a namespace has the cluster's name but does not belong to it.
     """
     name = namespace_of(cluster_id)
     namespace = api.get(NAMESPACE, "", name)
@@ -66,35 +66,35 @@ def list_belongings(api: Api, kinds: Iterable[Kind], cluster_id: UUID) -> Iterat
     require_ours(namespace, cluster_id)
     yield f"{NAMESPACE.name} {name}"
     for kind in (CLAIM, POD, *kinds):
-        # A volume's own name is what a storage's owner asks for.
+        # A storage administrator needs the volume's name, which is in the claim's spec.
         is_volume = kind is CLAIM
-        # Of a kind that the region does not know (any more) there is nothing.
+        # A kind that the region does not serve has no objects.
         with suppress(Missing):
-            for one in api.find(kind, name, is_metadata_only=not is_volume).items:
-                volume = str((one.get("spec") or {}).get("volumeName") or "") if is_volume else ""
-                yield f"{kind.name} {name_in(one)}" + (f", volume {volume}" if volume else "")
+            for obj in api.find(kind, name, is_metadata_only=not is_volume).items:
+                volume = str((obj.get("spec") or {}).get("volumeName") or "") if is_volume else ""
+                yield f"{kind.name} {name_in(obj)}" + (f", volume {volume}" if volume else "")
 
 
-def _add(found: defaultdict[UUID, _Parts], kind: Kind, words: str, one: Object) -> None:
-    cluster_id, about = cluster_of(one), meta(one)
+def _add_object(found: defaultdict[UUID, _ClusterParts], kind: Kind, prefix: str, obj: Object) -> None:
+    cluster_id, metadata = cluster_of(obj), meta(obj)
     if cluster_id is None:
         return
     parts = found[cluster_id]
-    is_going = ", which is on its way out" if about.get("deletionTimestamp") else ""
-    place = name_in(one) if kind is NAMESPACE else f"{name_in(one)} of {about.get('namespace')}"
-    parts.words.append(f"{words} {place}{is_going}.")
-    parts.since.append(parse_time(str(about["creationTimestamp"])))
+    suffix = ", which is being deleted" if metadata.get("deletionTimestamp") else ""
+    name = name_in(obj) if kind is NAMESPACE else f"{name_in(obj)} in {metadata.get('namespace')}"
+    parts.descriptions.append(f"{prefix} {name}{suffix}.")
+    parts.since.append(parse_time(str(metadata["creationTimestamp"])))
     if kind is NAMESPACE:
-        parts.card = card_in(one)
-        parts.epoch = int(notes_in(one).get(EPOCH, 0))
+        parts.manifest = card_in(obj)
+        parts.fencing_token = int(notes_in(obj).get(EPOCH, 0))
 
 
-def _find_backups(store: Store | None, found: defaultdict[UUID, _Parts]) -> None:
-    """Ask the store; its silence must not hide all the rest."""
+def _find_backups(store: Store | None, found: defaultdict[UUID, _ClusterParts]) -> None:
+    """Add the clusters that have backups. An unavailable store must not fail the rest of the inventory."""
     if store is None:
         return
     try:
         for cluster_id in store.cluster_ids():
-            found[cluster_id].words.append("Backups in the region's store.")
+            found[cluster_id].descriptions.append("Backups in the region's store.")
     except Temporary as error:
-        logger.warning("the inventory lacks backups: %s (%s)", error.message, error.internal)
+        logger.warning("backups are missing from the inventory: %s (%s)", error.message, error.internal)

@@ -1,4 +1,4 @@
-"""Kinds of objects and where the API server has them; a fixed table, so that nothing is ever asked what it can do."""
+"""Object kinds and their API paths. The table is fixed, so API discovery is never needed."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 from provisioning.backends.kubernetes.values import value_at
 
-# An object as the API server writes it: JSON, never decoded into classes (performance.md: 19 times the time).
+# An object as raw JSON. Decoding into classes takes 19 times as long (see performance.md).
 Object = Mapping[str, Any]
 
 
@@ -23,7 +23,7 @@ class Kind:
     is_namespaced: bool = True
 
     def path(self, namespace: str = "", name: str = "") -> str:
-        """Return where objects of it are: all of them, those of a namespace, or a single one."""
+        """Return the API path for all objects of this kind, those in a namespace, or a single one."""
         root = "api" if "/" not in self.group_version else "apis"
         within = f"/namespaces/{quote(namespace, safe='')}" if namespace and self.is_namespaced else ""
         single = f"/{quote(name, safe='')}" if name else ""
@@ -50,12 +50,12 @@ JOB = Kind("Job", "jobs", "batch/v1")
 DISRUPTION_BUDGET = Kind("PodDisruptionBudget", "poddisruptionbudgets", "policy/v1")
 DEPLOYMENT = Kind("Deployment", "deployments", "apps/v1")
 
-# What every cluster has, in the order in which it is applied: first what pods need at their start.
+# The kinds that every cluster has, in apply order. A pod's dependencies come first.
 OWNED = (SERVICE_ACCOUNT, QUOTA, LIMITS, POLICY, SECRET, CONFIG_MAP, SERVICE, STATEFUL_SET)
-# Rules, not workloads: a field that somebody adds changes what they say (a narrower choice of pods leaves the others
-# open), so no field in them is anybody else's. They are compared whole, and replaced.
+# Any added field changes what a policy object means: a narrower pod selector leaves other pods unprotected. These kinds
+# are therefore compared in full and replaced.
 RULES = frozenset({QUOTA.name, LIMITS.name, POLICY.name})
-# What it has when the region's values ask for it.
+# The kinds that a region's values can enable.
 OPTIONAL = (INGRESS, TLS_ROUTE, SERVICE_MONITOR)
 _ORDER = {kind.name: number for number, kind in enumerate((*OWNED, *OPTIONAL))}
 _BY_NAME = {kind.name: kind for kind in (NAMESPACE, *OWNED, *OPTIONAL)}
@@ -65,20 +65,20 @@ def kind_of(rendered: Object) -> Kind:
     """Return the kind of a rendered object, in the version in which it was rendered.
 
     Raises:
-        KeyError: it is none that a chart of ours makes.
+        KeyError: the engine chart has no such kind.
     """
     known = _BY_NAME[rendered["kind"]]
     return Kind(known.name, known.plural, str(rendered["apiVersion"]), known.is_namespaced)
 
 
 def kinds_in(values: Mapping[str, Any]) -> tuple[Kind, ...]:
-    """Return the kinds that clusters of a region have, by the region's own values for the chart."""
-    return (*OWNED, *(kind for kind, is_asked in _optional_in(values).items() if is_asked))
+    """Return the kinds that a region's clusters have, given its chart values."""
+    return (*OWNED, *(kind for kind, is_enabled in _optional_in(values).items() if is_enabled))
 
 
 def unused_kinds_in(values: Mapping[str, Any]) -> tuple[Kind, ...]:
-    """Return the kinds that clusters of a region may have from when its values were others."""
-    return tuple(kind for kind, is_asked in _optional_in(values).items() if not is_asked)
+    """Return the disabled optional kinds. Clusters may still have such objects from earlier values."""
+    return tuple(kind for kind, is_enabled in _optional_in(values).items() if not is_enabled)
 
 
 def _optional_in(values: Mapping[str, Any]) -> Mapping[Kind, bool]:
@@ -92,22 +92,22 @@ def _optional_in(values: Mapping[str, Any]) -> Mapping[Kind, bool]:
 
 
 def in_order(rendered: Object) -> tuple[int, str]:
-    """Return what a cluster's objects are sorted by before they are applied."""
+    """Return the sort key that puts a cluster's objects in apply order."""
     return _ORDER[rendered["kind"]], str(rendered["metadata"]["name"])
 
 
-def meta(found: Object) -> Mapping[str, Any]:
+def meta(obj: Object) -> Mapping[str, Any]:
     """Return an object's metadata."""
-    return found.get("metadata") or {}
+    return obj.get("metadata") or {}
 
 
-def name_in(found: Object) -> str:
-    return str(meta(found).get("name", ""))
+def name_in(obj: Object) -> str:
+    return str(meta(obj).get("name", ""))
 
 
-def labels(found: Object) -> Mapping[str, str]:
-    return meta(found).get("labels") or {}
+def labels(obj: Object) -> Mapping[str, str]:
+    return meta(obj).get("labels") or {}
 
 
-def notes_in(found: Object) -> Mapping[str, str]:
-    return meta(found).get("annotations") or {}
+def notes_in(obj: Object) -> Mapping[str, str]:
+    return meta(obj).get("annotations") or {}

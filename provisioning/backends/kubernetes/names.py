@@ -1,4 +1,4 @@
-"""What things of ours are called in a region (docs/adr/0014)."""
+"""The names, labels and annotations of Flowplane's objects in a region (docs/adr/0014)."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ _PREFIX = "fp-"
 CLUSTER = "flowplane.dev/cluster"
 MANAGED_BY = "app.kubernetes.io/managed-by"
 COMPONENT = "app.kubernetes.io/component"
-# What pods may do in a namespace of ours.
+# The pod security level of every namespace that Flowplane creates.
 POD_SECURITY = {f"pod-security.kubernetes.io/{mode}": "restricted" for mode in ("enforce", "audit", "warn")}
-# Of everything of any cluster that we applied, or that Kubernetes made from what we applied.
+# Selects the objects of all clusters, whether Flowplane applied them or Kubernetes derived them.
 OURS = f"{MANAGED_BY}={MANAGER},{CLUSTER}"
 
 EPOCH = "flowplane.dev/epoch"
-# On the namespace of a cluster whose removal we have begun.
+# Set on a cluster's namespace when Flowplane starts deleting it.
 REMOVING = "flowplane.dev/removing"
 CARD = "flowplane.dev/card"
 STARTS = "flowplane.dev/starts"
-# On the namespace of a former engine that its owner has stopped: from then on the new engine may have it.
+# Set on the namespace once the owner has stopped the former engine. The new engine may then use the namespace.
 FORMER_STOPPED = "flowplane.dev/former-stopped"
 DIGEST = "flowplane.dev/digest"
 RELEASE = "flowplane.dev/release"
@@ -48,13 +48,13 @@ def namespace_of(cluster_id: UUID) -> str:
     return f"{_PREFIX}{cluster_id}"
 
 
-def cluster_of(found: Object) -> UUID | None:
-    """Return whose an object says it is."""
-    return parse_id(labels(found).get(CLUSTER, ""))
+def cluster_of(obj: Object) -> UUID | None:
+    """Return the cluster id in an object's labels."""
+    return parse_id(labels(obj).get(CLUSTER, ""))
 
 
 def labels_of(cluster_id: UUID, component: str) -> Mapping[str, str]:
-    """Return the labels of what we make beside the chart."""
+    """Return the labels for an object that Flowplane creates outside the chart."""
     return {
         "app.kubernetes.io/name": "engine-cluster",
         "app.kubernetes.io/instance": str(cluster_id),

@@ -12,12 +12,12 @@ from provisioning.backends.kubernetes.values import value_at
 
 
 def extra_metadata(values: Mapping[str, Any], cluster_id: UUID) -> dict[str, dict[str, str]]:
-    """Return them from values that the chart has accepted. None replaces one of Flowplane's own."""
-    own = {*labels_for(cluster_id), CARD, EPOCH, FORMER_STOPPED, REMOVING}
+    """Return the extra labels and annotations from validated values. They never override Flowplane's own."""
+    reserved = {*labels_for(cluster_id), CARD, EPOCH, FORMER_STOPPED, REMOVING}
 
     def collect(*paths: str) -> dict[str, str]:
         entries = (entry for path in paths for entry in (value_at(values, path) or {}).items())
-        return {name: value for name, value in entries if name not in own}
+        return {name: value for name, value in entries if name not in reserved}
 
     return {
         "labels": collect("commonLabels", "namespace.labels"),

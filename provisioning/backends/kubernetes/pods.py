@@ -1,6 +1,6 @@
-"""What a pod says of its node. Pure.
+"""Read an engine node's state from its pod. Pure.
 
-Only the exit status of a container is read. Its log and its last message may hold workflow data.
+Only the exit status of a container is read. Its log and termination message may contain workflow data.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from provisioning.backends.kubernetes.names import DATA_EPOCH, DIGEST, ENGINE, R
 from provisioning.spec import DesiredData
 
 _IMAGE_REASONS = frozenset({"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"})
-# What a scheduler's sentence has in it when it is about the volume.
-_VOLUME_WORDS = ("persistentvolumeclaim", "storageclass", "volume node affinity")
+# A scheduler message that contains one of these is about the volume.
+_VOLUME_KEYWORDS = ("persistentvolumeclaim", "storageclass", "volume node affinity")
 _START_REASONS = frozenset({"CreateContainerConfigError", "CreateContainerError", "RunContainerError"})
-# Exit statuses that are no failure of the node's own.
+# Exit statuses caused by something outside the node.
 _CAUSES = {0: "its process was asked to stop", 137: "its process was killed", 143: "its process was asked to stop"}
 MAX_WORDS = 300
-BEING_STARTED = "The engine is being started."
+BEING_STARTED = "The engine is starting."
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,15 +44,22 @@ class Pod:
         return notes_in(self.found).get(RELEASE, "")
 
     def has_data(self, data: DesiredData) -> bool:
-        """Return whether it was started with this data epoch and source."""
-        notes = notes_in(self.found)
-        return (notes.get(DATA_EPOCH, "0"), notes.get(RESTORE_FROM, "")) == (str(data.epoch), restore_from(data))
+        """Return whether the pod was started with this timeline and source backup."""
+        annotations = notes_in(self.found)
+        return (annotations.get(DATA_EPOCH, "0"), annotations.get(RESTORE_FROM, "")) == (
+            str(data.epoch),
+            restore_from(data),
+        )
 
     @property
     def requires_data(self) -> bool:
         """Whether its node refuses an empty volume."""
         containers = (self.found.get("spec") or {}).get("containers") or ()
-        return any(one["name"] == "FLOWPLANE_ENGINE_REQUIRE_DATA" for each in containers for one in each.get("env", ()))
+        return any(
+            variable["name"] == "FLOWPLANE_ENGINE_REQUIRE_DATA"
+            for container in containers
+            for variable in container.get("env", ())
+        )
 
     @property
     def is_finished(self) -> bool:
@@ -63,7 +70,7 @@ class Pod:
         return self._condition("Ready").get("status") == "True" and not self.is_stopping
 
     def ready_seconds(self, now: datetime) -> float:
-        """Return for how long it has been ready, 0 when it is not."""
+        """Return how long the pod has been ready, or 0 if it is not ready."""
         since = self._condition("Ready").get("lastTransitionTime")
         return (now - parse_time(str(since))).total_seconds() if self.is_ready and since else 0.0
 
@@ -72,7 +79,7 @@ class Pod:
         return bool(meta(self.found).get("deletionTimestamp"))
 
     def stopping_seconds(self, now: datetime) -> float:
-        """Return how long ago it was told to stop: the time it has is counted from then on."""
+        """Return how long the pod has been terminating. `deletionTimestamp` marks the end of the grace period."""
         until = meta(self.found).get("deletionTimestamp")
         if not until:
             return 0.0
@@ -81,12 +88,14 @@ class Pod:
 
     @property
     def engine(self) -> Mapping[str, Any]:
-        """The engine's container, {} before there is one."""
-        return next((one for one in self._status.get("containerStatuses") or () if one.get("name") == ENGINE), {})
+        """The engine container's status, or {} if there is none yet."""
+        return next(
+            (status for status in self._status.get("containerStatuses") or () if status.get("name") == ENGINE), {}
+        )
 
     @property
     def is_engine_up(self) -> bool:
-        """Whether the engine's process runs."""
+        """Whether the engine's process is running."""
         return "running" in (self.engine.get("state") or {})
 
     @property
@@ -95,7 +104,7 @@ class Pod:
 
     @property
     def last_end(self) -> Mapping[str, Any]:
-        """How the engine's process ended last in this pod, {} when it has not."""
+        """The engine container's last termination state, or {} if it has never exited."""
         for state in (self.engine.get("state") or {}, self.engine.get("lastState") or {}):
             if "terminated" in state:
                 return dict(state["terminated"])
@@ -103,35 +112,39 @@ class Pod:
 
     @property
     def exit_status(self) -> int:
-        """The status with which the node has ended; 0 while it runs again, or once the pod is told to stop."""
+        """The node's last exit status, or 0 if it is running again or the pod is terminating."""
         return 0 if self.is_engine_up or self.is_stopping else int(self.last_end.get("exitCode", 0))
 
     def explain_end(self) -> str:
-        """Return why it ended without being told to, "" when it has not."""
+        """Return why the engine exited unexpectedly, or "" if it did not."""
         if self._status.get("phase") == "Failed" and self._status.get("reason"):
-            return f"The engine was ended by the region: {self._status['reason']}."
-        end = self.last_end
-        if not end or self.is_stopping:
+            return f"The engine was terminated by the region: {self._status['reason']}."
+        termination = self.last_end
+        if not termination or self.is_stopping:
             return ""
-        code = int(end.get("exitCode", 0))
-        cause = "it ran out of memory" if end.get("reason") == "OOMKilled" else _CAUSES.get(code) or explain_exit(code)
-        return f"The engine ended without being told to: {cause or f'it gave up (exit code {code})'}."
+        code = int(termination.get("exitCode", 0))
+        cause = (
+            "it ran out of memory"
+            if termination.get("reason") == "OOMKilled"
+            else _CAUSES.get(code) or explain_exit(code)
+        )
+        return f"The engine exited unexpectedly: {cause or f'it failed (exit code {code})'}."
 
     def explain_wait(self) -> str:
-        """Return why the node's process does not run yet."""
+        """Return why the node's process is not running yet."""
         scheduled = self._condition("PodScheduled")
         if scheduled.get("status") == "False":
-            why = str(scheduled.get("message", ""))
-            if any(word in why.lower() for word in _VOLUME_WORDS):
-                return f"The engine waits for its volume: {sentence(why)}"
-            return f"The engine finds no node with room for it: {sentence(why)}"
+            message = str(scheduled.get("message", ""))
+            if any(word in message.lower() for word in _VOLUME_KEYWORDS):
+                return f"The engine is waiting for its volume: {sentence(message)}"
+            return f"The engine cannot be scheduled: {sentence(message)}"
         waiting = (self.engine.get("state") or {}).get("waiting") or {}
         if waiting.get("reason") in _IMAGE_REASONS:
-            return f"The engine waits for its image, which the region cannot fetch: {self.engine.get('image')}."
+            return f"The engine is waiting for its image, which the region cannot pull: {self.engine.get('image')}."
         if waiting.get("reason") in _START_REASONS:
             return f"The engine cannot be started: {sentence(str(waiting.get('message', '')))}"
-        if end := self.explain_end():
-            return f"{end} The region starts it again after a while."
+        if termination := self.explain_end():
+            return f"{termination} The region will restart it after a delay."
         return BEING_STARTED
 
     @property
@@ -139,12 +152,14 @@ class Pod:
         return self.found.get("status") or {}
 
     def _condition(self, kind: str) -> Mapping[str, Any]:
-        return next((one for one in self._status.get("conditions") or () if one.get("type") == kind), {})
+        return next(
+            (condition for condition in self._status.get("conditions") or () if condition.get("type") == kind), {}
+        )
 
 
-def sentence(words: str) -> str:
-    """Return words of the region's as one sentence of bearable length."""
-    short = " ".join(words.split())[:MAX_WORDS]
+def sentence(text: str) -> str:
+    """Return a Kubernetes message as one truncated line that ends with punctuation."""
+    short = " ".join(text.split())[:MAX_WORDS]
     return short if short.endswith((".", "!", "?")) else f"{short}."
 
 

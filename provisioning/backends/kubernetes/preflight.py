@@ -1,4 +1,4 @@
-"""Find out whether a region's values work, before a customer's cluster does. Changes nothing."""
+"""Check a region's values before a customer's cluster depends on them. Read-only."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ _SAMPLE = DesiredCluster(UUID(int=0), 1, Lifecycle.RUNNING, DesiredRelease("1.0.
 
 
 def check_region(api: Api, charts: Charts, settings: KubernetesSettings) -> Iterator[str]:
-    """Yield warnings.
+    """Yield warnings about the region's values.
 
     Raises:
-        Permanent: the chart refuses the values, or the region does not serve or allow a kind that they ask for.
+        Permanent: the chart refuses the values, or the region does not serve or allow a kind that they enable.
     """
     rendered = charts.kinds(Wish(_SAMPLE))
     for kind in kinds_in(settings.values):
@@ -34,11 +34,11 @@ def check_region(api: Api, charts: Charts, settings: KubernetesSettings) -> Iter
     if settings.values.get("updateStrategy") == "RollingUpdate":
         yield "updateStrategy has no effect in a region's values: Flowplane restarts engines itself."
     for reference in find_references(rendered):
-        named = f"the {reference.kind.name} {reference.name}"
+        subject = f"the {reference.kind.name} {reference.name}"
         if (original := read_original(api, settings, reference)) is None:
             yield (
-                f"Engines' pods name {named}. Create it in the namespace {' or '.join(settings.source_namespaces)}, "
-                "unless another tool puts it into theirs."
+                f"Engine pods reference {subject}. Create it in the namespace "
+                f"{' or '.join(settings.source_namespaces)}, unless another tool copies it into their namespaces."
             )
         elif missing := reference.keys - {*original.get("data", ()), *original.get("binaryData", ())}:
-            yield f"Engines' pods read {', '.join(sorted(missing))} from {named}, which has no such key."
+            yield f"Engine pods read {', '.join(sorted(missing))} from {subject}, which has no such key."

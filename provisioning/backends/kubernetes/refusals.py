@@ -1,4 +1,4 @@
-"""Say where a value that the chart refuses comes from, so that an operator corrects the right thing."""
+"""Explain where a value that the chart rejects comes from, so that an operator knows what to correct."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _REGION = (
 )
 _SIZE = "this cluster's size. An operator has to correct it in the catalogue, or offer another."
 _RELEASE = "this cluster's release. An operator has to withdraw it in the catalogue, and offer another."
-# Where a value comes from unless the region sets it.
+# The source of each value, unless the region overrides it.
 _SOURCES = {
     "size.memoryMiB": f"the memory of {_SIZE}",
     "size.diskMiB": f"the disk of {_SIZE}",
@@ -35,22 +35,22 @@ class ChartRefused(Permanent):
     """Nothing can be rendered. `internal` has the exact reason, which may quote the region's values."""
 
 
-def explain_helm_error(said: str, values: Mapping[str, Any]) -> ChartRefused:
-    """Return the error for what Helm said; `values` are the region's own."""
-    if not re.search("specifications of the schema|execution error|[.]Values[.]", said):
-        return ChartRefused("Helm cannot render the chart. Check FLOWPLANE_CHART and FLOWPLANE_HELM.", internal=said)
+def explain_helm_error(stderr: str, values: Mapping[str, Any]) -> ChartRefused:
+    """Return the error for Helm's output. `values` are the region's own values."""
+    if not re.search("specifications of the schema|execution error|[.]Values[.]", stderr):
+        return ChartRefused("Helm cannot render the chart. Check FLOWPLANE_CHART and FLOWPLANE_HELM.", internal=stderr)
     # Helm writes a path with dots or with slashes, depending on its version.
-    dotted = said.replace("/", ".")
+    dotted = stderr.replace("/", ".")
     source = next((text for path, text in _SOURCES.items() if path in dotted and not is_set(values, path)), _REGION)
-    return ChartRefused(f"The chart does not take {source}", internal=said)
+    return ChartRefused(f"The chart rejects {source}", internal=stderr)
 
 
 def refuse_reserved_values(settings: KubernetesSettings) -> None:
-    """Raise `ChartRefused` if the region sets what Flowplane has to set for each cluster."""
+    """Raise `ChartRefused` if the region sets a value that Flowplane must set per cluster."""
     file = settings.chart / "set-by-flowplane.yaml"
-    # An operator's own chart need not have the list.
+    # A custom chart may not have this file.
     reserved = yaml.safe_load(file.read_bytes()) if file.exists() else {}
     for path, allowed in reserved.items():
         if value_at(settings.values, path) not in (None, allowed):
             reason = f"{path}: Flowplane sets this for each cluster. Remove it."
-            raise ChartRefused(f"The chart does not take {_REGION}", internal=reason)
+            raise ChartRefused(f"The chart rejects {_REGION}", internal=reason)

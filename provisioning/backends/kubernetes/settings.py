@@ -1,4 +1,4 @@
-"""What the Kubernetes backend must be told about a region."""
+"""The Kubernetes backend's settings for one region."""
 
 from __future__ import annotations
 
@@ -16,18 +16,19 @@ from provisioning.backends.kubernetes.names import SYSTEM
 from provisioning.backends.kubernetes.values import value_at
 from provisioning.errors import ReleaseUnavailable
 
-# The default of earlier releases of Flowplane, which installations may still name. It is not our engine.
+# The former engine's image. It was the default in earlier Flowplane releases, so installations may still have it set.
 _FORMER_IMAGE = "camunda/zeebe"
 _OWN_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
 
 @dataclass(frozen=True, slots=True)
 class Budget:
-    """How much a process may ask of one region's API server.
+    """Limits on one process's requests to a region's API server.
 
     Attributes:
-        per_second, burst: requests. A first start is some twenty; the server's own fairness does the rest.
-        at_once: requests that are under way at the same time, watches not counted.
+        per_second, burst: the rate limit. A first start takes about twenty requests. The server's own fairness handles
+            the rest.
+        max_concurrent: the limit on requests in flight, excluding watches.
     """
 
     per_second: float = 50.0
@@ -40,17 +41,17 @@ class KubernetesSettings:
     """One region that is a Kubernetes cluster.
 
     Attributes:
-        region: its slug.
-        kubeconfig: how to reach it; None inside a pod of it, by the pod's own account.
-        chart: the folder of charts/engine-cluster.
-        helm: the program that renders it.
+        region: the region's slug.
+        kubeconfig: the kubeconfig file, or None to use the pod's service account inside the region.
+        chart: the path of charts/engine-cluster.
+        helm: the Helm executable.
         ca_cert, ca_key: the installation's certificate authority (PEM), which signs the engines' certificates.
-        image: repository of the engine's image, without a tag; "": there is none, and no engine can be started.
-        tags: release -> tag, where a tag is not just the release.
-        values: what else the chart is told (scheduling, storage, edge, network policy): a region's own.
-        endpoint_port: the port under which the edge leads clients to an engine's gRPC.
-        store: where backups go; None when the region has no place for them.
-        budget: what one process may ask.
+        image: the engine's image repository, without a tag. No engine can start without an image.
+        tags: image tags by release, for tags that differ from the release's version.
+        values: the region's own chart values (scheduling, storage, edge, network policy).
+        endpoint_port: the port on which the edge accepts gRPC clients.
+        store: the backup store, or None if the region has none.
+        budget: the request limits per process.
     """
 
     region: str
@@ -67,43 +68,43 @@ class KubernetesSettings:
     budget: Budget = Budget()
 
     def explain_missing_image(self) -> str:
-        """Return a sentence if the region has no name for the engine's image, else ""."""
+        """Return an error message if the region has no engine image configured, otherwise ""."""
         image = str(value_at(self.values, "image.repository", self.image) or "")
         if image and not f"/{image}".endswith(f"/{_FORMER_IMAGE}"):
             return ""
-        former = f" {_FORMER_IMAGE} is the former engine's." if image else ""
+        former = f" {_FORMER_IMAGE} is the former engine's image." if image else ""
         return (
-            f"The region “{self.region}” has no image of the engine.{former} An operator names one in "
-            "FLOWPLANE_ENGINE_IMAGE, or as image.repository in the region's values."
+            f"The region “{self.region}” has no image for the engine.{former} An operator must set "
+            "FLOWPLANE_ENGINE_IMAGE, or image.repository in the region's values."
         )
 
     def require_image(self) -> None:
-        """Raise `ReleaseUnavailable` unless the region has a name for the engine's image."""
+        """Raise `ReleaseUnavailable` if the region has no engine image configured."""
         if missing := self.explain_missing_image():
             raise ReleaseUnavailable(missing)
 
     @property
     def edge(self) -> str:
-        """How clients outside reach engines: the chart's `edge.kind`."""
+        """How external clients reach engines: the chart's `edge.kind`."""
         return str(value_at(self.values, "edge.kind", "none"))
 
     @property
     def source_namespaces(self) -> tuple[str, ...]:
-        """Where the Secrets and ConfigMaps that engines' pods name are copied from, in order."""
+        """The namespaces that referenced Secrets and ConfigMaps are copied from, in search order."""
         is_inside = self.kubeconfig is None and _OWN_NAMESPACE.exists()
         return (_OWN_NAMESPACE.read_text().strip(), SYSTEM) if is_inside else (SYSTEM,)
 
 
 def read_values(path: Path | None) -> Mapping[str, Any]:
-    """Return a region's own values for the chart; a region without such a file has none.
+    """Return a region's chart values, or {} if it has no values file.
 
     Raises:
-        Permanent: the file cannot be read, or holds something else.
+        Permanent: the file cannot be read or does not contain a mapping.
     """
     if path is None or not path.exists():
         return {}
     try:
-        # Helm is given JSON, and reads what looks like a date as text.
+        # Helm receives JSON and treats dates as strings.
         values = json.loads(json.dumps(yaml.safe_load(path.read_text()), default=str))
     except (OSError, TypeError, ValueError, yaml.YAMLError) as error:
         raise Permanent(_UNREADABLE, internal=repr(error)[:500]) from error

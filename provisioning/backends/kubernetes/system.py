@@ -1,4 +1,4 @@
-"""What a region remembers in `flowplane-system`: token keys, the register, and the fences of deleted clusters."""
+"""State stored in `flowplane-system`: token keys, the region record and the fencing tokens of deleted clusters."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ from provisioning.backends.kubernetes.names import (
 )
 from provisioning.errors import RegionUnreachable
 
-# An object may have 1.5 MB as the API server's store takes it, and a ConfigMap 1 MiB.
+# etcd limits an object to 1.5 MB, and a ConfigMap is limited to 1 MiB.
 MAX_PART_BYTES = 900_000
-# A turn that began before a change of the keys may give a cluster those from before: no longer than its lease lasts,
-# unless its process was held still. Both together are well below the time after which a new key signs.
+# A reconciliation that started before a key change may still write the old keys to a cluster. Its lease limits that
+# time, unless the process was frozen. Both intervals together are well below the delay before a new key signs tokens.
 KEYS_SETTLE_SECONDS = 60.0
 KEYS_COMPARED_EVERY_SECONDS = 300.0
 _VERSION = "flowplane.dev/version"
@@ -39,25 +39,27 @@ _PARTS = "flowplane.dev/parts"
 _CONTENT = "content"
 
 
-def ensure_config_map(api: Api, name: str, data: Mapping[str, str], notes: Mapping[str, str] | None = None) -> None:
-    """Make a ConfigMap of ours as it is to be, with its namespace if need be. One request, then three."""
-    wished: Object = {
+def ensure_config_map(
+    api: Api, name: str, data: Mapping[str, str], annotations: Mapping[str, str] | None = None
+) -> None:
+    """Apply a ConfigMap in the system namespace. Takes one request, or three if the namespace must be created."""
+    config_map: Object = {
         "apiVersion": "v1",
         "kind": "ConfigMap",
-        "metadata": {"name": name, "labels": {MANAGED_BY: MANAGER}, "annotations": dict(notes or {})},
+        "metadata": {"name": name, "labels": {MANAGED_BY: MANAGER}, "annotations": dict(annotations or {})},
         "data": dict(data),
     }
     try:
-        api.apply(CONFIG_MAP, SYSTEM, wished)
+        api.apply(CONFIG_MAP, SYSTEM, config_map)
     except Missing:
         _ensure_namespace(api)
-        api.apply(CONFIG_MAP, SYSTEM, wished)
+        api.apply(CONFIG_MAP, SYSTEM, config_map)
 
 
 def _ensure_namespace(api: Api) -> None:
-    about = {"name": SYSTEM, "labels": {MANAGED_BY: MANAGER, **POD_SECURITY}}
+    metadata = {"name": SYSTEM, "labels": {MANAGED_BY: MANAGER, **POD_SECURITY}}
     try:
-        api.create(NAMESPACE, "", {"apiVersion": "v1", "kind": "Namespace", "metadata": about})
+        api.create(NAMESPACE, "", {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
     except Changed:
         return
 
@@ -67,13 +69,13 @@ def digest_of(jwks: str) -> str:
 
 
 def read_keys(api: Api) -> str:
-    """Return the public token keys as they were last published: the document that engines read. One request."""
-    found = api.get(CONFIG_MAP, SYSTEM, TOKEN_KEYS) or {}
-    return str((found.get("data") or {}).get("certs", '{"keys": []}'))
+    """Return the last published token keys, as the JWKS document that engines read. One request."""
+    config_map = api.get(CONFIG_MAP, SYSTEM, TOKEN_KEYS) or {}
+    return str((config_map.get("data") or {}).get("certs", '{"keys": []}'))
 
 
 class TokenKeys:
-    """The public token keys in one region: its own copy, which new clusters take theirs from, and each cluster's."""
+    """Publishes the public token keys to each cluster, and to the regional copy that new clusters start from."""
 
     def __init__(self, api: Api, clock: Callable[[], float] = time.monotonic) -> None:
         self._api = api
@@ -82,10 +84,10 @@ class TokenKeys:
         self._changed_at = self._compared_at = -math.inf
 
     def publish(self, jwks: Mapping[str, Any]) -> None:
-        """Write the keys where they differ.
+        """Update every outdated copy of the keys.
 
-        One request while nothing changes. Every five minutes, and after a change until a minute has passed, another one
-        for each 2,000 clusters, and one for each cluster that has not got them.
+        Takes one request if the keys are unchanged. The clusters' copies are compared every five minutes, and on every
+        call for a minute after a change. That adds one request per 2,000 clusters and one per outdated copy.
         """
         document = json.dumps(jwks, sort_keys=True)
         digest, now = digest_of(document), self._clock()
@@ -96,40 +98,40 @@ class TokenKeys:
             self._digest, self._changed_at = digest, now
         is_settled = self._compared_at >= self._changed_at + KEYS_SETTLE_SECONDS
         if not is_settled or now - self._compared_at >= KEYS_COMPARED_EVERY_SECONDS:
-            self._hand_on(document, digest)
-            # When it began: what was written meanwhile may not have been seen.
+            self._update_clusters(document, digest)
+            # Record the start time, because the comparison may have missed concurrent writes.
             self._compared_at = now
 
-    def _hand_on(self, document: str, digest: str) -> None:
+    def _update_clusters(self, document: str, digest: str) -> None:
         change = {"metadata": {"annotations": {KEYS_DIGEST: digest}}, "data": {"certs": document}}
         selector = f"{OURS},{COMPONENT}={TOKEN_KEYS}"
-        for held in self._api.find(CONFIG_MAP, selector=selector, is_metadata_only=True).items:
-            if notes_in(held).get(KEYS_DIGEST) != digest and not meta(held).get("deletionTimestamp"):
-                # It may have just gone with its cluster.
+        for config_map in self._api.find(CONFIG_MAP, selector=selector, is_metadata_only=True).items:
+            if notes_in(config_map).get(KEYS_DIGEST) != digest and not meta(config_map).get("deletionTimestamp"):
+                # The cluster may have just been deleted.
                 with suppress(Missing):
-                    self._api.merge(CONFIG_MAP, str(meta(held)["namespace"]), name_in(held), change)
+                    self._api.merge(CONFIG_MAP, str(meta(config_map)["namespace"]), name_in(config_map), change)
 
 
-def write_register(api: Api, register: Mapping[str, Any]) -> None:
-    """Replace the register. The part that names the others is written last, and what was before is removed after it."""
-    packed = base64.b64encode(gzip.compress(json.dumps(register).encode(), mtime=0)).decode()
+def write_register(api: Api, record: Mapping[str, Any]) -> None:
+    """Replace the region record. The part that references the others is written last, then old parts are deleted."""
+    packed = base64.b64encode(gzip.compress(json.dumps(record).encode(), mtime=0)).decode()
     version = digest_of(packed)
     parts = [packed[start : start + MAX_PART_BYTES] for start in range(0, len(packed), MAX_PART_BYTES)]
-    before = api.get(CONFIG_MAP, SYSTEM, REGISTER)
+    previous = api.get(CONFIG_MAP, SYSTEM, REGISTER)
     for number, part in reversed(list(enumerate(parts))):
-        notes = {_VERSION: version, _PARTS: str(len(parts))}
-        ensure_config_map(api, _part_name(version, number), {_CONTENT: part}, notes)
-    if before is not None and notes_in(before).get(_VERSION) != version:
-        for name in list(_other_parts(before)):
+        annotations = {_VERSION: version, _PARTS: str(len(parts))}
+        ensure_config_map(api, _part_name(version, number), {_CONTENT: part}, annotations)
+    if previous is not None and notes_in(previous).get(_VERSION) != version:
+        for name in list(_other_parts(previous)):
             if old := api.get(CONFIG_MAP, SYSTEM, name):
                 api.delete(CONFIG_MAP, SYSTEM, name, uid=str(meta(old)["uid"]))
 
 
 def read_register(api: Api) -> Mapping[str, Any]:
-    """Return what was last written, {} when nothing was.
+    """Return the region record, or {} if none was written.
 
     Raises:
-        RegionUnreachable: it is damaged, or parts of it are missing.
+        RegionUnreachable: the record is damaged or incomplete.
     """
     first = api.get(CONFIG_MAP, SYSTEM, REGISTER)
     if first is None:
@@ -139,7 +141,7 @@ def read_register(api: Api) -> Mapping[str, Any]:
     try:
         return dict(json.loads(gzip.decompress(base64.b64decode(packed))))
     except (ValueError, OSError, EOFError, TypeError) as error:
-        raise RegionUnreachable("The region's register is damaged.", internal=repr(error)[:300]) from error
+        raise RegionUnreachable("The region record is damaged.", internal=repr(error)[:300]) from error
 
 
 def _other_parts(first: Object) -> Iterator[str]:

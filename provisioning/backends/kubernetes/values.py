@@ -21,10 +21,10 @@ def value_at(values: object, path: str, default: Any = None) -> Any:
 
 
 def is_set(values: object, path: str) -> bool:
-    """Return whether the path is there, even as null."""
+    """Return whether the path exists, even if its value is null."""
     return value_at(values, path, ...) is not ...
 
 
 def uses_retired_ingress(values: object) -> bool:
-    """Return whether the region relies on the chart's former default class."""
+    """Return whether the region relies on the chart's previous default ingress class."""
     return value_at(values, "edge.kind") == "ingress" and not value_at(values, "edge.ingress.className")

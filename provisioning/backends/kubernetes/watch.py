@@ -1,8 +1,8 @@
-"""The region's watch: one reflector for each kind of object, metadata only; what changes is told by its cluster's id.
+"""Watch a region and yield the ids of changed clusters. One reflector follows each kind, reading metadata only.
 
-A watch is a hint and its silence is a fault: the server ends each one after a minute, so a reflector that hears
-nothing for 75 s opens another one where it was; when the server has forgotten that place, it lists once and tells of
-what is new, other or gone. A reflector that ends for any other reason ends the generator, so that the process exits.
+Events are only hints, and an idle connection is a fault. The server closes each watch after a minute, so a reflector
+that receives nothing for 75 s reconnects at its last version. If that version has expired, it lists once and reports
+what was added, changed or deleted. Any other reflector failure stops the generator, so that the process exits.
 """
 
 from __future__ import annotations
@@ -27,25 +27,25 @@ from provisioning.errors import RegionUnreachable
 
 logger = logging.getLogger(__name__)
 
-# Of every cluster, besides the kinds that a region's clusters are made of.
+# Watched in addition to the kinds that the chart renders.
 ALWAYS = (NAMESPACE, POD, CLAIM)
-# Changes of one cluster come in bursts: a first start is some twenty within a second.
+# A cluster's changes come in bursts: a first start causes about twenty within a second.
 SETTLE_SECONDS = 0.1
 RETRY_SECONDS = 1.0
 MAX_RETRY_SECONDS = 30.0
-# How soon it is noticed that all of the region is heard, or not any more.
+# How soon the caller learns that contact with the region was established or lost.
 HEARING_SECONDS = 5.0
-# After a restart of the region all reflectors would list at the same moment.
+# Without jitter, all reflectors would list at the same moment after the region restarts.
 JITTER_SECONDS = 2.0
 
 
 @dataclass
 class Reflector:
-    """Follows one kind of object.
+    """Lists and watches one kind of object.
 
     Attributes:
-        going: clusters whose namespace is on its way out, which all reflectors of a watch share. What goes with it is
-            no news; that it does not go, or is gone, is the namespace's own.
+        terminating: the clusters whose namespace is being deleted, shared by all reflectors of a watch. Only events on
+            the namespace itself are reported for these clusters.
     """
 
     api: Api
@@ -56,34 +56,34 @@ class Reflector:
     _known: dict[str, tuple[str, UUID]] = field(default_factory=dict)
     _version: str = ""
 
-    def run(self, is_over: threading.Event) -> None:
-        """Follow until told that it is over; whatever it cannot live with goes into the queue."""
+    def run(self, stopped: threading.Event) -> None:
+        """Watch until `stopped` is set. A fatal error is put on the queue."""
         try:
-            self._follow(is_over)
-        except BaseException as error:  # noqa: BLE001 - the thread's rim: a dead reflector must end the watch
+            self._follow(stopped)
+        except BaseException as error:  # noqa: BLE001 - error boundary: a failed reflector must stop the watch
             self.told.put(error)
 
-    def _follow(self, is_over: threading.Event) -> None:
+    def _follow(self, stopped: threading.Event) -> None:
         pause = RETRY_SECONDS
-        while not is_over.is_set():
+        while not stopped.is_set():
             try:
                 if not self._version:
                     self._list()
-                self._watch(is_over)
+                self._watch(stopped)
                 pause = RETRY_SECONDS
             except Expired:
                 self._version = ""
-                is_over.wait(random.uniform(0, JITTER_SECONDS))  # noqa: S311
+                stopped.wait(random.uniform(0, JITTER_SECONDS))  # noqa: S311
             except Temporary as error:
-                logger.info("the watch of %s: %s (%s)", self.kind.plural, error.message, error.internal)
-                is_over.wait(max(pause, error.retry_after_seconds if not isinstance(error, RegionUnreachable) else 0))
+                logger.info("watch of %s failed: %s (%s)", self.kind.plural, error.message, error.internal)
+                stopped.wait(max(pause, error.retry_after_seconds if not isinstance(error, RegionUnreachable) else 0))
                 pause = min(pause * 2, MAX_RETRY_SECONDS)
 
     def _list(self) -> None:
         listing = self.api.find(self.kind, selector=CLUSTER, is_metadata_only=True)
         before, self._known = self._known, {}
-        for one in listing.items:
-            self._note(one)
+        for obj in listing.items:
+            self._record(obj)
         for uid, (version, cluster_id) in self._known.items():
             if before.pop(uid, ("", None))[0] != version:
                 self.told.put(cluster_id)
@@ -93,108 +93,108 @@ class Reflector:
                 self.going.discard(cluster_id)
         self._version, self.heard_at = listing.resource_version, time.monotonic()
 
-    def _watch(self, is_over: threading.Event) -> None:
+    def _watch(self, stopped: threading.Event) -> None:
         opened_at = time.monotonic()
-        for event, one in self.api.watch(self.kind, CLUSTER, self._version):
-            if is_over.is_set():
+        for event, obj in self.api.watch(self.kind, CLUSTER, self._version):
+            if stopped.is_set():
                 return
             self.heard_at = time.monotonic()
-            self._version = str(meta(one).get("resourceVersion", self._version))
+            self._version = str(meta(obj).get("resourceVersion", self._version))
             if event == "BOOKMARK":
                 continue
-            cluster_id = self._forget(one) if event == "DELETED" else self._note(one)
+            cluster_id = self._forget(obj) if event == "DELETED" else self._record(obj)
             if cluster_id is not None and (self.kind is NAMESPACE or cluster_id not in self.going):
                 self.told.put(cluster_id)
-        # A watch that ran its time had nothing more to tell. One that a proxy closed at once proves nothing.
+        # A watch that ran until its timeout counts as contact. One that a proxy closed immediately does not.
         if time.monotonic() - opened_at >= WATCH_SECONDS / 2:
             self.heard_at = time.monotonic()
 
-    def _note(self, one: Object) -> UUID | None:
-        """Remember an object; whose it is, unless nothing about it is new."""
-        cluster_id, uid = cluster_of(one), str(meta(one)["uid"])
+    def _record(self, obj: Object) -> UUID | None:
+        """Record an object. Return its cluster id, or None if nothing relevant changed."""
+        cluster_id, uid = cluster_of(obj), str(meta(obj)["uid"])
         if cluster_id is None:
             return None
-        if self.kind is NAMESPACE and meta(one).get("deletionTimestamp"):
+        if self.kind is NAMESPACE and meta(obj).get("deletionTimestamp"):
             self.going.add(cluster_id)
-        mark = _mark(one), cluster_id
-        is_news = self._known.get(uid) != mark
-        self._known[uid] = mark
-        return cluster_id if is_news else None
+        fingerprint = _fingerprint(obj), cluster_id
+        is_changed = self._known.get(uid) != fingerprint
+        self._known[uid] = fingerprint
+        return cluster_id if is_changed else None
 
-    def _forget(self, one: Object) -> UUID | None:
-        self._known.pop(str(meta(one)["uid"]), None)
-        cluster_id = cluster_of(one)
+    def _forget(self, obj: Object) -> UUID | None:
+        self._known.pop(str(meta(obj)["uid"]), None)
+        cluster_id = cluster_of(obj)
         if self.kind is NAMESPACE and cluster_id is not None:
             self.going.discard(cluster_id)
         return cluster_id
 
 
-def _mark(one: Object) -> str:
-    """Return what changes with an object, for whoever looks at clusters.
+def _fingerprint(obj: Object) -> str:
+    """Return a value that changes whenever the object changes in a way that needs a reconciliation.
 
-    Every turn that writes raises a namespace's epoch first. Were that news, a turn that fails would wake the next one.
-    Nor is it news that a namespace goes which we had asked to go, or how far one is that goes: nothing can be done for
-    it, and of a hundred at once each would be looked at several times a second.
+    A namespace's fencing token is ignored. Every writing reconciliation raises it first, so a failing one would trigger
+    the next. A deletion that Flowplane requested is ignored too, as is the progress of any deletion. Neither needs an
+    action, and with a hundred concurrent deletions each cluster would be observed several times a second.
     """
-    about = meta(one)
-    if EPOCH not in notes_in(one):
-        return str(about.get("resourceVersion", ""))
-    others = {name: value for name, value in notes_in(one).items() if name not in (EPOCH, REMOVING)}
-    goes_unasked = "deletionTimestamp" in about and REMOVING not in notes_in(one)
-    told = [about.get("labels"), others, goes_unasked, about.get("finalizers")]
-    return json.dumps(told, sort_keys=True)
+    metadata = meta(obj)
+    if EPOCH not in notes_in(obj):
+        return str(metadata.get("resourceVersion", ""))
+    others = {name: value for name, value in notes_in(obj).items() if name not in (EPOCH, REMOVING)}
+    is_deleted_externally = "deletionTimestamp" in metadata and REMOVING not in notes_in(obj)
+    relevant = [metadata.get("labels"), others, is_deleted_externally, metadata.get("finalizers")]
+    return json.dumps(relevant, sort_keys=True)
 
 
 class Watch:
-    """Follows one region; for one thread."""
+    """Watches one region. Not thread-safe."""
 
-    def __init__(self, api: Api, kinds: tuple[Kind, ...], hears: Callable[[float], None]) -> None:
-        self._hears = hears
-        self._told: queue.SimpleQueue[UUID | BaseException] = queue.SimpleQueue()
-        self._is_over = threading.Event()
-        going: set[UUID] = set()
-        self._reflectors = [Reflector(api, kind, self._told, going) for kind in kinds]
+    def __init__(self, api: Api, kinds: tuple[Kind, ...], report_age: Callable[[float], None]) -> None:
+        self._report_age = report_age
+        self._changes: queue.SimpleQueue[UUID | BaseException] = queue.SimpleQueue()
+        self._stopped = threading.Event()
+        terminating: set[UUID] = set()
+        self._reflectors = [Reflector(api, kind, self._changes, terminating) for kind in kinds]
 
     def run(self) -> Generator[UUID, None, None]:
-        """Yield the ids of clusters that changed, for ever: first of all there are.
+        """Yield the id of every existing cluster, then the id of each cluster that changes, indefinitely.
 
         Raises:
-            Permanent: the region does not let us watch.
+            Permanent: the region does not allow Flowplane to watch.
         """
         for reflector in self._reflectors:
             name = f"reflector-{reflector.kind.plural}"
-            threading.Thread(target=reflector.run, args=[self._is_over], name=name, daemon=True).start()
+            threading.Thread(target=reflector.run, args=[self._stopped], name=name, daemon=True).start()
         try:
             while True:
-                self._hears(self.age_seconds)
-                yield from self._gather()
+                self._report_age(self.age_seconds)
+                yield from self._next_batch()
         finally:
-            self._is_over.set()
+            self._stopped.set()
 
     @property
     def ages_seconds(self) -> Mapping[str, float]:
-        """How long ago each reflector heard of the region last; one that has not listed yet never has."""
+        """The time since each reflector's last contact with the region. Infinite until its first list."""
         now = time.monotonic()
         return {reflector.kind.plural: now - reflector.heard_at for reflector in self._reflectors}
 
     @property
     def age_seconds(self) -> float:
-        """How long ago all of the region was heard; infinite when that is longer than a watch lasts."""
+        """The highest age of any reflector, or infinity once that reaches the idle timeout."""
         oldest = max(self.ages_seconds.values())
         return oldest if oldest < SILENCE_SECONDS else math.inf
 
-    def _gather(self) -> Generator[UUID, None, None]:
-        """Wait a while for news, and tell what comes with it, each cluster once."""
+    def _next_batch(self) -> Generator[UUID, None, None]:
+        """Wait briefly for a batch of changes and yield each cluster id once."""
         try:
-            news = [self._told.get(timeout=HEARING_SECONDS)]
+            batch = [self._changes.get(timeout=HEARING_SECONDS)]
         except queue.Empty:
             return
-        self._is_over.wait(SETTLE_SECONDS)
-        while not self._told.empty():
-            news.append(self._told.get())
-        yield from dict.fromkeys(one for one in news if isinstance(one, UUID))
-        for one in news:
-            if isinstance(one, Permanent):
-                raise one
-            if isinstance(one, BaseException):
-                raise RuntimeError("A reflector has ended.") from one
+        self._stopped.wait(SETTLE_SECONDS)
+        while not self._changes.empty():
+            batch.append(self._changes.get())
+        yield from dict.fromkeys(item for item in batch if isinstance(item, UUID))
+        for item in batch:
+            if isinstance(item, Permanent):
+                raise item
+            if isinstance(item, BaseException):
+                raise RuntimeError("A reflector crashed.") from item

@@ -1,6 +1,6 @@
-"""A stand-in for an API server, for what a real one cannot be made to say: refusals, silence, a history that is gone.
+"""A fake API server for failures that are hard to trigger in a real one: errors, timeouts and expired versions.
 
-It answers from a script, request by request, over a real connection.
+It serves scripted responses over a real connection.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ HANG_SECONDS = 30.0
 
 @dataclass(frozen=True)
 class Reply:
-    """One answer. `lines` are sent one after the other without an end, `hangs` keeps the connection open after them."""
+    """A scripted response. `lines` are streamed as events, and `hangs` keeps the connection open afterwards."""
 
     status: int = 200
     body: Any = field(default_factory=dict)
@@ -37,7 +37,7 @@ class Reply:
 
 @dataclass(frozen=True)
 class Asked:
-    """One request as it came."""
+    """A request that the server received."""
 
     method: str
     path: str
@@ -47,7 +47,7 @@ class Asked:
 
 
 class ScriptedServer(ThreadingHTTPServer):
-    """Gives its replies in order, and the last one for ever; to a request with a known part, always the same."""
+    """Serves its replies in order and repeats the last one. A path that matches `by_path` gets a fixed reply."""
 
     daemon_threads = True
 
@@ -62,9 +62,9 @@ class ScriptedServer(ThreadingHTTPServer):
         return int(self.server_address[1])
 
     def next(self, path: str) -> Reply:
-        always = [reply for part, reply in self.known.items() if part in path]
-        if always:
-            return always[0]
+        matches = [reply for part, reply in self.known.items() if part in path]
+        if matches:
+            return matches[0]
         return self.script.pop(0) if len(self.script) > 1 else self.script[0]
 
 
@@ -72,7 +72,7 @@ class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     server: ScriptedServer
 
-    def _answer(self) -> None:
+    def _respond(self) -> None:
         length = int(self.headers.get("Content-Length", 0))
         self.server.asked.append(
             Asked(
@@ -103,15 +103,15 @@ class _Handler(BaseHTTPRequestHandler):
             self.server.is_over.wait(HANG_SECONDS)
         self.wfile.write(b"0\r\n\r\n")
 
-    do_GET = do_POST = do_PATCH = do_DELETE = _answer  # noqa: N815 - the base class wants these names
+    do_GET = do_POST = do_PATCH = do_DELETE = _respond  # noqa: N815 - the base class requires these names
 
     def log_message(self, *_: object) -> None:
-        """Say nothing."""
+        """Suppress request logging."""
 
 
 @contextmanager
 def scripted(*script: Reply, known: Mapping[str, Reply] | None = None) -> Iterator[ScriptedServer]:
-    """A server that answers from a script, or by a part of the path."""
+    """Run a `ScriptedServer` for the duration of the block."""
     server = ScriptedServer(script, known or {})
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True)
     thread.start()
@@ -123,7 +123,7 @@ def scripted(*script: Reply, known: Mapping[str, Reply] | None = None) -> Iterat
 
 
 def kubeconfig(folder: Path, port: int, token: str = "first") -> Path:
-    """Write how a server on this port is reached."""
+    """Write a kubeconfig for the server on this port."""
     path = folder / "kubeconfig.yaml"
     content = {
         "apiVersion": "v1",
@@ -137,6 +137,6 @@ def kubeconfig(folder: Path, port: int, token: str = "first") -> Path:
     return path
 
 
-def client_of(path: Path, gate: Gate | None = None) -> Api:
-    """A client that reads its credentials from this file whenever it has to."""
-    return Api(lambda: connect(path), gate or Gate(Budget()))
+def client_of(path: Path, throttle: Gate | None = None) -> Api:
+    """Return a client that loads its credentials from this kubeconfig."""
+    return Api(lambda: connect(path), throttle or Gate(Budget()))

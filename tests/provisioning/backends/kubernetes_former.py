@@ -13,10 +13,10 @@ from tests.kubernetes import Namespace, eventually
 CLAIM_GIB = 3
 
 
-def lay_out(place: Namespace, desired: DesiredCluster, *, brokers: int, gateways: int, service_type: str) -> None:
+def lay_out(namespace: Namespace, desired: DesiredCluster, *, brokers: int, gateways: int, service_type: str) -> None:
     """Apply the objects as Flowplane did, and wait until the pods are ready."""
     make = _Objects(desired)
-    entrance = make.selector("gateway" if gateways else "broker")
+    serving = make.selector("gateway" if gateways else "broker")
     ports = [
         {"name": "grpc", "port": 26500, "targetPort": "grpc"},
         {"name": "rest", "port": 8080, "targetPort": "rest"},
@@ -26,33 +26,35 @@ def lay_out(place: Namespace, desired: DesiredCluster, *, brokers: int, gateways
     limits = [{"type": "PersistentVolumeClaim", "max": {"storage": f"{CLAIM_GIB}Gi"}}]
     objects = [
         make.namespace(),
-        make.one("v1/ServiceAccount", "engine", "account", automountServiceAccountToken=False),
-        make.one("v1/ResourceQuota", "engine", "limits", spec={"hard": quota}),
-        make.one("v1/LimitRange", "engine", "limits", spec={"limits": limits}),
+        make.build("v1/ServiceAccount", "engine", "account", automountServiceAccountToken=False),
+        make.build("v1/ResourceQuota", "engine", "limits", spec={"hard": quota}),
+        make.build("v1/LimitRange", "engine", "limits", spec={"limits": limits}),
         make.policy("default-deny", podSelector={}, policyTypes=["Ingress", "Egress"]),
         make.policy("members", podSelector={"matchLabels": make.selector("broker")}),
-        make.policy("clients", podSelector={"matchLabels": entrance}, ingress=[{"ports": [{"port": 26500}]}]),
-        make.one("v1/Secret", "engine-tls", "tls", type="kubernetes.io/tls", data={"tls.crt": "", "tls.key": ""}),
-        make.one("v1/ConfigMap", "engine-files", "files", data={"prepare-data.sh": ""}),
-        make.one("v1/ConfigMap", "token-keys", "token-keys", data={"certs": '{"keys": []}'}),
-        make.one("v1/Service", "brokers", "broker", spec=headless),
-        make.one("v1/Service", "gateway", "gateway", spec={"type": service_type, "selector": entrance, "ports": ports}),
+        make.policy("clients", podSelector={"matchLabels": serving}, ingress=[{"ports": [{"port": 26500}]}]),
+        make.build("v1/Secret", "engine-tls", "tls", type="kubernetes.io/tls", data={"tls.crt": "", "tls.key": ""}),
+        make.build("v1/ConfigMap", "engine-files", "files", data={"prepare-data.sh": ""}),
+        make.build("v1/ConfigMap", "token-keys", "token-keys", data={"certs": '{"keys": []}'}),
+        make.build("v1/Service", "brokers", "broker", spec=headless),
+        make.build(
+            "v1/Service", "gateway", "gateway", spec={"type": service_type, "selector": serving, "ports": ports}
+        ),
         make.brokers(brokers),
     ]
     if gateways:
         budget = {"maxUnavailable": 1, "selector": {"matchLabels": make.selector("broker")}}
         job = {"template": make.pod("restore", restartPolicy="Never")}
         objects += [
-            make.one("apps/v1/Deployment", "gateway", "gateway", spec=make.workload("gateway", gateways)),
-            make.one("policy/v1/PodDisruptionBudget", "broker", "broker", spec=budget),
-            make.one("batch/v1/Job", "restore-1-0", "restore", spec=job),
+            make.build("apps/v1/Deployment", "gateway", "gateway", spec=make.workload("gateway", gateways)),
+            make.build("policy/v1/PodDisruptionBudget", "broker", "broker", spec=budget),
+            make.build("batch/v1/Job", "restore-1-0", "restore", spec=job),
         ]
     listed = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
-    place.kubectl("apply", "--server-side", "--field-manager=flowplane", "-f", "-", objects=listed)
+    namespace.kubectl("apply", "--server-side", "--field-manager=flowplane", "-f", "-", objects=listed)
 
     def is_up() -> bool:
-        statuses = [one["status"] for one in place.get("statefulsets,deployments,jobs")["items"]]
-        done = sum(one.get("availableReplicas", 0) + ("completionTime" in one) for one in statuses)
+        statuses = [obj["status"] for obj in namespace.get("statefulsets,deployments,jobs")["items"]]
+        done = sum(status.get("availableReplicas", 0) + ("completionTime" in status) for status in statuses)
         return bool(done == brokers + gateways + bool(gateways))
 
     assert eventually(is_up)
@@ -73,21 +75,24 @@ class _Objects:
         owner = {"app.kubernetes.io/instance": self._id, "app.kubernetes.io/managed-by": "flowplane"}
         return self.selector(component) | owner
 
-    def one(self, kind: str, name: str, component: str, **content: Any) -> dict[str, Any]:
+    def build(self, kind: str, name: str, component: str, **content: Any) -> dict[str, Any]:
         version, _, kind = kind.rpartition("/")
-        about = {"name": name, "labels": self.labels(component)}
-        return {"apiVersion": version, "kind": kind, "metadata": about, **content}
+        metadata = {"name": name, "labels": self.labels(component)}
+        return {"apiVersion": version, "kind": kind, "metadata": metadata, **content}
 
     def namespace(self) -> dict[str, Any]:
-        made = self.one("v1/Namespace", f"fp-{self._id}", "namespace")
-        made["metadata"]["labels"] |= {
+        namespace = self.build("v1/Namespace", f"fp-{self._id}", "namespace")
+        namespace["metadata"]["labels"] |= {
             f"pod-security.kubernetes.io/{mode}": "restricted" for mode in ("enforce", "audit", "warn")
         }
-        made["metadata"]["annotations"] = {"flowplane.dev/card": '{"release": "8.6.0"}', "flowplane.dev/epoch": "1"}
-        return made
+        namespace["metadata"]["annotations"] = {
+            "flowplane.dev/card": '{"release": "8.6.0"}',
+            "flowplane.dev/epoch": "1",
+        }
+        return namespace
 
     def policy(self, name: str, **spec: Any) -> dict[str, Any]:
-        return self.one("networking.k8s.io/v1/NetworkPolicy", name, "network", spec=spec)
+        return self.build("networking.k8s.io/v1/NetworkPolicy", name, "network", spec=spec)
 
     def pod(self, component: str, **more: Any) -> dict[str, Any]:
         security = {
@@ -114,6 +119,6 @@ class _Objects:
             "podManagementPolicy": "Parallel",
             "updateStrategy": {"type": "OnDelete"},
             "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain", "whenScaled": "Retain"},
-            "volumeClaimTemplates": [self.one("v1/PersistentVolumeClaim", "data", "broker", spec=claim)],
+            "volumeClaimTemplates": [self.build("v1/PersistentVolumeClaim", "data", "broker", spec=claim)],
         }
-        return self.one("apps/v1/StatefulSet", "broker", "broker", spec=spec)
+        return self.build("apps/v1/StatefulSet", "broker", "broker", spec=spec)

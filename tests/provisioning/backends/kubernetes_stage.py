@@ -1,4 +1,4 @@
-"""A region on the Kubernetes that was made for tests. Its pods are simulated, except in a `real_region`."""
+"""A region on the Kubernetes testbed. Its pods are simulated, except in a `real_region`."""
 
 from __future__ import annotations
 
@@ -43,31 +43,31 @@ EDGE = [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "f
 SMALL = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
 FIRST = DesiredRelease("1.0.0")
 NEXT = DesiredRelease("1.0.1")
-# No registry has it, and none is asked: nothing runs on a simulated node.
+# This image does not exist and is never pulled: simulated nodes run nothing.
 IMAGE = "registry.invalid/engine"
 
 
 @dataclass
 class KubernetesStage:
-    """A region, and clusters to wish there."""
+    """A test region, with helpers to create and inspect clusters."""
 
     settings: KubernetesSettings
     cluster: Kubernetes
     issuer: Issuer = field(default_factory=Issuer)
-    _epochs: Iterator[int] = field(default_factory=lambda: count(1))
+    _tokens: Iterator[int] = field(default_factory=lambda: count(1))
 
     def __post_init__(self) -> None:
         self.backend = KubernetesBackend(self.settings)
         persist(self.backend.publish_keys, self.issuer.jwks())
 
     def another_backend(self) -> KubernetesBackend:
-        """A second backend of the same region, as another process has it."""
+        """Return a fresh backend for the same region, like that of another process."""
         return KubernetesBackend(self.settings)
 
     def desired(self, **overrides: object) -> DesiredCluster:
-        """A new cluster of the smallest size, which no other test uses."""
+        """Return the desired state of a new, unique cluster of the smallest size."""
         cluster_id = uuid4()
-        wish = DesiredCluster(
+        desired = DesiredCluster(
             cluster_id=cluster_id,
             spec_generation=1,
             lifecycle=Lifecycle.RUNNING,
@@ -76,61 +76,61 @@ class KubernetesStage:
             audience=f"{cluster_id}/1",
             host_name=f"{cluster_id}.{self.cluster.domain}",
         )
-        return replace(wish, **overrides)  # type: ignore[arg-type]
+        return replace(desired, **overrides)  # type: ignore[arg-type]
 
     def next_epoch(self) -> int:
-        """A fencing number above all before."""
-        return next(self._epochs)
+        """Return a fencing token higher than all earlier ones."""
+        return next(self._tokens)
 
     def start(self, desired: DesiredCluster) -> ObservedCluster:
-        """Start a cluster and wait until all of it is well."""
+        """Start a cluster and wait until it is healthy."""
         persist(self.backend.start, desired, desired.nodes, epoch=self.next_epoch())
         self.await_serving(desired)
         return await_sight(self.backend, desired, is_well(desired))
 
     def await_serving(self, desired: DesiredCluster) -> None:
-        """Wait until the engine serves, and note that in its pod template as the next reconciliation would."""
+        """Wait until the engine serves, and record that in its pod template as the next reconciliation would."""
         await_sight(self.backend, desired, is_well(desired))
-        held = persist(read_holdings, self.backend._api, desired.cluster_id)
-        if held.replicas and not held.template.requires_data:
-            notes = self.cluster.get("namespace", self.place(desired).name)["metadata"]["annotations"]
-            # A reconciler of the test's own may get there first.
+        workload = persist(read_holdings, self.backend._api, desired.cluster_id)
+        if workload.replicas and not workload.template.requires_data:
+            annotations = self.cluster.get("namespace", self.place(desired).name)["metadata"]["annotations"]
+            # The test's own reconciler may do this first.
             with suppress(Fenced):
-                persist(self.another_backend().start, desired, (), epoch=int(notes[EPOCH]))
+                persist(self.another_backend().start, desired, (), epoch=int(annotations[EPOCH]))
 
     def place(self, desired: DesiredCluster) -> Namespace:
-        """A cluster's namespace, as kubectl sees it."""
+        """Return a kubectl wrapper for the cluster's namespace."""
         return self.cluster.inside(f"fp-{desired.cluster_id}")
 
     def data_folder(self, desired: DesiredCluster) -> Path:
-        """The node's data on the testbed's own disk."""
+        """Return the node's data directory on the testbed's disk."""
         volume = self.place(desired).get("pvc/data-engine-0")["spec"]["volumeName"]
         return Path(self.cluster.get("pv", volume)["spec"]["hostPath"]["path"]) / "data"
 
     def pod_uids(self, desired: DesiredCluster) -> list[str]:
-        """Which engine pods there are: one that was made again is another one."""
+        """Return the engine pods' UIDs, so that recreated pods can be detected."""
         pods = self.place(desired).get("pod", "-l", "app.kubernetes.io/component=engine")["items"]
-        return sorted(one["metadata"]["uid"] for one in pods)
+        return sorted(pod["metadata"]["uid"] for pod in pods)
 
 
 def limited_account(cluster: Kubernetes, folder: Path) -> Path:
-    """Write how the region is reached by an account with the rights of the guide, and no others."""
+    """Write a kubeconfig for an account with only the documented permissions."""
     cluster.apply(RIGHTS.read_text())
     cluster.apply(ACCOUNT)
     token = cluster.kubectl("-n", "kube-system", "create", "token", "flowplane-region", "--duration=24h").strip()
     content = yaml.safe_load(cluster.kubeconfig.read_text())
-    content["users"] = [{"name": one["name"], "user": {"token": token}} for one in content["users"]]
+    content["users"] = [{"name": user["name"], "user": {"token": token}} for user in content["users"]]
     path = folder / "limited.yaml"
     path.write_text(yaml.safe_dump(content))
     return path
 
 
 def make_settings(cluster: Kubernetes, folder: Path) -> KubernetesSettings:
-    """How a test reaches the region, with engines on simulated nodes; the authority is made where it is missing."""
+    """Return region settings with simulated nodes, creating the certificate authority if needed."""
     if not (folder / "ca.pem").exists():
         make_authority(folder)
     helm = shutil.which("helm")
-    assert helm is not None, "`make test-kubernetes` brings helm"
+    assert helm is not None, "`make test-kubernetes` provides helm"
     return KubernetesSettings(
         region="kubernetes",
         kubeconfig=limited_account(cluster, folder),
@@ -145,7 +145,7 @@ def make_settings(cluster: Kubernetes, folder: Path) -> KubernetesSettings:
 
 @contextmanager
 def real_region(cluster: Kubernetes, folder: Path) -> Iterator[KubernetesSettings]:
-    """The same region with real engines on the real node, and a store that their pods reach."""
+    """Yield settings for real engines on the real node, with a backup store that their pods can reach."""
     simulated, address = make_settings(cluster, folder), node_address(cluster)
     with served_store(folder, address) as store:
         network = {"cidr": f"{address}/32", "port": int(store.endpoint.rpartition(":")[2])}
@@ -156,5 +156,7 @@ def real_region(cluster: Kubernetes, folder: Path) -> Iterator[KubernetesSetting
 def node_address(cluster: Kubernetes) -> str:
     """Return the address of the real node."""
     nodes = cluster.get("nodes", "-l", "type!=simulated")["items"]
-    assert nodes, "`make test-kubernetes` brings a real node"
-    return next(str(one["address"]) for one in nodes[0]["status"]["addresses"] if one["type"] == "InternalIP")
+    assert nodes, "`make test-kubernetes` provides a real node"
+    return next(
+        str(address["address"]) for address in nodes[0]["status"]["addresses"] if address["type"] == "InternalIP"
+    )

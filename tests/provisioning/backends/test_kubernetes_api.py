@@ -1,4 +1,4 @@
-"""The Kubernetes client: what the region refuses, in our words; and what it does when the region is not well."""
+"""The Kubernetes client: error translation, throttling, watches and token key publishing."""
 
 from __future__ import annotations
 
@@ -34,41 +34,41 @@ TERMINATING = {"reason": "Forbidden", "details": {"causes": [{"reason": "Namespa
 
 
 @pytest.mark.parametrize(
-    ("status", "body", "headers", "error", "words"),
+    ("status", "body", "headers", "error", "message"),
     [
-        (401, {}, {}, RegionUnreachable, "does not accept our credentials"),
-        (403, {"message": 'pods "a" is forbidden: User "us" cannot'}, {}, Permanent, "does not allow us"),
+        (401, {}, {}, RegionUnreachable, "rejected Flowplane's credentials"),
+        (403, {"message": 'pods "a" is forbidden: User "us" cannot'}, {}, Permanent, "is not allowed to access"),
         (403, {"message": "exceeded quota: engine, requested: pods=1"}, {}, NoCapacity, "quota does not allow"),
-        (403, {"message": "violates PodSecurity"}, {}, Permanent, "A rule of the region refuses"),
-        (403, TERMINATING, {}, Temporary, "is being removed"),
+        (403, {"message": "violates PodSecurity"}, {}, Permanent, "A policy in the region rejected"),
+        (403, TERMINATING, {}, Temporary, "is being deleted"),
         (404, {}, {}, Missing, "has no ConfigMap x"),
-        (409, {}, {}, Changed, "changed at the same time"),
-        (410, {}, {}, Expired, "history is gone"),
-        (422, {"message": "spec.x: Invalid value"}, {}, Invalid, "refuses the ConfigMap x"),
+        (409, {}, {}, Changed, "modified concurrently"),
+        (410, {}, {}, Expired, "history has expired"),
+        (422, {"message": "spec.x: Invalid value"}, {}, Invalid, "rejected the ConfigMap x"),
         (429, {}, {"Retry-After": "7"}, Temporary, "is busy"),
         (503, {}, {"Retry-After": "nonsense"}, Temporary, "is busy"),
-        (500, b"not even JSON", {}, Temporary, "has trouble"),
+        (500, b"not even JSON", {}, Temporary, "returned an error"),
     ],
 )
-def test_what_a_region_refuses_is_told_in_our_words(
-    status: int, body: Any, headers: dict[str, str], error: type[ControlPlaneError], words: str
+def test_error_responses_are_translated(
+    status: int, body: Any, headers: dict[str, str], error: type[ControlPlaneError], message: str
 ) -> None:
     content = body if isinstance(body, bytes) else json.dumps(body).encode()
-    found = refusal(status, content, headers, "ConfigMap x")
+    translated = refusal(status, content, headers, "ConfigMap x")
 
-    assert type(found) is error
-    assert words in found.message
-    assert found.message.endswith(".")
-    # What the server says may hold anything: it is for our logs.
-    assert "Invalid value" not in found.message
+    assert type(translated) is error
+    assert message in translated.message
+    assert translated.message.endswith(".")
+    # The server's message may contain anything, so it only goes to the logs.
+    assert "Invalid value" not in translated.message
 
 
-def test_a_region_that_is_busy_is_left_alone_for_as_long_as_it_asks(tmp_path: Path) -> None:
+def test_retry_after_is_respected(tmp_path: Path) -> None:
     with scripted(Reply(429, headers={"Retry-After": "7"})) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
         with pytest.raises(Temporary) as first:
             api.get(CONFIG_MAP, "a", "x")
-        with pytest.raises(Temporary, match="asked for a pause") as second:
+        with pytest.raises(Temporary, match="requested a pause") as second:
             api.get(CONFIG_MAP, "a", "x")
 
         assert first.value.retry_after_seconds == 7
@@ -76,63 +76,63 @@ def test_a_region_that_is_busy_is_left_alone_for_as_long_as_it_asks(tmp_path: Pa
         assert len(server.asked) == 1
 
 
-def test_refused_credentials_are_read_anew_once(tmp_path: Path) -> None:
+def test_rejected_credentials_are_reloaded_once(tmp_path: Path) -> None:
     with scripted(Reply(), UNKNOWN, Reply(), UNKNOWN) as server:
         path = kubeconfig(tmp_path, server.port)
         api = client_of(path)
         api.get(CONFIG_MAP, "a", "x")
         kubeconfig(tmp_path, server.port, token="second")
         assert api.get(CONFIG_MAP, "a", "x") == {}
-        with pytest.raises(RegionUnreachable, match="does not accept our credentials"):
+        with pytest.raises(RegionUnreachable, match="rejected Flowplane's credentials"):
             api.get(CONFIG_MAP, "a", "x")
 
-    tokens = [asked.authorization for asked in server.asked]
+    tokens = [request.authorization for request in server.asked]
     assert tokens == ["Bearer first", "Bearer first", "Bearer second", "Bearer second", "Bearer second"]
 
 
-def test_credentials_that_are_missing_make_the_region_unreachable(tmp_path: Path) -> None:
+def test_missing_credentials_make_the_region_unreachable(tmp_path: Path) -> None:
     with pytest.raises(RegionUnreachable, match="cannot be read"):
         client_of(tmp_path / "nothing.yaml").get(CONFIG_MAP, "a", "x")
 
 
-def test_a_region_that_is_down_is_not_asked_all_the_time_and_another_one_is(tmp_path: Path) -> None:
+def test_circuit_breaker_opens_only_for_the_unreachable_region(tmp_path: Path) -> None:
     now = [0.0]
-    gate = Gate(Budget(), clock=lambda: now[0])
-    down = client_of(kubeconfig(tmp_path, 1), gate)
+    throttle = Gate(Budget(), clock=lambda: now[0])
+    down = client_of(kubeconfig(tmp_path, 1), throttle)
     for _ in range(FAILURES_TO_OPEN):
         with pytest.raises(RegionUnreachable):
             down.get(CONFIG_MAP, "a", "x")
-    asked = down.requests
+    sent = down.requests
     with pytest.raises(RegionUnreachable) as refused:
         down.get(CONFIG_MAP, "a", "x")
-    assert down.requests == asked
+    assert down.requests == sent
     assert refused.value.retry_after_seconds == OPEN_SECONDS
 
     now[0] += OPEN_SECONDS + 1
     with pytest.raises(RegionUnreachable):
         down.get(CONFIG_MAP, "a", "x")
-    assert down.requests == asked + 1
+    assert down.requests == sent + 1
     with scripted(Reply()) as server:
         other = tmp_path / "other"
         other.mkdir()
         assert client_of(kubeconfig(other, server.port)).get(CONFIG_MAP, "a", "x") == {}
 
 
-def test_a_process_asks_no_faster_than_its_budget() -> None:
+def test_requests_are_rate_limited() -> None:
     now, slept = [0.0], [0.0]
 
     def sleep(seconds: float) -> None:
         slept[0] += seconds
         now[0] += seconds
 
-    gate = Gate(Budget(per_second=10, burst=5), clock=lambda: now[0], sleep=sleep)
+    throttle = Gate(Budget(per_second=10, burst=5), clock=lambda: now[0], sleep=sleep)
     for _ in range(25):
-        gate.take_token()
+        throttle.take_token()
 
     assert 1.9 <= slept[0] <= 2.1
 
 
-def test_a_removal_of_what_is_another_object_by_now_is_over(tmp_path: Path) -> None:
+def test_deleting_a_missing_or_replaced_object_succeeds(tmp_path: Path) -> None:
     gone = Reply(404, {"reason": "NotFound"})
     another = Reply(409, {"reason": "Conflict", "message": "Precondition failed: UID in precondition: a, in object: b"})
     with scripted(gone, another) as server:
@@ -143,11 +143,11 @@ def test_a_removal_of_what_is_another_object_by_now_is_over(tmp_path: Path) -> N
     assert b'"preconditions": {"uid": "a"}' in server.asked[1].body
 
 
-def test_what_was_changed_since_it_was_read_is_not_removed(tmp_path: Path) -> None:
-    """Somebody may have taken our labels from it; another object of its name is over all the same."""
-    said = "Precondition failed: {0} in precondition: a, {0} in object meta: b"
+def test_object_modified_since_it_was_read_is_not_deleted(tmp_path: Path) -> None:
+    """It may have lost its ownership labels. A replaced object still counts as deleted."""
+    template = "Precondition failed: {0} in precondition: a, {0} in object meta: b"
     changed, another = (
-        Reply(409, {"reason": "Conflict", "message": said.format(which)}) for which in ("ResourceVersion", "UID")
+        Reply(409, {"reason": "Conflict", "message": template.format(which)}) for which in ("ResourceVersion", "UID")
     )
     with scripted(changed, another) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
@@ -158,7 +158,7 @@ def test_what_was_changed_since_it_was_read_is_not_removed(tmp_path: Path) -> No
     assert b'"preconditions": {"uid": "a", "resourceVersion": "7"}' in server.asked[0].body
 
 
-def test_a_list_goes_on_until_its_end(tmp_path: Path) -> None:
+def test_list_reads_all_pages(tmp_path: Path) -> None:
     pages = (
         Reply(body={"metadata": {"resourceVersion": "5", "continue": "c"}, "items": [{"metadata": {"name": "a"}}]}),
         Reply(body={"metadata": {"resourceVersion": "5"}, "items": [{"metadata": {"name": "b"}}]}),
@@ -166,53 +166,53 @@ def test_a_list_goes_on_until_its_end(tmp_path: Path) -> None:
     with scripted(*pages) as server:
         listing = client_of(kubeconfig(tmp_path, server.port)).find(POD, selector="x=y", is_metadata_only=True)
 
-    assert [one["metadata"]["name"] for one in listing.items] == ["a", "b"]
+    assert [item["metadata"]["name"] for item in listing.items] == ["a", "b"]
     assert listing.resource_version == "5"
     assert "continue=c" in server.asked[1].path
 
 
-def test_an_engine_that_the_region_does_not_reach_is_silent_and_its_own_refusal_is_an_answer(tmp_path: Path) -> None:
-    limits = Limits(connect=8, read=8)
-    unreached = Reply(503, {"kind": "Status", "message": "error trying to reach service"})
-    with scripted(unreached, Reply(503, {"status": "DOWN"}), Reply(body={"1": {}})) as server:
+def test_unreachable_pod_is_distinguished_from_an_engine_error(tmp_path: Path) -> None:
+    timeouts = Limits(connect=8, read=8)
+    unreachable = Reply(503, {"kind": "Status", "message": "error trying to reach service"})
+    with scripted(unreachable, Reply(503, {"status": "DOWN"}), Reply(body={"1": {}})) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
-        answers = [api.ask_pod("ns", "engine-0", 9600, "GET", "status", limits) for _ in range(3)]
+        responses = [api.ask_pod("ns", "engine-0", 9600, "GET", "status", timeouts) for _ in range(3)]
 
-    assert answers[0] is None
-    assert answers[1] is not None
-    assert answers[1].status == 503
-    assert answers[2] is not None
-    assert answers[2].content == {"1": {}}
+    assert responses[0] is None
+    assert responses[1] is not None
+    assert responses[1].status == 503
+    assert responses[2] is not None
+    assert responses[2].content == {"1": {}}
     assert server.asked[0].path == "/api/v1/namespaces/ns/pods/engine-0:9600/proxy/status"
 
 
-def test_an_engine_that_hangs_is_silent_and_its_region_is_not(tmp_path: Path) -> None:
-    limits = Limits(connect=0.2, read=0.2)
+def test_engine_timeout_does_not_open_the_circuit_breaker(tmp_path: Path) -> None:
+    timeouts = Limits(connect=0.2, read=0.2)
     with scripted(Reply(lines=(), hangs=True)) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
         for _ in range(FAILURES_TO_OPEN + 1):
-            assert api.ask_pod("ns", "engine-0", 9600, "GET", "status", limits) is None
+            assert api.ask_pod("ns", "engine-0", 9600, "GET", "status", timeouts) is None
         server.script = [Reply()]
         assert api.get(CONFIG_MAP, "a", "x") == {}
 
 
-def test_what_the_region_refuses_is_not_taken_for_the_engines_word(tmp_path: Path) -> None:
+def test_api_server_error_is_not_mistaken_for_an_engine_response(tmp_path: Path) -> None:
     forbidden = Reply(403, {"kind": "Status", "message": 'pods "a" is forbidden: User "us" cannot create'})
     with scripted(UNKNOWN, Reply(409, {"message": "engine"}), forbidden) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
-        answer = api.ask_pod("ns", "engine-0", 9600, "POST", "status", Limits(8, 8))
-        with pytest.raises(Permanent, match="does not allow us"):
+        response = api.ask_pod("ns", "engine-0", 9600, "POST", "status", Limits(8, 8))
+        with pytest.raises(Permanent, match="is not allowed to access"):
             api.ask_pod("ns", "engine-0", 9600, "POST", "status", Limits(8, 8))
 
-    assert answer is not None
-    assert answer.status == 409
+    assert response is not None
+    assert response.status == 409
 
 
-# --- the watch --------------------------------------------------------------------------------------------------------
+# --- Watch ------------------------------------------------------------------------------------------------------------
 
 
 def cluster(name: str) -> str:
-    """Whose the object with this name is."""
+    """Return the cluster id for the object with this name."""
     return str(uuid5(NAMESPACE_OID, name))
 
 
@@ -226,7 +226,7 @@ def listed(version: str, *names: str) -> Reply:
 
 
 def take(api: Any, count: int) -> list[str]:
-    """The first ids that a watch of one kind tells of."""
+    """Return the first ids that a namespace watch yields."""
     changes = Watch(api, (NAMESPACE,), lambda _: None).run()
     found = [str(next(changes)) for _ in range(count)]
     changes.close()
@@ -235,21 +235,21 @@ def take(api: Any, count: int) -> list[str]:
 
 @contextmanager
 def reflecting(
-    folder: Path, kind: Kind, start: Reply, *events: tuple[str, dict[str, Any]], going: set[UUID] | None = None
+    folder: Path, kind: Kind, start: Reply, *events: tuple[str, dict[str, Any]], terminating: set[UUID] | None = None
 ) -> Iterator[queue.SimpleQueue[Any]]:
-    """What a reflector tells of that gets this list, and after it these events."""
+    """Run a reflector on this list and these events, and yield its queue."""
     lines = tuple({"type": event, "object": found} for event, found in events)
-    said: queue.SimpleQueue[Any] = queue.SimpleQueue()
-    over = threading.Event()
+    reported: queue.SimpleQueue[Any] = queue.SimpleQueue()
+    stopped = threading.Event()
     with scripted(start, Reply(lines=lines, hangs=True)) as server:
         client = client_of(kubeconfig(folder, server.port))
-        reflector = Reflector(client, kind, said, set() if going is None else going)
-        threading.Thread(target=reflector.run, args=[over], daemon=True).start()
-        yield said
-        over.set()
+        reflector = Reflector(client, kind, reported, set() if terminating is None else terminating)
+        threading.Thread(target=reflector.run, args=[stopped], daemon=True).start()
+        yield reported
+        stopped.set()
 
 
-def test_a_watch_tells_of_all_there_is_and_of_what_changes(tmp_path: Path) -> None:
+def test_watch_reports_existing_and_changed_clusters(tmp_path: Path) -> None:
     change = {"type": "MODIFIED", "object": one("b", "7")}
     with scripted(listed("5", "a"), Reply(lines=(change,), hangs=True)) as server:
         assert take(client_of(kubeconfig(tmp_path, server.port)), 2) == [cluster("a"), cluster("b")]
@@ -257,24 +257,24 @@ def test_a_watch_tells_of_all_there_is_and_of_what_changes(tmp_path: Path) -> No
         assert "allowWatchBookmarks=true" in server.asked[1].path
 
 
-def test_a_silent_watch_is_opened_again_where_it_was(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_idle_watch_reconnects_at_its_last_version(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(api_module, "SILENCE_SECONDS", 0.5)
     bookmark = {"type": "BOOKMARK", "object": {"metadata": {"resourceVersion": "9"}}}
     missed = {"type": "DELETED", "object": one("b", "10")}
-    # A watch that falls silent before its bookmark was read begins where it began.
+    # If the watch times out before reading the bookmark, it reconnects at the initial version.
     watches = {
         "resourceVersion=5": Reply(lines=(bookmark,), hangs=True),
         "resourceVersion=9": Reply(lines=(missed,), hangs=True),
     }
     with scripted(listed("5", "a"), known=watches) as server:
-        began = time.monotonic()
+        started_at = time.monotonic()
         assert take(client_of(kubeconfig(tmp_path, server.port)), 2) == [cluster("a"), cluster("b")]
-        assert time.monotonic() - began < HANG_SECONDS
-        assert any("resourceVersion=9" in asked.path for asked in server.asked)
+        assert time.monotonic() - started_at < HANG_SECONDS
+        assert any("resourceVersion=9" in request.path for request in server.asked)
 
 
-def test_a_watch_whose_credentials_are_refused_goes_on_with_new_ones(tmp_path: Path) -> None:
-    """It lists once only, so nothing else would ever read them anew."""
+def test_watch_reloads_rejected_credentials(tmp_path: Path) -> None:
+    """A watch lists only once, so no other request would reload them."""
     change = {"type": "MODIFIED", "object": one("b", "7")}
     with scripted(Reply(), listed("5", "a"), UNKNOWN, Reply(lines=(change,), hangs=True)) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
@@ -282,52 +282,56 @@ def test_a_watch_whose_credentials_are_refused_goes_on_with_new_ones(tmp_path: P
         kubeconfig(tmp_path, server.port, token="second")
         assert take(api, 2) == [cluster("a"), cluster("b")]
 
-    tokens = [asked.authorization for asked in server.asked]
+    tokens = [request.authorization for request in server.asked]
     assert tokens == ["Bearer first", "Bearer first", "Bearer first", "Bearer second"]
-    assert all("resourceVersion=5" in asked.path for asked in server.asked[2:])
+    assert all("resourceVersion=5" in request.path for request in server.asked[2:])
 
 
 class Silenced(Exception):
-    """The watch has said that it hears the region no more."""
+    """The watch has reported an infinite age."""
 
 
-def test_a_region_is_heard_until_it_is_silent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_age_becomes_infinite_when_the_region_stops_responding(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(watch_module, "HEARING_SECONDS", 0.05)
     monkeypatch.setattr(api_module, "SILENCE_SECONDS", 0.5)
-    said: list[float] = []
+    ages: list[float] = []
 
-    def hears(age_seconds: float) -> None:
-        said.append(age_seconds)
-        if len(said) > 1 and said[-2] < said[-1] == math.inf:
+    def report_age(age_seconds: float) -> None:
+        ages.append(age_seconds)
+        if len(ages) > 1 and ages[-2] < ages[-1] == math.inf:
             raise Silenced
 
     silent, change = Reply(lines=(), hangs=True), {"type": "MODIFIED", "object": one("b", "7")}
     with scripted(listed("5", "a"), silent, Reply(lines=(change,), hangs=True)) as server:
-        watch = Watch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE,), hears)
+        watch = Watch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE,), report_age)
         assert watch.age_seconds == math.inf
         changes = watch.run()
         assert str(next(changes)) == cluster("a")
         assert str(next(changes)) == cluster("b")
-        assert 0 <= said[-1] < 5
+        assert 0 <= ages[-1] < 5
         monkeypatch.setattr(watch_module, "SILENCE_SECONDS", 0.5)
         with pytest.raises(Silenced):
             next(changes)
 
 
-@pytest.mark.parametrize(("lasts", "is_heard"), [(0, True), (math.inf, False)], ids=["ran its time", "closed early"])
-def test_a_region_without_bookmarks_is_heard_when_a_watch_ends_on_time(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, lasts: float, is_heard: bool
+@pytest.mark.parametrize(
+    ("watch_seconds", "has_contact"), [(0, True), (math.inf, False)], ids=["timed out", "closed early"]
+)
+def test_watch_without_bookmarks_counts_as_contact_if_it_runs_until_its_timeout(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, watch_seconds: float, has_contact: bool
 ) -> None:
-    monkeypatch.setattr(watch_module, "WATCH_SECONDS", lasts)
+    monkeypatch.setattr(watch_module, "WATCH_SECONDS", watch_seconds)
     with scripted(Reply(lines=())) as server:
         reflector = Reflector(client_of(kubeconfig(tmp_path, server.port)), NAMESPACE, queue.SimpleQueue(), set())
         reflector._watch(threading.Event())
 
-    assert math.isfinite(reflector.heard_at) is is_heard
+    assert math.isfinite(reflector.heard_at) is has_contact
     assert int(server.asked[0].path.rpartition("timeoutSeconds=")[2]) < api_module.SILENCE_SECONDS
 
 
-def test_a_region_of_which_one_kind_was_never_listed_is_not_heard(tmp_path: Path) -> None:
+def test_watch_age_is_infinite_until_every_kind_is_listed(tmp_path: Path) -> None:
     with scripted(listed("5", "a"), Reply(lines=(), hangs=True)) as server:
         watch = Watch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE, POD), lambda _: None)
         changes = watch.run()
@@ -338,7 +342,7 @@ def test_a_region_of_which_one_kind_was_never_listed_is_not_heard(tmp_path: Path
         changes.close()
 
 
-def test_a_history_that_is_gone_is_listed_once_and_what_vanished_meanwhile_is_told(
+def test_expired_watch_relists_once_and_reports_the_differences(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("provisioning.backends.kubernetes.watch.JITTER_SECONDS", 0.0)
@@ -346,13 +350,13 @@ def test_a_history_that_is_gone_is_listed_once_and_what_vanished_meanwhile_is_to
     script = (listed("5", "a", "b"), Reply(lines=(gone,)), listed("50", "b", "c"), Reply(lines=(), hangs=True))
     with scripted(*script) as server:
         assert set(take(client_of(kubeconfig(tmp_path, server.port)), 3)) == {cluster("a"), cluster("b"), cluster("c")}
-        lists = [asked for asked in server.asked if "watch=true" not in asked.path]
+        lists = [request for request in server.asked if "watch=true" not in request.path]
         assert len(lists) == 2
 
 
-def test_a_reflector_that_dies_ends_the_watch(tmp_path: Path) -> None:
+def test_reflector_failure_stops_the_watch(tmp_path: Path) -> None:
     refused, threads = Reply(403, {"message": 'is forbidden: User "us" cannot list'}), threading.active_count()
-    with scripted(refused) as server, pytest.raises(Permanent, match="does not allow us"):
+    with scripted(refused) as server, pytest.raises(Permanent, match="is not allowed to access"):
         take(client_of(kubeconfig(tmp_path, server.port)), 1)
     with scripted(listed("5", "a"), Reply(lines=({"no": "event"},), hangs=True)) as server:
         changes = Watch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE,), lambda _: None).run()
@@ -362,60 +366,60 @@ def test_a_reflector_that_dies_ends_the_watch(tmp_path: Path) -> None:
     assert threading.active_count() < threads + 50
 
 
-def test_what_goes_with_its_namespace_is_no_news(tmp_path: Path) -> None:
-    """A removal would be woken some twenty times, and each turn could only ask whether it is over."""
-    going: set[UUID] = set()
-    leaving = one("a", "6")
-    leaving["metadata"]["deletionTimestamp"] = "2026-11-29T12:00:00Z"
+def test_objects_in_a_terminating_namespace_are_not_reported(tmp_path: Path) -> None:
+    """Otherwise a deletion would trigger about twenty reconciliations that can only check whether it has finished."""
+    terminating: set[UUID] = set()
+    deleting = one("a", "6")
+    deleting["metadata"]["deletionTimestamp"] = "2026-11-29T12:00:00Z"
 
-    def told(kind: Kind, *events: tuple[str, dict[str, Any]]) -> list[str]:
-        """What a reflector tells of after its list, until it has heard of `b`."""
+    def collect(kind: Kind, *events: tuple[str, dict[str, Any]]) -> list[str]:
+        """Return the ids that a reflector reports after its list, up to that of `b`."""
         last = ("MODIFIED", one("b", "9"))
-        with reflecting(tmp_path, kind, listed("5", "a"), *events, last, going=going) as said:
-            assert str(said.get()) == cluster("a")
-            found = [str(said.get())]
+        with reflecting(tmp_path, kind, listed("5", "a"), *events, last, terminating=terminating) as reported:
+            assert str(reported.get()) == cluster("a")
+            found = [str(reported.get())]
             while found[-1] != cluster("b"):
-                found.append(str(said.get()))
+                found.append(str(reported.get()))
         return found
 
-    assert told(NAMESPACE, ("MODIFIED", leaving)) == [cluster("a"), cluster("b")]
-    assert told(POD, ("MODIFIED", one("a", "7")), ("DELETED", one("a", "8"))) == [cluster("b")]
-    assert told(NAMESPACE, ("DELETED", leaving)) == [cluster("a"), cluster("b")]
-    assert told(POD, ("MODIFIED", one("a", "7"))) == [cluster("a"), cluster("b")]
+    assert collect(NAMESPACE, ("MODIFIED", deleting)) == [cluster("a"), cluster("b")]
+    assert collect(POD, ("MODIFIED", one("a", "7")), ("DELETED", one("a", "8"))) == [cluster("b")]
+    assert collect(NAMESPACE, ("DELETED", deleting)) == [cluster("a"), cluster("b")]
+    assert collect(POD, ("MODIFIED", one("a", "7"))) == [cluster("a"), cluster("b")]
 
 
-def test_that_a_namespace_goes_which_we_asked_to_go_is_no_news_until_it_is_gone(tmp_path: Path) -> None:
-    there, leaving = one("a", "6"), one("a", "7")
-    asked_to_go = {"annotations": {"flowplane.dev/epoch": "2", "flowplane.dev/removing": "true"}}
-    there["metadata"]["annotations"] = {"flowplane.dev/epoch": "1"}
-    leaving["metadata"] |= asked_to_go | {"deletionTimestamp": "2026-11-29T12:00:00Z"}
-    asked = leaving | {"metadata": {**there["metadata"], **asked_to_go}}
-    start = Reply(body={"metadata": {"resourceVersion": "6"}, "items": [there]})
-    steps = (("MODIFIED", asked), ("MODIFIED", leaving), ("MODIFIED", one("b", "8")), ("DELETED", leaving))
-    going = set[UUID]()
-    with reflecting(tmp_path, NAMESPACE, start, *steps[:3], going=going) as said:
-        assert [str(said.get()) for _ in range(2)] == [cluster("a"), cluster("b")]
-        assert going == {UUID(cluster("a"))}, "what goes with it would be told of"
-    with reflecting(tmp_path, NAMESPACE, start, *steps, going=going) as said:
-        assert [str(said.get()) for _ in range(3)] == [cluster("a"), cluster("b"), cluster("a")]
+def test_requested_namespace_deletion_is_only_reported_when_complete(tmp_path: Path) -> None:
+    live, deleting = one("a", "6"), one("a", "7")
+    deletion_marker = {"annotations": {"flowplane.dev/epoch": "2", "flowplane.dev/removing": "true"}}
+    live["metadata"]["annotations"] = {"flowplane.dev/epoch": "1"}
+    deleting["metadata"] |= deletion_marker | {"deletionTimestamp": "2026-11-29T12:00:00Z"}
+    marked = deleting | {"metadata": {**live["metadata"], **deletion_marker}}
+    start = Reply(body={"metadata": {"resourceVersion": "6"}, "items": [live]})
+    steps = (("MODIFIED", marked), ("MODIFIED", deleting), ("MODIFIED", one("b", "8")), ("DELETED", deleting))
+    terminating = set[UUID]()
+    with reflecting(tmp_path, NAMESPACE, start, *steps[:3], terminating=terminating) as reported:
+        assert [str(reported.get()) for _ in range(2)] == [cluster("a"), cluster("b")]
+        assert terminating == {UUID(cluster("a"))}, "the namespace's objects would still be reported"
+    with reflecting(tmp_path, NAMESPACE, start, *steps, terminating=terminating) as reported:
+        assert [str(reported.get()) for _ in range(3)] == [cluster("a"), cluster("b"), cluster("a")]
 
 
-def test_how_far_a_namespace_is_that_goes_is_no_news_but_who_holds_it_is(tmp_path: Path) -> None:
-    def leaving(version: str, *finalizers: str) -> dict[str, Any]:
-        about = {"annotations": {"flowplane.dev/epoch": "1"}, "deletionTimestamp": "2026-11-29T12:00:00Z"}
+def test_terminating_namespace_is_reported_when_its_finalizers_change(tmp_path: Path) -> None:
+    def deleting(version: str, *finalizers: str) -> dict[str, Any]:
+        metadata = {"annotations": {"flowplane.dev/epoch": "1"}, "deletionTimestamp": "2026-11-29T12:00:00Z"}
         found = one("a", version)
-        found["metadata"] |= {**about, "finalizers": list(finalizers)}
+        found["metadata"] |= {**metadata, "finalizers": list(finalizers)}
         return found
 
-    steps = (leaving("6", "theirs"), leaving("7", "theirs"), leaving("8", "theirs"), leaving("9"), one("b", "10"))
-    with reflecting(tmp_path, NAMESPACE, listed("5", "a"), *(("MODIFIED", step) for step in steps)) as said:
-        assert [str(said.get()) for _ in range(4)] == [*[cluster("a")] * 3, cluster("b")]
+    steps = (deleting("6", "theirs"), deleting("7", "theirs"), deleting("8", "theirs"), deleting("9"), one("b", "10"))
+    with reflecting(tmp_path, NAMESPACE, listed("5", "a"), *(("MODIFIED", step) for step in steps)) as reported:
+        assert [str(reported.get()) for _ in range(4)] == [*[cluster("a")] * 3, cluster("b")]
 
 
-def test_a_turn_that_only_raised_the_fence_is_no_news(tmp_path: Path) -> None:
-    def fenced(epoch: str, version: str, **notes: str) -> dict[str, Any]:
+def test_fencing_token_change_is_not_reported(tmp_path: Path) -> None:
+    def fenced(token: str, version: str, **annotations: str) -> dict[str, Any]:
         found = one("a", version)
-        found["metadata"]["annotations"] = {"flowplane.dev/epoch": epoch, **notes}
+        found["metadata"]["annotations"] = {"flowplane.dev/epoch": token, **annotations}
         return found
 
     start = Reply(body={"metadata": {"resourceVersion": "5"}, "items": [fenced("1", "5")]})
@@ -423,63 +427,63 @@ def test_a_turn_that_only_raised_the_fence_is_no_news(tmp_path: Path) -> None:
     other = {"type": "MODIFIED", "object": one("b", "7")}
     with scripted(start, Reply(lines=(raised, other), hangs=True)) as server:
         assert take(client_of(kubeconfig(tmp_path, server.port)), 2) == [cluster("a"), cluster("b")]
-    noted = {"type": "MODIFIED", "object": fenced("2", "6", note="x")}
-    with scripted(start, Reply(lines=(noted,), hangs=True)) as server:
+    annotated = {"type": "MODIFIED", "object": fenced("2", "6", note="x")}
+    with scripted(start, Reply(lines=(annotated,), hangs=True)) as server:
         changes = Watch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE,), lambda _: None).run()
         assert str(next(changes)) == cluster("a")
         changes.close()
 
 
-def test_what_is_changed_again_and_again_is_left_alone_for_a_while() -> None:
+def test_repair_limit_pauses_repairs_for_a_while() -> None:
     now = [0.0]
-    healing = Healing(clock=lambda: now[0])
+    limit = Healing(clock=lambda: now[0])
     one_cluster, other = uuid4(), uuid4()
     for _ in range(MAX_HEALS):
-        healing.begin(one_cluster)
-    with pytest.raises(Temporary, match="again and again") as refused:
-        healing.begin(one_cluster)
-    healing.begin(other)
-    assert refused.value.retry_after_seconds == AGAIN_SECONDS, "what else is the matter is not left alone as long"
+        limit.begin(one_cluster)
+    with pytest.raises(Temporary, match="keeps changing") as refused:
+        limit.begin(one_cluster)
+    limit.begin(other)
+    assert refused.value.retry_after_seconds == AGAIN_SECONDS, "other problems must be noticed sooner"
     now[0] += WITHIN_SECONDS + 1
-    healing.begin(one_cluster)
+    limit.begin(one_cluster)
 
 
 def test_token_keys_are_compared_for_a_minute_after_a_change_and_every_five_minutes(tmp_path: Path) -> None:
-    """Each comparison reads what all clusters have, which of thousands is not little."""
+    """Each comparison lists every cluster's copy, which is expensive with thousands of clusters."""
     jwks, now = {"keys": ["a"]}, 0.0
-    kept = Reply(body={"data": {"certs": json.dumps(jwks)}})
-    with scripted(Reply(body={"items": []}), known={"configmaps/token-keys": kept}) as server:
-        mirror = TokenKeys(client_of(kubeconfig(tmp_path, server.port)), lambda: now)
+    regional_copy = Reply(body={"data": {"certs": json.dumps(jwks)}})
+    with scripted(Reply(body={"items": []}), known={"configmaps/token-keys": regional_copy}) as server:
+        keys = TokenKeys(client_of(kubeconfig(tmp_path, server.port)), lambda: now)
         compared = []
         for second in range(0, 1400, 10):
             now, before = float(second), len(server.asked)
-            mirror.publish(jwks)
-            asked = server.asked[before:]
-            assert "token-keys" in asked[0].path
-            compared += [second] * (len(asked) - 1)
+            keys.publish(jwks)
+            requests = server.asked[before:]
+            assert "token-keys" in requests[0].path
+            compared += [second] * (len(requests) - 1)
     assert compared == [0, 10, 20, 30, 40, 50, 60, 360, 660, 960, 1260]
 
 
-def test_new_token_keys_are_handed_on_at_once_and_again_when_somebody_puts_back_the_former(tmp_path: Path) -> None:
-    former = {"metadata": {"name": "token-keys", "namespace": "fp-1"}}
-    kept, of_all = Reply(body={"data": {"certs": "{}"}}), Reply(body={"items": [former]})
+def test_token_keys_are_published_immediately_and_again_after_a_revert(tmp_path: Path) -> None:
+    outdated = {"metadata": {"name": "token-keys", "namespace": "fp-1"}}
+    regional_copy, cluster_copies = Reply(body={"data": {"certs": "{}"}}), Reply(body={"items": [outdated]})
     times = [0.0, 1000.0]
-    with scripted(of_all, known={"flowplane-system/configmaps/token-keys": kept}) as server:
-        mirror = TokenKeys(client_of(kubeconfig(tmp_path, server.port)), lambda: times.pop(0))
+    with scripted(cluster_copies, known={"flowplane-system/configmaps/token-keys": regional_copy}) as server:
+        keys = TokenKeys(client_of(kubeconfig(tmp_path, server.port)), lambda: times.pop(0))
         for _ in range(2):
             server.asked.clear()
-            mirror.publish({"keys": ["b"]})
-            written = [asked.path.split("?")[0] for asked in server.asked if asked.method == "PATCH"]
+            keys.publish({"keys": ["b"]})
+            written = [request.path.split("?")[0] for request in server.asked if request.method == "PATCH"]
             assert [path.split("/")[-3] for path in written] == ["flowplane-system", "fp-1"]
 
 
-def test_new_token_keys_are_handed_on_until_a_comparison_a_minute_later_has_come_to_its_end(tmp_path: Path) -> None:
-    """One that a busy server breaks off, or that takes longer than the minute, has not seen all that was written."""
+def test_token_keys_are_compared_until_a_comparison_completes_after_the_first_minute(tmp_path: Path) -> None:
+    """A comparison that fails, or that started within the minute, may have missed some writes."""
     jwks = {"keys": ["a"]}
-    kept = Reply(body={"data": {"certs": json.dumps(jwks)}})
+    regional_copy = Reply(body={"data": {"certs": json.dumps(jwks)}})
     times = [0.0, 90.0, 100.0, 200.0]
-    busy, of_all = Reply(429, headers={"Retry-After": "0"}), Reply(body={"items": []})
-    with scripted(busy, of_all, of_all, known={"configmaps/token-keys": kept}) as server:
+    busy, cluster_copies = Reply(429, headers={"Retry-After": "0"}), Reply(body={"items": []})
+    with scripted(busy, cluster_copies, cluster_copies, known={"configmaps/token-keys": regional_copy}) as server:
         keys = TokenKeys(client_of(kubeconfig(tmp_path, server.port)), lambda: times.pop(0))
         with pytest.raises(Temporary):
             keys.publish(jwks)

@@ -1,4 +1,4 @@
-"""What Helm is told of a cluster: a region's own values come last, and a region needs an image."""
+"""The values passed to Helm: a region's own values take precedence, and a region needs an image."""
 
 from __future__ import annotations
 
@@ -27,20 +27,20 @@ from provisioning.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle
 from tests.provisioning.backends.kubernetes_stage import IMAGE, NEXT, SMALL
 
 CLUSTER_ID = UUID("5d3b1c9e-6c4f-4f5e-9d2b-0f6f8f1f2a3b")
-WISH = DesiredCluster(CLUSTER_ID, 1, Lifecycle.RUNNING, NEXT, SMALL, "a/1", "a.region.example")
+DESIRED = DesiredCluster(CLUSTER_ID, 1, Lifecycle.RUNNING, NEXT, SMALL, "a/1", "a.region.example")
 
 
 def charts(**values: Any) -> Charts:
     return Charts(KubernetesSettings("r", None, settings.CHART, Path("ca"), Path("key"), values=values))
 
 
-def test_a_regions_own_values_come_last() -> None:
-    values = charts(size={"cpuMillis": 50, "diskMiB": 9}).values(Wish(WISH))
+def test_region_values_take_precedence() -> None:
+    values = charts(size={"cpuMillis": 50, "diskMiB": 9}).values(Wish(DESIRED))
     assert values["size"] == {"memoryMiB": SMALL.memory_mib, "diskMiB": 9, "cpuMillis": 50}
 
 
 def test_a_region_cannot_let_kubernetes_restart_engines() -> None:
-    assert charts(updateStrategy="RollingUpdate").values(Wish(WISH))["updateStrategy"] == "OnDelete"
+    assert charts(updateStrategy="RollingUpdate").values(Wish(DESIRED))["updateStrategy"] == "OnDelete"
 
 
 @pytest.mark.django_db
@@ -52,53 +52,53 @@ def test_a_region_without_an_image_is_refused_by_name(
         "bare", tmp_path / "none", settings.CHART, Path("ca"), Path("key"), image=image, values=values
     )
     backend = KubernetesBackend(region)
-    for call in (lambda: backend.prepare(NEXT), lambda: backend.start(WISH, WISH.nodes, epoch=1)):
+    for call in (lambda: backend.prepare(NEXT), lambda: backend.start(DESIRED, DESIRED.nodes, epoch=1)):
         with pytest.raises(ReleaseUnavailable, match=r"“bare” has no image.*FLOWPLANE_ENGINE_IMAGE"):
             call()
 
     Region.objects.create(slug="bare", name="Bare", backend="kubernetes", domain="bare.example")
     monkeypatch.setattr("provisioning.executor.backend_of", lambda *_: backend)
-    said = StringIO()
+    output = StringIO()
     with pytest.raises(CommandError, match="1 of 1 regions"):
-        call_command("check_regions", "bare", stdout=said)
-    assert said.getvalue() == f"bare: {region.explain_missing_image()}\n"
+        call_command("check_regions", "bare", stdout=output)
+    assert output.getvalue() == f"bare: {region.explain_missing_image()}\n"
     assert replace(region, values={"image": {"repository": IMAGE}}).explain_missing_image() == ""
 
 
 @pytest.mark.kubernetes
 @pytest.mark.parametrize("data", [DesiredData(), DesiredData(2, BackupRef(UUID(int=5), 17))], ids=["own", "restored"])
-def test_what_is_stamped_is_what_helm_makes_by_itself(data: DesiredData) -> None:
+def test_placeholder_substitution_matches_a_direct_helm_run(data: DesiredData) -> None:
     store = BackupStore("http://store.example:9000", "local", "backups", "access", "secret")
     helm, network = shutil.which("helm"), {"cidr": "198.51.100.7/32", "port": 9000}
-    assert helm is not None, "`make test-kubernetes` brings helm"
+    assert helm is not None, "`make test-kubernetes` provides helm"
     region = KubernetesSettings(
         "r", None, settings.CHART, Path("ca"), Path("key"), helm, IMAGE, store=store,
         values={"backupStore": {"network": network}},
     )  # fmt: skip
-    desired = replace(WISH, data=data)
+    desired = replace(DESIRED, data=data)
     pair = KeyPair(b"-----BEGIN CERTIFICATE-----\nx\n", b"-----BEGIN PRIVATE KEY-----\ny\n")
-    identity = Identity(pair, '{"keys": [{"kid": "\\"quoted\\""}]}')
-    made, wish = Charts(region), Wish(desired)
-    stamped = made.render(wish, identity)
-    values = made.values(wish) | {
+    secrets = Identity(pair, '{"keys": [{"kid": "\\"quoted\\""}]}')
+    renderer, inputs = Charts(region), Wish(desired)
+    substituted = renderer.render(inputs, secrets)
+    values = renderer.values(inputs) | {
         "cluster": {"id": str(desired.cluster_id), "hostName": desired.host_name, "audience": desired.audience},
         "restoreFrom": f"{UUID(int=5)}/17" if data.source else "",
         "digest": desired.digest,
         "tls": {"certificate": pair.chain.decode(), "key": pair.key.decode()},
-        "tokenKeys": {"jwks": identity.jwks},
+        "tokenKeys": {"jwks": secrets.jwks},
     }
     values["backupStore"] |= {"accessKey": store.access_key, "secretKey": store.secret_key}
 
     plain = helm_template(helm, str(desired.cluster_id), values)
 
-    assert sorted(map(canonical, stamped)) == sorted(map(canonical, plain))
+    assert sorted(map(canonical, substituted)) == sorted(map(canonical, plain))
 
 
 def helm_template(helm: str, cluster_id: str, values: dict[str, Any]) -> list[Any]:
     command = [helm, "template", cluster_id, str(settings.CHART), "--namespace", f"fp-{cluster_id}", "--values", "-"]
-    ran = subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=True)
-    return [one for one in yaml.safe_load_all(ran.stdout) if one]
+    result = subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=True)
+    return [obj for obj in yaml.safe_load_all(result.stdout) if obj]
 
 
-def canonical(one: Any) -> str:
-    return json.dumps(one, sort_keys=True)
+def canonical(obj: Any) -> str:
+    return json.dumps(obj, sort_keys=True)

@@ -1,4 +1,4 @@
-"""Whatever lies where a region's kubeconfig should be, there is a sentence for it, and nothing breaks off."""
+"""Any unusable kubeconfig results in a readable error instead of a crash."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.errors import RegionUnreachable
 
 UNREADABLE = "The credentials for this region cannot be read."
-# Nothing listens on this port of loopback.
-NOBODY = "https://127.0.0.1:1"
+# Nothing listens on this loopback port.
+CLOSED_PORT_URL = "https://127.0.0.1:1"
 
 
 def config(cluster: dict[str, Any], user: dict[str, Any]) -> str:
@@ -31,9 +31,9 @@ def config(cluster: dict[str, Any], user: dict[str, Any]) -> str:
     )
 
 
-def register_by(file: Path) -> object:
-    made = KubernetesSettings("r", file, settings.CHART, settings.CA_CERT_FILE, settings.CA_KEY_FILE)
-    return KubernetesBackend(made).read_register()
+def read_record_with(file: Path) -> object:
+    region = KubernetesSettings("r", file, settings.CHART, settings.CA_CERT_FILE, settings.CA_KEY_FILE)
+    return KubernetesBackend(region).read_register()
 
 
 @pytest.mark.parametrize(
@@ -46,36 +46,36 @@ def register_by(file: Path) -> object:
         "- 1",
         "hello",
         "apiVersion: v1",
-        config({"server": NOBODY}, {}).replace("clusters:", "nothing:"),
-        config({"server": NOBODY, "certificate-authority": "/nowhere"}, {"token": "x"}),
+        config({"server": CLOSED_PORT_URL}, {}).replace("clusters:", "nothing:"),
+        config({"server": CLOSED_PORT_URL, "certificate-authority": "/nowhere"}, {"token": "x"}),
         config({}, {"token": "x"}),
         config({"server": "127.0.0.1"}, {"token": "x"}),
     ],
 )
-def test_a_file_that_is_no_kubeconfig_is_said(tmp_path: Path, content: str | None) -> None:
+def test_invalid_kubeconfig_is_reported(tmp_path: Path, content: str | None) -> None:
     file = tmp_path / "r.yaml"
     if content is not None:
         file.write_text(content)
     with pytest.raises(RegionUnreachable, match=UNREADABLE):
-        register_by(file)
+        read_record_with(file)
 
 
-def test_a_folder_in_its_place_is_said(tmp_path: Path) -> None:
+def test_directory_instead_of_a_kubeconfig_is_reported(tmp_path: Path) -> None:
     with pytest.raises(RegionUnreachable, match=UNREADABLE):
-        register_by(tmp_path)
+        read_record_with(tmp_path)
 
 
 @pytest.mark.parametrize(
     ("cluster", "user"),
     [
-        ({"server": NOBODY}, {"token": "x"}),
-        ({"server": NOBODY, "certificate-authority-data": "bm90IGEgY2VydA=="}, {"token": "x"}),
+        ({"server": CLOSED_PORT_URL}, {"token": "x"}),
+        ({"server": CLOSED_PORT_URL, "certificate-authority-data": "bm90IGEgY2VydA=="}, {"token": "x"}),
     ],
 )
-def test_one_that_leads_nowhere_is_a_silent_region(
+def test_unusable_server_makes_the_region_unreachable(
     tmp_path: Path, cluster: dict[str, Any], user: dict[str, Any]
 ) -> None:
     file = tmp_path / "r.yaml"
     file.write_text(config(cluster, user))
     with pytest.raises(RegionUnreachable):
-        register_by(file)
+        read_record_with(file)

@@ -1,4 +1,4 @@
-"""Whether what is there is what was rendered: pure."""
+"""Drift detection: comparing live objects with rendered ones."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ SERVICE = {
     "metadata": {"name": "gateway", "labels": {"a": "b"}},
     "spec": {"ports": [{"name": "grpc", "port": 26500}], "selector": {"x": "y"}},
 }
-CLOSED: Any = {
+DEFAULT_DENY: Any = {
     "kind": "NetworkPolicy",
     "metadata": {"name": "default-deny", "labels": {"a": "b"}},
     "spec": {"podSelector": {}, "policyTypes": ["Ingress"]},
@@ -25,7 +25,7 @@ CLOSED: Any = {
 
 
 @pytest.mark.parametrize(
-    ("wished", "found", "where"),
+    ("desired", "live", "where"),
     [
         ({"a": 1}, {"a": 1, "b": 2}, ""),
         ({"a": 1}, {"a": 2}, ".a"),
@@ -50,49 +50,49 @@ CLOSED: Any = {
         ({"selector": {"a": "b"}}, {"selector": {"a": "b", "c": "d"}}, ".selector"),
     ],
 )
-def test_a_difference_is_something_wished_that_is_not_there(wished: Any, found: Any, where: str) -> None:
-    assert differs(wished, found) == where
+def test_diff_returns_the_path_of_the_first_missing_desired_value(desired: Any, live: Any, where: str) -> None:
+    assert differs(desired, live) == where
 
 
 @pytest.mark.parametrize(
     ("change", "where"),
     [
         (lambda _: None, ""),
-        (lambda one: one["metadata"]["labels"].update(theirs="kept"), ""),
-        (lambda one: one["metadata"]["labels"].clear(), ".metadata.labels.a"),
-        (lambda one: one["spec"].update(podSelector={"matchLabels": {"c": "d"}}), ".spec"),
-        (lambda one: one["spec"].update(ingress=[{}]), ".spec"),
-        (lambda one: one["spec"].update(egress=[]), ""),
-        (lambda one: one["spec"]["policyTypes"].append("Egress"), ".spec.policyTypes"),
-        (lambda one: one.update(status={"hard": {}}), ""),
+        (lambda obj: obj["metadata"]["labels"].update(theirs="kept"), ""),
+        (lambda obj: obj["metadata"]["labels"].clear(), ".metadata.labels.a"),
+        (lambda obj: obj["spec"].update(podSelector={"matchLabels": {"c": "d"}}), ".spec"),
+        (lambda obj: obj["spec"].update(ingress=[{}]), ".spec"),
+        (lambda obj: obj["spec"].update(egress=[]), ""),
+        (lambda obj: obj["spec"]["policyTypes"].append("Egress"), ".spec.policyTypes"),
+        (lambda obj: obj.update(status={"hard": {}}), ""),
     ],
 )
-def test_nothing_can_be_added_to_a_rule(change: Callable[[Any], None], where: str) -> None:
-    there = deepcopy(CLOSED)
-    change(there)
+def test_any_addition_to_a_policy_spec_is_drift(change: Callable[[Any], None], where: str) -> None:
+    live = deepcopy(DEFAULT_DENY)
+    change(live)
 
-    assert where_it_differs(CLOSED, there) == where
+    assert where_it_differs(DEFAULT_DENY, live) == where
 
 
-def test_a_choice_of_everything_is_another_one_than_none() -> None:
-    rule = {
-        **CLOSED,
+def test_empty_selector_differs_from_no_selector() -> None:
+    policy = {
+        **DEFAULT_DENY,
         "spec": {"podSelector": {}, "ingress": [{"from": [{"podSelector": {"matchLabels": {"a": "b"}}}]}]},
     }
-    wider = deepcopy(rule)
+    wider = deepcopy(policy)
     wider["spec"]["ingress"][0]["from"][0]["namespaceSelector"] = {}
 
-    assert where_it_differs(rule, wider) == ".spec"
+    assert where_it_differs(policy, wider) == ".spec"
 
 
-def test_what_is_missing_other_or_too_much_is_named() -> None:
-    there = {name: value for name, value in SERVICE.items() if name not in {"kind", "apiVersion"}}
+def test_missing_changed_and_extra_objects_are_named() -> None:
+    live = {name: value for name, value in SERVICE.items() if name not in {"kind", "apiVersion"}}
     key = key_of(SERVICE)
 
-    assert first_difference([SERVICE], {key: there}) == ""
+    assert first_difference([SERVICE], {key: live}) == ""
     assert first_difference([SERVICE], {}) == "Service gateway is missing"
-    assert first_difference([SERVICE], {key: {**there, "spec": {}}}) == "Service gateway differs at .spec.ports"
-    assert first_difference([], {key: there}) == "Service gateway is not wished"
+    assert first_difference([SERVICE], {key: {**live, "spec": {}}}) == "Service gateway differs at .spec.ports"
+    assert first_difference([], {key: live}) == "Service gateway is not desired"
 
 
 @pytest.mark.parametrize(
@@ -112,5 +112,5 @@ def test_what_is_missing_other_or_too_much_is_named() -> None:
         ),
     ],
 )
-def test_a_regions_values_say_which_kinds_its_clusters_have(values: dict[str, Any], more: list[str]) -> None:
+def test_region_values_determine_the_kinds(values: dict[str, Any], more: list[str]) -> None:
     assert [kind.path() for kind in kinds_in(values)[len(OWNED) :]] == more

@@ -1,4 +1,4 @@
-"""The Kubernetes backend with real engines in pods: what the contract leaves out because only this backend has it."""
+"""Kubernetes-specific behaviour with real engines in pods, beyond the shared contract tests."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> I
 
 @pytest.fixture(scope="module")
 def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
-    """A cluster that takes calls, in which instance 1 waits."""
+    """A serving cluster with process instance 1 waiting."""
     with new_cluster(stage) as desired:
         settle(stage, desired)
         with client(stage, desired) as engine:
@@ -38,13 +38,15 @@ def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
 def test_a_missing_image_is_named(stage: KubernetesStage) -> None:
     with new_cluster(stage, release=BROKEN) as desired:
         persist(stage.backend.start, desired, desired.nodes, epoch=stage.next_epoch())
-        observed = await_sight(stage.backend, desired, lambda observed: "waits for its image" in observed.waits_for)
+        observed = await_sight(
+            stage.backend, desired, lambda observed: "is waiting for its image" in observed.waits_for
+        )
 
     assert f"{stage.settings.image}:{BROKEN.version}" in observed.waits_for
     assert not observed.available
 
 
-def test_clients_come_through_again_once_drift_is_repaired(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+def test_clients_can_connect_again_after_drift_is_repaired(stage: KubernetesStage, cluster: DesiredCluster) -> None:
     def is_reached() -> bool:
         token = stage.issuer.token(cluster.audience)
         with EngineClient(f"{cluster.host_name}:443", stage.settings.ca_cert, token) as engine:
@@ -52,7 +54,7 @@ def test_clients_come_through_again_once_drift_is_repaired(stage: KubernetesStag
 
     before = stage.pod_uids(cluster)
     assert eventually(is_reached)
-    stage.place(cluster).edit("service/gateway", lambda one: one["spec"]["selector"].update(nobody="here"))
+    stage.place(cluster).edit("service/gateway", lambda obj: obj["spec"]["selector"].update(nobody="here"))
     assert eventually(lambda: not is_reached())
 
     repair(stage, cluster)
@@ -67,9 +69,9 @@ def test_clients_come_through_again_once_drift_is_repaired(stage: KubernetesStag
 def test_a_shortage_is_described_and_workers_still_reach_the_engine(
     stage: KubernetesStage, cluster: DesiredCluster, setting: str, status: NodeStatus
 ) -> None:
-    place = stage.place(cluster)
-    place.kubectl("set", "env", "statefulset/engine", f"FLOWPLANE_ENGINE_{setting}")
-    place.kubectl("delete", "pod/engine-0")
+    namespace = stage.place(cluster)
+    namespace.kubectl("set", "env", "statefulset/engine", f"FLOWPLANE_ENGINE_{setting}")
+    namespace.kubectl("delete", "pod/engine-0")
     observed = await_sight(stage.backend, cluster, lambda observed: observed.waits_for == status.sentence)
     repair(stage, cluster)
 
@@ -78,7 +80,7 @@ def test_a_shortage_is_described_and_workers_still_reach_the_engine(
         assert engine.list_waiting() == {1}
 
 
-def test_a_deleted_claim_is_reported_and_a_backup_brings_the_data_back(stage: KubernetesStage) -> None:
+def test_deleted_claim_is_reported_and_a_backup_restores_the_data(stage: KubernetesStage) -> None:
     with new_cluster(stage) as desired:
         settle(stage, desired)
         with client(stage, desired) as engine:

@@ -33,22 +33,22 @@ def region(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> 
         yield settings
 
 
-def versions(place: Namespace, kinds: str = KINDS) -> dict[str, str]:
-    """Return what changes with any write to each of the cluster's objects."""
+def versions(namespace: Namespace, kinds: str = KINDS) -> dict[str, str]:
+    """Return a value per object that changes with every write to it."""
     return {
-        # Kubernetes itself goes on counting in the status of these two.
-        f"{one['kind']}/{one['metadata']['name']}": json.dumps([one["metadata"]["uid"], one["spec"]])
-        if one["kind"] in {"ResourceQuota", "PodDisruptionBudget"}
-        else one["metadata"]["resourceVersion"]
-        for one in place.get(kinds, "-l", f"flowplane.dev/cluster={place.name.removeprefix('fp-')}")["items"]
+        # Kubernetes keeps updating the status of these two kinds.
+        f"{obj['kind']}/{obj['metadata']['name']}": json.dumps([obj["metadata"]["uid"], obj["spec"]])
+        if obj["kind"] in {"ResourceQuota", "PodDisruptionBudget"}
+        else obj["metadata"]["resourceVersion"]
+        for obj in namespace.get(kinds, "-l", f"flowplane.dev/cluster={namespace.name.removeprefix('fp-')}")["items"]
     }
 
 
-def read_claims(place: Namespace) -> dict[str, object]:
-    """Return the claims without their status, which Kubernetes changes when their pods go."""
+def read_claims(namespace: Namespace) -> dict[str, object]:
+    """Return the claims without their status, which Kubernetes changes when their pods are deleted."""
     return {
-        f"{one['kind']}/{one['metadata']['name']}": (one["metadata"] | {"resourceVersion": ""}, one["spec"])
-        for one in place.get("pvc")["items"]
+        f"{obj['kind']}/{obj['metadata']['name']}": (obj["metadata"] | {"resourceVersion": ""}, obj["spec"])
+        for obj in namespace.get("pvc")["items"]
     }
 
 
@@ -61,67 +61,69 @@ def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
 ) -> None:
     stage = KubernetesStage(replace(region, values={**region.values, "edge": {"kind": edge}}), kubernetes)
     desired = stage.desired(card={"release": "1.0.0"})
-    place, former, cluster_id = stage.place(desired), stage.backend.former, desired.cluster_id
-    lay_out(place, desired, brokers=brokers, gateways=gateways, service_type="NodePort" if gateways else "ClusterIP")
+    namespace, former, cluster_id = stage.place(desired), stage.backend.former, desired.cluster_id
+    lay_out(
+        namespace, desired, brokers=brokers, gateways=gateways, service_type="NodePort" if gateways else "ClusterIP"
+    )
     try:
-        port, claims = place.get("service/gateway")["spec"]["ports"][0].get("nodePort", 443), read_claims(place)
+        port, claims = namespace.get("service/gateway")["spec"]["ports"][0].get("nodePort", 443), read_claims(namespace)
         check_untouched(stage, desired)
-        places = persist(former.look, cluster_id).places
-        assert [one.split()[1] for one in places] == [f"data-broker-{number}" for number in range(brokers)]
+        locations = persist(former.look, cluster_id).places
+        assert [location.split()[1] for location in locations] == [f"data-broker-{number}" for number in range(brokers)]
 
         assert eventually(lambda: persist(former.stop, cluster_id, epoch=stage.next_epoch()))
-        assert place.get("pods")["items"] == []
+        assert namespace.get("pods")["items"] == []
         check_new_engine(stage, desired, port)
-        rendered = {f"{one['kind']}/{one['metadata']['name']}" for one in Charts(stage.settings).kinds(Wish(desired))}
-        assert set(versions(place)) == {*rendered, *claims, "Pod/engine-0", "PersistentVolumeClaim/data-engine-0"}
+        rendered = {f"{obj['kind']}/{obj['metadata']['name']}" for obj in Charts(stage.settings).kinds(Wish(desired))}
+        assert set(versions(namespace)) == {*rendered, *claims, "Pod/engine-0", "PersistentVolumeClaim/data-engine-0"}
 
         pods = stage.pod_uids(desired)
         persist(stage.backend.start, desired, (), epoch=stage.next_epoch())
         assert persist(former.stop, cluster_id, epoch=stage.next_epoch())
         with pytest.raises(Fenced):
             persist(former.delete_data, cluster_id, epoch=1)
-        assert claims.items() <= read_claims(place).items()
-        assert persist(former.look, cluster_id) == FormerEngine(is_running=False, places=places, has_successor=True)
+        assert claims.items() <= read_claims(namespace).items()
+        assert persist(former.look, cluster_id) == FormerEngine(is_running=False, places=locations, has_successor=True)
 
         assert eventually(lambda: persist(former.delete_data, cluster_id, epoch=stage.next_epoch()))
         settle(stage, desired)
         assert persist(former.look, cluster_id) == FormerEngine(has_successor=True)
-        assert list(read_claims(place)) == ["PersistentVolumeClaim/data-engine-0"]
-        assert place.get("quota/engine")["spec"]["hard"]["persistentvolumeclaims"] == "1"
+        assert list(read_claims(namespace)) == ["PersistentVolumeClaim/data-engine-0"]
+        assert namespace.get("quota/engine")["spec"]["hard"]["persistentvolumeclaims"] == "1"
         assert stage.pod_uids(desired) == pods
     finally:
-        kubernetes.kubectl("delete", "namespace", place.name, "--wait=false")
+        kubernetes.kubectl("delete", "namespace", namespace.name, "--wait=false")
 
 
 def check_untouched(stage: KubernetesStage, desired: DesiredCluster) -> None:
-    """Only token keys reach it: without them it would refuse every client after the next rotation."""
-    place, backend, epoch = stage.place(desired), stage.another_backend(), stage.next_epoch()
-    before = versions(place, f"namespaces,{KINDS}")
+    """Assert that only the token keys change. Without new keys, the engine would reject clients after a rotation."""
+    namespace, backend, token = stage.place(desired), stage.another_backend(), stage.next_epoch()
+    before = versions(namespace, f"namespaces,{KINDS}")
     for call in (
         lambda: backend.observe(desired),
-        lambda: backend.start(desired, desired.nodes, epoch=epoch),
-        lambda: backend.start(desired, (), epoch=epoch),
-        lambda: backend.stop(desired, desired.nodes, epoch=epoch),
-        lambda: backend.let_go(desired, epoch=epoch),
-        lambda: backend.delete(desired.cluster_id, epoch=epoch),
+        lambda: backend.start(desired, desired.nodes, epoch=token),
+        lambda: backend.start(desired, (), epoch=token),
+        lambda: backend.stop(desired, desired.nodes, epoch=token),
+        lambda: backend.let_go(desired, epoch=token),
+        lambda: backend.delete(desired.cluster_id, epoch=token),
     ):
-        with pytest.raises(Permanent, match="it is left as it is"):
+        with pytest.raises(Permanent, match="It is left unchanged"):
             persist(call)
     with pytest.raises(Temporary, match="has to be stopped"):
-        backend.former.delete_data(desired.cluster_id, epoch=epoch)
+        backend.former.delete_data(desired.cluster_id, epoch=token)
     with pytest.raises(Fenced):
         persist(backend.former.stop, desired.cluster_id, epoch=0)
     assert persist(backend.former.look, desired.cluster_id).is_running
-    assert desired.cluster_id in [one.cluster_id for one in persist(lambda: list(backend.inventory()))]
+    assert desired.cluster_id in [found.cluster_id for found in persist(lambda: list(backend.inventory()))]
     persist(backend.publish_keys, stage.issuer.jwks())
 
-    changed = {name for name, _ in before.items() ^ versions(place, f"namespaces,{KINDS}").items()}
+    changed = {name for name, _ in before.items() ^ versions(namespace, f"namespaces,{KINDS}").items()}
     assert changed == {"ConfigMap/token-keys"}
-    assert json.loads(place.get("configmap/token-keys")["data"]["certs"]) == stage.issuer.jwks()
+    assert json.loads(namespace.get("configmap/token-keys")["data"]["certs"]) == stage.issuer.jwks()
 
 
 def check_new_engine(stage: KubernetesStage, desired: DesiredCluster, port: int) -> None:
-    """The new engine serves at the port that the former one had."""
+    """Assert that the new engine serves on the former engine's port."""
     assert settle(stage, desired).endpoint == Endpoint(f"{desired.host_name}:{port}")
     host = node_address(stage.cluster) if stage.settings.edge == "nodePort" else desired.host_name
     token = stage.issuer.token(desired.audience)
@@ -137,12 +139,12 @@ def test_a_stopped_former_cluster_is_deleted_like_any_other(kubernetes: Kubernet
     desired, former = stage.desired(), stage.backend.former
     cluster_id = desired.cluster_id
     lay_out(stage.place(desired), desired, brokers=1, gateways=0, service_type="ClusterIP")
-    # Until then it counts as running, also while its evicted pod cannot be replaced.
+    # The engine counts as running until it is stopped, even while its evicted pod cannot be replaced.
     stage.place(desired).kubectl("delete", "serviceaccount/engine", "pod/broker-0")
     assert persist(former.look, cluster_id).is_running
 
     assert eventually(lambda: persist(former.stop, cluster_id, epoch=stage.next_epoch()))
-    assert any("data-broker-0" in one for one in persist(stage.backend.belongings, cluster_id))
+    assert any("data-broker-0" in resource for resource in persist(stage.backend.belongings, cluster_id))
     assert eventually(lambda: persist(stage.backend.delete, cluster_id, epoch=stage.next_epoch()))
 
     assert persist(former.look, cluster_id) == FormerEngine()
@@ -155,5 +157,5 @@ def test_refused_values_are_found_before_a_former_engine_is_stopped(
 ) -> None:
     desired = KubernetesStage(region, kubernetes).desired()
     KubernetesBackend(region).check_move(desired)
-    with pytest.raises(Permanent, match="does not take this region's values"):
+    with pytest.raises(Permanent, match="rejects this region's values"):
         KubernetesBackend(replace(region, values={**region.values, "replicas": 3})).check_move(desired)

@@ -1,4 +1,4 @@
-"""What runs an engine that Flowplane does not manage is left as it is: seen, and never changed."""
+"""An engine that Flowplane does not manage is listed but never changed."""
 
 from __future__ import annotations
 
@@ -18,29 +18,29 @@ from provisioning.backends.kubernetes.kinds import OWNED
 from tests.provisioning.backends.apiserver import Reply, client_of, kubeconfig, scripted
 
 FORMER = UUID("00000000-0000-4000-8000-000000000001")
-OURS = UUID("00000000-0000-4000-8000-000000000002")
+MANAGED = UUID("00000000-0000-4000-8000-000000000002")
 
 
-def namespace(cluster_id: UUID, card: str) -> dict[str, Any]:
-    about = {
+def namespace(cluster_id: UUID, manifest: str) -> dict[str, Any]:
+    metadata = {
         "name": f"fp-{cluster_id}",
         "uid": "u",
         "resourceVersion": "7",
         "creationTimestamp": "2026-11-28T12:00:00Z",
     }
-    notes = {"flowplane.dev/card": card, "flowplane.dev/epoch": "3"}
-    return {"metadata": {**about, "labels": dict(labels_for(cluster_id)), "annotations": notes}}
+    annotations = {"flowplane.dev/card": manifest, "flowplane.dev/epoch": "3"}
+    return {"metadata": {**metadata, "labels": dict(labels_for(cluster_id)), "annotations": annotations}}
 
 
-BOTH = [namespace(FORMER, '{"release": "8.6.0"}'), namespace(OURS, '{"release": "1.0.0"}')]
+BOTH = [namespace(FORMER, '{"release": "8.6.0"}'), namespace(MANAGED, '{"release": "1.0.0"}')]
 
 
 @pytest.mark.parametrize(
-    ("card", "release"),
+    ("manifest", "release"),
     [('{"release": "8.5.8"}', "8.5.8"), ('{"release": "1.0.0"}', ""), ("{}", ""), ("", ""), ("[]", ""), ("torn", "")],
 )
-def test_a_cluster_tells_by_its_card_whether_it_is_managed(card: str, release: str) -> None:
-    assert release_left_alone(namespace(FORMER, card)) == release
+def test_manifest_shows_whether_a_cluster_is_managed(manifest: str, release: str) -> None:
+    assert release_left_alone(namespace(FORMER, manifest)) == release
 
 
 @pytest.mark.parametrize(
@@ -51,15 +51,15 @@ def test_a_cluster_tells_by_its_card_whether_it_is_managed(card: str, release: s
     ],
     ids=["change", "list"],
 )
-def test_no_turn_enters_its_namespace(tmp_path: Path, call: Callable[[Api], object]) -> None:
+def test_unmanaged_namespace_is_refused_without_a_write(tmp_path: Path, call: Callable[[Api], object]) -> None:
     with scripted(Reply(body=BOTH[0])) as server:
-        with pytest.raises(Permanent, match=r"of release 8\.6\.0, which Flowplane does not manage"):
+        with pytest.raises(Permanent, match=r"runs release 8\.6\.0, which Flowplane does not manage"):
             call(client_of(kubeconfig(tmp_path, server.port)))
-        assert [asked.method for asked in server.asked] == ["GET"]
+        assert [request.method for request in server.asked] == ["GET"]
 
 
-def test_the_inventory_tells_of_it(tmp_path: Path) -> None:
+def test_inventory_includes_unmanaged_clusters(tmp_path: Path) -> None:
     with scripted(Reply(body={"items": []}), known={"/namespaces?": Reply(body={"items": BOTH})}) as server:
         found = list(inventory.take_inventory(client_of(kubeconfig(tmp_path, server.port)), None))
 
-    assert [one.cluster_id for one in found] == [FORMER, OURS]
+    assert [cluster.cluster_id for cluster in found] == [FORMER, MANAGED]

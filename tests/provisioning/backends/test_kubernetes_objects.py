@@ -1,4 +1,4 @@
-"""A cluster's objects in its region: whatever somebody does to them is undone, and what others add stays theirs."""
+"""A cluster's objects in a region: manual changes are reverted, and third-party additions are kept."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ NOTICE_SECONDS = 20.0
 
 
 @pytest.fixture(autouse=True)
-def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Compare a cluster that does not come up without waiting half a minute first, and repair any number of times."""
+def eager_repairs(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Check unready clusters for drift without the 30 s delay, and lift the repair limit."""
     monkeypatch.setattr("provisioning.backends.kubernetes.healing.MAX_HEALS", 1000)
     monkeypatch.setattr("provisioning.backends.kubernetes.observe.LATE_SECONDS", 0.0)
     monkeypatch.setattr("provisioning.backends.kubernetes.look.COMPARE_LATE_SECONDS", 0.0)
@@ -42,7 +42,7 @@ def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> K
 
 @pytest.fixture(scope="module")
 def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
-    """A cluster that is well; each test leaves it so."""
+    """A healthy cluster. Each test leaves it healthy."""
     desired = stage.desired()
     stage.start(desired)
     yield desired
@@ -53,177 +53,179 @@ def test_a_first_start_costs_about_one_request_for_each_object(stage: Kubernetes
     desired = stage.desired()
     backend = stage.another_backend()
     backend.observe(desired)
-    began = time.monotonic()
+    started_at = time.monotonic()
     backend.start(desired, desired.nodes, epoch=stage.next_epoch())
-    applied_seconds = time.monotonic() - began
+    applied_seconds = time.monotonic() - started_at
     requests = backend.requests
     await_sight(stage.backend, desired, is_well(desired))
-    ready_seconds = time.monotonic() - began
-    wished = Charts(stage.settings).kinds(Wish(desired, 1))
-    objects = len(wished) + 1
+    ready_seconds = time.monotonic() - started_at
+    rendered = Charts(stage.settings).kinds(Wish(desired, 1))
+    objects = len(rendered) + 1
 
-    def look() -> int:
-        """The requests of a look that finds all well; one that misses an answer asks more."""
+    def count_requests() -> int:
+        """Count the requests of a healthy observation. One that misses a response sends more."""
         before = backend.requests
         if not is_well(desired)(backend.observe(desired)):
-            raise Temporary("not well")
+            raise Temporary("not healthy")
         return backend.requests - before
 
-    look_requests = persist(look)
+    observe_requests = persist(count_requests)
     print(f"\n{requests} requests for {objects} objects in {applied_seconds:.2f} s; ready after {ready_seconds:.1f} s")
-    print(f"a look at a steady cluster: {look_requests} requests")
+    print(f"observing a steady cluster: {observe_requests} requests")
     persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
 
     assert requests / objects <= 1.5
-    assert look_requests == LOOK_REQUESTS
+    assert observe_requests == LOOK_REQUESTS
 
 
-def test_a_steady_cluster_stands_as_wished(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    sight = await_sight(stage.backend, cluster, lambda sight: plan(cluster, sight) is None)
+def test_steady_cluster_has_no_drift(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+    observed = await_sight(stage.backend, cluster, lambda observed: plan(cluster, observed) is None)
 
-    assert sight.entrance is None
+    assert observed.entrance is None
 
 
 @pytest.mark.parametrize("name", EDITS)
-@pytest.mark.parametrize("deed", ["edited", pytest.param("deleted", marks=pytest.mark.chaos)])
-def test_whatever_somebody_does_to_an_object_is_undone(
-    stage: KubernetesStage, cluster: DesiredCluster, name: str, deed: str
+@pytest.mark.parametrize("change", ["edited", pytest.param("deleted", marks=pytest.mark.chaos)])
+def test_manual_change_to_an_object_is_reverted(
+    stage: KubernetesStage, cluster: DesiredCluster, name: str, change: str
 ) -> None:
-    place = stage.place(cluster)
-    before = place.get(name)
+    namespace = stage.place(cluster)
+    before = namespace.get(name)
     uids = stage.pod_uids(cluster)
-    if deed == "edited":
-        place.edit(name, EDITS[name])
+    if change == "edited":
+        namespace.edit(name, EDITS[name])
     elif name == "statefulset/engine":
-        place.kubectl("delete", name, "--cascade=orphan", "--wait=true")
+        namespace.kubectl("delete", name, "--cascade=orphan", "--wait=true")
     else:
-        place.kubectl("delete", name, "--wait=true")
-    sight = await_sight(stage.backend, cluster, lambda sight: plan(cluster, sight) == StartEngine(()))
+        namespace.kubectl("delete", name, "--wait=true")
+    observed = await_sight(stage.backend, cluster, lambda observed: plan(cluster, observed) == StartEngine(()))
 
-    assert sight.entrance is False
+    assert observed.entrance is False
     persist(stage.backend.start, cluster, (), epoch=stage.next_epoch())
-    await_sight(stage.backend, cluster, lambda sight: is_well(cluster)(sight) and plan(cluster, sight) is None)
+    await_sight(stage.backend, cluster, lambda observed: is_well(cluster)(observed) and plan(cluster, observed) is None)
     if name != "secret/engine-tls":
-        assert place.get(name).get("spec") == before.get("spec") or deed == "deleted"
-        assert place.get(name).get("data") == before.get("data")
+        assert namespace.get(name).get("spec") == before.get("spec") or change == "deleted"
+        assert namespace.get(name).get("data") == before.get("data")
     assert stage.pod_uids(cluster) == uids
 
 
-def test_what_others_add_is_theirs_and_what_is_not_wished_goes(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    place = stage.place(cluster)
-    place.kubectl("annotate", "service/gateway", "somebody.example/note=kept")
+def test_third_party_additions_are_kept_and_extra_managed_objects_are_pruned(
+    stage: KubernetesStage, cluster: DesiredCluster
+) -> None:
+    namespace = stage.place(cluster)
+    namespace.kubectl("annotate", "service/gateway", "somebody.example/note=kept")
     assert persist(stage.backend.observe, cluster).entrance is None
     labels = ("app.kubernetes.io/managed-by=flowplane", f"flowplane.dev/cluster={cluster.cluster_id}")
-    place.kubectl("create", "configmap", "left-over")
-    place.kubectl("label", "configmap/left-over", *labels)
-    place.kubectl("create", "configmap", "foreign")
-    await_sight(stage.backend, cluster, lambda sight: sight.entrance is False)
+    namespace.kubectl("create", "configmap", "left-over")
+    namespace.kubectl("label", "configmap/left-over", *labels)
+    namespace.kubectl("create", "configmap", "foreign")
+    await_sight(stage.backend, cluster, lambda observed: observed.entrance is False)
 
     persist(stage.backend.start, cluster, (), epoch=stage.next_epoch())
 
-    names = {one["metadata"]["name"] for one in place.get("configmap")["items"]}
+    names = {obj["metadata"]["name"] for obj in namespace.get("configmap")["items"]}
     assert "left-over" not in names
     assert "foreign" in names
-    assert "somebody.example/note" in place.get("service/gateway")["metadata"]["annotations"]
+    assert "somebody.example/note" in namespace.get("service/gateway")["metadata"]["annotations"]
     assert persist(stage.backend.observe, cluster).entrance is None
 
 
-def test_the_watch_tells_when_a_pod_or_an_object_changes(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    place = stage.place(cluster)
+def test_watch_reports_a_pod_change(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+    namespace = stage.place(cluster)
     labelled_at: list[float] = []
 
     def label() -> None:
-        place.kubectl("label", "pod/engine-0", f"a.example/b=v{time.time():.0f}", "--overwrite")
+        namespace.kubectl("label", "pod/engine-0", f"a.example/b=v{time.time():.0f}", "--overwrite")
         labelled_at.append(time.monotonic())
 
     with follow(stage.another_backend(), cluster.cluster_id, label) as changes:
-        told_at = await_change(changes, cluster.cluster_id, lambda: bool(labelled_at))
-    assert told_at - labelled_at[0] < NOTICE_SECONDS
+        reported_at = await_change(changes, cluster.cluster_id, lambda: bool(labelled_at))
+    assert reported_at - labelled_at[0] < NOTICE_SECONDS
 
 
-def test_what_others_note_on_a_rule_stays_when_it_is_put_right(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    place = stage.place(cluster)
-    before = place.get("networkpolicy/default-deny")
-    place.kubectl("annotate", "networkpolicy/default-deny", "somebody.example/note=kept")
-    open_it = {"spec": {"podSelector": {"matchLabels": {"a": "b"}}}}
-    place.kubectl("patch", "networkpolicy/default-deny", "--type=merge", "-p", json.dumps(open_it))
+def test_policy_repair_keeps_third_party_annotations(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+    namespace = stage.place(cluster)
+    before = namespace.get("networkpolicy/default-deny")
+    namespace.kubectl("annotate", "networkpolicy/default-deny", "somebody.example/note=kept")
+    patch = {"spec": {"podSelector": {"matchLabels": {"a": "b"}}}}
+    namespace.kubectl("patch", "networkpolicy/default-deny", "--type=merge", "-p", json.dumps(patch))
 
     persist(stage.another_backend().start, cluster, (), epoch=stage.next_epoch())
 
-    after = place.get("networkpolicy/default-deny")
+    after = namespace.get("networkpolicy/default-deny")
     assert after["spec"] == before["spec"]
     assert after["metadata"]["annotations"]["somebody.example/note"] == "kept"
     assert after["metadata"]["uid"] == before["metadata"]["uid"]
 
 
-def test_what_the_regions_edge_needs_is_made_watched_and_pruned(stage: KubernetesStage) -> None:
-    backend = behind(stage, "ingress")
-    desired = without_room(stage)
-    place = stage.place(desired)
+def test_edge_objects_are_created_watched_and_pruned(stage: KubernetesStage) -> None:
+    backend = with_edge(stage, "ingress")
+    desired = unschedulable_cluster(stage)
+    namespace = stage.place(desired)
     labels = {"app.kubernetes.io/managed-by": "flowplane", "flowplane.dev/cluster": str(desired.cluster_id)}
     persist(backend.start, desired, (), epoch=stage.next_epoch())
     try:
-        made = place.get("ingress/grpc")
-        left_over = {**made, "metadata": {"name": "left-over", "labels": labels}}
+        ingress = namespace.get("ingress/grpc")
+        left_over = {**ingress, "metadata": {"name": "left-over", "labels": labels}}
         changes = Watch(backend._api, (INGRESS,), lambda _: None).run()
         assert next(changes) == desired.cluster_id
-        place.kubectl("create", "-f", "-", objects=json.dumps(left_over))
+        namespace.kubectl("create", "-f", "-", objects=json.dumps(left_over))
         assert next(changes) == desired.cluster_id
         changes.close()
         persist(backend.start, desired, (), epoch=stage.next_epoch())
 
-        assert made["spec"]["rules"][0]["host"] == desired.host_name
-        assert [one["metadata"]["name"] for one in place.get("ingress")["items"]] == ["grpc"]
-        # Another edge is chosen for the region; what the former one needed must not lead clients here any more. It is
-        # found by the loop, which lists no kind that nobody asks for.
-        after = behind(stage, "none")
-        await_sight(after, desired, lambda sight: plan(desired, sight) == StartEngine(()))
+        assert ingress["spec"]["rules"][0]["host"] == desired.host_name
+        assert [obj["metadata"]["name"] for obj in namespace.get("ingress")["items"]] == ["grpc"]
+        # After the region's edge changes, the previous edge's objects must stop routing clients here. The reconciler
+        # has to detect this although it does not list disabled kinds.
+        after = with_edge(stage, "none")
+        await_sight(after, desired, lambda observed: plan(desired, observed) == StartEngine(()))
         persist(after.start, desired, (), epoch=stage.next_epoch())
-        assert place.get("ingress")["items"] == []
+        assert namespace.get("ingress")["items"] == []
     finally:
         persist(backend.delete, desired.cluster_id, epoch=stage.next_epoch())
 
 
-def behind(stage: KubernetesStage, edge: str) -> KubernetesBackend:
-    """The same region with another edge."""
+def with_edge(stage: KubernetesStage, edge: str) -> KubernetesBackend:
+    """Return a backend for the same region with another edge."""
     return KubernetesBackend(replace(stage.settings, values={**stage.settings.values, "edge": {"kind": edge}}))
 
 
-def without_room(stage: KubernetesStage) -> DesiredCluster:
-    """A cluster that no node has room for, so that nothing of it runs."""
+def unschedulable_cluster(stage: KubernetesStage) -> DesiredCluster:
+    """Return a cluster that is too large for any node, so its pod never runs."""
     return stage.desired(size=replace(stage.desired().size, memory_mib=900_000))
 
 
-def test_behind_ports_of_the_node_each_cluster_is_reached_under_its_own(stage: KubernetesStage) -> None:
+def test_node_port_edge_gives_each_cluster_its_own_port(stage: KubernetesStage) -> None:
     desired = stage.desired()
-    backend = behind(stage, "nodePort")
+    backend = with_edge(stage, "nodePort")
     persist(backend.start, desired, desired.nodes, epoch=stage.next_epoch())
     try:
-        sight = await_sight(backend, desired, is_well(desired))
+        observed = await_sight(backend, desired, is_well(desired))
         ports = stage.place(desired).get("service/gateway")["spec"]["ports"]
     finally:
         persist(backend.delete, desired.cluster_id, epoch=stage.next_epoch())
 
-    assert sight.endpoint is not None
-    host, _, port = sight.endpoint.grpc.partition(":")
+    assert observed.endpoint is not None
+    host, _, port = observed.endpoint.grpc.partition(":")
     assert host == desired.host_name
-    assert {int(port)} == {one["nodePort"] for one in ports if one["name"] == "grpc"}
+    assert {int(port)} == {entry["nodePort"] for entry in ports if entry["name"] == "grpc"}
 
 
-def test_what_an_engine_that_does_not_come_up_lacks_is_made_again(stage: KubernetesStage) -> None:
-    """What is missing may be what keeps it down; and without the policy anybody may call."""
-    desired = without_room(stage)
-    place = stage.place(desired)
+def test_missing_objects_of_an_unready_engine_are_recreated(stage: KubernetesStage) -> None:
+    """A missing object may be why the engine is down, and without the policy its network is open."""
+    desired = unschedulable_cluster(stage)
+    namespace = stage.place(desired)
     persist(stage.backend.start, desired, desired.nodes, epoch=stage.next_epoch())
     try:
-        await_sight(stage.backend, desired, lambda sight: plan(desired, sight) == Wait(StepKind.AWAIT_HEALTHY))
-        place.kubectl("delete", "networkpolicy/default-deny", "service/engines", "--wait=true")
-        await_sight(stage.backend, desired, lambda sight: plan(desired, sight) == StartEngine(()))
-        mender = stage.another_backend()
-        persist(mender.start, desired, (), epoch=stage.next_epoch())
-        # Its first look compares all: nothing differs for the sole reason that no pod is ready.
-        assert persist(mender.observe, desired).entrance is None
-        assert place.get("networkpolicy/default-deny")["spec"]["podSelector"] == {}
-        assert place.get("service/engines")["spec"]["clusterIP"] == "None"
+        await_sight(stage.backend, desired, lambda observed: plan(desired, observed) == Wait(StepKind.AWAIT_HEALTHY))
+        namespace.kubectl("delete", "networkpolicy/default-deny", "service/engines", "--wait=true")
+        await_sight(stage.backend, desired, lambda observed: plan(desired, observed) == StartEngine(()))
+        backend = stage.another_backend()
+        persist(backend.start, desired, (), epoch=stage.next_epoch())
+        # The first observation compares all objects. An unready pod alone must not count as drift.
+        assert persist(backend.observe, desired).entrance is None
+        assert namespace.get("networkpolicy/default-deny")["spec"]["podSelector"] == {}
+        assert namespace.get("service/engines")["spec"]["clusterIP"] == "None"
     finally:
         persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())

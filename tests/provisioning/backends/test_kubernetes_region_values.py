@@ -1,4 +1,4 @@
-"""What a region's values ask for arrives in each cluster's namespace, and wrong values are named."""
+"""A region's values take effect in each cluster's namespace, and invalid values are reported by name."""
 
 from __future__ import annotations
 
@@ -37,18 +37,18 @@ VALUES = {
     "caBundle": {"existingSecret": "authority"},
     "backupStore": {"existingSecret": "store", "secretKeys": {"accessKey": "ID", "secretKey": "KEY"}},
     "extraEnvFrom": [{"configMapRef": {"name": "shared"}}],
-    # The API server stores these four otherwise than they are written here.
+    # The API server normalizes these four values when it stores them.
     "extraEnv": [{"name": "NO_PROXY", "value": ""}],
     "extraVolumes": [{"name": "scratch", "emptyDir": {"sizeLimit": "1024Mi"}}],
     "extraVolumeMounts": [{"name": "scratch", "mountPath": "/scratch", "readOnly": False}],
     "networkPolicy": {"extraEgress": [{"to": [{"podSelector": {"matchLabels": {}}}], "ports": [{"port": 3128}]}]},
 }
-TRUSTS = "import ssl; print(ssl.create_default_context().cert_store_stats()['x509_ca'])"
+COUNT_TRUSTED_CAS = "import ssl; print(ssl.create_default_context().cert_store_stats()['x509_ca'])"
 
 
 def put(cluster: Kubernetes, kind: str, name: str, namespace: str = SYSTEM, **content: object) -> None:
-    made = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": namespace}, **content}
-    cluster.kubectl("replace", "--force", "-f", "-", objects=json.dumps(made))
+    obj = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": namespace}, **content}
+    cluster.kubectl("replace", "--force", "-f", "-", objects=json.dumps(obj))
 
 
 def with_values(region: KubernetesSettings, values: dict[str, Any]) -> KubernetesSettings:
@@ -58,13 +58,13 @@ def with_values(region: KubernetesSettings, values: dict[str, Any]) -> Kubernete
 @pytest.fixture(scope="module")
 def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubernetesStage]:
     with real_region(kubernetes, tmp_path_factory.mktemp("region")) as region:
-        made = KubernetesStage(with_values(region, VALUES), kubernetes)
+        configured = KubernetesStage(with_values(region, VALUES), kubernetes)
         assert region.store is not None
         put(kubernetes, "Secret", "registry", type=PULL, stringData={".dockerconfigjson": "{}"})
         put(kubernetes, "Secret", "authority", stringData={"ca.crt": region.ca_cert.read_text(), "ca.key": "private"})
         put(kubernetes, "Secret", "store", stringData={"ID": region.store.access_key, "KEY": region.store.secret_key})
         put(kubernetes, "ConfigMap", "shared", data={"SITE": "north", "OLD": "1"})
-        yield made
+        yield configured
 
 
 @pytest.fixture(scope="module")
@@ -74,19 +74,19 @@ def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
         yield desired
 
 
-def test_an_engine_works_as_any_user_with_copies_of_what_it_names(
+def test_engine_runs_as_any_user_with_copies_of_referenced_objects(
     stage: KubernetesStage, cluster: DesiredCluster
 ) -> None:
-    place = stage.place(cluster)
+    namespace = stage.place(cluster)
     with client(stage, cluster) as engine:
         engine.deploy()
         engine.create(1)
     back_up(stage, cluster, 1)
 
-    said = place.in_pod("engine-0", "sh", "-c", f'id -u; echo $SITE; python3 -c "{TRUSTS}"')
-    assert said.split() == [str(ARBITRARY_USER["runAsUser"]), "north", "1"]
-    assert place.get("secret/registry")["type"] == PULL
-    assert place.get("secret/authority")["data"].keys() == {"ca.crt"}
+    output = namespace.in_pod("engine-0", "sh", "-c", f'id -u; echo $SITE; python3 -c "{COUNT_TRUSTED_CAS}"')
+    assert output.split() == [str(ARBITRARY_USER["runAsUser"]), "north", "1"]
+    assert namespace.get("secret/registry")["type"] == PULL
+    assert namespace.get("secret/authority")["data"].keys() == {"ca.crt"}
 
 
 def test_the_namespace_gets_and_keeps_the_regions_metadata(stage: KubernetesStage, cluster: DesiredCluster) -> None:
@@ -94,41 +94,41 @@ def test_the_namespace_gets_and_keeps_the_regions_metadata(stage: KubernetesStag
     for verb, removal in (("label", "istio-injection-"), ("annotate", "owner-")):
         stage.cluster.kubectl(verb, namespace, removal)
         settle(stage, cluster)
-        about = stage.cluster.get(namespace)["metadata"]
-        labels = about["labels"]
+        metadata = stage.cluster.get(namespace)["metadata"]
+        labels = metadata["labels"]
         assert (labels["istio-injection"], labels["cost-centre"], labels[ENFORCE]) == ("disabled", "42", "restricted")
-        assert about["annotations"]["owner"] == "us"
+        assert metadata["annotations"]["owner"] == "us"
 
 
 def test_copies_follow_their_originals_and_leave_others_alone(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    place, before = stage.place(cluster), stage.pod_uids(cluster)
+    namespace, before = stage.place(cluster), stage.pod_uids(cluster)
     put(stage.cluster, "ConfigMap", "shared", data={"SITE": "north"})
     settle(stage, cluster)
-    assert place.get("configmap/shared")["data"] == {"SITE": "north"}
+    assert namespace.get("configmap/shared")["data"] == {"SITE": "north"}
 
     put(stage.cluster, "Secret", "registry", type="kubernetes.io/dockercfg", stringData={".dockercfg": "{}"})
-    put(stage.cluster, "Secret", "reflected", place.name, stringData={"from": "another tool"})
+    put(stage.cluster, "Secret", "reflected", namespace.name, stringData={"from": "another tool"})
     put(stage.cluster, "Secret", "reflected", stringData={"from": "us"})
     stage.cluster.inside(SYSTEM).kubectl("delete", "configmap/shared")
     settle(stage, cluster)
 
-    assert place.get("secret/registry")["data"].keys() == {".dockercfg"}
-    assert base64.b64decode(place.get("secret/reflected")["data"]["from"]) == b"another tool"
-    assert place.get("configmap/shared")["data"] == {"SITE": "north"}
+    assert namespace.get("secret/registry")["data"].keys() == {".dockercfg"}
+    assert base64.b64decode(namespace.get("secret/reflected")["data"]["from"]) == b"another tool"
+    assert namespace.get("configmap/shared")["data"] == {"SITE": "north"}
     assert stage.pod_uids(cluster) == before
 
 
-def test_the_check_warns_of_what_may_not_work(stage: KubernetesStage) -> None:
+def test_configuration_check_returns_warnings(stage: KubernetesStage) -> None:
     values = {"image": {"pullSecrets": ["absent"]}, "caBundle": {"key": "typo"}, "edge": {"kind": "ingress"}}
-    said = " ".join(persist(KubernetesBackend(with_values(stage.settings, values)).check_configuration))
-    assert "the Secret absent. Create it in the namespace flowplane-system" in said
-    assert "read typo from the Secret authority" in said
-    assert "ingress-nginx, which is retired" in said
+    output = " ".join(persist(KubernetesBackend(with_values(stage.settings, values)).check_configuration))
+    assert "the Secret absent. Create it in the namespace flowplane-system" in output
+    assert "read typo from the Secret authority" in output
+    assert "ingress-nginx, which is retired" in output
 
 
 @pytest.mark.django_db
 @pytest.mark.parametrize(
-    ("values", "words"),
+    ("values", "message"),
     [
         ({"storge": {"className": "fast"}}, "storge"),
         ({"image": "engine"}, "image"),
@@ -137,18 +137,18 @@ def test_the_check_warns_of_what_may_not_work(stage: KubernetesStage) -> None:
     ],
 )
 def test_the_command_names_a_wrong_value(
-    stage: KubernetesStage, monkeypatch: pytest.MonkeyPatch, values: dict[str, Any], words: str
+    stage: KubernetesStage, monkeypatch: pytest.MonkeyPatch, values: dict[str, Any], message: str
 ) -> None:
     Region.objects.create(slug="north", name="North", backend="kubernetes", domain="north.example")
-    backend, said = KubernetesBackend(with_values(stage.settings, values)), StringIO()
+    backend, output = KubernetesBackend(with_values(stage.settings, values)), StringIO()
     monkeypatch.setattr("provisioning.executor.backend_of", lambda *_: backend)
     with pytest.raises(CommandError, match="1 of 1 regions"):
-        call_command("check_regions", "north", stdout=said, stderr=said)
-    assert said.getvalue().startswith("north: The chart does not take this region's values.")
-    assert words in said.getvalue()
+        call_command("check_regions", "north", stdout=output, stderr=output)
+    assert output.getvalue().startswith("north: The chart rejects this region's values.")
+    assert message in output.getvalue()
 
 
-def test_a_refusal_blames_the_source_of_the_value(stage: KubernetesStage) -> None:
+def test_chart_error_names_the_source_of_the_value(stage: KubernetesStage) -> None:
     with pytest.raises(Permanent, match="the memory of this cluster's size"):
         stage.backend.check_move(stage.desired(size=replace(SMALL, memory_mib=100)))
     with pytest.raises(Permanent, match="this cluster's release"):
@@ -159,7 +159,7 @@ def test_a_refusal_blames_the_source_of_the_value(stage: KubernetesStage) -> Non
 
 def test_a_version_of_tls_route_that_is_not_served_is_named(stage: KubernetesStage, cluster: DesiredCluster) -> None:
     edge = {"kind": "tlsRoute", "tlsRoute": {**ROUTE, "apiVersion": "gateway.networking.k8s.io/v9"}}
-    # The guide's account has no rights on routes.
+    # The documented permissions do not cover routes.
     region = replace(with_values(stage.settings, {"edge": edge}), kubeconfig=stage.cluster.kubeconfig)
     backend = KubernetesBackend(region)
     with pytest.raises(Permanent, match=r"set edge\.tlsRoute\.apiVersion"):

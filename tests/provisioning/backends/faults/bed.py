@@ -1,4 +1,4 @@
-"""The testbed's own processes, for faults that no proxy can make. Only from inside, and only of a testbed of ours."""
+"""Control the testbed's processes, for faults that a proxy cannot inject. Only works inside Flowplane's own testbed."""
 
 from __future__ import annotations
 
@@ -20,39 +20,39 @@ API_SERVER = "kube-apiserver"
 
 
 def plane() -> Plane:
-    """The first control plane."""
+    """Return the default control plane."""
     home = Path(os.environ["TESTBED_HOME"])
     found = recorded(home / "planes" / DEFAULT_NAME, build.provide(locate().cache))
-    assert found is not None, "`make chaos-k8s` brings a testbed"
+    assert found is not None, "`make chaos-k8s` provides a testbed"
     return found
 
 
 def compact() -> None:
-    """Have the store forget all history, as the API server has it do every five minutes."""
-    ours = plane()
-    revision = _ask_etcd(ours, "kv/range", {"key": "AA=="})["header"]["revision"]
-    _ask_etcd(ours, "kv/compaction", {"revision": revision, "physical": True})
+    """Compact etcd's history, as the API server does every five minutes."""
+    target = plane()
+    revision = _call_etcd(target, "kv/range", {"key": "AA=="})["header"]["revision"]
+    _call_etcd(target, "kv/compaction", {"revision": revision, "physical": True})
 
 
 @contextmanager
 def without_api_server() -> Iterator[None]:
-    """The API server killed for as long as the block lasts, and back when it is over."""
-    ours = plane()
-    process = ours.running(API_SERVER)
+    """Kill the API server for the duration of the block, then restart it."""
+    target = plane()
+    process = target.running(API_SERVER)
     assert process is not None
     os.kill(process.pid, signal.SIGKILL)
-    waited = threading.Event()
-    while ours.running(API_SERVER) is not None:
-        waited.wait(0.05)
+    timer = threading.Event()
+    while target.running(API_SERVER) is not None:
+        timer.wait(0.05)
     try:
         yield
     finally:
-        control.start(ours)
+        control.start(target)
 
 
 @contextmanager
 def second_region() -> Iterator[Plane]:
-    """Another control plane beside the first, with simulated nodes of its own."""
+    """Run a second control plane with its own simulated nodes."""
     first = plane()
     second = provide(first.folder.parent, first.programs, "second", "second.test")
     control.start(second)
@@ -63,11 +63,11 @@ def second_region() -> Iterator[Plane]:
         second.remove()
 
 
-def _ask_etcd(ours: Plane, what: str, question: dict[str, Any]) -> Any:
+def _call_etcd(target: Plane, endpoint: str, body: dict[str, Any]) -> Any:
     request = urllib.request.Request(
-        f"http://127.0.0.1:{ours.port(1)}/v3/{what}",
-        json.dumps(question).encode(),
+        f"http://127.0.0.1:{target.port(1)}/v3/{endpoint}",
+        json.dumps(body).encode(),
         {"Content-Type": "application/json"},
     )
-    with urllib.request.urlopen(request, timeout=10) as answer:
-        return json.load(answer)
+    with urllib.request.urlopen(request, timeout=10) as response:
+        return json.load(response)

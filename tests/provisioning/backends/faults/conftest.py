@@ -1,4 +1,4 @@
-"""A region for faults: one for the whole run, and a proxy to it for each test."""
+"""Fixtures for fault tests: one region per test run and one proxy per test."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ from tests.provisioning.kills import act_as_system
 
 @pytest.fixture(scope="session")
 def direct(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> KubernetesSettings:
-    """How the region is reached by an account with our rights, with its engines on simulated nodes."""
+    """Settings for direct access to the region, with Flowplane's permissions and simulated nodes."""
     return make_settings(kubernetes, tmp_path_factory.mktemp("region"))
 
 
 @pytest.fixture
 def region(kubernetes: Kubernetes, direct: KubernetesSettings, tmp_path: Path) -> Iterator[Region]:
-    """The region, behind a proxy on which nothing is planned yet."""
+    """The region behind a proxy with no faults injected yet."""
     assert direct.kubeconfig is not None
     with proxied(direct.kubeconfig) as proxy:
         path = through(proxy, direct.kubeconfig, tmp_path / "proxied.yaml")
@@ -37,7 +37,7 @@ def region(kubernetes: Kubernetes, direct: KubernetesSettings, tmp_path: Path) -
 
 @pytest.fixture
 def healthy(region: Region) -> Iterator[DesiredCluster]:
-    """A cluster that stands as it is wished before the fault."""
+    """A converged cluster, created before the fault."""
     desired = region.healthy()
     yield desired
     region.remove(desired)
@@ -45,12 +45,12 @@ def healthy(region: Region) -> Iterator[DesiredCluster]:
 
 @pytest.fixture
 def customers(region: Region, django_db_setup: None, django_db_blocker: DjangoDbBlocker) -> Iterator[Customers]:
-    """Customers of the region behind the proxy; what they own is left with nothing due, and gone from the region."""
+    """Customers of the proxied region. Their clusters are dequeued and deleted from the region afterwards."""
     with django_db_blocker.unblock():
         act_as_system()
         Cluster.objects.update(due_at=None)
-        made = Customers(region)
-        made.offer(SLUG, region.settings)
-        yield made
-        made.leave()
+        pool = Customers(region)
+        pool.offer(SLUG, region.settings)
+        yield pool
+        pool.leave()
         connection.close()

@@ -1,4 +1,4 @@
-"""Customers with committed rows whose clusters are in a real region: what a fault looks like from the doors."""
+"""Customers with committed rows and clusters in a real region, to test how a fault appears to API users."""
 
 from __future__ import annotations
 
@@ -26,19 +26,19 @@ from tests.provisioning.kills import is_over, take_turn
 
 SLUG = "faults"
 MOST_SECONDS = 120.0
-# A simulated pod is ready within a second; turns in between would only wait.
+# A simulated pod is ready within a second. More frequent reconciliations would only wait.
 PAUSE_SECONDS = 0.2
 
 
 def serve_with(slug: str, settings: KubernetesSettings) -> None:
-    """Have turns for this region reach it so; as a process that has just begun."""
+    """Make the reconciler use a fresh backend with these settings for the region."""
     executor.BACKENDS[slug] = lambda _slug: cast(ClusterBackend, KubernetesBackend(settings))
     executor.backend_of.cache_clear()
 
 
 @dataclass
 class Customer:
-    """A person, and what they wish in one region."""
+    """A user who manages clusters in one region."""
 
     person: Person
     slug: str
@@ -48,93 +48,93 @@ class Customer:
         request = ask(region=self.slug, channel="next", release="1.0.0", **overrides)
         return services.create_cluster(actor=self.person.actor, request=request)
 
-    def ask(self, service: Callable[..., Operation], cluster: Cluster, **wish: Any) -> Operation:
-        return service(actor=self.person.actor, cluster_id=cluster.pk, **wish)
+    def ask(self, service: Callable[..., Operation], cluster: Cluster, **arguments: Any) -> Operation:
+        return service(actor=self.person.actor, cluster_id=cluster.pk, **arguments)
 
     def healthy(self, **overrides: Any) -> Cluster:
         return self.run(self.create(**overrides).cluster)
 
     def backed_up(self, **overrides: Any) -> Backup:
-        """The only backup of a new cluster of theirs."""
+        """Create a cluster, back it up and return the backup."""
         cluster = self.healthy(**overrides)
         self.ask(services.back_up_cluster, cluster)
         self.run(cluster)
         return Backup.objects.get(cluster=cluster)
 
     def run(self, cluster: Cluster) -> Cluster:
-        """Take turns until nothing is left to do."""
-        for outcome in turns(cluster, self.patience_seconds):
-            if is_over(outcome, cluster):
+        """Reconcile the cluster until nothing is left to do."""
+        for result in turns(cluster, self.patience_seconds):
+            if is_over(result, cluster):
                 break
         cluster.refresh_from_db()
         return cluster
 
     def look(self, operation: Operation) -> read.OperationView:
-        """What the customer is shown."""
+        """Return the operation as the customer sees it."""
         return read.operation(self.person.actor, operation.pk)
 
 
 class Customers:
-    """Those of one test, each of whom waits so long for a cluster to come to rest."""
+    """The customers and regions of one test. The timeout limits each wait for a cluster to converge."""
 
-    def __init__(self, region: Ground, patience_seconds: float = MOST_SECONDS) -> None:
+    def __init__(self, region: Ground, timeout_seconds: float = MOST_SECONDS) -> None:
         self.region = region
-        self._patience_seconds = patience_seconds
-        self._made: list[Customer] = []
-        self._offered: dict[str, KubernetesSettings] = {}
+        self._timeout_seconds = timeout_seconds
+        self._customers: list[Customer] = []
+        self._regions: dict[str, KubernetesSettings] = {}
 
     def offer(self, slug: str, settings: KubernetesSettings) -> None:
-        """Have a region of this name, reached so."""
-        facts = {"name": slug.title(), "backend": slug, "domain": f"{slug}.example", "is_open": True}
-        RegionRow.objects.update_or_create(slug=slug, defaults=facts)
-        self._offered[slug] = settings
+        """Register a region with this slug and these settings."""
+        fields = {"name": slug.title(), "backend": slug, "domain": f"{slug}.example", "is_open": True}
+        RegionRow.objects.update_or_create(slug=slug, defaults=fields)
+        self._regions[slug] = settings
         serve_with(slug, settings)
 
     def begin_anew(self) -> None:
-        """Have turns from here on reach regions as a worker does that has just begun: no connection is shared."""
-        for slug, settings in self._offered.items():
+        """Recreate all backends, like a newly started worker, so that no connection is shared."""
+        for slug, settings in self._regions.items():
             serve_with(slug, settings)
 
     def new(self, slug: str = SLUG) -> Customer:
-        self._made.append(Customer(make_person(), slug, self._patience_seconds))
-        return self._made[-1]
+        self._customers.append(Customer(make_person(), slug, self._timeout_seconds))
+        return self._customers[-1]
 
     def leave(self) -> None:
-        """Have nothing of theirs due, and begin to remove what they have."""
-        owned = [one.person.organization.pk for one in self._made]
-        rows = Cluster.objects.filter(organization__in=owned)
+        """Dequeue the customers' clusters and start deleting them."""
+        organizations = [customer.person.organization.pk for customer in self._customers]
+        rows = Cluster.objects.filter(organization__in=organizations)
         for row in rows.filter(deleted_at=None):
             persist(KubernetesBackend(self._direct(row.region_id)).delete, row.pk, epoch=row.lease_epoch + 1000)
         rows.update(due_at=None)
-        for slug in self._offered:
+        for slug in self._regions:
             RegionRow.objects.filter(slug=slug).update(is_open=False)
             del executor.BACKENDS[slug]
         executor.backend_of.cache_clear()
 
     def _direct(self, slug: str) -> KubernetesSettings:
-        return self.region.direct if slug == SLUG else self._offered[slug]
+        return self.region.direct if slug == SLUG else self._regions[slug]
 
 
 def turns(cluster: Cluster, seconds: float = MOST_SECONDS) -> Iterator[TurnOutcome]:
-    """Take turns for one cluster, with a moment in between for what is only waited for."""
-    waited, deadline = threading.Event(), time.monotonic() + seconds
+    """Reconcile a cluster repeatedly and yield each result. Pause briefly if no action was executed."""
+    timer, deadline = threading.Event(), time.monotonic() + seconds
     while time.monotonic() < deadline:
-        outcome = take_turn(cluster.pk)
-        yield outcome
-        if not outcome.executed:
-            waited.wait(PAUSE_SECONDS)
-    raise AssertionError(f"the cluster did not come to rest: {outcome}")
+        result = take_turn(cluster.pk)
+        yield result
+        if not result.executed:
+            timer.wait(PAUSE_SECONDS)
+    raise AssertionError(f"the cluster did not converge: {result}")
 
 
 def desired_of(cluster_id: UUID) -> DesiredCluster:
-    """What is wished of a cluster now."""
+    """Return a cluster's current desired state."""
     return read.turn_subject(cluster_id).desired
 
 
-def loop_until(is_so: Callable[[], bool], *, seconds: float = MOST_SECONDS) -> None:
-    """Take turns for whatever is due, as a worker does, until it is so."""
-    waited, deadline = threading.Event(), time.monotonic() + seconds
-    while not is_so():
-        assert time.monotonic() < deadline, "it did not become so in time"
+def loop_until(predicate: Callable[[], bool], *, seconds: float = MOST_SECONDS) -> None:
+    """Process due clusters like a worker until the predicate is true."""
+    timer, deadline = threading.Event(), time.monotonic() + seconds
+    while not predicate():
+        assert time.monotonic() < deadline, "timed out waiting for the condition"
         reconciler.serve(seconds=1.0)
-        waited.wait(0.1)
+        timer.wait(0.1)

@@ -1,4 +1,4 @@
-"""What a wish comes to in a real region, and where the worker that fulfils it may die on the way."""
+"""Run a scenario in a real region, with or without worker crashes, and capture its final state."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ Wish = Callable[[Customer], Operation]
 
 @dataclass(frozen=True)
 class End:
-    """All that may be told of how a wish came out."""
+    """The state of the region and the database after a scenario."""
 
     objects: tuple[str, ...]
     is_there: bool
@@ -34,10 +34,10 @@ class End:
 
 
 def end_of(region: Ground, customer: Customer, cluster: Cluster) -> End:
-    """Return what a wish has come to; nothing may be left to do."""
+    """Return the cluster's final state, asserting that it has converged."""
     cluster.refresh_from_db()
     desired = desired_of(cluster.pk)
-    place = region.place(desired)
+    namespace = region.place(desired)
     if cluster.deleted_at is not None:
         assert eventually(lambda: region.uid(desired) == "", seconds=60)
     else:
@@ -47,11 +47,11 @@ def end_of(region: Ground, customer: Customer, cluster: Cluster) -> End:
     organization = customer.person.organization.pk
     rows = Operation.objects.for_organization(organization).order_by("created_at")
     events = AuditEvent.objects.for_organization(organization).order_by("at")
-    is_there = bool(region.uid(desired))
+    exists = bool(region.uid(desired))
     return End(
-        objects=tuple(sorted(region.names(desired))) if is_there else (),
-        is_there=is_there,
-        pods=tuple(sorted(_pods_of(place))) if is_there else (),
+        objects=tuple(sorted(region.names(desired))) if exists else (),
+        is_there=exists,
+        pods=tuple(sorted(_pods_of(namespace))) if exists else (),
         cluster=(
             cluster.lifecycle, cluster.deleted_at is not None, cluster.release_id, cluster.former_release_id,
             cluster.plan_type_id, cluster.is_on_trial, cluster.observed_generation >= cluster.spec_generation,
@@ -62,53 +62,53 @@ def end_of(region: Ground, customer: Customer, cluster: Cluster) -> End:
     )  # fmt: skip
 
 
-def _pods_of(place: Namespace) -> Iterator[tuple[str, str, str]]:
-    """Each engine's pod with what it runs and may use: whether it was started as wished is the planner's to say."""
-    for pod in place.get("pods", "-l", "app.kubernetes.io/component=engine")["items"]:
-        container, about = pod["spec"]["containers"][0], pod["metadata"]
-        yield about["name"], container["image"], str(container["resources"]["limits"]["memory"])
+def _pods_of(namespace: Namespace) -> Iterator[tuple[str, str, str]]:
+    """Yield each engine pod's name, image and memory limit. The planner checks the rest of its configuration."""
+    for pod in namespace.get("pods", "-l", "app.kubernetes.io/component=engine")["items"]:
+        container, metadata = pod["spec"]["containers"][0], pod["metadata"]
+        yield metadata["name"], container["image"], str(container["resources"]["limits"]["memory"])
 
 
-def undisturbed(customers: Customers, wish: Wish) -> tuple[list[Step], End]:
-    """What the turns are for that a wish leads to when nothing happens, each once and in order, and its end."""
+def undisturbed(customers: Customers, scenario: Wish) -> tuple[list[Step], End]:
+    """Run a scenario without crashes. Return its distinct steps in order, and its final state."""
     customer = customers.new()
-    cluster = wish(customer).cluster
+    cluster = scenario(customer).cluster
     steps: dict[Step, None] = {}
-    for outcome in turns(cluster, customer.patience_seconds):
-        steps[step_of(outcome.action)] = None
-        if is_over(outcome, cluster):
+    for result in turns(cluster, customer.patience_seconds):
+        steps[step_of(result.action)] = None
+        if is_over(result, cluster):
             break
     return list(steps), end_of(customers.region, customer, cluster)
 
 
 def points_of(step: Step) -> list[Point]:
-    """Where a worker may die in a turn for this; one that asks nothing of the region, only around its record."""
-    asks_nothing = step is None or isinstance(step, planner.Wait)
-    return [Point.BEFORE_RECORD, Point.AFTER_RECORD] if asks_nothing else list(Point)
+    """Return a step's kill points. A step without a backend call only has those around recording the result."""
+    is_passive = step is None or isinstance(step, planner.Wait)
+    return [Point.BEFORE_RECORD, Point.AFTER_RECORD] if is_passive else list(Point)
 
 
-def among_deaths(customers: Customers, wish: Wish, points: Mapping[Step, Point]) -> tuple[set[Step], End]:
-    """Fulfil a wish while the first turn for each of these is a worker's last; which were met, and the end.
+def among_deaths(customers: Customers, scenario: Wish, points: Mapping[Step, Point]) -> tuple[set[Step], End]:
+    """Run a scenario and kill the worker once at each given step. Return the steps reached and the final state.
 
-    Each death is taken for the first in a row: that three of them park a cluster is shown elsewhere.
+    The crash count is reset each time. Quarantine after three consecutive crashes is tested elsewhere.
     """
     customer = customers.new()
-    cluster = wish(customer).cluster
+    cluster = scenario(customer).cluster
     customers.begin_anew()
-    left, waited = dict(points), threading.Event()
+    remaining, timer = dict(points), threading.Event()
     deadline = time.monotonic() + customer.patience_seconds
-    while left and is_busy(cluster):
-        assert time.monotonic() < deadline, f"no turn was for {left}"
-        died = turn_among_deaths(cluster.pk, left)
-        for step in died:
-            del left[step]
+    while remaining and is_busy(cluster):
+        assert time.monotonic() < deadline, f"these steps were never reached: {remaining}"
+        crashed = turn_among_deaths(cluster.pk, remaining)
+        for step in crashed:
+            del remaining[step]
             Cluster.objects.filter(pk=cluster.pk).update(deaths=0)
-        if not died:
-            waited.wait(PAUSE_SECONDS)
+        if not crashed:
+            timer.wait(PAUSE_SECONDS)
     customer.run(cluster)
-    return points.keys() - left.keys(), end_of(customers.region, customer, cluster)
+    return points.keys() - remaining.keys(), end_of(customers.region, customer, cluster)
 
 
 def is_by_chance(step: Step) -> bool:
-    """Whether it depends on how quick the region is that a turn is for this."""
+    """Return whether this step only occurs if the region is slow enough."""
     return isinstance(step, planner.Wait)

@@ -1,6 +1,6 @@
-"""A way to a real API server on which a test decides what happens: real sockets, real objects, scripted trouble.
+"""A fault-injecting proxy in front of a real API server.
 
-Whatever no trouble is planned for is passed on as it came, and what the server says comes back as it said it.
+Requests that match no fault are forwarded unchanged, and so are their responses.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ HOP_BY_HOP = frozenset({"connection", "transfer-encoding", "content-length", "ho
 
 @dataclass(frozen=True)
 class Asked:
-    """One request as it came, and when."""
+    """A request that the proxy received, with its arrival time."""
 
     method: str
     path: str
@@ -44,13 +44,13 @@ class Asked:
         return self.method != "GET"
 
     def concerns(self, plural: str) -> bool:
-        """Whether it is about objects of a kind."""
+        """Return whether the request is for objects of this kind."""
         return plural in urlsplit(self.path).path.split("/")
 
 
 @dataclass(frozen=True)
 class Said:
-    """One answer of the server's."""
+    """A complete response from the API server."""
 
     status: int
     headers: Mapping[str, str]
@@ -63,11 +63,11 @@ Deed = Callable[["Passage"], None]
 
 @dataclass
 class Trouble:
-    """What becomes of the requests it is for.
+    """A behaviour that applies to matching requests.
 
     Attributes:
-        times: of how many; None: of all while it is planned.
-        met: those it has met.
+        times: the maximum number of requests to affect, or None for no limit.
+        hits: the requests affected so far.
     """
 
     is_for: Callable[[Asked], bool]
@@ -75,15 +75,15 @@ class Trouble:
     times: int | None = None
     met: list[Asked] = field(default_factory=list)
 
-    def takes(self, asked: Asked) -> bool:
-        return (self.times is None or len(self.met) < self.times) and self.is_for(asked)
+    def takes(self, request: Asked) -> bool:
+        return (self.times is None or len(self.met) < self.times) and self.is_for(request)
 
 
 class Proxy(ThreadingHTTPServer):
-    """Stands before one API server; for one test."""
+    """Proxies one API server for one test."""
 
     daemon_threads = True
-    # Reflectors, turns and tests together open some forty connections at once.
+    # Reflectors, reconciliations and tests together open about forty connections at once.
     request_queue_size = 128
 
     def __init__(self, upstream: Path) -> None:
@@ -97,7 +97,7 @@ class Proxy(ThreadingHTTPServer):
         self.is_over = threading.Event()
         self.passages: set[Passage] = set()
         self._lock = threading.Lock()
-        self._troubles: list[Trouble] = []
+        self._faults: list[Trouble] = []
 
     @property
     def port(self) -> int:
@@ -105,69 +105,69 @@ class Proxy(ThreadingHTTPServer):
 
     @contextmanager
     def trouble(
-        self, deed: Deed, is_for: Callable[[Asked], bool] = lambda _: True, *, times: int | None = None
+        self, behaviour: Deed, matches: Callable[[Asked], bool] = lambda _: True, *, times: int | None = None
     ) -> Iterator[Trouble]:
-        """Plan trouble for as long as the block lasts."""
-        planned = Trouble(is_for, deed, times)
+        """Inject a fault for the duration of the block."""
+        fault = Trouble(matches, behaviour, times)
         with self._lock:
-            self._troubles.append(planned)
+            self._faults.append(fault)
         try:
-            yield planned
+            yield fault
         finally:
             with self._lock:
-                self._troubles.remove(planned)
+                self._faults.remove(fault)
 
     @contextmanager
     def away(self) -> Iterator[Trouble]:
-        """Nobody comes through for as long as the block lasts: new requests are cut off, and so is what is open."""
-        with self.trouble(cut) as met:
-            for passage in tuple(self.passages):
-                passage.cut()
-            yield met
+        """Drop all open connections, and all new requests for the duration of the block."""
+        with self.trouble(cut) as fault:
+            for handler in tuple(self.passages):
+                handler.cut()
+            yield fault
 
-    def note(self, asked: Asked) -> Deed:
-        """Remember a request and say what becomes of it."""
+    def note(self, request: Asked) -> Deed:
+        """Record a request and return the behaviour that applies to it."""
         with self._lock:
-            self.asked.append(asked)
-            for trouble in self._troubles:
-                if trouble.takes(asked):
-                    trouble.met.append(asked)
-                    return trouble.deed
+            self.asked.append(request)
+            for fault in self._faults:
+                if fault.takes(request):
+                    fault.met.append(request)
+                    return fault.deed
         return pass_on
 
 
 class Passage(BaseHTTPRequestHandler):
-    """One connection of a client's."""
+    """Handles one client connection."""
 
     protocol_version = "HTTP/1.1"
     server: Proxy
     asked: Asked
 
     def setup(self) -> None:
-        """Take note of the connection."""
+        """Register the connection."""
         super().setup()
         self.server.passages.add(self)
 
     def finish(self) -> None:
-        """Forget it, flushed unless its client has gone."""
+        """Unregister the connection and flush it, unless the client has disconnected."""
         self.server.passages.discard(self)
         with suppress(OSError):
             super().finish()
 
-    def _take(self) -> None:
+    def _handle(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.asked = Asked(self.command, self.path, body, time.monotonic())
         try:
             self.server.note(self.asked)(self)
         except (OSError, http.client.HTTPException):
-            # The client has gone, or the server behind us: either way this connection is over.
+            # The client or the upstream server has disconnected.
             self.close_connection = True
 
-    do_GET = do_POST = do_PATCH = do_PUT = do_DELETE = _take  # noqa: N815 - the base class wants these names
+    do_GET = do_POST = do_PATCH = do_PUT = do_DELETE = _handle  # noqa: N815 - the base class requires these names
 
     @contextmanager
     def upstream(self) -> Iterator[http.client.HTTPResponse]:
-        """Ask the server, and hold its answer open."""
+        """Send the request upstream and keep the response open."""
         connection = http.client.HTTPSConnection(self.server.host, timeout=HANG_SECONDS, context=self.server.trust)
         headers = {name: value for name, value in self.headers.items() if name.lower() not in HOP_BY_HOP}
         try:
@@ -177,22 +177,22 @@ class Passage(BaseHTTPRequestHandler):
             connection.close()
 
     def fetch(self) -> Said:
-        """Ask the server for a whole answer."""
+        """Send the request upstream and return the complete response."""
         with self.upstream() as response:
             return Said(response.status, dict(response.getheaders()), response.read())
 
-    def say(self, said: Said) -> None:
-        """Give the client a whole answer."""
-        self.send_response(said.status)
-        for name, value in said.headers.items():
+    def say(self, response: Said) -> None:
+        """Send a complete response to the client."""
+        self.send_response(response.status)
+        for name, value in response.headers.items():
             if name.lower() not in {*HOP_BY_HOP, "date", "server"}:
                 self.send_header(name, value)
-        self.send_header("Content-Length", str(len(said.body)))
+        self.send_header("Content-Length", str(len(response.body)))
         self.end_headers()
-        self.wfile.write(said.body)
+        self.wfile.write(response.body)
 
-    def stream(self, sift: Callable[[Iterable[Event]], Iterable[Event]]) -> None:
-        """Give the client a watch's events as they come, as `sift` lets them through."""
+    def stream(self, transform: Callable[[Iterable[Event]], Iterable[Event]]) -> None:
+        """Stream a watch's events to the client through `transform`."""
         with self.upstream() as response:
             if response.status >= 400:
                 self.say(Said(response.status, dict(response.getheaders()), response.read()))
@@ -202,111 +202,111 @@ class Passage(BaseHTTPRequestHandler):
             self.send_header("Transfer-Encoding", "chunked")
             self.end_headers()
             self.wfile.flush()
-            for event in sift(json.loads(line) for line in response if line.strip()):
+            for event in transform(json.loads(line) for line in response if line.strip()):
                 line = json.dumps(event).encode() + b"\n"
                 self.wfile.write(b"%x\r\n%b\r\n" % (len(line), line))
                 self.wfile.flush()
             self.wfile.write(b"0\r\n\r\n")
 
     def cut(self) -> None:
-        """End the connection without a word."""
+        """Close the connection without a response."""
         self.close_connection = True
-        with suppress(OSError):  # the client was quicker
+        with suppress(OSError):  # the client closed it first
             self.connection.shutdown(socket.SHUT_RDWR)
 
     def log_message(self, *_: object) -> None:
-        """Say nothing."""
+        """Suppress request logging."""
 
 
-# --- what can become of a request -------------------------------------------------------------------------------------
+# --- Behaviours -------------------------------------------------------------------------------------------------------
 
 
-def pass_on(passage: Passage) -> None:
-    """Nothing special."""
-    if passage.asked.is_watch:
-        passage.stream(iter)
+def pass_on(handler: Passage) -> None:
+    """Forward the request unchanged."""
+    if handler.asked.is_watch:
+        handler.stream(iter)
     else:
-        passage.say(passage.fetch())
+        handler.say(handler.fetch())
 
 
 def late(seconds: float) -> Deed:
-    """Passed on, but late."""
+    """Forward the request after a delay."""
 
-    def deed(passage: Passage) -> None:
-        passage.server.is_over.wait(seconds)
-        pass_on(passage)
+    def behaviour(handler: Passage) -> None:
+        handler.server.is_over.wait(seconds)
+        pass_on(handler)
 
-    return deed
+    return behaviour
 
 
 def refuse(status: int, reason: str = "", **headers: str) -> Deed:
-    """Refused; the server hears nothing of it."""
+    """Return an error without forwarding the request."""
     status_object = {"kind": "Status", "apiVersion": "v1", "code": status, "reason": reason, "message": reason}
     named = {name.replace("_", "-"): value for name, value in headers.items()}
-    return lambda passage: passage.say(Said(status, named, json.dumps(status_object).encode()))
+    return lambda handler: handler.say(Said(status, named, json.dumps(status_object).encode()))
 
 
-def lose_answer(passage: Passage) -> None:
-    """The server does it, and nobody hears that it has."""
-    passage.fetch()
-    passage.cut()
+def lose_answer(handler: Passage) -> None:
+    """Forward the request, but drop the response."""
+    handler.fetch()
+    handler.cut()
 
 
-def hang(passage: Passage) -> None:
-    """Taken in, and never answered."""
-    passage.server.is_over.wait(HANG_SECONDS)
-    passage.cut()
+def hang(handler: Passage) -> None:
+    """Accept the request and never respond."""
+    handler.server.is_over.wait(HANG_SECONDS)
+    handler.cut()
 
 
-def cut(passage: Passage) -> None:
-    """Not even taken in."""
-    passage.cut()
+def cut(handler: Passage) -> None:
+    """Close the connection without forwarding the request."""
+    handler.cut()
 
 
-def mute(passage: Passage) -> None:
-    """A watch whose socket stays open, and on which nothing comes."""
-    passage.stream(lambda _: _nothing(passage.server.is_over))
+def mute(handler: Passage) -> None:
+    """Keep a watch open without sending any events."""
+    handler.stream(lambda _: _no_events(handler.server.is_over))
 
 
-def sift(change: Callable[[Iterable[Event]], Iterable[Event]]) -> Deed:
-    """A watch whose events come as this lets them through."""
-    return lambda passage: passage.stream(change)
+def sift(transform: Callable[[Iterable[Event]], Iterable[Event]]) -> Deed:
+    """Pass a watch's events through a function."""
+    return lambda handler: handler.stream(transform)
 
 
-def remember(said: dict[str, Said]) -> Deed:
-    """Passed on, and what the server says is kept."""
+def remember(responses: dict[str, Said]) -> Deed:
+    """Forward the request and store the response by path."""
 
-    def deed(passage: Passage) -> None:
-        said[passage.asked.path] = passage.fetch()
-        passage.say(said[passage.asked.path])
+    def behaviour(handler: Passage) -> None:
+        responses[handler.asked.path] = handler.fetch()
+        handler.say(responses[handler.asked.path])
 
-    return deed
+    return behaviour
 
 
-def say_again(said: Mapping[str, Said]) -> Deed:
-    """What the server said to the same question before; what it was not asked then is passed on."""
+def say_again(responses: Mapping[str, Said]) -> Deed:
+    """Replay the stored response for the path, or forward the request if there is none."""
 
-    def deed(passage: Passage) -> None:
-        old = said.get(passage.asked.path)
+    def behaviour(handler: Passage) -> None:
+        old = responses.get(handler.asked.path)
         if old is None:
-            pass_on(passage)
+            pass_on(handler)
         else:
-            passage.say(old)
+            handler.say(old)
 
-    return deed
+    return behaviour
 
 
-def _nothing(is_over: threading.Event) -> Iterator[Event]:
-    is_over.wait(HANG_SECONDS)
+def _no_events(stopped: threading.Event) -> Iterator[Event]:
+    stopped.wait(HANG_SECONDS)
     yield from ()
 
 
-# --- a proxy for a test -----------------------------------------------------------------------------------------------
+# --- Setup ------------------------------------------------------------------------------------------------------------
 
 
 @contextmanager
 def proxied(upstream: Path) -> Iterator[Proxy]:
-    """A proxy before the server that this kubeconfig names."""
+    """Run a proxy for the API server in this kubeconfig."""
     proxy = Proxy(upstream)
     thread = threading.Thread(target=proxy.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True)
     thread.start()
@@ -320,10 +320,11 @@ def proxied(upstream: Path) -> Iterator[Proxy]:
 
 
 def through(proxy: Proxy, upstream: Path, path: Path) -> Path:
-    """Write how the server is reached through the proxy, with the credentials of this kubeconfig."""
+    """Write a kubeconfig that points to the proxy and uses the upstream kubeconfig's credentials."""
     content = yaml.safe_load(upstream.read_text())
     content["clusters"] = [
-        {"name": one["name"], "cluster": {"server": f"http://127.0.0.1:{proxy.port}"}} for one in content["clusters"]
+        {"name": cluster["name"], "cluster": {"server": f"http://127.0.0.1:{proxy.port}"}}
+        for cluster in content["clusters"]
     ]
     path.write_text(yaml.safe_dump(content))
     return path

@@ -1,4 +1,4 @@
-"""A region behind a proxy, and a second way to it on which nothing is disturbed: for doing, and for judging."""
+"""Two routes to a test region: through the fault proxy for the code under test, and direct for setup and assertions."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from tests.provisioning.backends.faults.proxy import Proxy
 from tests.provisioning.backends.kubernetes_stage import KubernetesStage
 
 KINDS = ",".join((*(kind.plural for kind in (*OWNED, INGRESS)), "persistentvolumeclaims", "pods"))
-# What Kubernetes puts into every namespace, or makes of what is ours.
+# Kubernetes adds these to every namespace.
 ITS_OWN = ("ServiceAccount/default", "ConfigMap/kube-root-ca.crt")
 
 
 @dataclass
 class Ground:
-    """One region as whoever judges it reaches it: directly. Objects are named as kubectl takes them, `Kind/name`."""
+    """A region accessed without the proxy. Objects are named `Kind/name`, as in kubectl."""
 
     cluster: Kubernetes
     direct: KubernetesSettings
@@ -43,62 +43,62 @@ class Ground:
         return self.cluster.inside(f"fp-{desired.cluster_id}")
 
     def healthy(self, **overrides: object) -> DesiredCluster:
-        """A cluster that stands as it is wished."""
+        """Create a cluster and wait until it has converged."""
         desired = self.desired(**overrides)
         persist(self.judge.backend.start, desired, desired.nodes, epoch=self.next_epoch())
         self.settle(desired)
         return desired
 
     def settle(self, desired: DesiredCluster) -> ObservedCluster:
-        """Wait until it stands as it is wished, with exactly what belongs to it: the steady state before and after."""
-        sight = self.await_steady(desired)
-        there, wished = self.names(desired), self.names_wished(desired)
-        assert there == wished, f"too much: {there - wished}; missing: {wished - there}"
-        return sight
+        """Wait until the cluster is steady, and assert that exactly the desired objects exist."""
+        observed = self.await_steady(desired)
+        actual, expected = self.names(desired), self.names_wished(desired)
+        assert actual == expected, f"extra: {actual - expected}; missing: {expected - actual}"
+        return observed
 
     def await_steady(self, desired: DesiredCluster) -> ObservedCluster:
-        """Wait until it is well and nothing is left to do."""
+        """Wait until the cluster is healthy and the planner has no action left."""
         self.judge.await_serving(desired)
         return await_sight(
-            self.judge.backend, desired, lambda sight: is_well(desired)(sight) and plan(desired, sight) is None
+            self.judge.backend, desired, lambda observed: is_well(desired)(observed) and plan(desired, observed) is None
         )
 
     def rendered(self, desired: DesiredCluster) -> list[str]:
-        """Every object that is made for it, in order."""
-        return [name_of(one) for one in Charts(self.direct).kinds(Wish(desired))]
+        """Return the names of the cluster's rendered objects, in apply order."""
+        return [name_of(obj) for obj in Charts(self.direct).kinds(Wish(desired))]
 
     def names_wished(self, desired: DesiredCluster) -> set[str]:
-        """What there is of a cluster that stands as it is wished."""
+        """Return the names of all objects that a converged cluster has."""
         return {*self.rendered(desired), "Pod/engine-0", "PersistentVolumeClaim/data-engine-0"}
 
     def names(self, desired: DesiredCluster) -> set[str]:
-        """What there is."""
+        """Return the names of the objects that exist."""
         return set(self.uids(desired))
 
     def uids(self, desired: DesiredCluster) -> dict[str, str]:
-        """Which objects there are: another object of the same name is another one."""
+        """Return each object's UID by name, so that recreated objects can be detected."""
         found = self.place(desired).get(KINDS)["items"]
-        uids = {name_of(one): str(one["metadata"]["uid"]) for one in found}
+        uids = {name_of(obj): str(obj["metadata"]["uid"]) for obj in found}
         return {name: uid for name, uid in uids.items() if name not in ITS_OWN}
 
     def uid(self, desired: DesiredCluster) -> str:
-        """Which namespace it is, "" when there is none."""
+        """Return the namespace's UID, or "" if it does not exist."""
         found = self.cluster.get("namespaces", "-l", f"flowplane.dev/cluster={desired.cluster_id}")["items"]
         assert len(found) <= 1
         return str(found[0]["metadata"]["uid"]) if found else ""
 
     def remove(self, desired: DesiredCluster) -> None:
-        """Begin to remove a cluster; nobody waits for it."""
+        """Start deleting a cluster without waiting."""
         persist(self.judge.backend.delete, desired.cluster_id, epoch=self.next_epoch())
 
     def patch(self, desired: DesiredCluster, name: str, change: Any, *options: str) -> None:
-        """Change an object as somebody with kubectl does."""
+        """Patch an object with kubectl."""
         self.place(desired).kubectl("patch", name, "--type=merge", "-p", json.dumps(change), *options)
 
 
 @dataclass
 class Region(Ground):
-    """A region that is reached through a proxy by what is tested."""
+    """A region that the code under test reaches through the fault proxy."""
 
     proxy: Proxy
     settings: KubernetesSettings
@@ -108,12 +108,12 @@ class Region(Ground):
         self.backend = KubernetesBackend(self.settings)
 
     def another_backend(self) -> KubernetesBackend:
-        """A second process of ours, behind the same proxy."""
+        """Return a fresh backend behind the same proxy, like a second Flowplane process."""
         return KubernetesBackend(self.settings)
 
 
-def name_of(one: Any) -> str:
-    return f"{one['kind']}/{one['metadata']['name']}"
+def name_of(obj: Any) -> str:
+    return f"{obj['kind']}/{obj['metadata']['name']}"
 
 
 def reached_by(settings: KubernetesSettings, kubeconfig: Path) -> KubernetesSettings:

@@ -1,4 +1,4 @@
-"""Somebody edits or deletes what is ours, one object of each kind: put right within a turn, what is theirs kept."""
+"""Manual edits and deletions are repaired in one reconciliation, and third-party metadata is kept."""
 
 from __future__ import annotations
 
@@ -21,64 +21,63 @@ from tests.provisioning.backends.faults.stage import Region
 from tests.provisioning.backends.kubernetes_edits import EDITS
 
 pytestmark = [pytest.mark.kubernetes]
-THEIRS = "somebody.example/note"
-# Of the certificate, a new one is as good.
-ANEW = ("secret/engine-tls",)
+THIRD_PARTY_KEY = "somebody.example/note"
+# The certificate is reissued rather than restored.
+REISSUED = ("secret/engine-tls",)
 
 
-def wished(one: dict[str, object]) -> tuple[object, ...]:
-    """What of an object is ours to wish."""
-    return one.get("spec"), one.get("data"), one.get("automountServiceAccountToken")
+def managed_parts(obj: dict[str, object]) -> tuple[object, ...]:
+    """Return the parts of an object that Flowplane manages."""
+    return obj.get("spec"), obj.get("data"), obj.get("automountServiceAccountToken")
 
 
-def objects_in(place: Namespace) -> dict[str, Any]:
-    """One object of each kind, as it is now."""
-    return dict(zip(EDITS, place.get(*EDITS)["items"], strict=True))
+def objects_in(namespace: Namespace) -> dict[str, Any]:
+    """Return the current state of each object in `EDITS`."""
+    return dict(zip(EDITS, namespace.get(*EDITS)["items"], strict=True))
 
 
-def tamper(name: str, one: Any) -> None:
-    """Do what somebody does who also leaves a note and a label."""
-    EDITS[name](one)
+def tamper(name: str, obj: Any) -> None:
+    """Edit an object and add a third-party annotation and label."""
+    EDITS[name](obj)
     for where in ("annotations", "labels"):
-        one["metadata"].setdefault(where, {})[THEIRS] = "kept"
+        obj["metadata"].setdefault(where, {})[THIRD_PARTY_KEY] = "kept"
 
 
-def test_each_kind_is_put_right_in_place_with_what_others_wrote_on_it(region: Region) -> None:
-    """Guarantee: one turn puts all of them right; each stays the object that it was, foreign notes and labels kept."""
+def test_each_kind_is_repaired_in_place_and_keeps_third_party_metadata(region: Region) -> None:
     desired = region.healthy()
-    place, uids = region.place(desired), region.uids(desired)
-    before = objects_in(place)
+    namespace, uids = region.place(desired), region.uids(desired)
+    before = objects_in(namespace)
     for name in EDITS:
-        place.edit(name, partial(tamper, name))
+        namespace.edit(name, partial(tamper, name))
     assert plan(desired, persist(region.backend.observe, desired)) == StartEngine(())
 
     persist(region.backend.start, desired, (), epoch=region.next_epoch())
 
     region.settle(desired)
     assert region.uids(desired) == uids
-    after = objects_in(place)
+    after = objects_in(namespace)
     for name, old in before.items():
         now = after[name]
-        assert now["metadata"]["annotations"][THEIRS] == "kept", name
-        assert now["metadata"]["labels"][THEIRS] == "kept", name
-        assert name in ANEW or wished(now) == wished(old), name
+        assert now["metadata"]["annotations"][THIRD_PARTY_KEY] == "kept", name
+        assert now["metadata"]["labels"][THIRD_PARTY_KEY] == "kept", name
+        assert name in REISSUED or managed_parts(now) == managed_parts(old), name
     region.remove(desired)
 
 
 @pytest.mark.chaos
-def test_all_that_was_deleted_is_made_again_by_the_loop_itself(customers: Customers) -> None:
-    """Guarantee: nobody asks for it: the watch tells, a turn finds it out, and no pod is restarted."""
+def test_deleted_objects_are_recreated_automatically(customers: Customers) -> None:
+    """The watch reports the change and a reconciliation repairs it without restarting the pod."""
     row, region = customers.new().healthy(), customers.region
     desired = desired_of(row.pk)
     before = region.uids(desired)
     Cluster.objects.filter(pk=row.pk).update(due_at=Now() + timedelta(hours=1))
-    said: list[str] = []
+    output: list[str] = []
 
     def delete() -> None:
-        said.append(region.place(desired).kubectl("delete", *EDITS, "--cascade=orphan"))
+        output.append(region.place(desired).kubectl("delete", *EDITS, "--cascade=orphan"))
 
     with follow(region.judge.another_backend(), row.pk, delete) as changes:
-        await_change(changes, row.pk, lambda: bool(said))
+        await_change(changes, row.pk, lambda: bool(output))
     wakeups.wake(row.pk)
     loop_until(lambda: plan(desired, region.judge.backend.observe(desired)) is None)
     region.settle(desired)
@@ -89,19 +88,18 @@ def test_all_that_was_deleted_is_made_again_by_the_loop_itself(customers: Custom
 
 
 @pytest.mark.chaos
-def test_two_writers_do_not_flip_a_field_for_ever(region: Region) -> None:
-    """Guarantee: after a few times it is left as it is, and somebody is told."""
+def test_repairs_stop_when_another_writer_keeps_reverting_them(region: Region) -> None:
     desired = region.healthy()
     edits = {"spec": {"publishNotReadyAddresses": False}}
     for _ in range(MAX_HEALS):
         region.patch(desired, "service/engines", edits)
         region.backend.start(desired, (), epoch=region.next_epoch())
     region.patch(desired, "service/engines", edits)
-    asked = len(region.proxy.asked)
-    with pytest.raises(Temporary, match="again and again"):
+    sent = len(region.proxy.asked)
+    with pytest.raises(Temporary, match="keeps changing"):
         region.backend.start(desired, (), epoch=region.next_epoch())
 
-    assert len(region.proxy.asked) == asked
+    assert len(region.proxy.asked) == sent
     region.another_backend().start(desired, (), epoch=region.next_epoch())
     region.settle(desired)
     region.remove(desired)

@@ -1,6 +1,6 @@
-"""Somebody with kubectl edits or deletes what we own: it is put right, and what they added of their own stays theirs.
+"""Manual edits and deletions of managed objects are repaired, and third-party additions are kept.
 
-An edit of each common kind is in test_kubernetes_objects.py; here is every object of a cluster of all kinds.
+test_kubernetes_objects.py edits each common kind. These tests cover every object of a cluster that has all kinds.
 """
 
 from __future__ import annotations
@@ -21,99 +21,102 @@ from tests.provisioning.backends.faults.stage import Ground
 from tests.provisioning.backends.kubernetes_stage import make_settings
 
 pytestmark = [pytest.mark.kubernetes]
-NOTE = "somebody.example/note"
-OUR_LABELS = ("app.kubernetes.io/managed-by", "flowplane.dev/cluster")
+THIRD_PARTY_KEY = "somebody.example/note"
+OWNERSHIP_LABELS = ("app.kubernetes.io/managed-by", "flowplane.dev/cluster")
 
 
 @pytest.fixture(scope="module")
-def ground(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Ground:
-    """A region whose clusters have objects of every kind that this Kubernetes knows."""
+def direct_region(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Ground:
+    """A region whose clusters have every kind of object that the testbed serves."""
     settings = make_settings(kubernetes, tmp_path_factory.mktemp("by-hand"))
     return Ground(kubernetes, replace(settings, values={**settings.values, "edge": {"kind": "ingress"}}))
 
 
 @pytest.fixture(scope="module")
-def cluster(ground: Ground) -> Iterator[DesiredCluster]:
-    """A cluster behind an Ingress; each test leaves it as it is wished."""
-    desired = ground.desired()
-    ground.judge.start(desired)
+def cluster(direct_region: Ground) -> Iterator[DesiredCluster]:
+    """A cluster behind an Ingress. Each test leaves it converged."""
+    desired = direct_region.desired()
+    direct_region.judge.start(desired)
     yield desired
-    ground.remove(desired)
+    direct_region.remove(desired)
 
 
 @pytest.fixture(autouse=True)
-def steady(ground: Ground, cluster: DesiredCluster) -> Iterator[None]:
-    """The guarantee before and after each fault: all is as it is wished, and the same pod runs."""
-    ground.await_steady(cluster)
-    before = ground.judge.pod_uids(cluster)
+def steady(direct_region: Ground, cluster: DesiredCluster) -> Iterator[None]:
+    """Assert that the cluster is converged before and after each test, and still has the same pod."""
+    direct_region.await_steady(cluster)
+    before = direct_region.judge.pod_uids(cluster)
     yield
-    ground.await_steady(cluster)
-    assert ground.judge.pod_uids(cluster) == before
+    direct_region.await_steady(cluster)
+    assert direct_region.judge.pod_uids(cluster) == before
 
 
-def put_right(ground: Ground, cluster: DesiredCluster) -> None:
-    """Take the turn that a drifted cluster leads to. A process puts things right only so often; this is another one."""
-    await_sight(ground.judge.backend, cluster, lambda sight: plan(cluster, sight) == StartEngine(()))
-    persist(ground.judge.another_backend().start, cluster, (), epoch=ground.next_epoch())
+def repair(direct_region: Ground, cluster: DesiredCluster) -> None:
+    """Wait until drift is detected, then repair it. A fresh backend avoids the repair limit."""
+    await_sight(direct_region.judge.backend, cluster, lambda observed: plan(cluster, observed) == StartEngine(()))
+    persist(direct_region.judge.another_backend().start, cluster, (), epoch=direct_region.next_epoch())
 
 
-def test_the_cluster_has_objects_of_every_kind(ground: Ground, cluster: DesiredCluster) -> None:
-    """So a kind that is new in the chart is edited and deleted here, too."""
-    kinds = {one.partition("/")[0] for one in ground.rendered(cluster)}
+def test_the_cluster_has_objects_of_every_kind(direct_region: Ground, cluster: DesiredCluster) -> None:
+    """This ensures that a kind added to the chart is also covered here."""
+    kinds = {name.partition("/")[0] for name in direct_region.rendered(cluster)}
 
     assert kinds == {kind.name for kind in (*OWNED, INGRESS)}
 
 
 @pytest.mark.chaos
-def test_every_object_that_is_deleted_is_there_again(ground: Ground, cluster: DesiredCluster) -> None:
-    """Guarantee: whichever one is gone is missed, made again, and nothing else is made anew."""
-    for name in ground.rendered(cluster):
-        before = ground.uids(cluster)
-        ground.place(cluster).kubectl("delete", name, "--cascade=orphan", "--wait=true")
-        put_right(ground, cluster)
-        after = ground.uids(cluster)
+def test_each_deleted_object_is_recreated(direct_region: Ground, cluster: DesiredCluster) -> None:
+    """No other object is recreated."""
+    for name in direct_region.rendered(cluster):
+        before = direct_region.uids(cluster)
+        direct_region.place(cluster).kubectl("delete", name, "--cascade=orphan", "--wait=true")
+        repair(direct_region, cluster)
+        after = direct_region.uids(cluster)
 
         assert after.keys() == before.keys()
-        assert {one for one, uid in after.items() if uid != before[one]} == {name}
-        assert ground.judge.backend.observe(cluster).entrance is None
+        assert {key for key, uid in after.items() if uid != before[key]} == {name}
+        assert direct_region.judge.backend.observe(cluster).entrance is None
 
 
-def test_every_object_that_lost_our_labels_gets_them_back(ground: Ground, cluster: DesiredCluster) -> None:
-    """Guarantee: what cannot be found by its labels is missed and marked again, not made twice and not removed."""
-    before = ground.uids(cluster)
-    ground.place(cluster).kubectl("label", *ground.rendered(cluster), *(f"{label}-" for label in OUR_LABELS))
-    put_right(ground, cluster)
+def test_removed_ownership_labels_are_restored(direct_region: Ground, cluster: DesiredCluster) -> None:
+    """An object without its labels is relabelled, not duplicated or deleted."""
+    before = direct_region.uids(cluster)
+    direct_region.place(cluster).kubectl(
+        "label", *direct_region.rendered(cluster), *(f"{label}-" for label in OWNERSHIP_LABELS)
+    )
+    repair(direct_region, cluster)
 
-    assert ground.uids(cluster) == before
+    assert direct_region.uids(cluster) == before
 
 
 @pytest.mark.chaos
-def test_what_others_write_into_our_objects_is_theirs(ground: Ground, cluster: DesiredCluster) -> None:
-    """Guarantee: notes, labels, finalizers and entries of others are no drift, and outlast our putting things right."""
-    place, names = ground.place(cluster), ground.rendered(cluster)
-    place.kubectl("annotate", *names, f"{NOTE}=kept")
-    place.kubectl("label", *names, f"{NOTE}=kept")
+def test_third_party_additions_are_not_drift_and_survive_a_repair(
+    direct_region: Ground, cluster: DesiredCluster
+) -> None:
+    namespace, names = direct_region.place(cluster), direct_region.rendered(cluster)
+    namespace.kubectl("annotate", *names, f"{THIRD_PARTY_KEY}=kept")
+    namespace.kubectl("label", *names, f"{THIRD_PARTY_KEY}=kept")
     for name in names:
-        ground.patch(cluster, name, {"metadata": {"finalizers": ["somebody.example/x"]}})
-    ground.patch(cluster, "configmap/token-keys", {"data": {"theirs": "kept"}})
+        direct_region.patch(cluster, name, {"metadata": {"finalizers": ["somebody.example/x"]}})
+    direct_region.patch(cluster, "configmap/token-keys", {"data": {"theirs": "kept"}})
     try:
-        assert ground.judge.backend.observe(cluster).entrance is None
-        place.edit("service/gateway", lambda one: one["spec"]["selector"].update(nobody="here"))
-        place.edit("networkpolicy/default-deny", lambda one: one["spec"].update(ingress=[{}]))
-        put_right(ground, cluster)
-        found = place.get(*names)["items"]
-        for one in found:
-            about = one["metadata"]
-            assert about["annotations"][NOTE] == about["labels"][NOTE] == "kept"
-            assert "somebody.example/x" in about["finalizers"]
-        assert place.get("configmap/token-keys")["data"]["theirs"] == "kept"
+        assert direct_region.judge.backend.observe(cluster).entrance is None
+        namespace.edit("service/gateway", lambda obj: obj["spec"]["selector"].update(nobody="here"))
+        namespace.edit("networkpolicy/default-deny", lambda obj: obj["spec"].update(ingress=[{}]))
+        repair(direct_region, cluster)
+        found = namespace.get(*names)["items"]
+        for obj in found:
+            metadata = obj["metadata"]
+            assert metadata["annotations"][THIRD_PARTY_KEY] == metadata["labels"][THIRD_PARTY_KEY] == "kept"
+            assert "somebody.example/x" in metadata["finalizers"]
+        assert namespace.get("configmap/token-keys")["data"]["theirs"] == "kept"
     finally:
         for name in names:
-            ground.patch(cluster, name, {"metadata": {"finalizers": None}})
+            direct_region.patch(cluster, name, {"metadata": {"finalizers": None}})
 
 
 CONTAINER = ("spec", "template", "spec", "containers", 0)
-# What is listed there belongs together: one more port, variable or volume makes something else of it.
+# Each of these lists is one value: an extra port, variable or volume changes what the object does.
 ADDITIONS: dict[str, tuple[str, tuple[str | int, ...], dict[str, Any]]] = {
     "a port": ("service/gateway", ("spec", "ports"), {"name": "theirs", "port": 4242}),
     "a variable": ("statefulset/engine", (*CONTAINER, "env"), {"name": "THEIRS", "value": "1"}),
@@ -127,19 +130,21 @@ ADDITIONS: dict[str, tuple[str, tuple[str | int, ...], dict[str, Any]]] = {
 
 
 @pytest.mark.chaos
-@pytest.mark.parametrize("what", ADDITIONS)
-def test_what_others_add_to_a_list_of_ours_goes(ground: Ground, cluster: DesiredCluster, what: str) -> None:
-    """Guarantee: put right at once, not tried again and again: a server-side apply alone leaves what others own."""
-    name, path, added = ADDITIONS[what]
-    place = ground.place(cluster)
-    before = place.get(name)
-    place.edit(name, lambda one: part_of(one, path).append(added))
-    put_right(ground, cluster)
-    after = place.get(name)
+@pytest.mark.parametrize("addition", ADDITIONS)
+def test_entries_added_to_a_managed_list_are_removed(
+    direct_region: Ground, cluster: DesiredCluster, addition: str
+) -> None:
+    """One repair must be enough, although server-side apply alone keeps other managers' entries."""
+    name, path, added = ADDITIONS[addition]
+    namespace = direct_region.place(cluster)
+    before = namespace.get(name)
+    namespace.edit(name, lambda obj: part_of(obj, path).append(added))
+    repair(direct_region, cluster)
+    after = namespace.get(name)
 
     assert part_of(after, path) == part_of(before, path)
     assert after["metadata"]["uid"] == before["metadata"]["uid"]
-    assert ground.judge.backend.observe(cluster).entrance is None
+    assert direct_region.judge.backend.observe(cluster).entrance is None
 
 
 def part_of(found: Any, path: tuple[str | int, ...]) -> Any:
@@ -151,19 +156,18 @@ def part_of(found: Any, path: tuple[str | int, ...]) -> Any:
 @pytest.mark.parametrize(
     ("name", "change"),
     [
-        ("ingress/grpc", lambda one: one["spec"]["rules"][0].update(host="theirs.example")),
+        ("ingress/grpc", lambda obj: obj["spec"]["rules"][0].update(host="theirs.example")),
     ],
 )
-def test_an_edit_of_the_kinds_that_only_some_clusters_have_is_undone(
-    ground: Ground, cluster: DesiredCluster, name: str, change: Callable[[Any], object]
+def test_edit_of_an_optional_kind_is_reverted(
+    direct_region: Ground, cluster: DesiredCluster, name: str, change: Callable[[Any], object]
 ) -> None:
-    """Guarantee: as for the others."""
-    place = ground.place(cluster)
-    before = place.get(name)
-    place.edit(name, change)
-    put_right(ground, cluster)
+    namespace = direct_region.place(cluster)
+    before = namespace.get(name)
+    namespace.edit(name, change)
+    repair(direct_region, cluster)
 
-    assert place.get(name)["spec"] == before["spec"]
+    assert namespace.get(name)["spec"] == before["spec"]
 
 
 @pytest.mark.parametrize(
@@ -175,14 +179,14 @@ def test_an_edit_of_the_kinds_that_only_some_clusters_have_is_undone(
     ],
     ids=["opened", "without", "others"],
 )
-def test_a_namespace_that_somebody_opened_is_closed_again(
-    ground: Ground, cluster: DesiredCluster, labels: dict[str, str | None]
+def test_changed_namespace_labels_are_restored(
+    direct_region: Ground, cluster: DesiredCluster, labels: dict[str, str | None]
 ) -> None:
-    """Guarantee: its labels say what pods may do there, so they are ours as much as anything in it; others' stay."""
+    """These labels set the pod security level, so Flowplane manages them. Third-party labels are kept."""
     name = f"fp-{cluster.cluster_id}"
-    before = ground.cluster.get("namespace", name)["metadata"]["labels"]
-    change = {"metadata": {"labels": {**labels, NOTE: "kept"}}}
-    ground.cluster.kubectl("patch", "namespace", name, "--type=merge", "-p", json.dumps(change))
-    put_right(ground, cluster)
+    before = direct_region.cluster.get("namespace", name)["metadata"]["labels"]
+    change = {"metadata": {"labels": {**labels, THIRD_PARTY_KEY: "kept"}}}
+    direct_region.cluster.kubectl("patch", "namespace", name, "--type=merge", "-p", json.dumps(change))
+    repair(direct_region, cluster)
 
-    assert ground.cluster.get("namespace", name)["metadata"]["labels"] == {**before, NOTE: "kept"}
+    assert direct_region.cluster.get("namespace", name)["metadata"]["labels"] == {**before, THIRD_PARTY_KEY: "kept"}

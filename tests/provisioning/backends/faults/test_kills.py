@@ -1,7 +1,7 @@
-"""A worker dies around everything that it does in a real region: the same end, and one of every object.
+"""Kill a worker around each call to a real region. The final state must be the same, with no duplicate objects.
 
-The lifecycles without backups: simulated pods know nothing of others. All of them are in
-tests/provisioning/test_kills.py, in a region in memory.
+Simulated pods cannot take backups, so those scenarios are omitted. tests/provisioning/test_kills.py runs all scenarios
+against an in-memory region.
 """
 
 from __future__ import annotations
@@ -20,16 +20,16 @@ from tests.provisioning.kills import Point, Step, deletion_after_window, from_he
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(1200)]
 
 
-def undeletion(customer: Customer) -> Operation:
+def undo_deletion(customer: Customer) -> Operation:
     cluster = customer.healthy()
     customer.ask(services.request_deletion, cluster)
-    for outcome in turns(cluster):
-        if isinstance(outcome.action, planner.StopEngine):
+    for result in turns(cluster):
+        if isinstance(result.action, planner.StopEngine):
             break
     return customer.ask(services.restore_cluster, cluster)
 
 
-WISHES: dict[str, Callable[[Customer], Operation]] = {
+SCENARIOS: dict[str, Callable[[Customer], Operation]] = {
     "create": lambda customer: customer.create(),
     "suspend": from_healthy(services.suspend_cluster),
     "resume": resumption,
@@ -37,27 +37,27 @@ WISHES: dict[str, Callable[[Customer], Operation]] = {
     "more memory": from_healthy(services.resize_cluster, plan_type="small-plus"),
     "delete": deletion_after_window,
     "delete at once": from_healthy(services.request_deletion, purge=True),
-    "undelete": undeletion,
+    "undelete": undo_deletion,
 }
 
 
-@pytest.mark.parametrize("name", WISHES)
-def test_a_worker_that_dies_around_a_call_to_a_real_region_changes_nothing(
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_worker_crash_does_not_change_the_final_state(
     customers: Customers, name: str, request: pytest.FixtureRequest
 ) -> None:
-    """Guarantee: converges on what it converges on undisturbed, exactly one of every object, audit complete."""
+    """Objects, database rows and audit events match those of a run without crashes."""
     customers.offer(SLUG, customers.region.direct)
-    steps, expected = undisturbed(customers, WISHES[name])
+    steps, expected = undisturbed(customers, SCENARIOS[name])
     assert expected.operations[-1][1] == OperationState.SUCCEEDED
     everywhere = request.config.getoption("every_kill")
-    for step, point in kills(steps, list(WISHES).index(name), everywhere=everywhere):
-        met, end = among_deaths(customers, WISHES[name], {step: point})
-        assert step in met or is_by_chance(step)
-        assert end == expected, f"killed {point} of {step}"
+    for step, point in kill_points(steps, list(SCENARIOS).index(name), everywhere=everywhere):
+        reached, final_state = among_deaths(customers, SCENARIOS[name], {step: point})
+        assert step in reached or is_by_chance(step)
+        assert final_state == expected, f"killed {point} of {step}"
 
 
-def kills(steps: list[Step], number: int, *, everywhere: bool) -> Iterator[tuple[Step, Point]]:
-    """Where to kill: around each step at one point (another one in every lifecycle), or at all of them."""
+def kill_points(steps: list[Step], number: int, *, everywhere: bool) -> Iterator[tuple[Step, Point]]:
+    """Yield one kill point per step, varied by scenario, or all points if `everywhere` is set."""
     for index, step in enumerate(steps):
         points = points_of(step)
         for point in points if everywhere else [points[(index + number) % len(points)]]:

@@ -1,4 +1,4 @@
-"""A database that knows less than its region: rows lost, a namespace gone, an older copy; against a real API server."""
+"""The database disagrees with a real region: lost rows, a deleted namespace and a stale database."""
 
 from __future__ import annotations
 
@@ -25,29 +25,29 @@ from tests.provisioning.backends.faults.proxy import Asked
 from tests.provisioning.backends.faults.stage import Region
 from tests.provisioning.kills import take_turn
 
-# The bench's own region is asked by the clock as well, and remembers another database's beats.
+# The clock process also visits the local region, whose record has another database's sequence numbers.
 pytestmark = [pytest.mark.kubernetes, pytest.mark.usefixtures("nothing_else")]
 OPERATOR = Actor(kind=PrincipalKind.OPERATOR, principal_id="op", label="operator@example.com")
 
 
 @dataclass(frozen=True)
-class Copy:
-    """What the database knew of some organizations' clusters at one moment."""
+class Snapshot:
+    """A database snapshot of some organizations' clusters."""
 
     organizations: Sequence[Organization]
     rows: Mapping[Any, Sequence[Any]]
-    beat: int
-    sent: int
+    sequence: int
+    region_sequence: int
 
     @classmethod
-    def of(cls, *customers: Customer) -> Copy:
-        owners = [one.person.organization for one in customers]
+    def of(cls, *customers: Customer) -> Snapshot:
+        owners = [customer.person.organization for customer in customers]
         kinds: tuple[Any, ...] = (Cluster, Operation, OperationStep)
         rows = {kind: list(kind.objects.filter(organization__in=owners)) for kind in kinds}
         return cls(owners, rows, Installation.objects.get(pk=1).beat, RegionRow.objects.get(pk=SLUG).beat)
 
-    def bring_back(self) -> None:
-        """Have the database know that again, and nothing that came after."""
+    def restore(self) -> None:
+        """Restore the snapshot and discard everything newer."""
         for kind in reversed(list(self.rows)):
             known = [row.pk for row in self.rows[kind]]
             kind.objects.filter(organization__in=self.organizations).exclude(pk__in=known).delete()
@@ -56,91 +56,91 @@ class Copy:
         for rows in self.rows.values():
             for row in rows:
                 row.save()
-        Installation.objects.filter(pk=1).update(beat=self.beat)
-        RegionRow.objects.filter(pk=SLUG).update(beat=self.sent)
+        Installation.objects.filter(pk=1).update(beat=self.sequence)
+        RegionRow.objects.filter(pk=SLUG).update(beat=self.region_sequence)
 
 
 def lose_row(cluster: Cluster) -> None:
-    """The row is gone, as from a database that was restored from an older copy."""
+    """Delete the cluster's rows, as if the database had been restored from an older backup."""
     Operation.objects.filter(cluster=cluster).delete()
     Cluster.objects.filter(pk=cluster.pk).delete()
     Audience.objects.filter(pk=cluster.pk).delete()
 
 
-def found(cluster: Cluster) -> Leftover:
-    """The ledger's entry of it, after the clock has looked."""
+def find_orphan(cluster: Cluster) -> Leftover:
+    """Take an inventory and return the cluster's entry in the orphan list."""
     sweeper.take_inventories()
     return Leftover.objects.get(cluster_id=cluster.pk)
 
 
 def objects_of(region: Region, cluster: Cluster) -> dict[str, str]:
-    """Everything that there is of a cluster, its namespace included: another object of the same name is another one."""
+    """Return the UID of each of the cluster's objects, including the namespace."""
     desired = desired_of(cluster.pk)
     return {"Namespace": region.uid(desired), **region.uids(desired)}
 
 
-def writes(region: Region, since: int, about: str) -> list[str]:
-    """What was written since then where the address has these words."""
+def writes(region: Region, since: int, fragment: str) -> list[str]:
+    """Return the write requests from index `since` on whose path contains `fragment`."""
 
-    def is_one(asked: Asked) -> bool:
-        return asked.is_write and about in asked.path
+    def matches(request: Asked) -> bool:
+        return request.is_write and fragment in request.path
 
-    return [f"{asked.method} {asked.path}" for asked in region.proxy.asked[since:] if is_one(asked)]
+    return [f"{request.method} {request.path}" for request in region.proxy.asked[since:] if matches(request)]
 
 
-def is_away(region: Region, cluster: Cluster) -> Callable[[], bool]:
+def is_absent(region: Region, cluster: Cluster) -> Callable[[], bool]:
     return lambda: not region.cluster.get("namespaces", "-l", f"flowplane.dev/cluster={cluster.pk}")["items"]
 
 
-# --- A row that is lost ----------------------------------------------------------------------------------------------
+# --- Lost row ---------------------------------------------------------------------------------------------------------
 
 
-def test_a_cluster_whose_row_was_lost_is_found_and_adopted_as_it_stands(region: Region, customers: Customers) -> None:
-    """Guarantee: what nobody wishes is told with its age and touched by nobody; adopted, it is the same objects."""
+def test_cluster_with_a_lost_row_is_found_and_adopted_unchanged(region: Region, customers: Customers) -> None:
+    """The orphan is listed with its age. Neither the inventory nor the adoption writes to its objects."""
     customer = customers.new()
     cluster = customer.healthy()
     region.settle(desired_of(cluster.pk))
-    before, mark = objects_of(region, cluster), len(region.proxy.asked)
+    before, start = objects_of(region, cluster), len(region.proxy.asked)
     namespace = region.cluster.get("namespace", f"fp-{cluster.pk}")["metadata"]
     lose_row(cluster)
 
-    entry = found(cluster)
+    entry = find_orphan(cluster)
     assert entry.state == LeftoverState.FOUND
     assert entry.since == datetime.strptime(namespace["creationTimestamp"], "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=UTC)
-    assert {f"The namespace fp-{cluster.pk}.", f"The pod engine-0 of fp-{cluster.pk}."} <= set(entry.found)
-    foreseen, why_not = leftovers.adoption_of(entry)
-    assert foreseen is not None, why_not
-    assert (foreseen.name, foreseen.organization) == (cluster.name, customer.person.organization)
-    assert not Cluster.objects.filter(pk=cluster.pk).exists(), "looking adopts nothing"
+    assert {f"The namespace fp-{cluster.pk}.", f"The pod engine-0 in fp-{cluster.pk}."} <= set(entry.found)
+    preview, reason = leftovers.adoption_of(entry)
+    assert preview is not None, reason
+    assert (preview.name, preview.organization) == (cluster.name, customer.person.organization)
+    assert not Cluster.objects.filter(pk=cluster.pk).exists(), "a preview must not adopt the cluster"
 
     adopted = leftovers.adopt(actor=OPERATOR, leftover_id=entry.pk)
     assert adopted.hold == Hold.SET_BACK
     customer.run(adopted)
     region.settle(desired_of(cluster.pk))
     assert objects_of(region, adopted) == before
-    assert writes(region, mark, f"fp-{cluster.pk}") == []
+    assert writes(region, start, f"fp-{cluster.pk}") == []
     entry.refresh_from_db()
     assert (entry.state, adopted.hold) == (LeftoverState.ADOPTED, "")
 
-    # It is its owner's again, and its region takes these turns for the newest.
+    # The owner controls the cluster again, and the region accepts its fencing tokens.
     stop = customer.ask(services.suspend_cluster, adopted)
     customer.run(adopted)
     assert customer.look(stop).state == OperationState.SUCCEEDED
 
 
-def test_a_cluster_whose_row_was_lost_is_removed_when_an_operator_says_so(region: Region, customers: Customers) -> None:
-    """Guarantee: what would go is shown before, nothing goes unasked, nothing is left, and the ledger says so."""
+def test_orphan_is_deleted_only_at_an_operators_request(region: Region, customers: Customers) -> None:
+    """Its resources are listed first. The deletion leaves nothing behind and is recorded in the orphan list."""
     customer = customers.new()
     cluster, other = customer.healthy(), customers.new().healthy()
-    before, of_other = objects_of(region, cluster), objects_of(region, other)
-    desired, mark = desired_of(cluster.pk), len(region.proxy.asked)
+    before, other_before = objects_of(region, cluster), objects_of(region, other)
+    desired, start = desired_of(cluster.pk), len(region.proxy.asked)
     lose_row(cluster)
 
-    entry = found(cluster)
+    entry = find_orphan(cluster)
     sweeper.tidy_stores()
-    shown = {f"The namespace fp-{cluster.pk}.", f"The pod engine-0 of fp-{cluster.pk}."}
+    shown = {f"The namespace fp-{cluster.pk}.", f"The pod engine-0 in fp-{cluster.pk}."}
     assert shown <= set(entry.found)
-    assert writes(region, mark, f"fp-{cluster.pk}") == []
+    assert writes(region, start, f"fp-{cluster.pk}") == []
     assert {"Namespace": region.uid(desired), **region.uids(desired)} == before
 
     leftovers.remove(actor=OPERATOR, leftover_id=entry.pk)
@@ -152,43 +152,43 @@ def test_a_cluster_whose_row_was_lost_is_removed_when_an_operator_says_so(region
         return entry.state == LeftoverState.GONE
 
     assert eventually(is_gone, seconds=PATIENCE_SECONDS), entry.error_message
-    assert is_away(region, cluster)()
+    assert is_absent(region, cluster)()
     assert (entry.ended_at is not None, entry.due_at, entry.error_message) == (True, None, "")
     assert AuditEvent.objects.filter(
         action="operator.leftover.removal_requested", target_id=str(entry.pk), actor_label=OPERATOR.label
     ).exists()
     sweeper.take_inventories()
-    assert Leftover.objects.filter(cluster_id=cluster.pk).count() == 1, "nothing was found that the removal left"
-    assert objects_of(region, other) == of_other
+    assert Leftover.objects.filter(cluster_id=cluster.pk).count() == 1, "the deletion must leave no new orphan"
+    assert objects_of(region, other) == other_before
 
 
-# --- A namespace that is gone ----------------------------------------------------------------------------------------
+# --- Deleted namespace ------------------------------------------------------------------------------------------------
 
 
-def test_a_namespace_that_somebody_removed_is_told_and_nothing_empty_takes_its_place(
+def test_deleted_namespace_is_reported_and_not_replaced_by_an_empty_cluster(
     region: Region, customers: Customers
 ) -> None:
-    """Guarantee: from the first moment of its removal on nothing is made for it; who asks is told that all is gone."""
+    """Nothing is created once the namespace is terminating, and the customer is informed of the loss."""
     customer = customers.new()
     cluster = customer.healthy()
     region.settle(desired_of(cluster.pk))
     region.cluster.kubectl("delete", "namespace", f"fp-{cluster.pk}", "--wait=false")
-    for outcome in turns(cluster):
-        if outcome.error_code == "data_gone" and is_away(region, cluster)():
+    for result in turns(cluster):
+        if result.error_code == "data_gone" and is_absent(region, cluster)():
             break
-    mark = len(region.proxy.asked)
+    start = len(region.proxy.asked)
     for _ in range(3):
         assert take_turn(cluster.pk).error_code == "data_gone"
     sweeper.take_inventories()
 
-    assert writes(region, mark, "fp-") == []
-    assert is_away(region, cluster)()
+    assert writes(region, start, "fp-") == []
+    assert is_absent(region, cluster)()
     Cluster.objects.filter(pk=cluster.pk).update(created_at=Now() - timedelta(hours=1))
     sweeper.take_inventories()
     entry = Leftover.objects.get(cluster_id=cluster.pk)
     assert (entry.kind, entry.state, entry.ended_at) == ("loss", LeftoverState.MISSING, None)
-    told = read.cluster(customer.person.actor, cluster.pk)
-    assert "All of this cluster is gone from its region" in str(told.conditions)
+    detail = read.cluster(customer.person.actor, cluster.pk)
+    assert "All of this cluster is gone from its region" in str(detail.conditions)
 
     customer.ask(services.suspend_cluster, cluster)
     customer.run(cluster)
@@ -197,7 +197,7 @@ def test_a_namespace_that_somebody_removed_is_told_and_nothing_empty_takes_its_p
     shown = customer.look(again)
     assert (shown.state, shown.error_code) == (OperationState.FAILED, "data_gone")
     assert "No empty engine is started in its place" in shown.error_message
-    assert is_away(region, cluster)()
+    assert is_absent(region, cluster)()
 
     gone = customer.ask(services.request_deletion, cluster, purge=True)
     customer.run(cluster)
@@ -207,86 +207,88 @@ def test_a_namespace_that_somebody_removed_is_told_and_nothing_empty_takes_its_p
     assert (entry.state, entry.ended_at is not None) == (LeftoverState.SETTLED, True)
 
 
-# --- A database set back ---------------------------------------------------------------------------------------------
+# --- Stale database ---------------------------------------------------------------------------------------------------
 
 
 @pytest.fixture
-def counted(region: Region, customers: Customers) -> Iterator[Customers]:
-    """Customers of a database that no region knows to be older; whatever a test makes of that is forgotten."""
+def synced_customers(region: Region, customers: Customers) -> Iterator[Customers]:
+    """Customers of a database that is not marked stale. The mark and the region record are reset afterwards."""
 
-    def forget() -> None:
+    def reset() -> None:
         region.cluster.kubectl("-n", "flowplane-system", "delete", "configmap/register", "--ignore-not-found")
         Installation.objects.update(set_back_at=None, report={})
         Cluster.objects.filter(hold=Hold.SET_BACK).update(hold="", due_at=None)
 
-    forget()
+    reset()
     yield customers
-    forget()
+    reset()
 
 
-def beat(region: Region) -> None:
-    """Count up, until the region remembers it: a busy one may answer too late."""
+def sync_sequence(region: Region) -> None:
+    """Advance the sequence number until the region has recorded it. A busy region may time out."""
 
-    def is_remembered() -> bool:
+    def is_recorded() -> bool:
         sweeper.keep_registers()
-        own = Installation.objects.get(pk=1).beat
-        return int(region.judge.backend.read_register().get("beat", 0)) == own
+        sequence = Installation.objects.get(pk=1).beat
+        return int(region.judge.backend.read_register().get("beat", 0)) == sequence
 
-    assert eventually(is_remembered, seconds=60)
+    assert eventually(is_recorded, seconds=60)
 
 
-def finds_out() -> bool:
+def detect_stale_database() -> bool:
     sweeper.keep_registers()
     return installation.is_set_back()
 
 
-def test_an_older_database_removes_nothing_and_holds_what_differs(region: Region, counted: Customers) -> None:
-    """Guarantee: in front of a region that has seen more, nothing changes before an operator has looked."""
-    owners = [counted.new() for _ in range(4)]
-    same, stopped, spared = (one.healthy() for one in owners[:3])
+def test_stale_database_deletes_nothing_and_pauses_clusters_that_differ(
+    region: Region, synced_customers: Customers
+) -> None:
+    """Nothing changes in the region until an operator has reviewed it."""
+    owners = [synced_customers.new() for _ in range(4)]
+    same, stopped, spared = (customer.healthy() for customer in owners[:3])
     deletion = owners[2].ask(services.request_deletion, spared)
-    for outcome in turns(spared):
-        if outcome.action is None:
+    for result in turns(spared):
+        if result.action is None:
             break
-    beat(region)
-    older = Copy.of(*owners)
+    sync_sequence(region)
+    snapshot = Snapshot.of(*owners)
 
     owners[2].ask(services.restore_cluster, spared)
     owners[1].ask(services.suspend_cluster, stopped)
-    younger = owners[3].healthy()
-    for owner, cluster in zip(owners, (same, stopped, spared, younger), strict=True):
+    newer = owners[3].healthy()
+    for owner, cluster in zip(owners, (same, stopped, spared, newer), strict=True):
         owner.run(cluster)
-    beat(region)
-    there = (same, stopped, spared, younger)
-    wishes = [desired_of(cluster.pk) for cluster in there]
-    before = [(region.uid(wish), region.uids(wish)) for wish in wishes]
+    sync_sequence(region)
+    clusters = (same, stopped, spared, newer)
+    desired_states = [desired_of(cluster.pk) for cluster in clusters]
+    before = [(region.uid(desired), region.uids(desired)) for desired in desired_states]
     assert "Pod/engine-0" in before[2][1]
     assert "Pod/engine-0" not in before[1][1]
 
-    older.bring_back()
-    # Its window has closed since; nobody knows any more that it was taken back.
+    snapshot.restore()
+    # The undo window has closed, and the stale database does not know that the deletion was undone.
     Cluster.objects.filter(pk=spared.pk).update(delete_after=Now() - timedelta(seconds=1))
-    mark = len(region.proxy.asked)
-    assert eventually(finds_out, seconds=60)
+    start = len(region.proxy.asked)
+    assert eventually(detect_stale_database, seconds=60)
     for _ in range(3):
-        outcomes = [take_turn(cluster.pk).error_code for cluster in (same, stopped, spared)]
+        error_codes = [take_turn(cluster.pk).error_code for cluster in (same, stopped, spared)]
         sweeper.tidy_stores()
         sweeper.take_inventories()
 
-    assert outcomes == ["", "held_back", "held_back"]
-    assert [(region.uid(wish), region.uids(wish)) for wish in wishes] == before
-    assert writes(region, mark, "/fp-") == []
-    holds = dict(Cluster.objects.filter(region=SLUG, deleted_at=None).values_list("pk", "hold"))
-    assert [holds.get(cluster.pk) for cluster in there] == ["", Hold.SET_BACK, Hold.SET_BACK, None]
+    assert error_codes == ["", "held_back", "held_back"]
+    assert [(region.uid(desired), region.uids(desired)) for desired in desired_states] == before
+    assert writes(region, start, "/fp-") == []
+    pause_reasons = dict(Cluster.objects.filter(region=SLUG, deleted_at=None).values_list("pk", "hold"))
+    assert [pause_reasons.get(cluster.pk) for cluster in clusters] == ["", Hold.SET_BACK, Hold.SET_BACK, None]
     shown = owners[2].look(deletion)
     assert (shown.state, shown.error_code, shown.can_force) == (OperationState.RUNNING, "held_back", False)
     assert "restored from an older copy" in shown.waits_for
-    assert Leftover.objects.get(cluster_id=younger.pk).state == LeftoverState.FOUND
+    assert Leftover.objects.get(cluster_id=newer.pk).state == LeftoverState.FOUND
 
-    # It is the hold alone that keeps it.
+    # Only the pause prevents the deletion.
     installation.acknowledge(actor=OPERATOR)
     spared.refresh_from_db()
     installation.release_hold(actor=OPERATOR, cluster=spared)
     owners[2].run(spared)
-    assert is_away(region, spared)()
+    assert is_absent(region, spared)()
     assert owners[2].look(deletion).state == OperationState.SUCCEEDED

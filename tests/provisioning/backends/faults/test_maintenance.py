@@ -1,4 +1,4 @@
-"""What an operator says of a region, and what its API server sees of that: maintenance, and a region to be emptied."""
+"""Region maintenance and draining, checked against the requests that the API server receives."""
 
 from __future__ import annotations
 
@@ -16,86 +16,84 @@ from tests.provisioning.backends.faults.customers import SLUG, Customers, desire
 from tests.provisioning.backends.faults.stage import Region
 from tests.provisioning.kills import take_turn
 
-# The bench's own region is asked by the clock as well.
+# The clock process also visits the local region.
 pytestmark = [pytest.mark.kubernetes, pytest.mark.usefixtures("nothing_else")]
-CHORES = (sweeper.keep_registers, sweeper.publish_keys, sweeper.tidy_stores, sweeper.take_inventories)
+PERIODIC_TASKS = (sweeper.keep_registers, sweeper.publish_keys, sweeper.tidy_stores, sweeper.take_inventories)
 
 
 @pytest.fixture
-def served(customers: Customers) -> Iterator[Customers]:
-    """Customers of a region of which nobody has said anything afterwards."""
+def region_customers(customers: Customers) -> Iterator[Customers]:
+    """Customers of a region whose maintenance and draining state is reset afterwards."""
     yield customers
     RegionRow.objects.filter(pk=SLUG).update(maintenance_since=None, maintenance_note="", draining_since=None)
 
 
-def test_in_maintenance_nothing_is_written_to_a_region_and_afterwards_wishes_come_true(
-    region: Region, served: Customers
-) -> None:
-    """Guarantee: wishes, and what was changed by hand, wait with a sentence; not one write until it is over."""
-    owners = [served.new() for _ in range(4)]
-    stopped, going, edited = (one.healthy() for one in owners[:3])
-    wish = desired_of(edited.pk)
-    region.settle(wish)
-    before = region.uids(wish)
-    regions.begin_maintenance(actor=SYSTEM, slug=SLUG, note="Kubernetes is renewed.")
-    mark = len(region.proxy.asked)
+def test_maintenance_defers_all_writes_until_it_ends(region: Region, region_customers: Customers) -> None:
+    """Requested changes and drift repairs wait, and operations show the reason."""
+    owners = [region_customers.new() for _ in range(4)]
+    stopped, deleted, edited = (owner.healthy() for owner in owners[:3])
+    desired = desired_of(edited.pk)
+    region.settle(desired)
+    before = region.uids(desired)
+    regions.begin_maintenance(actor=SYSTEM, slug=SLUG, note="Kubernetes is being upgraded.")
+    start = len(region.proxy.asked)
     waiting = [
         owners[0].ask(services.suspend_cluster, stopped),
-        owners[1].ask(services.request_deletion, going, purge=True),
+        owners[1].ask(services.request_deletion, deleted, purge=True),
         owners[3].create(),
     ]
-    region.place(wish).kubectl("delete", "service/gateway")
+    region.place(desired).kubectl("delete", "service/gateway")
     for _ in range(2):
-        for cluster_id in (edited.pk, *(one.cluster_id for one in waiting)):
+        for cluster_id in (edited.pk, *(operation.cluster_id for operation in waiting)):
             assert take_turn(cluster_id).error_code == "in_maintenance"
-        for chore in CHORES:
-            chore()
+        for task in PERIODIC_TASKS:
+            task()
 
-    asked = region.proxy.asked[mark:]
-    assert len(asked) > 8, "it was looked at"
-    assert [f"{one.method} {one.path}" for one in asked if one.is_write] == []
+    requests = region.proxy.asked[start:]
+    assert len(requests) > 8, "the clusters must still be observed"
+    assert [f"{request.method} {request.path}" for request in requests if request.is_write] == []
     for owner, operation in zip((owners[0], owners[1], owners[3]), waiting, strict=True):
         shown = owner.look(operation)
         assert (shown.state, shown.error_code, shown.can_force) == (OperationState.RUNNING, "in_maintenance", False)
-        assert "Kubernetes is renewed." in shown.waits_for
+        assert "Kubernetes is being upgraded." in shown.waits_for
 
     regions.end_maintenance(actor=SYSTEM, slug=SLUG)
-    for owner, cluster in zip(owners, (stopped, going, edited, waiting[2].cluster), strict=True):
+    for owner, cluster in zip(owners, (stopped, deleted, edited, waiting[2].cluster), strict=True):
         owner.run(cluster)
     for owner, operation in zip((owners[0], owners[1], owners[3]), waiting, strict=True):
         assert owner.look(operation).state == OperationState.SUCCEEDED
-    region.settle(wish)
-    healed = region.uids(wish)
-    assert {name for name in before if healed[name] != before[name]} == {"Service/gateway"}
+    region.settle(desired)
+    repaired = region.uids(desired)
+    assert {name for name in before if repaired[name] != before[name]} == {"Service/gateway"}
     region.settle(desired_of(waiting[2].cluster_id))
 
 
-def test_a_region_that_is_being_emptied_takes_nothing_new_and_serves_what_is_there(
-    region: Region, served: Customers
+def test_draining_region_refuses_new_clusters_and_serves_existing_ones(
+    region: Region, region_customers: Customers
 ) -> None:
-    """Guarantee: who comes is sent away before anything is made, who is there can do as before, and leave."""
-    owner, newcomer = served.new(), served.new()
+    """Existing clusters can still be repaired, suspended, resumed and deleted."""
+    owner, newcomer = region_customers.new(), region_customers.new()
     cluster = owner.healthy()
-    wish = desired_of(cluster.pk)
-    before = region.uid(wish)
+    desired = desired_of(cluster.pk)
+    before = region.uid(desired)
     regions.begin_draining(actor=SYSTEM, slug=SLUG)
     with pytest.raises(InvalidSpec, match="has been emptied since"):
         newcomer.create()
 
-    region.place(wish).kubectl("delete", "service/gateway")
+    region.place(desired).kubectl("delete", "service/gateway")
     owner.run(cluster)
-    region.settle(wish)
+    region.settle(desired)
     for service in (services.suspend_cluster, services.resume_cluster):
         operation = owner.ask(service, cluster)
         owner.run(cluster)
         assert owner.look(operation).state == OperationState.SUCCEEDED
     region.settle(desired_of(cluster.pk))
-    assert region.uid(wish) == before
+    assert region.uid(desired) == before
     listed = regions.departures(RegionRow.objects.get(pk=SLUG), limit=1000)
-    assert [one.phase for one in listed if one.row.pk == cluster.pk] == [Phase.HEALTHY]
+    assert [relocation.phase for relocation in listed if relocation.row.pk == cluster.pk] == [Phase.HEALTHY]
 
     owner.ask(services.request_deletion, cluster, purge=True)
     owner.run(cluster)
-    assert region.uid(wish) == ""
+    assert region.uid(desired) == ""
     regions.end_draining(actor=SYSTEM, slug=SLUG)
     region.settle(desired_of(newcomer.healthy().pk))

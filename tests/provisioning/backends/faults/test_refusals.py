@@ -1,4 +1,4 @@
-"""What stands in a region's way and is not ours: foreign objects, foreign finalizers, no room; and mistakes of ours."""
+"""Blockers in a region (foreign objects, finalizers, no capacity), and safeguards against Flowplane's own errors."""
 
 from __future__ import annotations
 
@@ -36,25 +36,25 @@ pytestmark = [pytest.mark.kubernetes]
 SHORT_ROUNDS = 3
 
 
-# --- somebody else's --------------------------------------------------------------------------------------------------
+# --- Ownership and fencing --------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
     "labels",
     [
         {"app.kubernetes.io/managed-by": "flowplane"},
-        {"flowplane.dev/cluster": "OURS"},
+        {"flowplane.dev/cluster": "CLUSTER_ID"},
         {"app.kubernetes.io/managed-by": "flowplane", "flowplane.dev/cluster": "5eed0f1a-0000-4000-8000-000000000000"},
     ],
     ids=["no cluster", "no manager", "another cluster"],
 )
-def test_a_namespace_that_is_ours_by_half_is_neither_used_nor_removed(region: Region, labels: dict[str, str]) -> None:
-    """Guarantee: without both labels it is somebody else's. (One without any: test_kubernetes.py.)"""
+def test_partly_labelled_namespace_is_neither_used_nor_deleted(region: Region, labels: dict[str, str]) -> None:
+    """Ownership requires both labels. test_kubernetes.py covers a namespace with neither."""
     desired = region.desired()
     name = f"fp-{desired.cluster_id}"
-    marks = {key: value.replace("OURS", str(desired.cluster_id)) for key, value in labels.items()}
+    resolved = {key: value.replace("CLUSTER_ID", str(desired.cluster_id)) for key, value in labels.items()}
     region.cluster.apply(
-        json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": marks}})
+        json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": resolved}})
     )
     before = region.cluster.get("namespace", name)["metadata"]
     for call in (
@@ -62,7 +62,7 @@ def test_a_namespace_that_is_ours_by_half_is_neither_used_nor_removed(region: Re
         lambda: persist(region.backend.start, desired, desired.nodes, epoch=region.next_epoch()),
         lambda: persist(region.backend.delete, desired.cluster_id, epoch=region.next_epoch()),
     ):
-        with pytest.raises(Permanent, match="not this cluster's"):
+        with pytest.raises(Permanent, match="not labelled as this cluster's"):
             call()
     after = region.cluster.get("namespace", name)["metadata"]
     region.cluster.kubectl("delete", "namespace", name, "--wait=false")
@@ -71,54 +71,52 @@ def test_a_namespace_that_is_ours_by_half_is_neither_used_nor_removed(region: Re
 
 
 @pytest.mark.chaos
-def test_what_took_the_place_of_a_namespace_while_it_was_being_removed_stays(
-    region: Region, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Guarantee: a delete names the UID it saw. Between the look and the delete somebody replaces the namespace."""
-    # A namespace takes some seconds to go, and the answer waits for that.
+def test_namespace_replaced_during_a_deletion_survives(region: Region, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The namespace is replaced between the read and the delete request, which still has the old UID."""
+    # The response is delayed for the few seconds that deleting a namespace takes.
     monkeypatch.setattr(api_module, "TIMEOUT", urllib3.Timeout(connect=2.0, read=90.0))
     desired = region.healthy()
     name, foreign = f"fp-{desired.cluster_id}", ""
 
-    def replaced_first(passage: Passage) -> None:
+    def replaced_first(handler: Passage) -> None:
         nonlocal foreign
         region.cluster.kubectl("delete", "namespace", name, "--wait=true")
         region.cluster.kubectl("create", "namespace", name)
         foreign = region.cluster.get("namespace", name)["metadata"]["uid"]
-        pass_on(passage)
+        pass_on(handler)
 
-    def is_removal(asked: Asked) -> bool:
-        return asked.method == "DELETE"
+    def is_delete(request: Asked) -> bool:
+        return request.method == "DELETE"
 
-    with region.proxy.trouble(replaced_first, is_removal, times=1) as met:
+    with region.proxy.trouble(replaced_first, is_delete, times=1) as fault:
         assert not region.backend.delete(desired.cluster_id, epoch=region.next_epoch())
     left = region.cluster.get("namespace", name)["metadata"]
     region.cluster.kubectl("delete", "namespace", name, "--wait=false")
 
-    assert len(met.met) == 1
+    assert len(fault.met) == 1
     assert left["uid"] == foreign
     assert "deletionTimestamp" not in left
 
 
-def test_what_an_older_turn_makes_while_a_removal_is_being_closed_is_not_left_behind(
+def test_deletion_catches_a_namespace_created_by_an_older_reconciliation(
     region: Region, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guarantee: who closes has looked after writing the fence; who makes looks at the fence after that."""
-    # The answer waits for a whole start.
+    """A deletion looks for the namespace after writing its record. A creation checks the record after creating it."""
+    # The response is delayed for a whole start.
     monkeypatch.setattr(api_module, "TIMEOUT", urllib3.Timeout(connect=2.0, read=90.0))
     desired, older = region.desired(), region.next_epoch()
 
-    def after_an_older_turn(passage: Passage) -> None:
+    def start_with_older_token(handler: Passage) -> None:
         region.judge.backend.start(desired, (), epoch=older)
-        pass_on(passage)
+        pass_on(handler)
 
-    def is_fence(asked: Asked) -> bool:
-        return asked.path.endswith("/configmaps/fences")
+    def is_fence(request: Asked) -> bool:
+        return request.path.endswith("/configmaps/fences")
 
-    with region.proxy.trouble(after_an_older_turn, is_fence, times=1) as met:
-        is_over = region.backend.delete(desired.cluster_id, epoch=region.next_epoch())
-    assert len(met.met) == 1
-    assert not is_over
+    with region.proxy.trouble(start_with_older_token, is_fence, times=1) as fault:
+        is_deleted = region.backend.delete(desired.cluster_id, epoch=region.next_epoch())
+    assert len(fault.met) == 1
+    assert not is_deleted
     assert region.uid(desired)
     assert eventually(
         lambda: persist(region.backend.delete, desired.cluster_id, epoch=region.next_epoch()), seconds=PATIENCE_SECONDS
@@ -126,8 +124,8 @@ def test_what_an_older_turn_makes_while_a_removal_is_being_closed_is_not_left_be
     assert not region.uid(desired)
 
 
-def test_many_that_are_removed_at_once_are_all_remembered_with_a_request_each(region: Region) -> None:
-    """Guarantee: they write one object, and none begins again for another's sake."""
+def test_concurrent_deletions_are_recorded_with_one_request_each(region: Region) -> None:
+    """They write to the same ConfigMap without conflicts."""
     ids = [uuid4() for _ in range(40)]
 
     def requests_for(cluster_id: UUID) -> int:
@@ -139,56 +137,56 @@ def test_many_that_are_removed_at_once_are_all_remembered_with_a_request_each(re
     with ThreadPoolExecutor(len(ids)) as pool:
         assert set(pool.map(requests_for, ids)) == {1}
     known = region.cluster.get("configmap/fences", "-n", "flowplane-system")["data"]
-    assert {known[str(one)] for one in ids} == {"7"}
+    assert {known[str(cluster_id)] for cluster_id in ids} == {"7"}
 
 
-def test_a_removal_that_a_newer_one_has_overtaken_is_refused_whatever_it_knew(region: Region) -> None:
-    """Guarantee: the highest epoch stays; who guesses that there was none before is told so."""
-    api, one = region.backend._api, uuid4()
-    fence.remember(api, one, 7, is_first=True)
+def test_deletion_with_an_older_fencing_token_is_refused(region: Region) -> None:
+    """The highest token is kept, even if `is_first` is wrong."""
+    api, cluster_id = region.backend._api, uuid4()
+    fence.remember(api, cluster_id, 7, is_first=True)
     for is_first in (True, False):
         with pytest.raises(Fenced):
-            fence.remember(api, one, 6, is_first=is_first)
-        fence.remember(api, one, 7, is_first=is_first)
-    fence.remember(api, one, 8, is_first=True)
-    fence.remember(api, one, 9, is_first=False)
-    fence.require_not_deleted(api, one, 9)
+            fence.remember(api, cluster_id, 6, is_first=is_first)
+        fence.remember(api, cluster_id, 7, is_first=is_first)
+    fence.remember(api, cluster_id, 8, is_first=True)
+    fence.remember(api, cluster_id, 9, is_first=False)
+    fence.require_not_deleted(api, cluster_id, 9)
     with pytest.raises(Fenced):
-        fence.require_not_deleted(api, one, 8)
+        fence.require_not_deleted(api, cluster_id, 8)
 
 
-@pytest.mark.parametrize("data", [None, {}], ids=["none", "empty, as by a release before"])
-def test_where_no_removals_are_remembered_a_place_is_made_for_them(
+@pytest.mark.parametrize("data", [None, {}], ids=["none", "empty from an earlier release"])
+def test_deletion_records_are_created_on_demand(
     region: Region, monkeypatch: pytest.MonkeyPatch, data: dict[str, str] | None
 ) -> None:
     monkeypatch.setattr(fence, "FENCES", "fences-of-a-test")
-    api, one, other = region.backend._api, uuid4(), uuid4()
+    api, cluster_id, other = region.backend._api, uuid4(), uuid4()
     if data is not None:
         system.ensure_config_map(api, "fences-of-a-test", data)
     try:
-        fence.remember(api, one, 7, is_first=True)
+        fence.remember(api, cluster_id, 7, is_first=True)
         fence.remember(api, other, 7, is_first=False)
-        assert [fence._remembered(api)[str(each)] for each in (one, other)] == ["7", "7"]
+        assert [fence._read_deletions(api)[str(key)] for key in (cluster_id, other)] == ["7", "7"]
         monkeypatch.setattr(fence, "MAX_REMEMBERED", 1)
         fence.remember(api, uuid4(), 7, is_first=True)
-        assert len(fence._remembered(api)) == 2, "one, and what it is about"
+        assert len(fence._read_deletions(api)) == 2, "expected one record and the description key"
     finally:
         region.cluster.kubectl("-n", "flowplane-system", "delete", "configmap/fences-of-a-test")
 
 
-# --- what does not go -------------------------------------------------------------------------------------------------
+# --- Blocked deletions ------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.chaos
-def test_a_foreign_finalizer_blocks_one_removal_and_is_left_where_it_is(region: Region) -> None:
-    """Guarantee: blocked, and says by what; others come and go; the finalizer is its owner's to take away."""
+def test_foreign_finalizer_blocks_one_deletion_and_is_not_stripped(region: Region) -> None:
+    """The status names the finalizer, and other clusters can still be created and deleted."""
     stuck, other = region.healthy(), region.desired()
     finalizers = {"metadata": {"finalizers": ["somebody.example/x"]}}
     region.patch(stuck, "service/gateway", finalizers)
     try:
         region.backend.delete(stuck.cluster_id, epoch=region.next_epoch())
-        sight = await_sight(region.backend, stuck, lambda sight: "somebody.example/x" in sight.waits_for)
-        assert "cannot be removed yet" in sight.waits_for
+        observed = await_sight(region.backend, stuck, lambda observed: "somebody.example/x" in observed.waits_for)
+        assert "cannot be deleted yet" in observed.waits_for
         for _ in range(3):
             assert not region.backend.delete(stuck.cluster_id, epoch=region.next_epoch())
         region.backend.start(other, other.nodes, epoch=region.next_epoch())
@@ -203,15 +201,15 @@ def test_a_foreign_finalizer_blocks_one_removal_and_is_left_where_it_is(region: 
     )
 
 
-def test_a_deletion_that_a_namespace_holds_up_says_by_what_and_ends_when_that_is_gone(
-    region: Region, customers: Customers
-) -> None:
-    """Guarantee: it stays under way and is told for what it is, first as one like any other and stuck in time."""
+def test_blocked_deletion_reports_the_cause_and_completes_once_unblocked(region: Region, customers: Customers) -> None:
+    """The operation stays in progress and is only marked stuck after some time."""
     customer = customers.new()
     cluster = customer.healthy()
-    wish = desired_of(cluster.pk)
-    there = {f"{name.replace('/', ' ')}" for name in region.names(wish) if not name.startswith("PersistentVolumeClaim")}
-    region.patch(wish, "service/gateway", {"metadata": {"finalizers": ["somebody.example/x"]}})
+    desired = desired_of(cluster.pk)
+    resources = {
+        f"{name.replace('/', ' ')}" for name in region.names(desired) if not name.startswith("PersistentVolumeClaim")
+    }
+    region.patch(desired, "service/gateway", {"metadata": {"finalizers": ["somebody.example/x"]}})
     operation = customer.ask(services.request_deletion, cluster, purge=True)
     try:
         for _ in turns(cluster):
@@ -219,10 +217,10 @@ def test_a_deletion_that_a_namespace_holds_up_says_by_what_and_ends_when_that_is
             assert (shown.state, shown.error_code) == (OperationState.RUNNING, "")
             if "somebody.example/x" in shown.waits_for:
                 break
-        assert "cannot be removed yet" in shown.waits_for
+        assert "cannot be deleted yet" in shown.waits_for
         for _ in range(4):
             take_turn(cluster.pk)
-        # Asked for again and again, as each removal is: that alone is no reason to be worried.
+        # Every deletion repeats its action, so repetition alone does not mean that it is stuck.
         operation.steps.filter(kind=StepKind.REMOVE).update(started_at=Now())
         assert customer.look(operation).verdict is Verdict.PROGRESSING
         operation.steps.filter(kind=StepKind.REMOVE).update(started_at=Now() - timedelta(hours=1))
@@ -231,15 +229,15 @@ def test_a_deletion_that_a_namespace_holds_up_says_by_what_and_ends_when_that_is
         assert (shown.state, shown.verdict) == (OperationState.RUNNING, Verdict.STUCK)
         assert "somebody.example/x" in shown.waits_for
         assert shown.receipt is not None
-        assert {f"Namespace fp-{cluster.pk}", *there} <= set(shown.receipt["removed"])
+        assert {f"Namespace fp-{cluster.pk}", *resources} <= set(shown.receipt["removed"])
     finally:
-        region.patch(wish, "service/gateway", {"metadata": {"finalizers": None}})
+        region.patch(desired, "service/gateway", {"metadata": {"finalizers": None}})
     customer.run(cluster)
 
-    ended = customer.look(operation)
-    assert (ended.state, ended.is_confirmed, ended.verdict) == (OperationState.SUCCEEDED, True, None)
-    assert ended.receipt == shown.receipt
-    assert region.uid(wish) == ""
+    completed = customer.look(operation)
+    assert (completed.state, completed.is_confirmed, completed.verdict) == (OperationState.SUCCEEDED, True, None)
+    assert completed.receipt == shown.receipt
+    assert region.uid(desired) == ""
 
 
 BROKEN_API = {
@@ -258,14 +256,14 @@ BROKEN_API = {
 
 
 @pytest.mark.chaos
-def test_a_broken_extension_of_the_region_blocks_removals_alone(region: Region) -> None:
-    """Guarantee: it says so, new clusters come up meanwhile, and removals go on by themselves when it is mended."""
+def test_broken_api_extension_blocks_only_deletions(region: Region) -> None:
+    """The cause is reported, new clusters still start, and the deletion resumes once the extension is removed."""
     stuck, other = region.healthy(), region.desired()
     region.cluster.apply(json.dumps(BROKEN_API))
     try:
         region.backend.delete(stuck.cluster_id, epoch=region.next_epoch())
-        sight = await_sight(region.backend, stuck, lambda sight: "broken.example" in sight.waits_for)
-        assert "cannot be removed yet" in sight.waits_for
+        observed = await_sight(region.backend, stuck, lambda observed: "broken.example" in observed.waits_for)
+        assert "cannot be deleted yet" in observed.waits_for
         region.backend.start(other, other.nodes, epoch=region.next_epoch())
         region.settle(other)
         assert region.cluster.get("namespace", f"fp-{stuck.cluster_id}")["spec"]["finalizers"] == ["kubernetes"]
@@ -275,7 +273,7 @@ def test_a_broken_extension_of_the_region_blocks_removals_alone(region: Region) 
     region.remove(other)
 
 
-# --- gone and made again ----------------------------------------------------------------------------------------------
+# --- Name reuse -------------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -283,39 +281,39 @@ def test_a_broken_extension_of_the_region_blocks_removals_alone(region: Region) 
     [False, pytest.param(True, marks=[pytest.mark.chaos, pytest.mark.timeout(900)])],
     ids=["short", "long"],
 )
-def test_a_name_that_is_taken_again_at_once_never_meets_what_is_still_going(
+def test_reused_cluster_name_never_collides_with_a_terminating_namespace(
     customers: Customers, is_long: bool, request: pytest.FixtureRequest
 ) -> None:
-    """Guarantee: a namespace carries a fresh id, so no creation waits for an earlier cluster of the same name."""
+    """Namespaces are named by cluster id, so a new cluster never waits for an earlier one with the same name."""
     rounds = request.config.getoption("rounds") if is_long else SHORT_ROUNDS
-    customer, made = customers.new(), list[Cluster]()
+    customer, clusters = customers.new(), list[Cluster]()
     for _ in range(rounds):
         operation = customer.create(name="orders")
-        outcome = take_turn(operation.cluster_id)
-        assert isinstance(outcome.action, planner.StartEngine)
-        assert (outcome.executed, outcome.error_code) == (True, "")
+        result = take_turn(operation.cluster_id)
+        assert isinstance(result.action, planner.StartEngine)
+        assert (result.executed, result.error_code) == (True, "")
         customer.ask(services.request_deletion, operation.cluster, purge=True)
         assert take_turn(operation.cluster_id).error_code == ""
-        made.append(operation.cluster)
-    for cluster in made:
+        clusters.append(operation.cluster)
+    for cluster in clusters:
         customer.run(cluster)
 
-    assert len({cluster.pk for cluster in made}) == rounds
-    assert all(cluster.deleted_at is not None for cluster in made)
-    for cluster in made:
+    assert len({cluster.pk for cluster in clusters}) == rounds
+    assert all(cluster.deleted_at is not None for cluster in clusters)
+    for cluster in clusters:
         assert customers.region.cluster.get("namespaces", "-l", f"flowplane.dev/cluster={cluster.pk}")["items"] == []
 
 
-# --- no room ----------------------------------------------------------------------------------------------------------
+# --- Missing capacity -------------------------------------------------------------------------------------------------
 
 
-def without_room(customers: Customers) -> None:
-    """Nobody has a node like that."""
+def without_node(customers: Customers) -> None:
+    """Select a node type that does not exist."""
     _values(customers, scheduling={"nodeSelector": {"type": "nowhere"}})
 
 
 def without_volume(customers: Customers) -> None:
-    """Nobody makes volumes of that class."""
+    """Select a storage class that does not exist."""
     _values(customers, storage={"className": "nobodys"})
 
 
@@ -324,30 +322,30 @@ def _values(customers: Customers, **values: object) -> None:
     serve_with(SLUG, replace(settings, values={**settings.values, **values}))
 
 
-NO_ROOM = [
-    (without_room, "finds no node with room"),
-    (without_volume, "waits for its volume"),
+NO_CAPACITY = [
+    (without_node, "cannot be scheduled"),
+    (without_volume, "is waiting for its volume"),
 ]
 
 
 @pytest.mark.chaos
-@pytest.mark.parametrize(("take_away", "words"), NO_ROOM, ids=["node", "volume"])
-def test_a_cluster_that_finds_no_room_is_told_why_and_can_be_called_off(
-    customers: Customers, take_away: Callable[[Customers], None], words: str
+@pytest.mark.parametrize(("remove_capacity", "message"), NO_CAPACITY, ids=["node", "volume"])
+def test_unschedulable_cluster_reports_why_and_can_be_deleted(
+    customers: Customers, remove_capacity: Callable[[Customers], None], message: str
 ) -> None:
-    """Guarantee: it stays under way with the reason shown, is stuck in time, and leaves nothing when it is given up."""
-    take_away(customers)
+    """The operation stays in progress and is eventually marked stuck. Deleting the cluster leaves nothing behind."""
+    remove_capacity(customers)
     customer = customers.new()
     operation = customer.create()
     for _ in turns(operation.cluster):
         shown = customer.look(operation)
-        if words in shown.waits_for:
+        if message in shown.waits_for:
             break
     assert (shown.state, shown.error_code) == (OperationState.RUNNING, "")
     operation.steps.filter(finished_at=None).update(started_at=Now() - timedelta(hours=1))
     take_turn(operation.cluster_id)
     shown = customer.look(operation)
-    assert (shown.state, shown.verdict, words in shown.waits_for) == (OperationState.RUNNING, Verdict.STUCK, True)
+    assert (shown.state, shown.verdict, message in shown.waits_for) == (OperationState.RUNNING, Verdict.STUCK, True)
 
     customer.ask(services.request_deletion, operation.cluster, purge=True)
     customer.run(operation.cluster)
@@ -359,76 +357,75 @@ def test_a_cluster_that_finds_no_room_is_told_why_and_can_be_called_off(
 
 
 @pytest.mark.chaos
-def test_a_quota_of_the_region_is_told_and_gone_round_when_it_is_raised(region: Region) -> None:
-    """Guarantee: no pod is no outage of ours: the quota is named, and it comes up by itself when there is room."""
+def test_exceeded_quota_is_reported_and_the_cluster_recovers_when_it_is_lifted(region: Region) -> None:
     desired = region.healthy()
-    place = region.place(desired)
-    place.kubectl("create", "quota", "owners", "--hard=pods=0")
-    place.kubectl("delete", "pod/engine-0", "--wait=true")
+    namespace = region.place(desired)
+    namespace.kubectl("create", "quota", "owners", "--hard=pods=0")
+    namespace.kubectl("delete", "pod/engine-0", "--wait=true")
     try:
-        sight = await_sight(region.backend, desired, lambda sight: "quota does not allow" in sight.waits_for)
-        assert not sight.available
-        assert "owners" in sight.waits_for
+        observed = await_sight(region.backend, desired, lambda observed: "quota does not allow" in observed.waits_for)
+        assert not observed.available
+        assert "owners" in observed.waits_for
     finally:
-        place.kubectl("delete", "quota", "owners")
+        namespace.kubectl("delete", "quota", "owners")
     region.settle(desired)
     region.remove(desired)
 
 
-# --- a wish that is not one -------------------------------------------------------------------------------------------
+# --- Corrupt desired state --------------------------------------------------------------------------------------------
 
 
 @pytest.mark.chaos
-def test_a_database_that_wishes_everything_away_removes_nothing(customers: Customers) -> None:
-    """Guarantee: more removals than ever should be, which nobody asked for, stop before the first."""
+def test_unrequested_mass_deletion_deletes_nothing(customers: Customers) -> None:
+    """Above the deletion limit, even the first unrequested deletion is paused."""
     rows = [customers.new().healthy() for _ in range(4)]
     before = [customers.region.uids(desired_of(row.pk)) for row in rows]
     Cluster.objects.filter(pk__in=[row.pk for row in rows]).update(lifecycle="deleted", delete_after=Now())
     rounds = [[take_turn(row.pk) for row in rows] for _ in range(3)]
 
-    assert not any(outcome.executed for outcomes in rounds for outcome in outcomes)
-    told = [{outcome.error_code for outcome in outcomes} for outcomes in rounds]
-    assert told == [{"removals_held"}, {"held_back"}, {"held_back"}]
+    assert not any(result.executed for results in rounds for result in results)
+    error_codes = [{result.error_code for result in results} for results in rounds]
+    assert error_codes == [{"removals_held"}, {"held_back"}, {"held_back"}]
     Cluster.objects.filter(pk__in=[row.pk for row in rows]).update(lifecycle="running", delete_after=None)
     assert [customers.region.uids(desired_of(row.pk)) for row in rows] == before
     for row in rows:
         customers.region.settle(desired_of(row.pk))
 
 
-def test_a_chart_that_came_torn_removes_nothing(region: Region, healthy: DesiredCluster, tmp_path: Path) -> None:
-    """Guarantee: what is not rendered is removed, but never because nothing is rendered."""
+def test_incomplete_chart_deletes_nothing(region: Region, healthy: DesiredCluster, tmp_path: Path) -> None:
+    """Objects that are not rendered are normally pruned, but not if the chart renders nothing."""
     before = region.uids(healthy)
     shutil.copytree(region.settings.chart, tmp_path / "chart")
     for template in (tmp_path / "chart" / "templates").glob("*.yaml"):
         template.unlink()
-    torn = KubernetesBackend(replace(region.settings, chart=tmp_path / "chart"))
+    broken = KubernetesBackend(replace(region.settings, chart=tmp_path / "chart"))
     for call in (
-        lambda: torn.observe(healthy),
-        lambda: torn.start(healthy, (), epoch=region.next_epoch()),
-        lambda: torn.start(healthy, healthy.nodes, epoch=region.next_epoch()),
+        lambda: broken.observe(healthy),
+        lambda: broken.start(healthy, (), epoch=region.next_epoch()),
+        lambda: broken.start(healthy, healthy.nodes, epoch=region.next_epoch()),
     ):
-        with pytest.raises(Permanent, match="does not make all"):
+        with pytest.raises(Permanent, match="does not render all"):
             call()
 
     assert region.uids(healthy) == before
     region.settle(healthy)
 
 
-def test_labels_that_somebody_wiped_make_a_cluster_nobodys_and_nothing_is_removed(
-    region: Region, healthy: DesiredCluster
-) -> None:
-    """Guarantee: a cluster that cannot be recognized is neither absent nor made again; with its labels it is well."""
+def test_cluster_without_namespace_labels_is_left_untouched(region: Region, healthy: DesiredCluster) -> None:
+    """The cluster is neither reported absent nor recreated, and recovers once the labels are restored."""
     before, name = region.uids(healthy), f"fp-{healthy.cluster_id}"
     labels = {"app.kubernetes.io/managed-by": "flowplane", "flowplane.dev/cluster": str(healthy.cluster_id)}
     region.cluster.kubectl("label", "namespace", name, *(f"{key}-" for key in labels))
     try:
-        assert not [find for find in region.backend.inventory() if find.cluster_id == healthy.cluster_id and find.card]
+        assert not [
+            found for found in region.backend.inventory() if found.cluster_id == healthy.cluster_id and found.card
+        ]
         for call in (
             lambda: persist(region.backend.observe, healthy),
             lambda: persist(region.backend.start, healthy, healthy.nodes, epoch=region.next_epoch()),
             lambda: persist(region.backend.delete, healthy.cluster_id, epoch=region.next_epoch()),
         ):
-            with pytest.raises(Permanent, match="give it its labels back"):
+            with pytest.raises(Permanent, match="restore its labels"):
                 call()
     finally:
         region.cluster.kubectl("label", "namespace", name, *(f"{key}={value}" for key, value in labels.items()))

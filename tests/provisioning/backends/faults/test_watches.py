@@ -1,4 +1,4 @@
-"""Watches that fall silent, whose history is gone, or that tell late, twice, in another order or not at all."""
+"""Watches that hang, expire, or deliver events late, twice, out of order or not at all."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.provisioning.backends.faults.proxy import Asked, Event, mute, sift
 from tests.provisioning.backends.faults.stage import Region
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos]
-# Bookmarks come every minute; where a test does not wait for them, silence is this long.
+# Bookmarks arrive every minute. Tests that do not wait for them use this shorter idle timeout.
 SILENCE_SECONDS = 2.0
 RESYNC_SECONDS = 1.0
 LOOKS = 60
@@ -33,7 +33,7 @@ LOOKS = 60
 
 @dataclass
 class Followed:
-    """A watch that runs beside a test, and what it has told."""
+    """A watch that runs in a background thread, and the cluster ids that it has reported."""
 
     watch: Watch
     told: queue.SimpleQueue[UUID] = field(default_factory=queue.SimpleQueue)
@@ -47,52 +47,48 @@ class Followed:
             self.ended.set()
 
     def hear(self, cluster_id: UUID, *, seconds: float = 30.0) -> None:
-        """Wait until it tells of this cluster.
-
-        Raises:
-            queue.Empty: it does not.
-        """
+        """Wait until the watch reports this cluster. Raise `queue.Empty` on timeout."""
         while self.told.get(timeout=seconds) != cluster_id:
             pass
 
     def hear_all(self, *cluster_ids: UUID, seconds: float = 30.0) -> set[UUID]:
-        """Wait until it has told of all of these, in whatever order; of which it has told meanwhile.
+        """Wait until the watch has reported all of these clusters, in any order. Return every id reported meanwhile.
 
         Raises:
-            queue.Empty: it does not.
+            queue.Empty: the wait timed out.
         """
-        told: set[UUID] = set()
-        while not told.issuperset(cluster_ids):
-            told.add(self.told.get(timeout=seconds))
-        return told
+        reported: set[UUID] = set()
+        while not reported.issuperset(cluster_ids):
+            reported.add(self.told.get(timeout=seconds))
+        return reported
 
     def forget(self) -> None:
-        """Let go of what it has told so far."""
+        """Discard the ids reported so far."""
         while not self.told.empty():
             self.told.get()
 
 
 @contextmanager
 def following(region: Region) -> Iterator[Followed]:
-    """Follow two kinds of objects; the backend follows all of them, each in the same way."""
+    """Watch two kinds. The backend watches all other kinds in the same way."""
     watch = Watch(region.another_backend()._api, (CONFIG_MAP, SERVICE), lambda _: None)
-    followed = Followed(watch)
-    thread = threading.Thread(target=followed.run, args=[watch.run()], daemon=True)
+    watcher = Followed(watch)
+    thread = threading.Thread(target=watcher.run, args=[watch.run()], daemon=True)
     thread.start()
     try:
-        yield followed
-        assert not followed.ended.is_set()
+        yield watcher
+        assert not watcher.ended.is_set()
     finally:
-        watch._is_over.set()
+        watch._stopped.set()
 
 
 def watches(plural: str) -> Callable[[Asked], bool]:
-    return lambda asked: asked.is_watch and asked.concerns(plural)
+    return lambda request: request.is_watch and request.concerns(plural)
 
 
 def lists(region: Region, plural: str) -> int:
-    """How often all objects of a kind were listed."""
-    return sum(not asked.is_watch and asked.path.startswith(f"/api/v1/{plural}?") for asked in region.proxy.asked)
+    """Return how often a kind was listed across all namespaces."""
+    return sum(not request.is_watch and request.path.startswith(f"/api/v1/{plural}?") for request in region.proxy.asked)
 
 
 def opened(region: Region, plural: str) -> int:
@@ -109,95 +105,94 @@ def touch(region: Region, desired: DesiredCluster, name: str, value: str) -> Non
     region.patch(desired, name, {"metadata": {"annotations": {"somebody.example/note": value}}})
 
 
-# --- silence ----------------------------------------------------------------------------------------------------------
+# --- Idle watches -----------------------------------------------------------------------------------------------------
 
 
-def test_a_watch_that_falls_silent_is_opened_again_and_what_it_missed_is_told(
+def test_idle_watch_reconnects_and_reports_missed_changes(
     region: Region, healthy: DesiredCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guarantee: noticed after SILENCE_SECONDS, by its own clock; what changed meanwhile is told then."""
     monkeypatch.setattr(api_module, "SILENCE_SECONDS", SILENCE_SECONDS)
-    with region.proxy.trouble(mute, watches("services"), times=1) as muted, following(region) as followed:
+    with region.proxy.trouble(mute, watches("services"), times=1) as muted, following(region) as watcher:
         await_opened(region, "services", 1)
-        followed.hear(healthy.cluster_id)
-        followed.forget()
+        watcher.hear(healthy.cluster_id)
+        watcher.forget()
         touch(region, healthy, "service/gateway", "missed")
-        followed.hear(healthy.cluster_id)
+        watcher.hear(healthy.cluster_id)
 
         assert len(muted.met) == 1
         assert opened(region, "services") >= 2
-        assert followed.watch.ages_seconds["services"] < api_module.SILENCE_SECONDS + 1
+        assert watcher.watch.ages_seconds["services"] < api_module.SILENCE_SECONDS + 1
     region.settle(healthy)
 
 
 @pytest.mark.timeout(400)
-def test_a_watch_that_falls_silent_is_noticed_within_75_seconds(region: Region, healthy: DesiredCluster) -> None:
-    """Guarantee: with the product's own time. A healthy one is renewed once meanwhile, without a list."""
-    with region.proxy.trouble(mute, watches("services"), times=1), following(region) as followed:
+def test_idle_watch_is_detected_within_75_seconds(region: Region, healthy: DesiredCluster) -> None:
+    """Uses the production timeout. The healthy watch is renewed once in that time, without a list."""
+    with region.proxy.trouble(mute, watches("services"), times=1), following(region) as watcher:
         await_opened(region, "services", 1)
-        followed.hear(healthy.cluster_id)
+        watcher.hear(healthy.cluster_id)
         touch(region, healthy, "service/gateway", "missed")
         await_opened(region, "services", 2, seconds=75 + 15)
-        times = [asked.at for asked in region.proxy.asked if watches("services")(asked)]
-        followed.hear(healthy.cluster_id)
+        times = [request.at for request in region.proxy.asked if watches("services")(request)]
+        watcher.hear(healthy.cluster_id)
 
         assert times[1] - times[0] < 75 + 5
         assert (opened(region, "configmaps"), lists(region, "configmaps")) == (2, 1)
-        assert max(followed.watch.ages_seconds.values()) < 75
+        assert max(watcher.watch.ages_seconds.values()) < 75
 
 
-def test_a_watch_whose_server_is_gone_goes_on_when_it_is_back(
+def test_watch_resumes_after_an_outage(
     region: Region, healthy: DesiredCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guarantee: it tries again by itself, without a list, and misses nothing."""
+    """It reconnects without listing again and misses nothing."""
     monkeypatch.setattr(api_module, "SILENCE_SECONDS", SILENCE_SECONDS)
-    with following(region) as followed:
+    with following(region) as watcher:
         await_opened(region, "services", 1)
-        followed.hear(healthy.cluster_id)
-        followed.forget()
-        with region.proxy.away() as met:
-            touch(region, healthy, "service/gateway", "while it was away")
-            assert eventually(lambda: sum(map(watches("services"), met.met)) >= 2, seconds=30)
-            assert followed.told.empty()
-        followed.hear(healthy.cluster_id, seconds=60)
+        watcher.hear(healthy.cluster_id)
+        watcher.forget()
+        with region.proxy.away() as fault:
+            touch(region, healthy, "service/gateway", "during the outage")
+            assert eventually(lambda: sum(map(watches("services"), fault.met)) >= 2, seconds=30)
+            assert watcher.told.empty()
+        watcher.hear(healthy.cluster_id, seconds=60)
 
         assert lists(region, "services") == 1
 
 
-# --- a history that is gone -------------------------------------------------------------------------------------------
+# --- Expired history --------------------------------------------------------------------------------------------------
 
 
-def test_a_history_that_is_gone_is_listed_once_and_nothing_is_missed(region: Region) -> None:
-    """Guarantee: one list for each kind, and every change from before it is told: new, other, and gone."""
-    changed, gone, beside = (region.healthy() for _ in range(3))
-    made, before = region.desired(), region.uids(beside)
-    with following(region) as followed:
+def test_expired_watch_relists_once_and_misses_nothing(region: Region) -> None:
+    """Each kind is listed once more, and added, changed and deleted objects are all reported."""
+    changed, gone, untouched = (region.healthy() for _ in range(3))
+    created, before = region.desired(), region.uids(untouched)
+    with following(region) as watcher:
         await_opened(region, "services", 1)
         await_opened(region, "configmaps", 1)
-        followed.hear_all(changed.cluster_id, gone.cluster_id, beside.cluster_id)
+        watcher.hear_all(changed.cluster_id, gone.cluster_id, untouched.cluster_id)
         with region.proxy.away():
-            time.sleep(2)  # what the second kind's list told of them may be on its way still
-            followed.forget()
-            touch(region, changed, "service/gateway", "while it was away")
+            time.sleep(2)  # ids from the second kind's list may still be in flight
+            watcher.forget()
+            touch(region, changed, "service/gateway", "during the outage")
             region.place(gone).kubectl("delete", "service/gateway")
-            region.judge.backend.start(made, made.nodes, epoch=region.next_epoch())
-            # An API server killed while it makes an object has charged the quota, which is counted anew after minutes.
-            region.settle(made)
+            region.judge.backend.start(created, created.nodes, epoch=region.next_epoch())
+            # Killing the API server during a create leaves the quota charged until it is recalculated minutes later.
+            region.settle(created)
             with bed.without_api_server():
                 bed.compact()
-            assert followed.told.empty()
-        told = followed.hear_all(changed.cluster_id, gone.cluster_id, made.cluster_id, seconds=60)
+            assert watcher.told.empty()
+        reported = watcher.hear_all(changed.cluster_id, gone.cluster_id, created.cluster_id, seconds=60)
         assert eventually(lambda: [lists(region, kind) for kind in ("services", "configmaps")] == [2, 2], seconds=60)
-        assert beside.cluster_id not in told
+        assert untouched.cluster_id not in reported
     region.another_backend().start(gone, (), epoch=region.next_epoch())
-    for one in (changed, gone, made, beside):
-        region.settle(one)
-    assert region.uids(beside) == before
-    for one in (changed, gone, made, beside):
-        region.remove(one)
+    for desired in (changed, gone, created, untouched):
+        region.settle(desired)
+    assert region.uids(untouched) == before
+    for desired in (changed, gone, created, untouched):
+        region.remove(desired)
 
 
-# --- what was seen is not what happened -------------------------------------------------------------------------------
+# --- Unreliable events ------------------------------------------------------------------------------------------------
 
 
 def every_second(events: Iterable[Event]) -> Iterator[Event]:
@@ -216,7 +211,7 @@ def doubled(events: Iterable[Event]) -> Iterator[Event]:
 
 
 def in_pairs_reversed(events: Iterable[Event]) -> Iterator[Event]:
-    """The later one of two first; one that nothing follows is never told."""
+    """Swap each pair of events. A final unpaired event is dropped."""
     first: Event | None = None
     for event in events:
         if first is None:
@@ -227,28 +222,28 @@ def in_pairs_reversed(events: Iterable[Event]) -> Iterator[Event]:
 
 
 @pytest.mark.parametrize("change", [every_second, none, doubled, in_pairs_reversed], ids=lambda change: change.__name__)
-def test_events_that_are_lost_doubled_or_turned_round_change_nothing_in_the_end(
+def test_cluster_converges_despite_lost_duplicated_or_reordered_events(
     region: Region, change: Callable[[Iterable[Event]], Iterable[Event]]
 ) -> None:
-    """Guarantee: a watch is a hint. A whole life on such hints, with a look of its own now and then, ends the same."""
+    """Events are only hints. With a periodic resync, a full lifecycle reaches the same states."""
     desired = region.desired()
-    with region.proxy.trouble(sift(change), lambda asked: asked.is_watch), following(region) as followed:
-        live(region, desired, followed)
+    with region.proxy.trouble(sift(change), lambda request: request.is_watch), following(region) as watcher:
+        live(region, desired, watcher)
         region.settle(desired)
         region.place(desired).kubectl("delete", "service/gateway", "configmap/token-keys")
-        live(region, desired, followed)
+        live(region, desired, watcher)
         region.settle(desired)
-        live(region, replace(desired, lifecycle=Lifecycle.SUSPENDED), followed)
+        live(region, replace(desired, lifecycle=Lifecycle.SUSPENDED), watcher)
         assert "Pod/engine-0" not in region.uids(desired)
-        live(region, desired, followed)
+        live(region, desired, watcher)
         region.settle(desired)
-        live(region, replace(desired, lifecycle=Lifecycle.DELETED), followed)
+        live(region, replace(desired, lifecycle=Lifecycle.DELETED), watcher)
 
     assert region.uid(desired) == ""
 
 
-def live(region: Region, desired: DesiredCluster, followed: Followed) -> None:
-    """Bring a cluster where it is wished: a look after each hint, and one without any after a while."""
+def live(region: Region, desired: DesiredCluster, watcher: Followed) -> None:
+    """Reconcile until converged, after each event or after the resync interval."""
     for _ in range(LOOKS):
         action = plan(desired, region.backend.observe(desired))
         if action is None or isinstance(action, CloseCluster):
@@ -256,5 +251,5 @@ def live(region: Region, desired: DesiredCluster, followed: Followed) -> None:
         with suppress(Temporary):
             execute(action, region.backend, desired, epoch=region.next_epoch())
         with suppress(queue.Empty):
-            followed.told.get(timeout=RESYNC_SECONDS)
-    raise AssertionError(f"it never came there: {action}")
+            watcher.told.get(timeout=RESYNC_SECONDS)
+    raise AssertionError(f"the cluster did not converge: {action}")
