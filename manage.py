@@ -11,7 +11,7 @@ from django.core.management import execute_from_command_line
 if __name__ == "__main__":
     os.environ.setdefault("DJANGO_SETTINGS_MODULE", "config.settings")
     try:
-        # Django would put a wrong setting aside, and then call our own commands unknown.
+        # Django would swallow a settings error, and then report Flowplane's commands as unknown.
         if sys.argv[1:2] not in ([], ["help"], ["--help"], ["-h"], ["version"], ["--version"]):
             _ = settings.INSTALLED_APPS
         execute_from_command_line(sys.argv)

@@ -1,1 +1,1 @@
-"""What every app may know: the error tree. No Django, no domain noun."""
+"""Code that every app may import, such as the error hierarchy. It uses neither Django nor domain concepts."""

@@ -1,7 +1,7 @@
-"""The control plane's error tree: each branch answers "may it be retried?" and "what may the customer read?".
+"""The control plane's error hierarchy. Each branch defines whether to retry and what the customer may read.
 
-`message` is public: a sentence for the person who meets it, saying what was wrong and what to do. `internal` is for
-our logs only. Subclasses live in each app's `errors.py`; only `config.problems` and the reconciler's rim translate.
+`message` is public: it says what went wrong and what to do. `internal` is only logged. Subclasses live in each app's
+`errors.py`. Only `config.problems` and the reconciler's error boundary translate them.
 """
 
 from __future__ import annotations
@@ -11,12 +11,12 @@ from typing import Any, ClassVar
 
 
 class ControlPlaneError(Exception):
-    """Base of every error we raise on purpose.
+    """Base class of all expected errors.
 
     Attributes:
         code: stable, snake_case, part of the API contract.
-        http_status: what the REST door answers.
-        message: public sentence.
+        http_status: the status of the REST response.
+        message: the public message.
         internal: detail for logs, never shown to a customer.
         details: public, JSON-ready members for the problem body, such as `field` or `limit`.
     """
@@ -32,21 +32,21 @@ class ControlPlaneError(Exception):
 
 
 class InvalidRequest(ControlPlaneError):
-    """The request can never work as it was put."""
+    """The request is invalid, so a retry cannot succeed."""
 
     code = "invalid_request"
     http_status = 400
 
 
 class NotFound(ControlPlaneError):
-    """Nothing here by that name; also said of another organization's object."""
+    """The object does not exist, or belongs to another organization."""
 
     code = "not_found"
     http_status = 404
 
 
 class NotPermitted(ControlPlaneError):
-    """The actor's role inside its own organization is too weak."""
+    """The actor's role in its organization lacks the required permission."""
 
     code = "not_permitted"
     http_status = 403
@@ -67,7 +67,7 @@ class Conflict(ControlPlaneError):
 
 
 class Temporary(ControlPlaneError):
-    """Worth another try, not before `retry_after_seconds`."""
+    """A retry may succeed after `retry_after_seconds`."""
 
     code = "unavailable"
     http_status = 503
@@ -78,7 +78,7 @@ class Temporary(ControlPlaneError):
 
 
 class Permanent(ControlPlaneError):
-    """No use in trying again until a person has acted; becomes the `Stalled` reason."""
+    """A retry cannot succeed until a person acts. The error becomes the reason of the `Stalled` condition."""
 
     code = "stalled"
     http_status = 500

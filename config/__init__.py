@@ -1,4 +1,4 @@
-"""Composition root: settings, URLs, the Celery app, and how errors leave the house."""
+"""Composition root: settings, URLs, the Celery app and error responses."""
 
 import atexit
 import gc
@@ -7,7 +7,7 @@ from config.celery import app as celery_app
 
 __all__ = ["celery_app"]
 
-# Modules and models live as long as the process. By default the collector walks them again and again during the start,
-# and once more at the end.
+# Modules and models live as long as the process. By default the garbage collector scans them repeatedly at startup, and
+# again at exit.
 gc.set_threshold(10_000)
 atexit.register(gc.freeze)

@@ -1,4 +1,4 @@
-"""The operator site: one admin site on which our own apps register their rows, and nobody else does."""
+"""The operator site's app config. Only Flowplane's own apps register models on the site."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from importlib import import_module
 
 from django.contrib.admin.apps import SimpleAdminConfig
 
-# Not "whatever is installed": a third party's page may show what must never be rendered, such as second factors.
-_REGISTERING = ("tenants.admin", "billing.admin", "provisioning.admin")
+# No autodiscovery: a third party's admin page may show secrets, such as second factors.
+_ADMIN_MODULES = ("tenants.admin", "billing.admin", "provisioning.admin")
 
 
 class OperatorAdminConfig(SimpleAdminConfig):
@@ -16,7 +16,7 @@ class OperatorAdminConfig(SimpleAdminConfig):
     default_site = "config.operator_site.OperatorSite"
 
     def ready(self) -> None:
-        """Load what our apps registered."""
+        """Import the admin modules of Flowplane's apps."""
         super().ready()
-        for module in _REGISTERING:
+        for module in _ADMIN_MODULES:
             import_module(module)

@@ -1,4 +1,4 @@
-"""Everything under /api/v1/: each app lists its own addresses."""
+"""The routes under /api/v1/. Each app lists its own."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Runs the checks that every process makes once as it starts."""
+"""The app config that runs the startup checks in every process."""
 
 from __future__ import annotations
 

@@ -1,15 +1,15 @@
-"""One encrypted file that holds an installation: its database, and the secrets the database is worthless without.
+"""The backup file of an installation: its database and the secrets needed to use it, encrypted.
 
-It is an age file around a tar file, so `age`, `tar`, `sha256sum` and `pg_restore` open it where no Flowplane runs:
+It is a tar file encrypted with age, so `age`, `tar`, `sha256sum` and `pg_restore` can open it without Flowplane:
 
-    manifest.json       what it holds, so that a refusal costs no reading
-    secrets/<name>      one file each
-    database/<number>   a pg_dump in custom format, cut into pieces
-    SHA256SUMS          of all of the above
+    manifest.json       comes first, so that an unusable backup is rejected without reading the rest
+    secrets/<name>      one file per secret
+    database/<number>   a pg_dump in custom format, split into chunks
+    SHA256SUMS          checksums of all of the above
 
-Everything is a stream: nothing is ever in clear on a disk, and memory does not grow with the database. No Django in
-here: where all is lost, the secrets have to come out before any setting can be loaded. Hence the second door,
-`python -m config.archive`.
+All data is streamed: no plaintext reaches the disk, and memory use does not grow with the database. This module does
+not use Django: after a total loss, the secrets must be extracted before settings can load. `python -m config.archive`
+does that.
 """
 
 from __future__ import annotations
@@ -37,30 +37,30 @@ from pyrage import x25519
 FORMAT = 1
 AGE_HEAD = b"age-encryption.org/v1\n"
 MANIFEST, SECRETS, DATABASE, SUMS = "manifest.json", "secrets/", "database/", "SHA256SUMS"
-# What is in memory at a time; a dump of 500 MB becomes 125 pieces.
+# One chunk is in memory at a time. A dump of 500 MB has 125 chunks.
 PIECE_BYTES = 4 * 1024 * 1024
 TAR_BLOCK = 512
-# Each becomes a file of this name. Whoever knows the public key can write an archive, so no name may lead elsewhere.
+# Secret names become file names. Anyone with the public key can write a backup, so prevent path traversal.
 _SECRET_NAME = re.compile(r"[a-z0-9_][a-z0-9_.]*")
 
 Consumer = Callable[[Iterator[bytes]], None]
 
 
 class Refusal(Exception):
-    """A sentence for the operator: what is wrong, where, and what to do."""
+    """A backup or restore cannot proceed. The message tells the operator what is wrong and what to do."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Manifest:
-    """What an archive says of itself.
+    """The metadata of a backup file. The field names are the keys of manifest.json.
 
     Attributes:
-        created_at: by the database's clock; what was committed before it is in the archive.
-        commit: of the checkout that wrote it; "" where there is none.
-        postgres_major: of the server; a server of an older one cannot take the dump.
-        migrations: `app.name`, all that were applied.
-        rows: table -> how many, in the dump's own snapshot.
-        secrets: names, in the order in which they follow.
+        created_at: database time. The backup contains everything committed before it.
+        commit: the git commit of the code that wrote it, or "" outside a checkout.
+        postgres_major: the server's major version. An older server cannot load the dump.
+        migrations: all applied migrations, as `app.name`.
+        rows: the row count of each table, in the same snapshot as the dump.
+        secrets: the secret names, in file order.
     """
 
     format: int = FORMAT
@@ -76,24 +76,27 @@ class Manifest:
 
     def __str__(self) -> str:
         moment = f"{self.created_at:%Y-%m-%d %H:%M:%S} UTC"
-        return f"{self.installation} as of {moment}, {sum(self.rows.values())} rows of {len(self.rows)} tables"
+        return f"{self.installation} as of {moment}, {sum(self.rows.values())} rows in {len(self.rows)} tables"
 
     def to_json(self) -> bytes:
-        """As it stands in the archive."""
+        """Return the content of manifest.json."""
         return json.dumps({**asdict(self), "created_at": self.created_at.isoformat()}, indent=1).encode()
 
     @classmethod
     def from_json(cls, text: bytes) -> Manifest:
-        """Read it back; a format of a later day is refused before anything else is believed."""
-        given: dict[str, Any] = json.loads(text)
-        if given["format"] > FORMAT:
-            raise Refusal(f"The backup is of format {given['format']}, and this Flowplane reads {FORMAT}: use its own.")
-        values = {field.name: given[field.name] for field in fields(cls)}
-        values["created_at"] = datetime.fromisoformat(given["created_at"])
+        """Parse manifest.json. Reject a newer format before reading any other key."""
+        stored: dict[str, Any] = json.loads(text)
+        if stored["format"] > FORMAT:
+            raise Refusal(
+                f"The backup has format {stored['format']}, but this version reads format {FORMAT}. Use the Flowplane "
+                "version that wrote it."
+            )
+        values = {field.name: stored[field.name] for field in fields(cls)}
+        values["created_at"] = datetime.fromisoformat(stored["created_at"])
         for name in ("migrations", "secrets"):
-            values[name] = tuple(given[name])
-        if strange := [name for name in values["secrets"] if not _SECRET_NAME.fullmatch(name)]:
-            raise Refusal(f"The backup names a secret {strange[0]!r}, which no Flowplane does: do not trust it.")
+            values[name] = tuple(stored[name])
+        if invalid := [name for name in values["secrets"] if not _SECRET_NAME.fullmatch(name)]:
+            raise Refusal(f"The backup contains the invalid secret name {invalid[0]!r}. Do not trust this file.")
         return cls(**values)
 
 
@@ -101,26 +104,26 @@ class Manifest:
 
 
 def recipients_from(texts: Iterable[str]) -> list[x25519.Recipient]:
-    """Public keys, `age1...`: whoever holds one can write backups, and read none."""
+    """Parse age public keys (`age1...`). They allow writing backups, but not reading them."""
     try:
         return [x25519.Recipient.from_str(text.strip()) for text in texts]
     except pyrage.RecipientError:
         raise Refusal(
-            "A recipient is a public key that begins with age1: `age-keygen -y IDENTITY` prints it."
+            "A recipient must be a public key that starts with age1. `age-keygen -y IDENTITY` prints it."
         ) from None
 
 
 def identities_from(path: Path) -> list[x25519.Identity]:
-    """Private keys, as `age-keygen` writes them: one a line, beside comments. A refusal does not repeat them."""
+    """Read private keys in `age-keygen` format: one per line, with comments. Errors never quote the keys."""
     try:
         lines = [line.strip() for line in path.read_text(encoding="utf-8").splitlines()]
         identities = [x25519.Identity.from_str(line) for line in lines if line and not line.startswith("#")]
     except OSError as error:
-        raise Refusal(f"The identity {path} cannot be read: {error.strerror}.") from None
+        raise Refusal(f"The private key file {path} cannot be read: {error.strerror}.") from None
     except (UnicodeDecodeError, pyrage.IdentityError):
         identities = []
     if not identities:
-        raise Refusal(f"{path} holds no identity: one is a line that begins with AGE-SECRET-KEY-1.")
+        raise Refusal(f"{path} contains no private key. Expected a line that starts with AGE-SECRET-KEY-1.")
     return identities
 
 
@@ -136,45 +139,45 @@ def write(
     recipients: Sequence[x25519.Recipient],
     check: Consumer,
 ) -> int:
-    """Write an archive and read it back; it appears under its name when it is whole. Returns its size in bytes.
+    """Write and verify a backup file, and return its size in bytes. It gets its final name only when complete.
 
-    The reading uses a key of its own that is made here and forgotten on return: the archive is encrypted for it, too,
-    so the content is checked to the last byte and still nobody but the recipients can open it later.
+    The file is also encrypted for a temporary key, which is discarded on return. That key lets this function verify
+    every byte, while only the recipients can decrypt the file later.
 
     Args:
-        check: is handed the dump as it was read back, and raises when it does not like it.
+        check: receives the dump as read back from the file, and raises if it is invalid.
 
     Raises:
-        Refusal: the name is taken, if only meanwhile, or the folder is not there.
-        OSError: the disk is full, its file system has no hard links, or worse. What was written is removed.
+        InstallationBackupError: the file exists or was created in the meantime, or the folder is missing.
+        OSError: for example, the disk is full or does not support hard links. The partial file is deleted.
     """
-    witness = x25519.Identity.generate()
+    temporary_key = x25519.Identity.generate()
     with _unfinished(path) as file:
-        _encrypt(_tar(manifest, secrets, dump), file, [*recipients, witness.to_public()])
+        _encrypt(_tar(manifest, secrets, dump), file, [*recipients, temporary_key.to_public()])
         file.flush()
         os.fsync(file.fileno())
         unfinished = _unfinished_name(path)
-        with opened(unfinished, [witness]) as archive:
+        with opened(unfinished, [temporary_key]) as archive:
             if (archive.manifest, archive.secrets) != (manifest, dict(secrets)):
-                raise Refusal(f"{unfinished} does not hold what was written to it: do not trust this disk.")
+                raise Refusal(f"{unfinished} differs from what was written to it. Do not trust this disk.")
             check(archive.dump())
         size = unfinished.stat().st_size
-        _give_name(unfinished, path)
+        _rename_without_overwrite(unfinished, path)
     _sync_folder(path.parent)
     return size
 
 
-def _give_name(unfinished: Path, path: Path) -> None:
-    """Rename, but never over a file that came in the minutes since the name was free: a second name, then one less."""
+def _rename_without_overwrite(unfinished: Path, path: Path) -> None:
+    """Rename by link and unlink, which cannot overwrite a file that was created during the backup."""
     try:
         os.link(unfinished, path)
     except FileExistsError:
-        raise _taken(path) from None
+        raise _exists_error(path) from None
     unfinished.unlink()
 
 
-def _taken(path: Path) -> Refusal:
-    return Refusal(f"{path} is there already, and a backup replaces no other: choose another name.")
+def _exists_error(path: Path) -> Refusal:
+    return Refusal(f"{path} already exists, and a backup never overwrites a file. Choose another name.")
 
 
 def _unfinished_name(path: Path) -> Path:
@@ -183,9 +186,9 @@ def _unfinished_name(path: Path) -> Path:
 
 @contextlib.contextmanager
 def _unfinished(path: Path) -> Iterator[BufferedWriter]:
-    """A file beside the wanted one, locked; removed unless it was renamed. What a killed run left is taken over."""
+    """Yield a locked temporary file next to `path`, and delete it on error. Reuse one left by a killed run."""
     if path.exists():
-        raise _taken(path)
+        raise _exists_error(path)
     name = _unfinished_name(path)
     with _open_unfinished(path, name) as file:
         try:
@@ -201,21 +204,21 @@ def _open_unfinished(path: Path, name: Path) -> BufferedWriter:
     try:
         handle = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
     except OSError as error:
-        raise Refusal(f"No backup can be written to {path}: {error.strerror} ({error.filename}).") from None
+        raise Refusal(f"Cannot write the backup to {path}: {error.strerror} ({error.filename}).") from None
     file = os.fdopen(handle, "wb")
-    if not _is_ours_alone(file, name):
+    if not _try_lock(file, name):
         file.close()
         raise Refusal(f"Another backup to {path} is running.")
     if os.fstat(handle).st_nlink == 1:
         return file
-    # A run was killed while its archive had both names, and the archive was moved away since: leave it alone.
+    # A run was killed between link and unlink, and its backup has been moved since. Do not overwrite that backup.
     with file:
         name.unlink()
     return _open_unfinished(path, name)
 
 
-def _is_ours_alone(file: BufferedWriter, name: Path) -> bool:
-    """Take the lock. Whoever held it may have given the file its final name in between: then it is not ours."""
+def _try_lock(file: BufferedWriter, name: Path) -> bool:
+    """Lock the file. Return False if it is locked, or if the previous holder has just renamed it."""
     try:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         return os.path.samestat(os.fstat(file.fileno()), name.stat())
@@ -224,7 +227,7 @@ def _is_ours_alone(file: BufferedWriter, name: Path) -> bool:
 
 
 def _sync_folder(folder: Path) -> None:
-    """Make the new name outlive a power cut."""
+    """Sync the folder, so that a new name survives a power failure."""
     handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(handle)
@@ -233,7 +236,7 @@ def _sync_folder(folder: Path) -> None:
 
 
 def _tar(manifest: Manifest, secrets: Mapping[str, bytes], dump: Iterable[bytes]) -> Iterator[bytes]:
-    """The archive in clear, piece by piece."""
+    """Yield the unencrypted tar stream."""
     sums = ""
     for name, content in _members(manifest, secrets, dump):
         sums += _sum_line(name, content)
@@ -246,12 +249,12 @@ def _members(manifest: Manifest, secrets: Mapping[str, bytes], dump: Iterable[by
     yield MANIFEST, manifest.to_json()
     for name in manifest.secrets:
         yield SECRETS + name, secrets[name]
-    for number, piece in enumerate(dump):
-        yield _piece_name(number), piece
+    for number, chunk in enumerate(dump):
+        yield _chunk_name(number), chunk
 
 
-def _piece_name(number: int) -> str:
-    # Six digits, so that a shell's `cat database/*` has them in order.
+def _chunk_name(number: int) -> str:
+    # Six digits, so that a shell's `cat database/*` reads them in order.
     return f"{DATABASE}{number:06}"
 
 
@@ -268,69 +271,68 @@ def _member(name: str, content: bytes, modified_at: datetime) -> Iterator[bytes]
 
 
 class _Source:
-    """What age reads from. It would put our exceptions into words of its own, so the first one is kept as it was."""
+    """The input stream for age. It keeps the original exception, which age replaces with its own."""
 
-    def __init__(self, pieces: Iterator[bytes]) -> None:
-        self._pieces = pieces
-        self._left = memoryview(b"")
-        self.fault: BaseException | None = None
+    def __init__(self, chunks: Iterator[bytes]) -> None:
+        self._chunks = chunks
+        self._buffer = memoryview(b"")
+        self.error: BaseException | None = None
 
     def read(self, size: int) -> bytes:
-        """At most so many bytes; none means the end."""
+        """Return at most `size` bytes, or no bytes at the end."""
         try:
-            while not self._left:
-                self._left = memoryview(next(self._pieces))
+            while not self._buffer:
+                self._buffer = memoryview(next(self._chunks))
         except StopIteration:
             return b""
         except BaseException as error:
-            self.fault = error
+            self.error = error
             raise
-        part, self._left = self._left[:size], self._left[size:]
+        part, self._buffer = self._buffer[:size], self._buffer[size:]
         return bytes(part)
 
 
 class _Sink:
-    """What age writes to. It swallows the exception of its last write (tried: pyrage 1.4.0), so the first is kept."""
+    """The output stream for age. It keeps the exception, because pyrage 1.4.0 swallows an error in its last write."""
 
     def __init__(self, file: BinaryIO | BufferedWriter) -> None:
         self._file = file
-        self.fault: BaseException | None = None
+        self.error: BaseException | None = None
 
     def write(self, data: bytes) -> int:
-        """All of it."""
         try:
             return self._file.write(data)
         except BaseException as error:
-            self.fault = error
+            self.error = error
             raise
 
     def flush(self) -> None:
-        """Nothing: whoever owns the file does it, and hears what goes wrong."""
+        """Do nothing. The file's owner flushes it, and so sees any error."""
 
 
-def _encrypt(pieces: Iterator[bytes], file: BufferedWriter, recipients: Sequence[x25519.Recipient]) -> None:
-    source, sink = _Source(pieces), _Sink(file)
+def _encrypt(chunks: Iterator[bytes], file: BufferedWriter, recipients: Sequence[x25519.Recipient]) -> None:
+    source, sink = _Source(chunks), _Sink(file)
     try:
         pyrage.encrypt_io(source, sink, recipients)
     except pyrage.EncryptError:
-        if fault := source.fault or sink.fault:
-            raise fault from None
+        if error := source.error or sink.error:
+            raise error from None
         raise
-    if sink.fault:
-        raise sink.fault
+    if sink.error:
+        raise sink.error
 
 
 # --- Reading ---------------------------------------------------------------------------------------------------------
 
 
 class Archive:
-    """An archive that is being read, from its beginning to its end, once."""
+    """A backup file that is open for one sequential read."""
 
     def __init__(self, stream: BinaryIO, path: Path) -> None:
-        """Read as far as the database begins.
+        """Read the manifest and the secrets.
 
         Raises:
-            Refusal: it opens, but is something else.
+            InstallationBackupError: the decrypted file is not a Flowplane backup.
         """
         self._path = path
         self._members = _read_members(stream, path)
@@ -338,23 +340,23 @@ class Archive:
         try:
             self.manifest = Manifest.from_json(self._next(MANIFEST))
         except (ValueError, KeyError, TypeError) as error:
-            raise Refusal(f"{path} opens, but is no backup of a Flowplane: its manifest is missing.") from error
+            raise Refusal(f"{path} was decrypted, but is not a Flowplane backup: its manifest is missing.") from error
         self.secrets = {name: self._next(SECRETS + name) for name in self.manifest.secrets}
 
     def dump(self) -> Iterator[bytes]:
-        """The database's dump; ends only when everything has arrived as it was sent.
+        """Yield the database dump in chunks, and verify the checksums at the end.
 
         Raises:
-            Refusal: it did not. Whatever was made of the pieces so far must be thrown away.
+            InstallationBackupError: verification failed. The caller must discard what it built from the chunks.
         """
         for number, (name, content) in enumerate(self._members):
             if name == SUMS and content.decode() == self._sums:
                 return
-            if name != _piece_name(number):
+            if name != _chunk_name(number):
                 break
             self._sums += _sum_line(name, content)
             yield content
-        raise Refusal(f"{self._path} does not hold what its list of contents says: it is damaged.")
+        raise Refusal(f"{self._path} is damaged: its content does not match its checksums.")
 
     def _next(self, expected: str) -> bytes:
         name, content = next(self._members, ("", b""))
@@ -374,43 +376,43 @@ def _read_members(stream: BinaryIO, path: Path) -> Iterator[tuple[str, bytes]]:
                 assert content is not None
                 yield info.name, content.read()
     except tarfile.TarError as error:
-        raise Refusal(f"{path} opens, but is no backup of a Flowplane: it holds something else.") from error
+        raise Refusal(f"{path} was decrypted, but is not a Flowplane backup: it is not a valid tar file.") from error
 
 
 @contextlib.contextmanager
 def opened(path: Path, identities: Sequence[x25519.Identity]) -> Iterator[Archive]:
-    """Decrypt an archive while the block reads it.
+    """Decrypt a backup file while the block reads it.
 
     Raises:
-        Refusal: not an archive, cut off, damaged, or encrypted for somebody else; each has its own sentence.
+        InstallationBackupError: the file is not a backup, is truncated or damaged, or was encrypted for another key.
     """
     with _decrypted(path, identities) as stream:
         yield Archive(stream, path)
         for _ in iter(lambda: stream.read(PIECE_BYTES), b""):
-            pass  # an end that was tampered with is noticed only when it is read
+            pass  # tampering at the end of the file is only detected by reading it
 
 
 @contextlib.contextmanager
 def _decrypted(path: Path, identities: Sequence[x25519.Identity]) -> Iterator[BinaryIO]:
-    """age pushes, tar pulls: a pipe and a thread between them."""
+    """Yield the decrypted stream. age pushes data and tar pulls it, so a thread and a pipe connect them."""
     with contextlib.ExitStack() as files:
         source = files.enter_context(_open_source(path))
-        reading, writing = os.pipe()
-        stream = files.enter_context(os.fdopen(reading, "rb"))
-        decryption = _Decryption(source, writing, identities)
+        read_fd, write_fd = os.pipe()
+        stream = files.enter_context(os.fdopen(read_fd, "rb"))
+        decryption = _Decryption(source, write_fd, identities)
         decryption.start()
         try:
             yield stream
         except BaseException as error:
             stream.close()
             decryption.join()
-            # Whoever reads sees only that it ends too early; here is why.
-            if isinstance(error, Exception) and decryption.fault:
-                raise Refusal(decryption.sentence(path)) from error
+            # The reader only sees an early end of file. The decryption error is the cause.
+            if isinstance(error, Exception) and decryption.error:
+                raise Refusal(decryption.describe_error(path)) from error
             raise
         decryption.join()
-        if decryption.fault:
-            raise Refusal(decryption.sentence(path))
+        if decryption.error:
+            raise Refusal(decryption.describe_error(path))
 
 
 def _open_source(path: Path) -> BufferedReader:
@@ -418,69 +420,69 @@ def _open_source(path: Path) -> BufferedReader:
         file = path.open("rb")
     except OSError as error:
         raise Refusal(f"The backup {path} cannot be read: {error.strerror}.") from None
-    head = file.peek(len(AGE_HEAD))[: len(AGE_HEAD)]
-    if head == AGE_HEAD:
+    header = file.peek(len(AGE_HEAD))[: len(AGE_HEAD)]
+    if header == AGE_HEAD:
         return file
     file.close()
-    if not head:
+    if not header:
         raise Refusal(f"{path} is empty.")
-    if AGE_HEAD.startswith(head):
-        raise Refusal(f"{path} is cut off: it ends inside its head. Take another backup.")
-    raise Refusal(f"{path} is no backup of a Flowplane: those are age files.")
+    if AGE_HEAD.startswith(header):
+        raise Refusal(f"{path} is truncated inside its header. Use another backup.")
+    raise Refusal(f"{path} is not a Flowplane backup: it is not an age file.")
 
 
 class _Decryption(threading.Thread):
-    """Decrypts into a pipe until the end, an error, or until nobody reads any more."""
+    """Decrypts into a pipe until the file ends, an error occurs, or the reader closes the pipe."""
 
-    def __init__(self, source: BufferedReader, writing: int, identities: Sequence[x25519.Identity]) -> None:
+    def __init__(self, source: BufferedReader, write_fd: int, identities: Sequence[x25519.Identity]) -> None:
         super().__init__(name="decryption", daemon=True)
-        self._source, self._writing, self._identities = source, writing, identities
-        self.fault: BaseException | None = None
+        self._source, self._write_fd, self._identities = source, write_fd, identities
+        self.error: BaseException | None = None
 
     def run(self) -> None:
-        """Decrypt, and keep what went wrong; a reader that left is no fault."""
-        with contextlib.suppress(BrokenPipeError), os.fdopen(self._writing, "wb") as file:
+        """Decrypt the file and store any error. A closed pipe is not an error."""
+        with contextlib.suppress(BrokenPipeError), os.fdopen(self._write_fd, "wb") as file:
             sink = _Sink(file)
             try:
                 pyrage.decrypt_io(self._source, sink, self._identities)
             except (pyrage.DecryptError, OSError) as error:
-                self.fault = None if sink.fault else error
+                self.error = None if sink.error else error
 
-    def sentence(self, path: Path) -> str:
-        """What went wrong, in words. The words of age are those of pyrage 1.4.0; tests hold them."""
-        said = str(self.fault)
-        if "No matching keys" in said:
-            return f"The identity does not open {path}: it was encrypted for another one."
-        if any(words in said for words in ("Incomplete header", "fill whole buffer")):
-            return f"{path} is cut off: it ends inside its head. Take another backup."
-        if "decryption error" in said and self._source.read(1):
-            return f"{path} is damaged: a part of it is not what was written. Take another backup."
-        if "decryption error" in said or "truncated" in said:
-            return f"{path} is cut off, or damaged at its very end. Take another backup."
-        return f"{path} is damaged in its head ({said}). Take another backup."
+    def describe_error(self, path: Path) -> str:
+        """Return a message for the error. The matched texts come from pyrage 1.4.0, and tests pin them."""
+        message = str(self.error)
+        if "No matching keys" in message:
+            return f"The private key cannot decrypt {path}: it was encrypted for another key."
+        if any(phrase in message for phrase in ("Incomplete header", "fill whole buffer")):
+            return f"{path} is truncated inside its header. Use another backup."
+        if "decryption error" in message and self._source.read(1):
+            return f"{path} is damaged: part of its content has changed. Use another backup."
+        if "decryption error" in message or "truncated" in message:
+            return f"{path} is truncated, or damaged at its end. Use another backup."
+        return f"{path} has a damaged header ({message}). Use another backup."
 
 
-# --- The second door -------------------------------------------------------------------------------------------------
+# --- Command line ----------------------------------------------------------------------------------------------------
 
 
 def keep_secrets(archive: Archive, folder: Path) -> list[Path]:
-    """Write each secret into a file of its own that only we may read. A file that is there must hold the same.
+    """Write each secret to its own file with mode 0600. An existing file must have the same content.
 
     Raises:
-        Refusal: one holds something else; nothing was written then.
+        InstallationBackupError: an existing file differs. Nothing was written.
     """
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    wanted = {folder / name: content for name, content in archive.secrets.items()}
-    if others := [str(path) for path, content in wanted.items() if path.exists() and path.read_bytes() != content]:
-        raise Refusal(f"{', '.join(others)}: there already, with another content. Choose an empty folder.")
-    for path, content in wanted.items():
+    files = {folder / name: content for name, content in archive.secrets.items()}
+    if conflicts := [str(path) for path, content in files.items() if path.exists() and path.read_bytes() != content]:
+        raise Refusal(f"{', '.join(conflicts)}: already exists with different content. Choose an empty folder.")
+    for path, content in files.items():
         if not path.exists():
             write_file(path, content)
-    return sorted(wanted)
+    return sorted(files)
 
 
 def write_file(path: Path, content: bytes, *, mode: int = 0o600) -> None:
-    """Make a file that a crash leaves whole or not there; nobody but us may read it unless the mode says so."""
+    """Create a file atomically. By default only its owner can read it."""
     unfinished = _unfinished_name(path)
     unfinished.unlink(missing_ok=True)
     with os.fdopen(os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600), "wb") as file:
@@ -493,23 +495,23 @@ def write_file(path: Path, content: bytes, *, mode: int = 0o600) -> None:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Look into an archive without a database and without settings: read it to its end, or take out its secrets."""
+    """Verify a backup file or extract its secrets, without a database or settings."""
     parser = argparse.ArgumentParser(prog="python -m config.archive", description=main.__doc__)
     parser.add_argument("action", choices=("show", "secrets"))
     parser.add_argument("--from", dest="source", type=Path, required=True, metavar="FILE", help="the backup")
-    parser.add_argument("--identity", type=Path, required=True, metavar="FILE", help="the private key that opens it")
-    parser.add_argument("--to", type=Path, metavar="FOLDER", help="where `secrets` writes them")
+    parser.add_argument("--identity", type=Path, required=True, metavar="FILE", help="the private key that decrypts it")
+    parser.add_argument("--to", type=Path, metavar="FOLDER", help="the output folder for `secrets`")
     options = parser.parse_args(argv)
     if (options.action == "secrets") != (options.to is not None):
-        parser.error("`secrets` needs --to, and only `secrets` does")
+        parser.error("--to is required for `secrets` and not allowed for `show`")
     try:
         with opened(options.source, identities_from(options.identity)) as archive:
-            dump_bytes = sum(len(piece) for piece in archive.dump())
+            dump_bytes = sum(len(chunk) for chunk in archive.dump())
             if options.to:
                 for path in keep_secrets(archive, options.to):
                     sys.stdout.write(f"{path}\n")
             else:
-                sys.stdout.write(f"{archive.manifest.to_json().decode()}\nWhole; {dump_bytes} bytes of dump.\n")
+                sys.stdout.write(f"{archive.manifest.to_json().decode()}\nVerified. The dump has {dump_bytes} bytes.\n")
     except (Refusal, OSError) as error:
         sys.stderr.write(f"{error}\n")
         return 1

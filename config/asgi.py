@@ -1,7 +1,7 @@
 """The web process's application: it receives a whole request, then runs Django in a pool of threads.
 
 Django's own ASGI handler starts a thread for each request, and with it a new database connection. Hypercorn's WSGI
-adapter keeps its threads, but by itself it also runs a request whose client left in the middle of the body.
+adapter keeps its threads, but it also runs a request whose client disconnected in the middle of the body.
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ _account_forms = asyncio.Semaphore(2)
 
 
 async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISendCallable) -> None:
-    """Answer one request."""
+    """Handle one request."""
     if scope["type"] != "http":
         await _django(scope, receive, send)
         return
     received_bytes = 0
     is_account_form = scope["method"] != "GET" and scope["path"].startswith("/accounts/")
-    held = AsyncExitStack()
+    stack = AsyncExitStack()
 
     async def receive_checked() -> ASGIReceiveEvent:
         nonlocal received_bytes
@@ -41,26 +41,26 @@ async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISend
         received_bytes += len(event["body"])
         if received_bytes > wsgi.MAX_BODY_BYTES:
             raise PayloadTooLarge
-        if is_account_form and not event.get("more_body"):  # a slow upload holds up nobody
-            await held.enter_async_context(_account_forms)
+        if is_account_form and not event.get("more_body"):  # a slow upload must not block other requests
+            await stack.enter_async_context(_account_forms)
         return event
 
     try:
-        async with held:
+        async with stack:
             if problem := _check_framing(scope):
                 while (await receive_checked()).get("more_body"):
-                    pass  # an earlier answer would end the whole connection
+                    pass  # an earlier response would close the whole connection
                 await _refuse(problem, send)
             else:
                 await _django(_normalize(scope), receive_checked, send)
     except EOFError:
-        pass  # the client has left, and half a request must not take effect
+        pass  # the client disconnected, and a partial request must not take effect
     except PayloadTooLarge as error:
         await _refuse(Problem(error.status_code, error.default_code, str(error.detail)), send)
 
 
 def _check_framing(scope: HTTPScope) -> Problem | None:
-    """Name what would keep the body from reaching Django as it was meant."""
+    """Return a problem if the body cannot reach Django intact."""
     headers = dict(scope["headers"])
     has_framing = not scope["http_version"].startswith("1") or headers.keys() & {
         b"content-length",
@@ -69,7 +69,9 @@ def _check_framing(scope: HTTPScope) -> Problem | None:
     if scope["method"] == "PATCH" and not has_framing:
         return Problem(411, "length_required", "A PATCH needs a body. Send it with Content-Length, or chunked.")
     if headers.get(b"content-encoding", b"").lower() in (b"gzip", b"deflate", b"br", b"zstd"):
-        return Problem(415, "unsupported_media_type", "A compressed body is not read. Send it uncompressed.")
+        return Problem(
+            415, "unsupported_media_type", "Compressed bodies are not supported. Send the body uncompressed."
+        )
     return None
 
 

@@ -24,13 +24,13 @@ CHECKOUT = Path(__file__).resolve().parent.parent
 
 
 def back_up(path: Path, recipients: Sequence[str]) -> tuple[Manifest, int]:
-    """Write a new archive to `path` and read it back; returns what it holds, and its size in bytes.
+    """Write and verify a new backup file. Return its manifest and its size in bytes.
 
-    One snapshot for everything: the counts in the manifest are of the very rows in the dump. Processes go on working.
+    The dump and the manifest's row counts come from the same snapshot. Other processes keep working.
 
     Raises:
-        Refusal: the name is taken, a tool, key or right is missing, or pg_dump failed.
-        OSError: the file could not be written. Nothing is left of it.
+        InstallationBackupError: the file exists, a tool, key or privilege is missing, or pg_dump failed.
+        OSError: the file could not be written. No partial file remains.
     """
     keys = archive.recipients_from(recipients)
     installation.require_owner()
@@ -44,7 +44,7 @@ def back_up(path: Path, recipients: Sequence[str]) -> tuple[Manifest, int]:
 
 
 def put_on_record(manifest: Manifest, size_bytes: int) -> None:
-    """Have the audit trail say that there is such a backup; `/metrics` tells the newest one's age by it."""
+    """Record the backup in the audit trail, from which `/metrics` reports the age of the newest one."""
     audit.record_about(
         SYSTEM,
         action="installation.backed_up",
@@ -58,16 +58,16 @@ def _secrets() -> dict[str, bytes]:
     secrets = installation.secrets_in_force()
     for name, path in installation.authority_files().items():
         if name not in secrets:
-            raise Refusal(f"{path} is not there: without it, no backup could bring this installation back.")
+            raise Refusal(f"{path} is missing. A backup without it could not restore this installation.")
     return secrets
 
 
 @contextlib.contextmanager
 def _snapshot() -> Iterator[tuple[str, datetime]]:
-    """A view of the database at one moment that pg_dump can share, and the moment by the database's clock."""
+    """Export a snapshot for pg_dump. Yield its name and the database time."""
     with transaction.atomic(), connection.cursor() as cursor:
         cursor.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY")
-        # A site may end transactions that wait; this one waits for pg_dump.
+        # The server may terminate idle transactions, and this one is idle while pg_dump runs.
         cursor.execute("SET LOCAL idle_in_transaction_session_timeout = 0")
         cursor.execute("SELECT pg_export_snapshot(), statement_timestamp()")
         name, taken_at = cursor.fetchone()
@@ -90,7 +90,7 @@ def _manifest(taken_at: datetime, secrets: tuple[str, ...]) -> Manifest:
 
 
 def _commit() -> str:
-    """Of this checkout; "" when it is none, or git is not there or not willing."""
+    """Return the checkout's commit, or "" if there is no checkout or git is missing or fails."""
     with contextlib.suppress(OSError):
         argv = ["git", "-C", str(CHECKOUT), "rev-parse", "HEAD"]
         return subprocess.run(argv, capture_output=True, text=True, check=False).stdout.strip()

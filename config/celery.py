@@ -21,14 +21,14 @@ app = Celery("flowplane")
 app.config_from_object("django.conf:settings", namespace="CELERY")
 app.autodiscover_tasks(["tenants", "provisioning"])
 
-# Left to itself, Celery closes the thread's database connection around every message: 10 ms of CPU each, and the
-# prepared statements are gone. Django's own rules (age, health) are asked at every message instead.
+# By default Celery closes the thread's database connection around every message. That costs 10 ms of CPU and loses the
+# prepared statements. Django's age and health checks run before every message instead.
 app.conf.CELERY_DB_REUSE_MAX = sys.maxsize
 
 
 @task_prerun.connect
 def drop_unusable_connections(**_: Any) -> None:
-    """Close a connection that is too old, or broke while nobody used it."""
+    """Close a connection that is too old, or broke while idle."""
     close_old_connections()
 
 
@@ -36,22 +36,21 @@ vitals = pulse.Vitals()
 
 
 class ConsumerLoop(bootsteps.StartStopStep):
-    """Tells that the consumer's loop turns, from when it is connected until it loses the broker."""
+    """Records that the consumer is polling, for as long as it is connected to the broker."""
 
     requires = ("celery.worker.consumer.tasks:Tasks",)
 
     def __init__(self, parent: Any, **options: Any) -> None:
-        """As Celery makes its steps."""
         self._timer: Any = None
         super().__init__(parent, **options)
 
     def start(self, parent: Any) -> None:
-        """The broker answers: from now on turns are expected."""
+        """Start recording polls once the broker is connected."""
         vitals.turn()
         self._timer = parent.timer.call_repeatedly(pulse.BEAT_SECONDS, vitals.turn)
 
     def stop(self, parent: Any) -> None:
-        """The broker is gone, or we are told to end: no more turns are expected."""
+        """Stop expecting polls when the broker disconnects or the worker shuts down."""
         if self._timer is not None:
             self._timer.cancel()
         vitals.disconnect()
@@ -64,18 +63,16 @@ app.steps["consumer"].add(ConsumerLoop)
 
 @task_prerun.connect
 def note_begin(task_id: str, **_: Any) -> None:
-    """Remember since when a task has been running."""
     vitals.begin(task_id)
 
 
 @task_postrun.connect
 def note_end(task_id: str, **_: Any) -> None:
-    """It runs no more."""
     vitals.end(task_id)
 
 
 @worker_init.connect
 def keep_pulse(**_: Any) -> None:
-    """A worker has begun, with or without a broker."""
+    """Start the heartbeat when the worker starts, with or without a broker."""
     if settings.PULSE_FILE is not None:
-        pulse.keep_beating(settings.PULSE_FILE, vitals, lambda fault: logger.error("this worker is stuck: %s", fault))
+        pulse.keep_beating(settings.PULSE_FILE, vitals, lambda reason: logger.error("this worker is stuck: %s", reason))

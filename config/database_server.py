@@ -1,4 +1,4 @@
-"""The server around our database: making one beside it, seeing who is connected, and changing places."""
+"""Server-level steps of a restore: create a new database, check for connections, and swap the databases."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ from config.archive import Refusal
 from config.connections.database import to_libpq
 from config.postgres_version import OLDEST_MAJOR
 
-# Every server has it, and nobody works in it.
+# Every server has this database, and no application uses it.
 MAINTENANCE_DATABASE = "postgres"
-# PostgreSQL's limit is 63 bytes; the longest of our endings takes 25.
+# PostgreSQL's limit is 63 bytes, and the longest suffix takes 25.
 MAX_NAME_LENGTH = 38
-# A process that has just ended stays visible for a moment, on a busy server for longer. PostgreSQL waits as long when
-# it renames a database.
+# A closed connection stays visible for a moment, longer on a busy server. PostgreSQL waits just as long when it renames
+# a database.
 GOODBYE_SECONDS = 5.0
 
-# What runs under a role, for the people who have to stop it.
+# The processes that use each role, so that an error can say what to stop.
 PROCESSES = {
     "flowplane_app": "web",
     "flowplane_system": "worker, clock or watch",
@@ -36,11 +36,11 @@ PROCESSES = {
 
 @dataclass(frozen=True)
 class DatabaseServer:
-    """A connection to the maintenance database, as the owner of ours, alone in restoring it.
+    """The owner role's connection to the maintenance database. It holds the restore lock.
 
     Attributes:
-        present: our database's name.
-        beside: the name under which another one is prepared to take its place.
+        current_name: the name of Flowplane's database.
+        new_name: the name under which its replacement is prepared.
     """
 
     connection: psycopg.Connection[Any]
@@ -52,27 +52,27 @@ class DatabaseServer:
 
     @property
     def major(self) -> int:
-        """Of the server's version."""
+        """The server's major version."""
         return self.connection.info.server_version // 10000
 
     def has_present_database(self) -> bool:
-        """Whether there is anything to replace."""
+        """Return whether there is a database to replace."""
         return bool(self._query("SELECT FROM pg_database WHERE datname = %s", self.present))
 
     def require_nobody_connected(self) -> None:
-        """Refuse while anybody but us is connected to our database, and name them. Takes 5 s to be sure."""
+        """Wait up to 5 s for connections to the current database to close, then raise an error that lists them."""
         deadline = time.monotonic() + GOODBYE_SECONDS
-        while found := self._connected():
+        while connections := self._describe_connections():
             if time.monotonic() < deadline:
                 time.sleep(0.1)
                 continue
             raise Refusal(
-                f"Connected to {self.present}: {', '.join(found)}. Stop these processes, or let --force end their "
-                "connections: they would go on with the restored database."
+                f"Connected to {self.present}: {', '.join(connections)}. Stop these processes, or use --force to "
+                "terminate their connections. They then continue with the restored database."
             )
 
-    def _connected(self) -> list[str]:
-        """Who is connected, in words: role, what runs under it, and process numbers on the server."""
+    def _describe_connections(self) -> list[str]:
+        """Describe the open connections: the role, the processes that use it, and the server's process ids."""
         rows = self._query(
             "SELECT usename, coalesce(nullif(application_name, ''), host(client_addr), 'local'),"
             " string_agg(pid::text, ' ' ORDER BY pid) FROM pg_stat_activity"
@@ -80,84 +80,86 @@ class DatabaseServer:
             self.present,
         )
         return [
-            f"{role} ({PROCESSES.get(role, 'no process of ours')}; {what}, pid {pids})" for role, what, pids in rows
+            f"{role} ({PROCESSES.get(role, 'not a Flowplane process')}; {client}, pid {pids})"
+            for role, client, pids in rows
         ]
 
     @contextlib.contextmanager
     def database_beside(self) -> Iterator[None]:
-        """An empty database that nobody but us may enter; dropped afterwards, if it is not in its place by then.
+        """Create an empty database that only the owner can connect to. Drop it afterwards unless it was swapped in.
 
-        What a killed restore left under that name is removed first.
+        A database that a killed restore left under that name is dropped first.
         """
         self._drop(self.beside)
         try:
-            self._make_beside()
+            self._create_new_database()
             yield
         finally:
-            with self._ready() as server:
+            with self._with_usable_connection() as server:
                 server._drop(server.beside)
 
     @contextlib.contextmanager
-    def _ready(self) -> Iterator[DatabaseServer]:
-        """This one; on another connection when an interrupt has closed ours, or left it in the middle of an answer."""
+    def _with_usable_connection(self) -> Iterator[DatabaseServer]:
+        """Yield this server, with a new connection if an interrupt closed the current one or left it mid-query."""
         if self.connection.info.transaction_status is TransactionStatus.IDLE:
             yield self
             return
         with _connect(our_connection.settings_dict) as fresh:
             yield replace(self, connection=fresh)
 
-    def _make_beside(self) -> None:
-        """As config/sql/roles.sql makes the first one, but for nobody yet."""
+    def _create_new_database(self) -> None:
+        """Create the database as config/sql/roles.sql does, but without granting access yet."""
         try:
-            self._do("CREATE DATABASE {} TEMPLATE template0 ENCODING 'UTF8'", self.beside)
+            self._execute("CREATE DATABASE {} TEMPLATE template0 ENCODING 'UTF8'", self.beside)
         except errors.InsufficientPrivilege as error:
             raise Refusal(
-                f"flowplane_owner may not make a database ({error.diag.message_primary}). Let the administrator run "
-                "config/sql/roles.sql once more."
+                f"flowplane_owner may not create a database ({error.diag.message_primary}). Ask the administrator to "
+                "run config/sql/roles.sql again."
             ) from error
-        self._do("REVOKE ALL ON DATABASE {} FROM PUBLIC", self.beside)
+        self._execute("REVOKE ALL ON DATABASE {} FROM PUBLIC", self.beside)
 
     def swap(self, *, end_connections: bool, keep: bool) -> str:
-        """Give the database beside the name of ours, in one transaction.
+        """Replace the current database with the new one, by renaming both in one transaction.
 
-        Returns the name under which the former one is kept, or "" with `keep=False`: then it is dropped.
+        Return the name under which the previous database is kept. With `keep=False`, drop it and return "".
 
         Raises:
-            Refusal: somebody is connected. Nothing was changed.
+            InstallationBackupError: a client is still connected. Nothing was changed.
         """
-        former = f"{self.present}_replaced_{datetime.now(UTC):%Y%m%d%H%M%S}" if self.has_present_database() else ""
-        self._do("GRANT CONNECT ON DATABASE {} TO flowplane_app, flowplane_system", self.beside)
+        previous = f"{self.present}_replaced_{datetime.now(UTC):%Y%m%d%H%M%S}" if self.has_present_database() else ""
+        self._execute("GRANT CONNECT ON DATABASE {} TO flowplane_app, flowplane_system", self.beside)
         try:
             with self.connection.transaction():
                 if end_connections:
-                    # Not awaited: renaming lets nobody in, and waits 5 s for those inside to leave.
+                    # No need to wait: the rename blocks new connections, and waits 5 s for open ones to close.
                     self._query(
                         "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
                         " WHERE datname = %s AND usename IS NOT NULL",
                         self.present,
                     )
-                if former:
-                    self._do("ALTER DATABASE {} RENAME TO {}", self.present, former)
-                self._do("ALTER DATABASE {} RENAME TO {}", self.beside, self.present)
+                if previous:
+                    self._execute("ALTER DATABASE {} RENAME TO {}", self.present, previous)
+                self._execute("ALTER DATABASE {} RENAME TO {}", self.beside, self.present)
         except (errors.ObjectInUse, errors.InsufficientPrivilege) as error:
             self.require_nobody_connected()
-            raise Refusal(f"The restored database could not take its place: {error.diag.message_primary}.") from error
-        if former and not keep:
-            self._drop(former)
-        return former if keep else ""
+            raise Refusal(f"The restored database could not be swapped in: {error.diag.message_primary}.") from error
+        if previous and not keep:
+            self._drop(previous)
+        return previous if keep else ""
 
     def _drop(self, database: str) -> None:
-        """Remove a database, and what a killed restore still has in it.
+        """Drop a database, after terminating the connections that a killed restore left in it.
 
-        Not WITH (FORCE): to end an autovacuum it asks for a right that we lack. A plain DROP does not (PostgreSQL 16).
+        WITH (FORCE) needs a privilege that the owner lacks to stop an autovacuum. A plain DROP does not (PostgreSQL
+        16).
         """
         self._query(
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = %s AND usename = current_user",
             database,
         )
-        self._do("DROP DATABASE IF EXISTS {}", database)
+        self._execute("DROP DATABASE IF EXISTS {}", database)
 
-    def _do(self, statement: str, *names: str) -> None:
+    def _execute(self, statement: str, *names: str) -> None:
         self.connection.execute(sql.SQL(statement).format(*map(sql.Identifier, names)))
 
     def _query(self, statement: str, *values: object) -> list[tuple[Any, ...]]:
@@ -166,17 +168,16 @@ class DatabaseServer:
 
 @contextlib.contextmanager
 def database_server() -> Iterator[DatabaseServer]:
-    """Connect to the server that the settings lead to, in its maintenance database; one restore at a time.
+    """Connect to the configured server's maintenance database and take the restore lock.
 
     Raises:
-        Refusal: no connection, another restore is running, or a server or name that cannot do it.
+        InstallationBackupError: the connection failed, another restore is running, the server is too old, or the
+            database name is too long.
     """
     address = our_connection.settings_dict
     name = address["NAME"]
     if len(name) > MAX_NAME_LENGTH:
-        raise Refusal(
-            f"The database's name {name} is too long to restore beside: {MAX_NAME_LENGTH} characters at most."
-        )
+        raise Refusal(f"The database name {name} is too long for a restore. The limit is {MAX_NAME_LENGTH} characters.")
     with _connect(address) as connection:
         server = DatabaseServer(connection, name)
         if server.major < OLDEST_MAJOR:
@@ -193,6 +194,6 @@ def _connect(address: dict[str, Any]) -> psycopg.Connection[Any]:
         return psycopg.connect(autocommit=True, **parameters)
     except psycopg.OperationalError as error:
         raise Refusal(
-            f"{address['USER']} cannot enter the server's database {MAINTENANCE_DATABASE}, which restoring needs "
+            f"{address['USER']} cannot connect to the database {MAINTENANCE_DATABASE}, which a restore needs "
             f"({str(error).strip()})."
         ) from error

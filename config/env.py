@@ -1,6 +1,7 @@
-"""Read settings from the environment, strictly: an unknown or missing FLOWPLANE_ variable stops the start.
+"""Read settings from the environment. An unknown or missing FLOWPLANE_ variable prevents startup.
 
-`FLOWPLANE_NAME_FILE` may stand for `FLOWPLANE_NAME`: its content is read, with white space at the ends removed.
+`FLOWPLANE_NAME_FILE` can replace `FLOWPLANE_NAME`. The value is then the file's content, without surrounding
+whitespace.
 """
 
 from __future__ import annotations
@@ -22,10 +23,10 @@ _Value = TypeVar("_Value")
 
 
 class Environment:
-    """A strict reader. Ask for every variable there is, then call `refuse_unknown`."""
+    """A strict settings reader. Read every supported variable, then call `refuse_unknown`."""
 
     def __init__(self, variables: Mapping[str, str]) -> None:
-        self._given = {name: value for name, value in variables.items() if name.startswith(PREFIX)}
+        self._variables = {name: value for name, value in variables.items() if name.startswith(PREFIX)}
         self._known: set[str] = set()
 
     @overload
@@ -33,21 +34,21 @@ class Environment:
     @overload
     def text(self, name: str, default: _Value) -> str | _Value: ...
     def text(self, name: str, default: object = ...) -> object:
-        """The variable's text; without a default it must be set and not empty."""
+        """Return the variable's text. Without a default, it must be set and not empty."""
         variable, file_variable = PREFIX + name, f"{PREFIX}{name}_FILE"
         self._known |= {variable, file_variable}
-        if variable in self._given and file_variable in self._given:
+        if variable in self._variables and file_variable in self._variables:
             raise ImproperlyConfigured(f"{variable} and {file_variable} are both set. Remove one of them.")
-        if file_variable in self._given:
-            return _read(file_variable, Path(self._given[file_variable]))
-        if value := self._given.get(variable, ""):
+        if file_variable in self._variables:
+            return _read(file_variable, Path(self._variables[file_variable]))
+        if value := self._variables.get(variable, ""):
             return value
         if default is ...:
             raise ImproperlyConfigured(f"{variable} is not set. Set it (or {file_variable}) and start again.")
         return default
 
     def all_or_none(self, *names: str) -> dict[str, str] | None:
-        """Texts that belong together, by name; None when none of them is set."""
+        """Return the values of variables that must be set together, or None if none is set."""
         values = {name: self.text(name, "") for name in names}
         missing = [PREFIX + name for name, value in values.items() if not value]
         if len(missing) == len(names):
@@ -58,56 +59,56 @@ class Environment:
         return values
 
     def number(self, name: str, default: int | None = None) -> int:
-        """A whole number, 0 or above."""
-        return self._parsed(name, None if default is None else str(default), int, "a whole number", lambda n: n >= 0)
+        """Return a whole number, 0 or above."""
+        return self._parse(name, None if default is None else str(default), int, "a whole number", lambda n: n >= 0)
 
     def optional_number(self, name: str) -> int | None:
-        """A whole number, or None when the variable is not set."""
+        """Return a whole number, or None when the variable is not set."""
         return self.number(name) if self.text(name, None) is not None else None
 
     def flag(self, name: str, default: str) -> bool:
-        """`on` or `off`."""
+        """Return True for `on` and False for `off`."""
         return self.one_of(name, ("on", "off"), default) == "on"
 
     def one_of(self, name: str, allowed: tuple[str, ...], default: str | None = None) -> str:
-        """One of the allowed words."""
-        return self._parsed(name, default, str, "one of: " + ", ".join(allowed), lambda word: word in allowed)
+        """Return one of the allowed values."""
+        return self._parse(name, default, str, "one of: " + ", ".join(allowed), lambda word: word in allowed)
 
     def port_range(self, name: str, default: str) -> range:
-        """`FIRST-LAST`, both included."""
+        """Return the inclusive range `FIRST-LAST`."""
 
         def parse(text: str) -> range:
             first, last = (int(part) for part in text.split("-"))
             return range(first, last + 1)
 
-        return self._parsed(
+        return self._parse(
             name, default, parse, "a range of ports such as 26500-26999", lambda r: 1024 <= r.start < r.stop <= 65536
         )
 
     def web_address(self, name: str) -> str:
-        """An http or https address, without a slash at its end."""
-        wanted = "an address such as https://flowplane.example"
-        return self._parsed(name, None, str, wanted, _is_web_address).rstrip("/")
+        """Return an http or https URL without a trailing slash."""
+        expected = "an address such as https://flowplane.example"
+        return self._parse(name, None, str, expected, _is_web_address).rstrip("/")
 
     def web_addresses(self, name: str) -> tuple[str, ...]:
-        """Such addresses, separated by commas; () when the variable is not set."""
+        """Return comma-separated http or https URLs, or () if the variable is not set."""
 
         def parse(text: str) -> tuple[str, ...]:
             return tuple(address.strip().rstrip("/") for address in text.split(",") if address.strip())
 
-        wanted = "addresses such as https://flowplane.example, separated by commas"
-        return self._parsed(name, "", parse, wanted, lambda addresses: all(map(_is_web_address, addresses)))
+        expected = "addresses such as https://flowplane.example, separated by commas"
+        return self._parse(name, "", parse, expected, lambda addresses: all(map(_is_web_address, addresses)))
 
     def networks(self, name: str) -> tuple[IPv4Network | IPv6Network, ...]:
-        """IP addresses or networks, separated by commas or spaces; () when the variable is not set."""
+        """Return IP addresses or networks, separated by commas or spaces, or () if the variable is not set."""
 
         def parse(text: str) -> tuple[IPv4Network | IPv6Network, ...]:
-            return tuple(ip_network(one, strict=False) for one in text.replace(",", " ").split())
+            return tuple(ip_network(entry, strict=False) for entry in text.replace(",", " ").split())
 
-        return self._parsed(name, "", parse, "IP addresses or networks such as 127.0.0.1,10.0.0.0/8", lambda _: True)
+        return self._parse(name, "", parse, "IP addresses or networks such as 127.0.0.1,10.0.0.0/8", lambda _: True)
 
     def fernet_keys(self, name: str) -> tuple[str, ...]:
-        """One Fernet key or several, separated by commas. A refusal does not repeat them."""
+        """Return comma-separated Fernet keys. Errors never quote the keys."""
         keys = tuple(key.strip() for key in self.text(name).split(","))
         try:
             for key in keys:
@@ -119,41 +120,41 @@ class Environment:
         return keys
 
     def accept_without_effect(self, *names: str) -> list[str]:
-        """Accept settings that do nothing any more, and return those that are set. No value and no file is read."""
+        """Accept obsolete settings and return those that are set. Their values and files are never read."""
         variables = {variable for name in names for variable in (PREFIX + name, f"{PREFIX}{name}_FILE")}
         self._known |= variables
-        return sorted(variables & self._given.keys())
+        return sorted(variables & self._variables.keys())
 
     def refuse_unknown(self) -> None:
-        """Stop when a FLOWPLANE_ variable is set that nobody asked for: it is most likely misspelt."""
-        if unknown := sorted(self._given.keys() - self._known):
+        """Raise if a FLOWPLANE_ variable is set but was never read. It is most likely misspelt."""
+        if unknown := sorted(self._variables.keys() - self._known):
             raise ImproperlyConfigured(
                 f"{', '.join(unknown)}: no such setting. Correct the name or remove it from the environment."
             )
 
-    def _parsed(
+    def _parse(
         self,
         name: str,
         default: str | None,
         parse: Callable[[str], _Value],
-        wanted: str,
-        holds: Callable[[_Value], bool],
+        expected: str,
+        is_valid: Callable[[_Value], bool],
     ) -> _Value:
         text = self.text(name) if default is None else self.text(name, default)
         try:
             value = parse(text)
-            if holds(value):
+            if is_valid(value):
                 return value
         except ValueError:
             pass
         if "@" in text:
-            raise ImproperlyConfigured(f"{PREFIX}{name} must be {wanted}, without a user or password.")
-        raise ImproperlyConfigured(f"{PREFIX}{name} is “{text}”, but must be {wanted}.")
+            raise ImproperlyConfigured(f"{PREFIX}{name} must be {expected}, without a user or password.")
+        raise ImproperlyConfigured(f"{PREFIX}{name} is “{text}”, but must be {expected}.")
 
 
 def _is_web_address(text: str) -> bool:
     parts = urlsplit(text)
-    has_port = parts.port is None or parts.port > 0  # raises ValueError on what is no port
+    has_port = parts.port is None or parts.port > 0  # raises ValueError for an invalid port
     is_bare = not parts.query and not parts.fragment and not parts.username
     return text.startswith(("http://", "https://")) and bool(parts.hostname) and has_port and is_bare
 

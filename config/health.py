@@ -1,7 +1,7 @@
-"""How the installation answers "are you alive?" and "are you getting anywhere?".
+"""Liveness and readiness endpoints.
 
-`/healthz` is about this process alone. `/readyz` is about progress: a control plane whose processes all run but that
-does no work is not ready.
+`/healthz` checks only this process. `/readyz` checks progress: a control plane that does no work is not ready, even if
+all its processes are running.
 """
 
 from __future__ import annotations
@@ -32,30 +32,29 @@ from provisioning.services import installation
 from tenants import mail
 from tenants.scoping import as_system
 
-# The clock takes a turn itself when it is 15 s overdue; eight times that means that nobody does.
+# The clock process reconciles a cluster that is 15 s overdue. Eight times that means that nothing is reconciling.
 MAX_OVERDUE_TURN_SECONDS = 120.0
 
-# A mail is tried again after a minute at first; five minutes without any being sent means that none goes out.
+# A mail is first retried after a minute. Five minutes without a sent mail means that delivery is broken.
 MAX_UNSENT_MAIL_SECONDS = 300.0
 
-# Set for good once this process has seen every migration applied: they stay so, and the plan costs many statements.
+# Set once this process has seen all migrations applied. They stay applied, and checking costs many statements.
 _all_applied = Event()
 
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """One answer of the readiness page."""
+    """The result of one readiness check."""
 
     is_ok: bool
     message: str
 
     def to_dict(self) -> dict[str, object]:
-        """As the page shows it."""
         return {"ok": self.is_ok, "message": self.message}
 
 
 class HostCheckMiddleware(CommonMiddleware):
-    """Django's check of ALLOWED_HOSTS, except where probes and Prometheus ask a process by its own address."""
+    """Django's check of ALLOWED_HOSTS, except where probes and Prometheus reach a process by its own address."""
 
     def process_request(self, request: HttpRequest) -> HttpResponsePermanentRedirect | None:
         """Skip the check on pages that build no link from the Host."""
@@ -66,7 +65,7 @@ class HostCheckMiddleware(CommonMiddleware):
 @never_cache
 @transaction.non_atomic_requests
 def healthz(request: HttpRequest) -> HttpResponse:
-    """This process answers. Touches nothing else."""
+    """Report that this process is alive, without checking any dependency."""
     return JsonResponse({"ok": True})
 
 
@@ -74,7 +73,7 @@ def healthz(request: HttpRequest) -> HttpResponse:
 @never_cache
 @transaction.non_atomic_requests
 def readyz(request: HttpRequest) -> HttpResponse:
-    """Whether work gets done, check by check; 503 when it does not. Six statements."""
+    """Report each readiness check, with status 503 if one fails. Six statements."""
     checks = run_checks()
     is_ok = all(check.is_ok for check in checks.values())
     body = {"ok": is_ok, "checks": {name: check.to_dict() for name, check in checks.items()}}
@@ -82,24 +81,24 @@ def readyz(request: HttpRequest) -> HttpResponse:
 
 
 def run_checks() -> dict[str, Check]:
-    """All checks by name; the later ones are left out when the database does not answer."""
+    """Return all checks by name. If the database is unavailable, return only that check."""
     try:
         with transaction.atomic():
             as_system()
             migrations = _check_migrations()
             if not migrations.is_ok:
-                return {"database": Check(True, "The database answers."), "migrations": migrations}
+                return {"database": Check(True, "The database is available."), "migrations": migrations}
             return {
-                "database": Check(True, "The database answers."),
+                "database": Check(True, "The database is available."),
                 "migrations": migrations,
-                "turns": _check_turns(),
+                "turns": _check_reconciliation(),
                 "mail": _check_mail(),
                 "installation": _check_installation(),
                 "broker": _check_broker(),
                 "regions": _check_regions(),
             }
     except DatabaseError:
-        return {"database": Check(False, "The database does not answer. Look at PostgreSQL's own log.")}
+        return {"database": Check(False, "The database is unavailable. Check the PostgreSQL log.")}
 
 
 def _check_migrations() -> Check:
@@ -109,7 +108,7 @@ def _check_migrations() -> Check:
 
 
 def _pending_migrations() -> int:
-    """How many migrations this code brings that the database lacks; applied ones stay so and are asked for once."""
+    """Return the number of unapplied migrations. A result of 0 is cached."""
     if _all_applied.is_set():
         return 0
     executor = MigrationExecutor(connection)
@@ -119,15 +118,15 @@ def _pending_migrations() -> int:
     return pending
 
 
-def _check_turns() -> Check:
+def _check_reconciliation() -> Check:
     _, seconds = measure_wait(Cluster.objects.filter(due_at__lte=Now()), "due_at")
     if seconds > MAX_OVERDUE_TURN_SECONDS:
         return Check(
             False,
-            f"An engine cluster has waited {seconds:.0f} s for its turn, {MAX_OVERDUE_TURN_SECONDS:.0f} s at most. "
-            "Look whether the worker and the clock run.",
+            f"An engine cluster has waited {seconds:.0f} s to be reconciled (limit: {MAX_OVERDUE_TURN_SECONDS:.0f} "
+            "s). Check that the worker and clock processes are running.",
         )
-    return Check(True, f"No engine cluster waits longer than {MAX_OVERDUE_TURN_SECONDS:.0f} s for its turn.")
+    return Check(True, f"No engine cluster has waited more than {MAX_OVERDUE_TURN_SECONDS:.0f} s to be reconciled.")
 
 
 def _check_mail() -> Check:
@@ -135,57 +134,57 @@ def _check_mail() -> Check:
     if seconds > MAX_UNSENT_MAIL_SECONDS:
         return Check(
             False,
-            f"A mail has waited {seconds:.0f} s to be sent ({MAX_UNSENT_MAIL_SECONDS:.0f} s is the most). "
-            "Look at the mail server and the worker's log.",
+            f"A mail has waited {seconds:.0f} s to be sent (limit: {MAX_UNSENT_MAIL_SECONDS:.0f} s). Check the mail "
+            "server and the worker's log.",
         )
-    return Check(True, f"No mail waits longer than {MAX_UNSENT_MAIL_SECONDS:.0f} s to be sent.")
+    return Check(True, f"No mail has waited more than {MAX_UNSENT_MAIL_SECONDS:.0f} s to be sent.")
 
 
 def _check_installation() -> Check:
-    """Never a reason to be down: what is held back waits for an operator, and everything else goes on."""
+    """Report a stale database without failing: paused work waits for an operator, and all other work continues."""
     if installation.is_set_back():
         return Check(
             True,
-            "This database is an older copy than a region has seen: clusters that differ, and all removals, wait for "
-            "an operator. See “Installations” on the operator site.",
+            "This database is stale: a region has seen a newer one. Clusters that differ from their desired state, "
+            "and all deletions, wait for an operator. See “Installations” on the operator site.",
         )
-    return Check(True, "No region has seen a later database than this.")
+    return Check(True, "No region has seen a newer database.")
 
 
 def _check_broker() -> Check:
-    """Redis only speeds work up, so its outage is reported and fails nothing."""
+    """Report a Redis outage without failing, because Redis only speeds work up."""
     if wakeups.is_broker_reachable():
-        return Check(True, "Redis answers.")
+        return Check(True, "Redis is available.")
     return Check(
-        True, "Redis does not answer, so the clock works alone and more slowly. The worker's log has the cause."
+        True, "Redis is unavailable, so the clock process does all work, more slowly. The worker's log has the cause."
     )
 
 
 def _check_regions() -> Check:
-    """Never a reason to be down either: the other regions are served, and engines of a silent one go on."""
-    unusual, ages = [], []
+    """Report region problems without failing: other regions still work, and engines keep running."""
+    warnings, ages = [], []
     for region in selectors.regions():
         age = wakeups.watch_age_seconds(region.slug)
-        if why := _what_is_unusual(region, age):
-            unusual.append(f"{region.slug}: {why}")
+        if warning := _region_warning(region, age):
+            warnings.append(f"{region.slug}: {warning}")
         elif age is not None:
             ages.append(f"{region.slug} {age:.0f} s ago")
-    said = f"Not as usual: {'; '.join(unusual)}." if unusual else "Every region answers."
-    return Check(True, f"{said} Last heard: {', '.join(ages)}." if ages else said)
+    message = f"Warnings: {'; '.join(warnings)}." if warnings else "All regions are reachable."
+    return Check(True, f"{message} Last watch update: {', '.join(ages)}." if ages else message)
 
 
-def _what_is_unusual(region: Region, watch_age_seconds: float | None) -> str:
+def _region_warning(region: Region, watch_age_seconds: float | None) -> str:
     if region.maintenance_since is not None:
         return f"in maintenance since {minute(region.maintenance_since)}"
     if region.silent_since is not None:
-        return f"no answer since {minute(region.silent_since)}"
+        return f"unreachable since {minute(region.silent_since)}"
     if watch_age_seconds is None:
-        return "nobody hears of its changes, which are found by looking, minutes later"
+        return "not watched, so polling finds its changes minutes later"
     return ""
 
 
 def measure_wait(rows: QuerySet[Model], time_field: str) -> tuple[int, float]:
-    """How many rows wait, and for how many seconds the oldest has. One statement."""
+    """Return the number of rows and the age of the oldest in seconds. One statement."""
     age = ExpressionWrapper(Now() - Min(time_field), output_field=DurationField())
-    found = rows.aggregate(count=Count("pk"), age=age)
-    return found["count"], max(0.0, found["age"].total_seconds()) if found["age"] else 0.0
+    totals = rows.aggregate(count=Count("pk"), age=age)
+    return totals["count"], max(0.0, totals["age"].total_seconds()) if totals["age"] else 0.0

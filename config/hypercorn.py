@@ -6,9 +6,9 @@ import sys
 # One process with a pool of threads needs half the memory of a parent with one worker.
 workers = 0
 graceful_timeout = 20
-# Load balancers reuse a connection for up to 60 s. If we closed it first, a request on its way would be reset.
+# Load balancers reuse a connection for up to 60 s. If we closed it first, a request in flight would be reset.
 keep_alive_timeout = 75
-# At this limit Hypercorn closes an HTTP/2 connection without answering the requests on it.
+# At this limit Hypercorn closes an HTTP/2 connection without responding to the requests on it.
 keep_alive_max_requests = sys.maxsize
 # A logger without a handler of its own writes each line once, in our format.
 errorlog = logging.getLogger("hypercorn")

@@ -1,4 +1,4 @@
-"""What an installation consists of that must survive it: the secrets of its settings, and the rows of its database."""
+"""The state that an installation's backup must contain: the secrets in its settings, and its database rows."""
 
 from __future__ import annotations
 
@@ -11,40 +11,40 @@ from psycopg import sql
 
 from config.archive import Refusal
 
-# The role that owns everything: no policy hides a row from it.
+# This role owns all tables, so row-level security hides nothing from it.
 OWNER = "flowplane_owner"
 AUTHORITY_CERTIFICATE, AUTHORITY_KEY = "ca.pem", "ca.key"
-# By the settings that hold them. METRICS_TOKEN, BACKUP_S3_SECRET_KEY, passwords of databases and mail servers are not
-# here: each of them is half of a pair whose other half is elsewhere, and replacing both loses nothing.
-_TEXTS = {"secret_key": "SECRET_KEY", "credential_pepper": "CREDENTIAL_PEPPER", "master_keys": "MASTER_KEYS"}
+# Name in the backup -> setting. METRICS_TOKEN, BACKUP_S3_SECRET_KEY and the database and mail passwords are left out:
+# each is shared with another system, and can be replaced on both sides without loss.
+_SECRET_SETTINGS = {"secret_key": "SECRET_KEY", "credential_pepper": "CREDENTIAL_PEPPER", "master_keys": "MASTER_KEYS"}
 
 
 def secrets_in_force() -> dict[str, bytes]:
-    """What this process's settings hold, by the names under which an archive keeps it; an absent file is left out."""
-    texts = {name: getattr(settings, setting) for name, setting in _TEXTS.items()}
-    found = {name: (text if isinstance(text, str) else ",".join(text)).encode() for name, text in texts.items()}
+    """Return the configured secrets by their names in a backup. Missing files are skipped."""
+    texts = {name: getattr(settings, setting) for name, setting in _SECRET_SETTINGS.items()}
+    values = {name: (text if isinstance(text, str) else ",".join(text)).encode() for name, text in texts.items()}
     files = {name: path.read_bytes() for name, path in authority_files().items() if path.exists()}
-    return {**found, **files}
+    return {**values, **files}
 
 
 def authority_files() -> Mapping[str, Path]:
-    """The certificate authority's two halves, where the settings say they lie."""
+    """Return the configured paths of the CA certificate and key."""
     return {AUTHORITY_CERTIFICATE: settings.CA_CERT_FILE, AUTHORITY_KEY: settings.CA_KEY_FILE}
 
 
 def master_keys_of(secrets: Mapping[str, bytes]) -> set[str]:
-    """The keys that open what is sealed in the database."""
+    """Return the keys that decrypt the database's encrypted values."""
     return {key.strip() for key in secrets["master_keys"].decode().split(",")}
 
 
 def require_owner() -> None:
-    """Refuse to go on as a role from which policies hide rows."""
+    """Require the owner role, because row-level security hides rows from other roles."""
     if connection.settings_dict["USER"] != OWNER:
         raise Refusal(f"Run this as {OWNER}: FLOWPLANE_DATABASE_URL names {connection.settings_dict['USER']}.")
 
 
 def applied_migrations() -> tuple[str, ...]:
-    """`app.name` of each, in alphabetical order. Two statements."""
+    """Return the applied migrations as sorted `app.name` strings. Two statements."""
     with connection.cursor() as cursor:
         cursor.execute("SELECT to_regclass('public.django_migrations') IS NULL")
         if cursor.fetchone()[0]:
@@ -54,14 +54,14 @@ def applied_migrations() -> tuple[str, ...]:
 
 
 def tables() -> list[str]:
-    """Every table of ours and of the apps we use. One statement."""
+    """Return all table names, including those of third-party apps. One statement."""
     with connection.cursor() as cursor:
         cursor.execute("SELECT tablename FROM pg_tables WHERE schemaname = 'public' ORDER BY 1")
         return [name for (name,) in cursor.fetchall()]
 
 
 def rows_by_table() -> dict[str, int]:
-    """How many rows each table has. One statement for each table."""
+    """Return the row count of each table. One statement per table."""
     counts = {}
     with connection.cursor() as cursor:
         for table in tables():

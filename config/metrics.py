@@ -1,4 +1,4 @@
-"""`/metrics`: this process's request times, and counts of rows at the moment of the scrape."""
+"""`/metrics`: this process's request durations, and row counts at the time of the scrape."""
 
 from __future__ import annotations
 
@@ -41,9 +41,9 @@ from tenants.scoping import as_system
 @require_safe
 @never_cache
 def metrics(request: HttpRequest) -> HttpResponse:
-    """Prometheus' text format: this process's histograms, then the counts of rows.
+    """Return this process's histograms and the row counts in the Prometheus text format.
 
-    Thirteen statements, and a question to Redis for each region.
+    Thirteen statements, and one Redis request per region.
     """
     _require_scraper(request)
     as_system()
@@ -53,14 +53,15 @@ def metrics(request: HttpRequest) -> HttpResponse:
 
 
 def _require_scraper(request: HttpRequest) -> None:
-    """Let the holder of the token pass; without a token set, only this machine."""
+    """Require the metrics token or, if none is configured, a request from this machine."""
     if settings.METRICS_TOKEN:
-        given = request.headers.get("Authorization", "")
-        if not secrets.compare_digest(given.encode(), f"Bearer {settings.METRICS_TOKEN}".encode()):
-            raise NotPermitted("Metrics are read with the bearer token in FLOWPLANE_METRICS_TOKEN.")
+        header = request.headers.get("Authorization", "")
+        if not secrets.compare_digest(header.encode(), f"Bearer {settings.METRICS_TOKEN}".encode()):
+            raise NotPermitted("Metrics require the bearer token set in FLOWPLANE_METRICS_TOKEN.")
     elif not _is_local(request):
         raise NotPermitted(
-            "Without FLOWPLANE_METRICS_TOKEN metrics are only answered on this machine. Set it and send it as bearer."
+            "Without FLOWPLANE_METRICS_TOKEN, metrics are only served to this machine. Set it and send it as a "
+            "bearer token."
         )
 
 
@@ -71,27 +72,29 @@ def _is_local(request: HttpRequest) -> bool:
 
 
 class RowCounts(Collector):
-    """Counts of rows, taken when they are collected: never how often something was logged, always what is so."""
+    """Counts rows at scrape time, so the metrics show current state rather than event totals."""
 
     def collect(self) -> Iterator[Metric]:
-        """Each metric family; one statement each."""
+        """Yield each metric family. One statement each."""
         for family in _FAMILIES:
             yield from family()
 
 
-def _holds(condition: ConditionType) -> Q:
+def _has_condition(condition: ConditionType) -> Q:
     return Q(conditions__contains=[{"type": condition.value, "status": Truth.TRUE.value}])
 
 
 def _clusters() -> Iterator[Metric]:
     family = GaugeMetricFamily(
         "flowplane_clusters",
-        "Engine clusters by wish, by whether their engine reports itself healthy, and by whether they are stalled.",
+        "Engine clusters by desired state, whether their engine reports itself healthy, and whether they are stalled.",
         labels=["lifecycle", "available", "stalled"],
     )
     rows = (
         Cluster.objects.managed()
-        .annotate(is_available=_holds(ConditionType.AVAILABLE), is_stalled=_holds(ConditionType.STALLED))
+        .annotate(
+            is_available=_has_condition(ConditionType.AVAILABLE), is_stalled=_has_condition(ConditionType.STALLED)
+        )
         .values("lifecycle", "is_available", "is_stalled")
         .annotate(count=Count("pk"))
         .order_by("lifecycle", "is_available", "is_stalled")
@@ -113,29 +116,29 @@ def _operations() -> Iterator[Metric]:
 def _steps() -> Iterator[Metric]:
     family = GaugeMetricFamily(
         "flowplane_operation_step_seconds",
-        "For how long the oldest step that is under way has been, by step: remove, while a namespace does not go.",
+        "Age of the oldest step in progress, by step. For example, remove grows while a namespace is stuck.",
         labels=["step"],
     )
     age = ExpressionWrapper(Now() - Min("started_at"), output_field=DurationField())
-    under_way = OperationStep.objects.filter(
+    in_progress = OperationStep.objects.filter(
         operation__state__in=OPEN_STATES, started_at__isnull=False, finished_at__isnull=True
     )
-    for row in under_way.values("kind").annotate(age=age).order_by("kind"):
+    for row in in_progress.values("kind").annotate(age=age).order_by("kind"):
         family.add_metric([row["kind"]], row["age"].total_seconds())
     yield family
 
 
-def _turns() -> Iterator[Metric]:
+def _reconciliations() -> Iterator[Metric]:
     count, seconds = measure_wait(Cluster.objects.filter(due_at__lte=Now()), "due_at")
-    yield GaugeMetricFamily("flowplane_turns_overdue", "Engine clusters whose time for a turn has come.", value=count)
-    yield GaugeMetricFamily("flowplane_turns_overdue_seconds", "How long the oldest of them has waited.", value=seconds)
+    yield GaugeMetricFamily("flowplane_turns_overdue", "Engine clusters due for reconciliation.", value=count)
+    yield GaugeMetricFamily("flowplane_turns_overdue_seconds", "Longest wait of a cluster that is due.", value=seconds)
 
 
 def _mail() -> Iterator[Metric]:
     unsent = mail.backlog()
     count, seconds = measure_wait(unsent, "created_at")
-    yield GaugeMetricFamily("flowplane_mail_unsent", "Mails that wait for a working mail server.", value=count)
-    yield GaugeMetricFamily("flowplane_mail_unsent_seconds", "How long the oldest of them has waited.", value=seconds)
+    yield GaugeMetricFamily("flowplane_mail_unsent", "Mails waiting for a working mail server.", value=count)
+    yield GaugeMetricFamily("flowplane_mail_unsent_seconds", "Age of the oldest unsent mail.", value=seconds)
 
 
 def _backups() -> Iterator[Metric]:
@@ -144,13 +147,11 @@ def _backups() -> Iterator[Metric]:
     rows = (
         Backup.objects.filter(state__in=states).values("state").annotate(count=Count("pk"), age=age).order_by("state")
     )
-    family = GaugeMetricFamily(
-        "flowplane_backups", "Backups that are there or on their way, by state.", labels=["state"]
-    )
+    family = GaugeMetricFamily("flowplane_backups", "Existing and pending backups by state.", labels=["state"])
     newest = GaugeMetricFamily(
         "flowplane_backup_newest_seconds",
-        "How long ago the newest backup of any cluster was completed; no sample when there is none. It says nothing of "
-        "all others: see flowplane_backups_overdue.",
+        "Age of the newest completed backup of any cluster; no sample if there is none. Other clusters may still "
+        "lack backups: see flowplane_backups_overdue.",
     )
     for row in rows:
         family.add_metric([row["state"]], row["count"])
@@ -164,124 +165,121 @@ def _overdue_backups() -> Iterator[Metric]:
     count, seconds = measure_wait(Cluster.objects.backup_overdue(), "newest_at")
     yield GaugeMetricFamily(
         "flowplane_backups_overdue",
-        "Running engine clusters with a backup schedule and no complete backup within two periods. One that has none "
-        "counts from its own beginning, so that a new schedule shows until its first backup is complete.",
+        "Running engine clusters with a backup schedule and no completed backup within two periods. A cluster "
+        "without backups counts from its creation, so a new schedule shows here until its first backup completes.",
         value=count,
     )
     yield GaugeMetricFamily(
         "flowplane_backups_overdue_seconds",
-        "How long the worst of them is without: since its newest backup, or since its own beginning.",
+        "Longest time that an overdue cluster has gone without a backup, since its newest backup or its creation.",
         value=seconds,
     )
 
 
-def _held() -> Iterator[Metric]:
-    family = GaugeMetricFamily("flowplane_clusters_held", "Engine clusters on hold, by why.", labels=["hold"])
+def _paused_clusters() -> Iterator[Metric]:
+    family = GaugeMetricFamily("flowplane_clusters_held", "Paused engine clusters by reason.", labels=["hold"])
     rows = Cluster.objects.managed().exclude(hold=Hold.NONE.value).values("hold").annotate(count=Count("pk"))
-    found = {row["hold"]: row["count"] for row in rows}
-    for hold in Hold:
-        if hold is not Hold.NONE:
-            family.add_metric([hold.value], found.get(hold.value, 0))
+    counts = {row["hold"]: row["count"] for row in rows}
+    for reason in Hold:
+        if reason is not Hold.NONE:
+            family.add_metric([reason.value], counts.get(reason.value, 0))
     yield family
 
 
-def _leftovers() -> Iterator[Metric]:
-    open_ones = Leftover.objects.filter(ended_at=None)
-    counts = open_ones.aggregate(
+def _orphans() -> Iterator[Metric]:
+    unresolved = Leftover.objects.filter(ended_at=None)
+    counts = unresolved.aggregate(
         found=Count("pk", filter=Q(state=LeftoverState.FOUND)),
         missing=Count("pk", filter=Q(state=LeftoverState.MISSING)),
         removing=Count("pk", filter=Q(state=LeftoverState.REMOVING)),
     )
     yield GaugeMetricFamily(
         "flowplane_leftovers_waiting",
-        "Things found in a region that no wish stands for, waiting for an operator.",
+        "Orphans that were found in a region and wait for an operator.",
         value=counts["found"],
     )
     yield GaugeMetricFamily(
         "flowplane_clusters_missing",
-        "Clusters that are wished in a region and have been there, and of which an inventory found nothing.",
+        "Clusters that have existed in a region and still should, but that an inventory did not find.",
         value=counts["missing"],
     )
-    yield GaugeMetricFamily(
-        "flowplane_leftovers_removing", "Things of that kind being removed.", value=counts["removing"]
-    )
+    yield GaugeMetricFamily("flowplane_leftovers_removing", "Orphans being deleted.", value=counts["removing"])
 
 
 def _installation() -> Iterator[Metric]:
     yield GaugeMetricFamily(
         "flowplane_installation_set_back",
-        "1 when a region has seen a later database than this, until an operator has acknowledged it.",
+        "1 if the database is stale (a region has seen a newer one), until an operator acknowledges it.",
         value=int(installation.is_set_back()),
     )
 
 
 def _regions() -> Iterator[Metric]:
-    placed = GaugeMetricFamily(
+    clusters = GaugeMetricFamily(
         "flowplane_region_clusters", "Engine clusters in a region, whatever their state.", labels=["region", "state"]
     )
     limit = GaugeMetricFamily(
-        "flowplane_region_max_clusters", "How many may be there; no sample where nobody counts.", labels=["region"]
+        "flowplane_region_max_clusters", "A region's cluster limit; no sample if it has none.", labels=["region"]
     )
-    silent = GaugeMetricFamily(
+    unreachable = GaugeMetricFamily(
         "flowplane_region_silent_seconds",
-        "For how long a region has not answered the clock; 0 when it does.",
+        "How long a region has been unreachable for the clock process; 0 if it is reachable.",
         labels=["region"],
     )
     watched = GaugeMetricFamily(
         "flowplane_region_watched",
-        "1 while a watch has heard of a region within the last minute; 0 also while Redis does not answer.",
+        "1 if the watch process had an update from a region within the last minute; 0 also while Redis is unavailable.",
         labels=["region"],
     )
-    heard = GaugeMetricFamily(
+    watch_age = GaugeMetricFamily(
         "flowplane_region_watch_age_seconds",
-        "How long ago the watch heard of all of a region; no sample where none does.",
+        "Time since the watch process was last up to date with a whole region; no sample if it is not watched.",
         labels=["region"],
     )
     for region in Region.objects.annotate(now=Now()).order_by("slug"):
         age = wakeups.watch_age_seconds(region.slug)
         watched.add_metric([region.slug], int(age is not None))
         if age is not None:
-            heard.add_metric([region.slug], age)
-        placed.add_metric([region.slug, region.state.value], region.placed)
+            watch_age.add_metric([region.slug], age)
+        clusters.add_metric([region.slug, region.state.value], region.placed)
         if region.max_clusters is not None:
             limit.add_metric([region.slug], region.max_clusters)
         since = region.silent_since
-        silent.add_metric([region.slug], (region.now - since).total_seconds() if since else 0.0)
-    yield placed
+        unreachable.add_metric([region.slug], (region.now - since).total_seconds() if since else 0.0)
+    yield clusters
     yield limit
-    yield silent
+    yield unreachable
     yield watched
-    yield heard
+    yield watch_age
 
 
 def _own_backup() -> Iterator[Metric]:
-    # A restored database knows nothing of the backup that it came from, other than that it was restored from it.
+    # A backup does not contain its own audit event, so a restored database only has the restore event.
     events = AuditEvent.objects.filter(
         organization=None, action__in=("installation.backed_up", "installation.restored")
     ).order_by("-at", "-id")
     seconds = math.inf
-    if found := events.annotate(now=Now()).values_list("changes", "now").first():
-        changes, now = found
+    if newest := events.annotate(now=Now()).values_list("changes", "now").first():
+        changes, now = newest
         seconds = (now - datetime.fromisoformat(changes["created_at"][1])).total_seconds()
     yield GaugeMetricFamily(
         "flowplane_installation_backup_seconds",
-        "How long ago the newest backup of Flowplane itself was taken; +Inf when there was none, so that a rule on its "
-        "age sounds then, too.",
+        "Age of the newest backup of Flowplane itself; +Inf if there is none, so that an alert on the age also fires.",
         value=seconds,
     )
 
 
-# What is counted; one statement each.
+# Each function runs one statement.
 _FAMILIES: tuple[Callable[[], Iterator[Metric]], ...] = (
     _clusters,
     _operations,
     _steps,
-    _turns,
+    _reconciliations,
     _mail,
     _backups,
     _overdue_backups,
-    _held,
-    _leftovers,
+    _paused_clusters,
+    _orphans,
     _installation,
     _regions,
     _own_backup,

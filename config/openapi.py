@@ -1,4 +1,4 @@
-"""What the OpenAPI document says of every operation alike: how to sign in, and how errors look."""
+"""The parts of the OpenAPI document that all operations share: authentication and error responses."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ _PROBLEM_SCHEMA = {
         "type": {"type": "string", "description": "urn:flowplane:problem:<code>"},
         "title": {"type": "string"},
         "status": {"type": "integer"},
-        "detail": {"type": "string", "description": "A sentence for people: what is wrong and what to do."},
+        "detail": {"type": "string", "description": "A human-readable message: what is wrong and what to do."},
         "code": {"type": "string"},
         "request_id": {"type": "string", "description": "Quote it when you report the problem."},
-        "field": {"type": "string", "description": "The member of the request that is wrong."},
-        "errors": {"type": "object", "additionalProperties": True, "description": "All that is wrong, by member."},
+        "field": {"type": "string", "description": "The request member that is invalid."},
+        "errors": {"type": "object", "additionalProperties": True, "description": "All errors, by member."},
         "limit": {"type": "integer"},
         "used": {"type": "integer"},
     },
@@ -37,20 +37,20 @@ _IDEMPOTENCY_PARAMETER = {
     "in": "header",
     "required": False,
     "schema": {"type": "string", "minLength": 1, "maxLength": 255, "pattern": "^[ -~]+$"},
-    "description": "Repeats of this request under the same key are answered with the first answer, for two days.",
+    "description": "For two days, a repeated request with the same key returns the first response.",
 }
 
 _RETRY_AFTER = {"schema": {"type": "integer"}, "description": "Seconds to wait before the next request."}
 
-_ALWAYS = {"400": "The request can not work as it was put.", "401": "Not signed in.", "403": "Not allowed."}
-_WITH_ID = {"404": "Nothing here by that id."}
+_ALWAYS = {"400": "The request is invalid.", "401": "Not signed in.", "403": "Not allowed."}
+_WITH_ID = {"404": "No object has this id."}
 _ON_WRITES = {
-    "409": "The object is not in the state that this needs.",
+    "409": "The object's current state does not allow this.",
     "415": "The body is not JSON.",
     "422": "The idempotency key was used for another request.",
 }
-_LAST = {
-    "429": "Your organization asks for too much at once; see Retry-After.",
+_RETRYABLE = {
+    "429": "Your organization has sent too many requests; see Retry-After.",
     "503": "Not available right now; see Retry-After.",
 }
 
@@ -62,7 +62,7 @@ class BearerScheme(OpenApiAuthenticationExtension):  # type: ignore[no-untyped-c
     name = "bearer"
 
     def get_security_definition(self, auto_schema: Any) -> dict[str, Any]:
-        """A token from /oauth/token."""
+        """Describe a token from /oauth/token."""
         return {"type": "http", "scheme": "bearer", "bearerFormat": "JWT"}
 
 
@@ -73,18 +73,18 @@ class SessionScheme(OpenApiAuthenticationExtension):  # type: ignore[no-untyped-
     name = "session"
 
     def get_security_definition(self, auto_schema: Any) -> dict[str, Any]:
-        """The console's cookie; writes also need the X-CSRFToken header."""
+        """Describe the console's cookie; writes also need the X-CSRFToken header."""
         return {"type": "apiKey", "in": "cookie", "name": "sessionid"}
 
 
 class StrictBody(OpenApiSerializerExtension):  # type: ignore[no-untyped-call]
-    """States what the server checks of every request body."""
+    """Documents the checks that the server applies to every request body."""
 
     target_class = "tenants.api.base.StrictSerializer"
     match_subclasses = True
 
     def map_serializer(self, auto_schema: Any, direction: Any) -> dict[str, Any]:
-        """No unknown members and no empty texts. Required members are required in a PATCH too."""
+        """Forbid unknown members and empty strings. Required members are also required in a PATCH."""
         schema: dict[str, Any] = auto_schema._map_serializer(self.target, direction, bypass_extensions=True)
         for name, field in self.target.fields.items():
             if type(field) is CharField and not field.allow_blank:
@@ -95,19 +95,19 @@ class StrictBody(OpenApiSerializerExtension):  # type: ignore[no-untyped-call]
 
 
 def only_our_api(endpoints: list[tuple[Any, ...]], **_: Any) -> list[tuple[Any, ...]]:
-    """What the document covers: everything below /api/, and not what a third party mounts elsewhere."""
+    """Keep only the endpoints under /api/, dropping those that third-party apps mount elsewhere."""
     return [endpoint for endpoint in endpoints if endpoint[0].startswith("/api/")]
 
 
 def describe_problems(result: dict[str, Any], **_: Any) -> dict[str, Any]:
-    """Add what operations have in common: problem responses, headers, and the way to a token."""
+    """Add what operations have in common: problem responses, headers, and the OAuth flow."""
     result.setdefault("components", {}).setdefault("schemas", {})["Problem"] = _PROBLEM_SCHEMA
     result["components"]["securitySchemes"]["oauth2"] = _oauth_scheme()
     for path, operations in result["paths"].items():
         for method, operation in operations.items():
             is_write = method in _WRITES
-            wanted = _ALWAYS | (_WITH_ID if "{" in path else {}) | (_ON_WRITES if is_write else {}) | _LAST
-            for status, description in wanted.items():
+            errors = _ALWAYS | (_WITH_ID if "{" in path else {}) | (_ON_WRITES if is_write else {}) | _RETRYABLE
+            for status, description in errors.items():
                 operation["responses"].setdefault(status, _response(description))
             if is_write:
                 operation.setdefault("parameters", []).append(_IDEMPOTENCY_PARAMETER)

@@ -1,7 +1,7 @@
-"""The operator site: sees every organization, so only people marked as operators get in.
+"""The operator site. It shows every organization, so only operators have access.
 
-Everything on it runs in the request's transaction as the system role, from the moment the person is known to be an
-operator and not before. People sign in on the product's own page, so its second factor guards this site too.
+Views run in the request's transaction as the system role, but only after the permission check. Operators use the
+product's sign-in page, so its second factor also protects this site.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ View = TypeVar("View", bound=Callable[..., HttpResponseBase])
 
 
 class OperatorSite(AdminSite):
-    """Django's admin with our name on it."""
+    """Django's admin site with Flowplane's branding."""
 
     site_header = "Flowplane operators"
     site_title = "Flowplane"
@@ -44,7 +44,7 @@ class OperatorSite(AdminSite):
         return super().each_context(request) | {"site_url": self.site_url if is_member else None}
 
     def has_permission(self, request: HttpRequest) -> bool:
-        """Only people whom another operator has marked as operators."""
+        """Allow only users whom another operator has marked as operators."""
         return bool(request.user.is_active and request.user.is_staff)
 
     def admin_view(self, view: View, cacheable: bool = False) -> View:
@@ -63,7 +63,7 @@ class OperatorSite(AdminSite):
         return super().admin_view(cast(View, as_operator), cacheable)
 
     def login(self, request: HttpRequest, extra_context: dict[str, Any] | None = None) -> HttpResponse:
-        """Send people to the product's sign-in page, and those who are signed in but no operators away."""
+        """Redirect to the product's sign-in page, or deny a signed-in user who is not an operator."""
         if request.user.is_authenticated and not self.has_permission(request):
             raise PermissionDenied
         target = request.GET.get("next") or reverse(f"{self.name}:index")

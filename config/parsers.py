@@ -1,4 +1,4 @@
-"""Bodies as the REST door reads them: JSON of a bounded size, and nothing the database could not hold."""
+"""The REST API's body parser: JSON of bounded size, with only values that the database can store."""
 
 from __future__ import annotations
 
@@ -15,29 +15,29 @@ from tenants.api.json_body import decode_json
 
 
 class PayloadTooLarge(APIException):
-    """The body is larger than any request of ours needs."""
+    """The body is larger than any valid request needs."""
 
     status_code = status.HTTP_413_REQUEST_ENTITY_TOO_LARGE
-    default_detail = f"The body is larger than {settings.DATA_UPLOAD_MAX_MEMORY_SIZE} bytes, the most that is read."
+    default_detail = f"The body is larger than the limit of {settings.DATA_UPLOAD_MAX_MEMORY_SIZE} bytes."
     default_code = "payload_too_large"
 
 
 class BoundedJSONParser(BaseParser):
-    """Reads JSON; refuses what is too long, too deep, not a number, or not text."""
+    """Parses JSON. Rejects bodies that are too long or too deep, or contain invalid numbers or text."""
 
     media_type = "application/json"
 
     def parse(
         self, stream: IO[Any], media_type: str | None = None, parser_context: Mapping[str, Any] | None = None
     ) -> Any:
-        """The body as Python values; raises `ParseError` or `PayloadTooLarge`."""
+        """Return the body as Python values, or raise `ParseError` or `PayloadTooLarge`."""
         limit = settings.DATA_UPLOAD_MAX_MEMORY_SIZE
         raw = stream.read(limit + 1)
         if len(raw) > limit:
             raise PayloadTooLarge
         value = decode_json(raw)
         try:
-            # A lone surrogate ("\\ud800") is valid JSON and no text: nothing could store or show it.
+            # A lone surrogate ("\\ud800") is valid JSON but not valid text, so it cannot be stored or shown.
             json.dumps(value, ensure_ascii=False).encode()
         except UnicodeError as error:
             raise ParseError("The body is not valid UTF-8 text.") from error

@@ -1,4 +1,4 @@
-"""What `manage.py migrate` does about PostgreSQL 14, on which Django silently leaves out NULLS NOT DISTINCT."""
+"""Hooks for `manage.py migrate` that handle PostgreSQL 14, where Django silently omits NULLS NOT DISTINCT."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ OLDEST_MAJOR = 15
 
 
 def server_major() -> int:
-    """Return the major version of the server that the settings lead to."""
+    """Return the major version of the configured server."""
     return int(connection.get_database_version()[0])
 
 
@@ -32,7 +32,7 @@ def refuse_old_server(**_: Any) -> None:
 
 
 def add_missing_constraints(sender: AppConfig, apps: Apps | None = None, **_: Any) -> None:
-    """Give a database that began on PostgreSQL 14 the unique constraints that its migrations left out."""
+    """Give a database created on PostgreSQL 14 the unique constraints that its migrations left out."""
     expected = [
         (model, constraint)
         for model in (apps.get_models() if apps else ())

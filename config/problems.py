@@ -1,7 +1,7 @@
-"""How an error leaves the house: `application/problem+json` for programs, a page for people.
+"""Error responses: `application/problem+json` for programs, and a page for people.
 
-The only translator at the web door. What is raised on purpose carries its own sentence; whatever else reaches this
-module is a bug or an outage and is answered without any text of its own, only with the id under which the log has it.
+Only this module translates errors into HTTP. An expected error carries its own public message. Any other error is a bug
+or an outage: the response hides its text and gives the request id under which it was logged.
 """
 
 from __future__ import annotations
@@ -33,10 +33,10 @@ TYPE_PREFIX = "urn:flowplane:problem:"
 # Everything below these paths is read by programs.
 _PROGRAM_PATHS = ("/api/", "/oauth/", "/.well-known/", "/healthz", "/readyz", "/metrics")
 
-# PostgreSQL restarts within seconds; asking sooner only adds to its load.
+# PostgreSQL restarts within seconds; retrying sooner only adds to its load.
 _DATABASE_RETRY_SECONDS = 5
 
-# How deep a body's validation errors are looked into for the first sentence.
+# How deep to search nested validation errors for the first message.
 _MAX_DEPTH = 8
 
 logger = logging.getLogger(__name__)
@@ -44,7 +44,7 @@ logger = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """An error as its reader gets it.
+    """An error as the client receives it.
 
     Attributes:
         details: further members of the problem body; they never replace a standard one.
@@ -63,7 +63,7 @@ class Problem:
         return self.code.replace("_", " ").capitalize()
 
     def body(self) -> dict[str, Any]:
-        """The members of RFC 9457, ours after them."""
+        """Return the RFC 9457 members and Flowplane's extensions."""
         return dict(self.details) | {
             "type": TYPE_PREFIX + self.code,
             "title": self.title,
@@ -74,29 +74,31 @@ class Problem:
         }
 
 
-NOT_FOUND = Problem(404, "not_found", "There is nothing at this address, or it is not yours to see.")
-BAD_REQUEST = Problem(400, "invalid_request", "The server could not make sense of this request.")
+NOT_FOUND = Problem(404, "not_found", "This address does not exist, or you do not have access to it.")
+BAD_REQUEST = Problem(400, "invalid_request", "The server could not understand this request.")
 FORBIDDEN = Problem(403, "not_permitted", "This request was refused.")
-UNSTORABLE = Problem(400, "invalid_request", "A value in this request cannot be stored: check it for odd characters.")
+UNSTORABLE = Problem(
+    400, "invalid_request", "A value in this request cannot be stored. Check it for invalid characters."
+)
 INTERNAL = Problem(500, "internal_error", "Something went wrong on our side. Quote the request id when you report it.")
 DATABASE_AWAY = Problem(
     503,
     "unavailable",
-    "The control plane's database does not answer right now. Nothing was changed; try again in a few seconds.",
+    "The control plane's database is unavailable. Nothing was changed; try again in a few seconds.",
     headers={"Retry-After": str(_DATABASE_RETRY_SECONDS)},
 )
 
 DATABASE_READ_ONLY = Problem(
     503,
     "read_only",
-    "The control plane can only be read right now: its database takes no changes. Nothing was changed; engines go on. "
-    "Try again in a while.",
+    "The control plane's database is read-only right now. Nothing was changed, and engines keep running. Try again "
+    "later.",
     headers={"Retry-After": str(_DATABASE_RETRY_SECONDS)},
 )
 
 
 def problem_of(error: BaseException) -> Problem | None:
-    """What is said about an error; None for one that nobody foresaw."""
+    """Return the problem for an error, or None if the error is unexpected."""
     if isinstance(error.__cause__, ReadOnlySqlTransaction):
         return DATABASE_READ_ONLY
     if isinstance(error.__cause__, IdleInTransactionSessionTimeout):
@@ -108,9 +110,9 @@ def problem_of(error: BaseException) -> Problem | None:
 
 
 def handle(error: Exception, context: Mapping[str, Any]) -> HttpResponse | None:
-    """The REST door's exception handler: undo the transaction, answer with a problem.
+    """Roll back the transaction and return a problem response. This is the REST API's exception handler.
 
-    None makes the framework raise the error on, so that it is logged with its traceback and answered by `on_500`.
+    Returning None makes the framework re-raise, so the error is logged with its traceback and handled by `on_500`.
     """
     problem = problem_of(error)
     if problem is None:
@@ -121,7 +123,7 @@ def handle(error: Exception, context: Mapping[str, Any]) -> HttpResponse | None:
 
 
 def to_json(problem: Problem) -> HttpResponse:
-    """The problem for a program."""
+    """Render the problem as JSON."""
     response = JsonResponse(
         problem.body(),
         status=problem.status,
@@ -134,10 +136,10 @@ def to_json(problem: Problem) -> HttpResponse:
 
 
 def to_page(problem: Problem) -> HttpResponse:
-    """The problem for a person: the status's own template, or the general one.
+    """Render the problem as a page, with the template for its status or the general one.
 
-    Rendered without the request: the transaction that knew who asks is over, and a page about an outage must not need
-    the database.
+    The template does not get the request: the transaction that identified the user is over, and a page about an outage
+    must not need the database.
     """
     template = loader.select_template([f"{problem.status}.html", "500.html"])
     content = template.render({"problem": problem, "request_id": request_id_var.get()})
@@ -145,22 +147,21 @@ def to_page(problem: Problem) -> HttpResponse:
 
 
 def respond(request: HttpRequest, problem: Problem) -> HttpResponse:
-    """JSON below the API's paths, a page elsewhere."""
+    """Return JSON for API paths, and a page for all others."""
     return to_json(problem) if request.path.startswith(_PROGRAM_PATHS) else to_page(problem)
 
 
 class ProblemMiddleware:
-    """Answers for views outside the REST framework, and for a database that is away before any view begins."""
+    """Handles errors from views outside the REST framework, and a database outage before a view starts."""
 
     def __init__(self, get_response: Callable[[HttpRequest], HttpResponse]) -> None:
         self._get_response = get_response
 
     def __call__(self, request: HttpRequest) -> HttpResponse:
-        """Nothing to do on the way in or out."""
         return self._get_response(request)
 
     def process_exception(self, request: HttpRequest, error: Exception) -> HttpResponse | None:
-        """Translate what was raised on purpose; leave the rest to Django, which logs it."""
+        """Translate expected errors. Leave the others to Django, which logs them."""
         problem = problem_of(error) if isinstance(error, ControlPlaneError | DatabaseError | InterfaceError) else None
         if problem is None:
             return None
@@ -169,35 +170,35 @@ class ProblemMiddleware:
 
 
 def on_400(request: HttpRequest, exception: Exception) -> HttpResponse:
-    """Django's answer to a request it refuses to look at."""
+    """Handle a request that Django rejects as malformed or suspicious."""
     return respond(request, problem_of(exception) or BAD_REQUEST)
 
 
 def on_403(request: HttpRequest, exception: Exception) -> HttpResponse:
-    """Django's answer to `PermissionDenied`."""
+    """Handle `PermissionDenied`."""
     return respond(request, FORBIDDEN)
 
 
 def on_404(request: HttpRequest, exception: Exception) -> HttpResponse:
-    """No such address."""
+    """Handle an unknown URL."""
     return respond(request, NOT_FOUND)
 
 
 def on_500(request: HttpRequest) -> HttpResponse:
-    """The last resort; Django logs the error with its traceback under the same request id."""
+    """Handle any remaining error. Django logs its traceback under the same request id."""
     error = sys.exc_info()[1]
     return respond(request, (problem_of(error) if error else None) or INTERNAL)
 
 
 def on_csrf_failure(request: HttpRequest, reason: str = "") -> HttpResponse:
-    """A form came back without the token that this session gave out."""
+    """Handle a form that was submitted without the session's CSRF token."""
     return respond(
         request,
         Problem(403, "csrf_failed", "This form is no longer valid. Go back, reload the page and send it again."),
     )
 
 
-def _from_ours(error: Any) -> Problem:
+def _from_control_plane(error: Any) -> Problem:
     headers = {}
     if isinstance(error, Temporary):
         headers["Retry-After"] = str(math.ceil(error.retry_after_seconds))
@@ -230,7 +231,7 @@ def _from_drf(error: Any) -> Problem:
         return _from_validation(error.detail)
     if isinstance(error, drf.Throttled):
         return Problem(
-            status, code, f"Your organization asks for too much at once. Ask again in {wait} s.", headers=headers
+            status, code, f"Your organization has sent too many requests. Retry in {wait} s.", headers=headers
         )
     if status == 404:
         return NOT_FOUND
@@ -238,16 +239,16 @@ def _from_drf(error: Any) -> Problem:
 
 
 def _from_validation(detail: Any) -> Problem:
-    name, sentence = _first_sentence(detail)
+    name, message = _first_error(detail)
     if not name:
-        return Problem(400, "invalid_request", sentence)
+        return Problem(400, "invalid_request", message)
     return Problem(
-        400, "invalid_request", f"“{name}”: {sentence}", {"field": name, "errors": json.loads(json.dumps(detail))}
+        400, "invalid_request", f"“{name}”: {message}", {"field": name, "errors": json.loads(json.dumps(detail))}
     )
 
 
-def _first_sentence(detail: Any) -> tuple[str, str]:
-    """The first field that is wrong, as a dotted path, and what is wrong with it."""
+def _first_error(detail: Any) -> tuple[str, str]:
+    """Return the dotted path and the message of the first invalid field."""
     path: list[str] = []
     while isinstance(detail, dict | list) and detail and len(path) < _MAX_DEPTH:
         if isinstance(detail, dict):
@@ -259,7 +260,7 @@ def _first_sentence(detail: Any) -> tuple[str, str]:
 
 
 _TRANSLATIONS: tuple[tuple[type[BaseException] | tuple[type[BaseException], ...], Callable[[Any], Problem]], ...] = (
-    (ControlPlaneError, _from_ours),
+    (ControlPlaneError, _from_control_plane),
     (drf.APIException, _from_drf),
     (Http404, lambda _: NOT_FOUND),
     (PermissionDenied, lambda _: FORBIDDEN),
@@ -270,7 +271,7 @@ _TRANSLATIONS: tuple[tuple[type[BaseException] | tuple[type[BaseException], ...]
 
 
 def _log(error: Exception, problem: Problem) -> None:
-    """Ours to look into from 500 on; below that the caller already reads what is wrong."""
+    """Log server errors. For client errors the response has the message, so log only the internal detail."""
     internal = error.internal if isinstance(error, ControlPlaneError) else ""
     if problem.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
         logger.error("%s: %s", problem.code, internal or problem.detail, extra={"code": problem.code}, exc_info=error)

@@ -1,4 +1,4 @@
-"""Learn a client's address and scheme from the proxies that FLOWPLANE_TRUSTED_PROXIES names."""
+"""Read a client's address and scheme from the proxies that FLOWPLANE_TRUSTED_PROXIES names."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class TrustedProxyMiddleware:
         self._has_warned = False
 
     def __call__(self, request: HttpRequest) -> HttpResponse:
-        """Believe X-Forwarded-For and X-Forwarded-Proto only when a trusted proxy sent them."""
+        """Use X-Forwarded-For and X-Forwarded-Proto only when a trusted proxy sent them."""
         peer = _parse(request.META.get("REMOTE_ADDR", "")) or _LOCAL
         forwarded_for = request.META.get("HTTP_X_FORWARDED_FOR", "")
         request.META["REMOTE_ADDR"] = str(_find_client(peer, forwarded_for))
@@ -46,7 +46,7 @@ class TrustedProxyMiddleware:
 
 
 def _find_client(peer: Address, forwarded_for: str) -> Address:
-    """Walk back along the trusted proxies. Each appends its own peer; what stands before that, the client wrote."""
+    """Walk back through the trusted proxies. Each appends its peer, and earlier entries come from the client."""
     client = peer
     for entry in reversed(forwarded_for.split(",")):
         if not _is_trusted(client) or (previous := _parse(entry.strip())) is None:

@@ -1,8 +1,8 @@
-"""Bring an installation back from a backup: into a database beside the present one, which then takes its place.
+"""Restore an installation's backup into a new database, which then replaces the current one.
 
-Everything that can fail is done beside: filling, counting, migrating, what `after_restore` does. What is left is one
-transaction that renames two databases. Whatever kills us, processes find the old database or the new one, and never
-one that is half of each.
+Every step that can fail runs in the new database: loading, counting rows, migrating and `after_restore`. One final
+transaction renames both databases. If the restore is killed, processes find either the old database or the new one,
+never a mix.
 """
 
 from __future__ import annotations
@@ -33,11 +33,11 @@ logger = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class Outcome:
-    """What a restore did.
+    """The result of a restore.
 
     Attributes:
-        replaced: the name under which the former database is kept; "" when there was none, or nothing in it.
-        notes: sentences about secrets of the backup that are not in force.
+        replaced: the name under which the previous database is kept, or "" if it was missing or empty.
+        notes: messages about secrets in the backup that differ from the configured ones.
     """
 
     manifest: Manifest
@@ -47,11 +47,11 @@ class Outcome:
 
 
 def after_restore(connection: BaseDatabaseWrapper, manifest: Manifest) -> None:
-    """Do what must be done before any process of ours sees a restored database. The place for more of the kind.
+    """Prepare a restored database before any Flowplane process sees it. Add further such steps here.
 
-    Called once for each restore, in a transaction in the restored database, as its owner; Django's default connection
-    leads there. It is migrated, and does not have its name yet. Raise `Refusal` to give the restore up. What is outside
-    of this database may be looked at but not changed: a rehearsal comes by here, too.
+    Called once per restore, as the owner, in a transaction on Django's default connection. That connection points at
+    the restored database, which is migrated but not yet renamed. Raise `InstallationBackupError` to abort the restore.
+    Change nothing outside this database: a restore test also calls this function.
     """
     with connection.cursor() as cursor:
         cursor.execute("SELECT extract(epoch FROM statement_timestamp() - %s)::bigint", [manifest.created_at])
@@ -63,41 +63,42 @@ def after_restore(connection: BaseDatabaseWrapper, manifest: Manifest) -> None:
         target_id=manifest.archive_id,
         changes={"created_at": (None, manifest.created_at), "age_seconds": (None, age_seconds)},
     )
-    # Also when no region can be asked what it remembers of a newer database.
+    # Mark it here, because no region may be reachable to report that it has seen a newer database.
     installation_services.set_back()
 
 
 def restore(path: Path, identity: Path, *, force: bool = False) -> Outcome:
-    """Put a backup in the place of the database that the settings lead to. The former one is kept, under another name.
+    """Replace the configured database with a backup. The previous database is kept under another name.
 
     Args:
-        force: end the connections of processes that still run; they find the restored database by themselves.
+        force: terminate the connections of running processes. They reconnect to the restored database.
 
     Raises:
-        Refusal: the archive, the settings, the server or running processes do not allow it. Nothing was changed.
-        OSError: about a file of the authority, the restored database is in its place by then. Run it again.
+        InstallationBackupError: the backup file, the settings, the server or running processes prevent the restore.
+            Nothing was changed.
+        OSError: if it concerns a CA file, the database has already been replaced. Run the restore again.
     """
     started = time.monotonic()
     with database_server() as server:
-        is_replacing = _holds_data(server)
+        is_replacing = _has_data(server)
         if not force:
             server.require_nobody_connected()
-        with _restored_beside(server, path, identity, is_replacing=is_replacing) as (manifest, secrets):
+        with _restore_into_new_database(server, path, identity, is_replacing=is_replacing) as (manifest, secrets):
             replaced = server.swap(end_connections=force, keep=is_replacing)
-    # Not before: until it has changed places it may be refused, and then nothing of it stays.
-    notes = _put_secrets_in_place(secrets)
+    # Only after the swap: until then the restore can be refused, and must leave nothing behind.
+    notes = _install_secrets(secrets)
     return Outcome(manifest, time.monotonic() - started, replaced, notes)
 
 
 def rehearse(path: Path, identity: Path) -> Outcome:
-    """Do all of it but the last step, and remove what came of it. Processes may run meanwhile.
+    """Test a restore: run every step except the swap, then drop the new database. Processes can keep running.
 
-    The audit trail of the present database says that it was done. Raises as `restore` does.
+    The test is recorded in the current database's audit trail. Raises the same errors as `restore`.
     """
     started = time.monotonic()
     with database_server() as server:
-        is_used = _holds_data(server)
-        with _restored_beside(server, path, identity, is_replacing=is_used) as (manifest, _secrets):
+        is_used = _has_data(server)
+        with _restore_into_new_database(server, path, identity, is_replacing=is_used) as (manifest, _secrets):
             seconds = time.monotonic() - started
     if is_used:
         audit.record_about(
@@ -107,15 +108,15 @@ def rehearse(path: Path, identity: Path) -> Outcome:
             target_id=manifest.archive_id,
             changes={"created_at": (None, manifest.created_at), "seconds": (None, round(seconds))},
         )
-    logger.info("a restore was rehearsed", extra={"seconds": round(seconds, 1)})
+    logger.info("restore test passed", extra={"seconds": round(seconds, 1)})
     return Outcome(manifest, seconds)
 
 
-def _holds_data(server: DatabaseServer) -> bool:
-    """Whether anybody has used the present database. Leaves no connection to it."""
+def _has_data(server: DatabaseServer) -> bool:
+    """Return whether the current database has users or organizations. Leaves no connection open."""
     if not server.has_present_database():
         return False
-    with _django_in(server.present), connection.cursor() as cursor:
+    with _use_database(server.present), connection.cursor() as cursor:
         cursor.execute("SELECT to_regclass('public.tenants_user') IS NOT NULL")
         if cursor.fetchone() == (False,):
             return False
@@ -124,115 +125,117 @@ def _holds_data(server: DatabaseServer) -> bool:
 
 
 @contextlib.contextmanager
-def _restored_beside(
+def _restore_into_new_database(
     server: DatabaseServer, path: Path, identity: Path, *, is_replacing: bool
 ) -> Iterator[tuple[Manifest, Mapping[str, bytes]]]:
-    """The backup as a finished database with the name `server.beside`; dropped afterwards, if it still has that."""
+    """Restore the backup into the database `server.new_name`. Drop it afterwards unless it was swapped in."""
     tools = find_tools(settings.POSTGRES_BIN, server_major=server.major)
     with contextlib.ExitStack() as stack:
         with archive.opened(path, archive.identities_from(identity)) as source:
             manifest, secrets = source.manifest, source.secrets
-            _require_fitting(manifest, server)
+            _require_compatible(manifest, server)
             _require_same_keys(manifest, secrets, is_replacing=is_replacing)
             stack.enter_context(server.database_beside())
             tools.fill({**connection.settings_dict, "NAME": server.beside}, source.dump())
-        # Only here is it sure that the archive was whole.
-        with _django_in(server.beside):
+        # The backup file is fully verified only at this point.
+        with _use_database(server.beside):
             _finish(manifest)
         yield manifest, secrets
 
 
 @contextlib.contextmanager
-def _django_in(database: str) -> Iterator[None]:
-    """Let Django's connection lead elsewhere for the length of the block; it is closed before and after."""
+def _use_database(database: str) -> Iterator[None]:
+    """Point Django's connection at another database within the block. The connection is closed before and after."""
     connection.close()
-    present = connection.settings_dict["NAME"]
+    current = connection.settings_dict["NAME"]
     connection.settings_dict["NAME"] = database
     try:
         yield
     finally:
         connection.close()
-        connection.settings_dict["NAME"] = present
+        connection.settings_dict["NAME"] = current
 
 
 def _finish(manifest: Manifest) -> None:
-    """See that every row has come, and bring the schema to what this code expects."""
+    """Verify the row counts and migrate the schema to this version."""
     rows = installation.rows_by_table()
     if rows != dict(manifest.rows):
         differing = sorted(table for table in {*rows, *manifest.rows} if rows.get(table) != manifest.rows.get(table))
-        raise Refusal(f"The restored tables {', '.join(differing)} do not have the rows that the backup counted.")
+        raise Refusal(
+            f"The row counts of the restored tables {', '.join(differing)} differ from the backup's manifest."
+        )
     call_command("migrate", interactive=False, verbosity=0)
     with transaction.atomic():
         after_restore(connection, manifest)
-    # A dump brings no statistics, and the first queries after an outage should not be the slowest.
+    # A dump contains no statistics, and the first queries after an outage should not be the slowest.
     with connection.cursor() as cursor:
         cursor.execute("ANALYZE " + ", ".join(f'public."{table}"' for table in installation.tables()))
 
 
-# --- What a backup must fit ------------------------------------------------------------------------------------------
+# --- Compatibility checks --------------------------------------------------------------------------------------------
 
 
-def _require_fitting(manifest: Manifest, server: DatabaseServer) -> None:
-    """The schema may be older than this code, not newer; the same for the server."""
+def _require_compatible(manifest: Manifest, server: DatabaseServer) -> None:
+    """Reject a backup from a newer schema or a newer PostgreSQL version."""
     loader = MigrationLoader(None)
     known = {f"{app}.{name}" for app, name in loader.disk_migrations}
     known |= {f"{app}.{name}" for squashed in loader.disk_migrations.values() for app, name in squashed.replaces}
     if unknown := sorted(set(manifest.migrations) - known):
         raise Refusal(
-            f"The backup is of a newer Flowplane ({manifest.version}, commit {manifest.commit or 'unknown'}): this one "
-            f"does not know {', '.join(unknown)}. Restore it with that version or a later one."
+            f"The backup is from a newer Flowplane ({manifest.version}, commit {manifest.commit or 'unknown'}): this "
+            f"one does not know {', '.join(unknown)}. Restore it with that version or a later one."
         )
     if manifest.postgres_major > server.major:
         raise Refusal(
-            f"The backup is of PostgreSQL {manifest.postgres_major}, and this server of {server.major}: "
-            "it needs one at least as new."
+            f"The backup is from PostgreSQL {manifest.postgres_major}, but this server runs {server.major}. Use a "
+            "server that is at least as new."
         )
 
 
 def _require_same_keys(manifest: Manifest, secrets: Mapping[str, bytes], *, is_replacing: bool) -> None:
-    """What is sealed or hashed in the backup must open with the settings, or the database would be worthless."""
-    present = installation.secrets_in_force()
+    """Require the keys for the backup's encrypted and hashed values, without which the database is unusable."""
+    current = installation.secrets_in_force()
     missing = []
-    if not installation.master_keys_of(secrets) <= installation.master_keys_of(present):
+    if not installation.master_keys_of(secrets) <= installation.master_keys_of(current):
         missing.append("MASTER_KEYS")
-    if secrets["credential_pepper"] != present["credential_pepper"]:
+    if secrets["credential_pepper"] != current["credential_pepper"]:
         missing.append("CREDENTIAL_PEPPER")
     if not missing:
         return
-    how = (
-        "`python -m config.archive secrets --from FILE --identity FILE --to FOLDER` writes the backup's own; let "
+    remedy = (
+        "extract its secrets with `python -m config.archive secrets --from FILE --identity FILE --to FOLDER`, point "
         + " and ".join(f"FLOWPLANE_{name}_FILE" for name in missing)
-        + " name them, and repeat"
+        + " at them, and retry"
     )
     if is_replacing:
         raise Refusal(
-            f"The backup is of another installation ({manifest.installation}), or of a time before the keys were "
-            f"changed: the settings do not hold its {' and '.join(missing)}, and the present database holds data. "
-            f"If it is the right backup: {how} (old master keys may stand behind the present ones)."
+            f"The backup is from another installation ({manifest.installation}), or from before a key change: the "
+            f"settings do not contain its {' and '.join(missing)}, and the current database has data. If it is the "
+            f"right backup, {remedy} (old master keys can be listed after the current ones)."
         )
-    raise Refusal(f"The settings do not hold the backup's {' and '.join(missing)} yet: {how}.")
+    raise Refusal(f"The settings do not contain the backup's {' and '.join(missing)} yet: {remedy}.")
 
 
-def _put_secrets_in_place(secrets: Mapping[str, bytes]) -> tuple[str, ...]:
-    """Write the authority's files where there are none; return a sentence for each secret that stays another one."""
+def _install_secrets(secrets: Mapping[str, bytes]) -> tuple[str, ...]:
+    """Write missing CA files. Return a message for each configured secret that differs from the backup."""
     notes = []
     if secrets["secret_key"] != installation.secrets_in_force()["secret_key"]:
-        notes.append("The settings' SECRET_KEY is not the backup's: everybody has to sign in again.")
-    if not _put_authority_in_place(secrets):
+        notes.append("The configured SECRET_KEY differs from the backup's, so all users must sign in again.")
+    if not _install_authority(secrets):
         notes.append(
-            f"{settings.CA_CERT_FILE} holds another authority than the backup, and was kept. Clients and engines from "
-            "before trust the backup's, which `python -m config.archive secrets` writes."
+            f"{settings.CA_CERT_FILE} contains a different CA than the backup, and was kept. Existing clients and "
+            "engines trust the backup's CA, which `python -m config.archive secrets` extracts."
         )
     return tuple(notes)
 
 
-def _put_authority_in_place(secrets: Mapping[str, bytes]) -> bool:
-    """Write what is missing of the backup's authority; False when there is another one, which must not be mixed."""
+def _install_authority(secrets: Mapping[str, bytes]) -> bool:
+    """Write the missing CA files. Return False and write nothing if an existing file belongs to another CA."""
     files = installation.authority_files()
-    present = {name: path.read_bytes() for name, path in files.items() if path.exists()}
-    if any(present[name] != secrets[name] for name in present):
+    current = {name: path.read_bytes() for name, path in files.items() if path.exists()}
+    if any(current[name] != secrets[name] for name in current):
         return False
-    for name in files.keys() - present.keys():
+    for name in files.keys() - current.keys():
         mode = 0o644 if name == installation.AUTHORITY_CERTIFICATE else 0o600
         archive.write_file(files[name], secrets[name], mode=mode)
     return True

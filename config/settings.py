@@ -1,4 +1,4 @@
-"""Settings, fed by the environment only. The same file serves the laptop, the tests and production."""
+"""Settings, read only from the environment. The demo, the tests and production all use this file."""
 
 from __future__ import annotations
 
@@ -20,15 +20,15 @@ env = Environment(os.environ)
 
 # --- Secrets ---------------------------------------------------------------------------------------------------------
 SECRET_KEY = env.text("SECRET_KEY")
-# Fernet keys that seal token-signing keys at rest; the first one seals, all of them open.
+# Fernet keys that encrypt the stored token-signing keys. The first one encrypts, and all of them decrypt.
 MASTER_KEYS = env.fernet_keys("MASTER_KEYS")
-# Key of the HMAC under which credential secrets are kept.
+# The HMAC key for stored credential secrets.
 CREDENTIAL_PEPPER = env.text("CREDENTIAL_PEPPER")
 
-# --- Where we are reached --------------------------------------------------------------------------------------------
+# --- Public addresses ------------------------------------------------------------------------------------------------
 PUBLIC_URL = env.web_address("PUBLIC_URL")
 API_URL = env.web_address("API_URL")
-# Addresses that it had before: engines accept the tokens that were issued there.
+# Previous API URLs. Engines still accept tokens that were issued there.
 FORMER_API_URLS = env.web_addresses("FORMER_API_URLS")
 TOKEN_URL = f"{API_URL}/oauth/token"
 API_AUDIENCE = API_URL
@@ -47,11 +47,11 @@ APPEND_SLASH = False
 
 # --- Database --------------------------------------------------------------------------------------------------------
 DATABASES = {"default": read_database_url(env.text("DATABASE_URL"))}
-# Where pg_dump and pg_restore lie, when not on the PATH.
+# The folder of pg_dump and pg_restore, if they are not on the PATH.
 POSTGRES_BIN = Path(folder) if (folder := env.text("POSTGRES_BIN", "")) else None
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 
-# --- Celery: a doorbell, not a ledger --------------------------------------------------------------------------------
+# --- Celery: notifications only --------------------------------------------------------------------------------------
 _broker = read_broker_url(env.text("BROKER_URL"))
 CELERY_BROKER_URL = _broker.url
 CELERY_BROKER_USE_SSL = _broker.tls
@@ -60,7 +60,7 @@ CELERY_TASK_IGNORE_RESULT = True
 CELERY_TASK_SERIALIZER = "json"
 CELERY_ACCEPT_CONTENT = ["json"]
 CELERY_BROKER_CONNECTION_RETRY_ON_STARTUP = True
-# A worker waits for Redis for ever. By default it would end after 47 minutes.
+# Wait for Redis indefinitely. By default a worker would exit after 47 minutes.
 CELERY_BROKER_CONNECTION_MAX_RETRIES = None
 CELERY_WORKER_PREFETCH_MULTIPLIER = 1
 CELERY_WORKER_HIJACK_ROOT_LOGGER = False
@@ -75,7 +75,7 @@ INSTALLED_APPS = [
     "django.contrib.staticfiles",
     "django.contrib.postgres",
     "config.admin.OperatorAdminConfig",
-    "console",  # before allauth: its templates take the place of allauth's own
+    "console",  # before allauth: its templates override allauth's
     "allauth",
     "allauth.account",
     "allauth.mfa",
@@ -129,7 +129,7 @@ STORAGES = {"staticfiles": {"BACKEND": "console.assets.FingerprintedStorage"}}
 WHITENOISE_USE_FINDERS = True
 WHITENOISE_AUTOREFRESH = False
 
-# --- People ----------------------------------------------------------------------------------------------------------
+# --- Users -----------------------------------------------------------------------------------------------------------
 AUTH_USER_MODEL = "tenants.User"
 AUTHENTICATION_BACKENDS = ["allauth.account.auth_backends.AuthenticationBackend"]
 AUTH_PASSWORD_VALIDATORS = [
@@ -171,14 +171,14 @@ else:
     EMAIL_TIMEOUT = 10
 DEFAULT_FROM_EMAIL = SERVER_EMAIL = env.text("EMAIL_FROM")
 
-# --- REST door -------------------------------------------------------------------------------------------------------
-# Of one organization at one web process, within ten seconds; 0: as many as come.
+# --- REST API --------------------------------------------------------------------------------------------------------
+# Requests per organization and web process in ten seconds. 0 means no limit.
 API_REQUESTS = {"reads": env.number("API_READS", 600), "writes": env.number("API_WRITES", 200)}
-# At one web process within a minute: tokens for one secret, and failed token requests from one address.
+# Per web process and minute: tokens for one secret, and failed token requests from one address.
 API_REQUESTS |= {"tokens": env.number("TOKEN_REQUESTS", 1000), "token_failures": env.number("TOKEN_FAILURES", 30)}
-# Neither is in Redis, which may be away.
+# Neither cache is in Redis, which may be unavailable.
 CACHES = {
-    # Sign-in limits and used one-time codes hold across processes.
+    # Sign-in limits and used one-time codes are shared across processes.
     "default": {"BACKEND": "tenants.cache.SignInCache"},
     # Each process counts API requests for itself.
     "requests": {
@@ -224,12 +224,12 @@ SPECTACULAR_SETTINGS = {
         "OperationStateEnum": [state.value for state in OperationState],
         "StepKindEnum": [kind.value for kind in StepKind],
         "StepStateEnum": [state.value for state in StepState],
-        "LifecycleEnum": [word.value for word in Lifecycle],
-        "PhaseEnum": [word.value for word in Phase],
-        "TruthEnum": [word.value for word in Truth],
-        "ConditionTypeEnum": [word.value for word in ConditionType],
-        "PrincipalKindEnum": [word.value for word in PrincipalKind],
-        "VerdictEnum": [word.value for word in Verdict],
+        "LifecycleEnum": [member.value for member in Lifecycle],
+        "PhaseEnum": [member.value for member in Phase],
+        "TruthEnum": [member.value for member in Truth],
+        "ConditionTypeEnum": [member.value for member in ConditionType],
+        "PrincipalKindEnum": [member.value for member in PrincipalKind],
+        "VerdictEnum": [member.value for member in Verdict],
         "GrantableRoleEnum": [role.value for role in Role if role is not Role.OWNER],
         "RoleEnum": [role.value for role in Role],
     },
@@ -241,8 +241,8 @@ HOME_DIR = Path(env.text("HOME"))
 # Earlier releases needed these for the engine that they ran.
 SETTINGS_WITHOUT_EFFECT = env.accept_without_effect("OFFERING", "CAMUNDA_LICENSE_KEY", "JAVA_HOME", "EDGE_REST_PORT")
 SETTINGS_WITHOUT_EFFECT += () if isinstance(_mail, Path) else _mail.ignored
-# The local region's engine releases: folders, separated by commas, whose names begin with the release's version.
-# A bare name is one below the cache, where `make engine-release` installs them.
+# The local region's engine releases: folders, separated by commas, whose names start with the release's version.
+# A bare name is relative to the cache, where `make engine-release` installs them.
 _RELEASES_DIR = Path(env.text("CACHE")) / "engine"
 ENGINE_RELEASES = {
     folder.name.partition("-")[0]: _RELEASES_DIR / folder / "flowplane-engine"
@@ -253,8 +253,8 @@ CA_KEY_FILE = Path(env.text("CA_KEY_FILE"))
 ENGINE_USER = env.text("ENGINE_USER", "")
 ENGINE_PORTS = env.port_range("ENGINE_PORTS", "26500-26999")
 ENGINE_MEMORY_MIB = env.optional_number("ENGINE_MEMORY_MB")
-# Regions that are Kubernetes clusters: for each a kubeconfig and the chart's values, in files named by its slug.
-# Without a folder of kubeconfigs we run in the one such region there is, by our pod's account.
+# Each Kubernetes region has a kubeconfig and chart values, in files named after its slug. Without a kubeconfig folder,
+# Flowplane runs inside the only such region and uses its pod's service account.
 KUBECONFIG_DIR = Path(folder) if (folder := env.text("KUBECONFIG_DIR", "")) else None
 REGION_VALUES_DIR = Path(folder) if (folder := env.text("REGION_VALUES_DIR", "")) else None
 CHART = Path(env.text("CHART", str(Path(__file__).resolve().parent.parent / "charts" / "engine-cluster")))
@@ -263,11 +263,11 @@ HELM = env.text("HELM", "helm")
 _image = env.text("ENGINE_IMAGE", "")
 FORMER_ENGINE_IMAGE = _image if f"/{_image}".endswith("/camunda/zeebe") else ""
 ENGINE_IMAGE = "" if FORMER_ENGINE_IMAGE else _image
-# Under which port the regions' edges lead clients to engines.
+# The port on which a region's edge routes clients to engines.
 EDGE_PORT = env.number("EDGE_PORT", 443)
-# What one process of ours may ask of a region's API server; what came in a burst may be twice that.
+# The rate limit of one process for a region's API server. A burst may be twice as large.
 REGION_REQUESTS_PER_SECOND = env.number("REGION_REQUESTS_PER_SECOND", 50)
-# Where engines put backups: an S3 interface, or nowhere.
+# The optional S3 store for engine backups.
 _store = env.all_or_none(
     "BACKUP_S3_ENDPOINT", "BACKUP_S3_REGION", "BACKUP_S3_BUCKET", "BACKUP_S3_ACCESS_KEY", "BACKUP_S3_SECRET_KEY"
 )
@@ -283,9 +283,9 @@ BACKUP_STORE: dict[str, Any] | None = _store and {
 UNDO_WINDOW_SECONDS = env.number("UNDO_WINDOW_SECONDS", 86_400)
 TOKEN_LIFETIME_SECONDS = env.number("TOKEN_LIFETIME_SECONDS", 43_200)
 
-# --- Watching ourselves ----------------------------------------------------------------------------------------------
+# --- Observability ---------------------------------------------------------------------------------------------------
 METRICS_TOKEN = env.text("METRICS_TOKEN", "")
-# Where worker, clock and watch leave their pulse for a probe (common/pulse.py).
+# The heartbeat file of the worker, clock and watch processes (common/pulse.py).
 PULSE_FILE = Path(file) if (file := env.text("PULSE_FILE", "")) else None
 LOG_FORMAT = env.one_of("LOG_FORMAT", ("text", "json"), "text")
 LOG_REQUESTS = env.flag("LOG_REQUESTS", "off")

@@ -1,4 +1,4 @@
-"""What every process checks as it starts: the engine's image, and settings and region values that do nothing."""
+"""Startup checks of every process: the engine image, and settings and region values that have no effect."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _IMAGE_ADVICE = "Build engine/Containerfile and name its repository there; see d
 
 
 def check_engine_image() -> None:
-    """Ask for the engine's image where a region on Kubernetes is configured.
+    """Check that each configured Kubernetes region has an engine image.
 
     Raises:
         ImproperlyConfigured: the former engine's image is named.
@@ -28,14 +28,14 @@ def check_engine_image() -> None:
         file.name: None for file in _list_regions(settings.KUBECONFIG_DIR)
     } | _read_region_values()
     for file, values in regions.items():
-        own = values["image"] if is_set(values, "image") and isinstance(values["image"], dict) else {}
-        source = f"image.repository in {file}" if "repository" in own else "FLOWPLANE_ENGINE_IMAGE"
-        image = own.get("repository", settings.ENGINE_IMAGE or settings.FORMER_ENGINE_IMAGE)
+        override = values["image"] if is_set(values, "image") and isinstance(values["image"], dict) else {}
+        source = f"image.repository in {file}" if "repository" in override else "FLOWPLANE_ENGINE_IMAGE"
+        image = override.get("repository", settings.ENGINE_IMAGE or settings.FORMER_ENGINE_IMAGE)
         if f"/{image}".endswith("/camunda/zeebe"):
             raise ImproperlyConfigured(f"{source} names {image}, the former engine's image. {_IMAGE_ADVICE}")
         if not image:
             logger.warning("%s is not set, so no engine can start in %s. %s", source, Path(file).stem, _IMAGE_ADVICE)
-        if own.get("tag") or own.get("digest"):
+        if override.get("tag") or override.get("digest"):
             logger.warning(
                 "image.tag or image.digest in %s pins one image for all releases. Remove it if it is the former "
                 "engine's, and before clusters are upgraded.",
@@ -44,7 +44,7 @@ def check_engine_image() -> None:
 
 
 def warn_of_settings_without_effect() -> None:
-    """Name, in one warning, all settings and region values that do nothing; and regions with a retired default."""
+    """Log one warning for all obsolete settings and region values, and one per region with a retired default."""
     names = list(settings.SETTINGS_WITHOUT_EFFECT)
     if settings.FORMER_ENGINE_IMAGE:
         names.append(f"FLOWPLANE_ENGINE_IMAGE={settings.FORMER_ENGINE_IMAGE}")

@@ -1,4 +1,4 @@
-"""Every address the web process answers."""
+"""The root URL configuration."""
 
 from __future__ import annotations
 

@@ -14,15 +14,15 @@ from django.utils.http import parse_header_parameters
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIEnvironment
 
-# Django refuses far smaller bodies. We read on to here, because many clients miss an answer that comes while they send.
+# Django refuses far smaller bodies. Read this much anyway: many clients miss a response that arrives while they send.
 MAX_BODY_BYTES = 16 * 1024 * 1024
 
 
 class Utf8Request(WSGIRequest):
-    """A request whose text is UTF-8 whatever `charset` its sender names.
+    """A request that is decoded as UTF-8, whatever `charset` the client declares.
 
-    Django decodes the query with that name before any middleware runs, and Python knows codecs that are none for text
-    ("rot13", "hex", "undefined"): the error would leave by nobody's door, without an answer of ours.
+    Django decodes the query with that charset before any middleware runs, and Python has codecs that cannot decode text
+    ("rot13", "hex", "undefined"). The resulting error would bypass every error handler.
     """
 
     def _set_content_type_params(self, meta: dict[str, Any]) -> None:
@@ -30,9 +30,9 @@ class Utf8Request(WSGIRequest):
 
 
 class Application(WSGIHandler):
-    """Django's, with our kind of request, and with a first chunk always.
+    """Django's handler, changed to use `Utf8Request` and always yield a first chunk.
 
-    Hypercorn sends the status with the first chunk: an answer without any (a static file's 304) becomes a 500.
+    Hypercorn sends the status with the first chunk, so a response without one (a static file's 304) becomes a 500.
     """
 
     request_class = Utf8Request
@@ -40,18 +40,18 @@ class Application(WSGIHandler):
     def __call__(  # type: ignore[override]
         self, environ: WSGIEnvironment, start_response: StartResponse
     ) -> Iterator[bytes]:
-        """Answer one request."""
+        """Handle one request."""
         _measure_body(environ)
-        answer = super().__call__(environ, start_response)
+        response = super().__call__(environ, start_response)
         try:
             yield b""
-            yield from answer
+            yield from response
         finally:
-            answer.close()
+            response.close()
 
 
 def _measure_body(environ: WSGIEnvironment) -> None:
-    """Give a chunked or HTTP/2 body its length. Without one, Django takes the body for empty."""
+    """Set the length of a chunked or HTTP/2 body. Without a length, Django treats the body as empty."""
     is_http2 = not environ.get("SERVER_PROTOCOL", "HTTP/1").startswith("HTTP/1")
     if "HTTP_TRANSFER_ENCODING" in environ or (is_http2 and not environ.get("CONTENT_LENGTH")):
         body = environ["wsgi.input"].read(MAX_BODY_BYTES)

@@ -1,5 +1,7 @@
-"""The laptop: sets up and runs the whole product on one machine without services.
+"""Embedded mode: sets up and runs the whole product on one machine, without external services.
 
-Nothing imports this package; it drives the product through the doors that everybody else uses.
-`embedded.setup` and what it imports run on a bare Python, before the virtual environment exists.
+The product never imports this package, which drives it through its public interfaces. `embedded.setup` and its imports
+run on a bare Python, before the virtual environment exists.
+
+A "home" is the state directory of one such installation (FLOWPLANE_HOME).
 """

@@ -1,4 +1,4 @@
-"""`python -m embedded`: the demo, taking it down, and running any command in its environment or on a throwaway one."""
+"""`python -m embedded`: start or stop the demo, or run a command in its environment or in a temporary one."""
 
 from __future__ import annotations
 
@@ -27,20 +27,20 @@ if TYPE_CHECKING:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Do what the arguments say; return the exit status."""
+    """Run the requested action and return its exit status."""
     options = _parser().parse_args(argv)
-    return run_as_command(lambda: _act(options))
+    return run_as_command(lambda: _dispatch(options))
 
 
-def _act(options: argparse.Namespace) -> int:
+def _dispatch(options: argparse.Namespace) -> int:
     if options.action == "detached":
-        return _become(options.command, detached_environment())
+        return _exec(options.command, detached_environment())
     if options.action == "engine-release":
         return _install_engine(options.version)
     refuse_foreign_settings(also=(TEST_KUBECONFIG,) if options.action == "bench" else ())
     if options.action == "run":
         return _run(options.role, options.command)
-    # Every process of the product starts through `run`, and should not wait for these.
+    # Every product process starts through `run`, which should not pay for these imports.
     from embedded import backups, demo, machine, testbench  # noqa: PLC0415
 
     if options.action == "bench":
@@ -53,33 +53,33 @@ def _act(options: argparse.Namespace) -> int:
     elif options.action == "restore":
         print(backups.restore(home, ports, options.source, options.identity))
     elif machine.take_down(home, ports, with_state=options.purge):
-        state = " and its state removed" if options.purge else "; its state is kept"
-        print(f"Everything of {home.root} is stopped{state}.")
+        state = "Its state was deleted" if options.purge else "Its state is kept"
+        print(f"Stopped all processes of {home.root}. {state}.")
     else:
-        print(f"Nothing to stop: {home.root} is not a Flowplane home.")
+        print(f"Nothing to stop: {home.root} is not a Flowplane state directory.")
     return 0
 
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="embedded", description=__doc__)
     actions = parser.add_subparsers(dest="action", required=True)
-    demonstrate = actions.add_parser("demo", help="start everything and do the main job")
-    demonstrate.add_argument("--once", action="store_true", help="end after the summary, leaving no process")
+    demo = actions.add_parser("demo", help="start everything and run the example workflow")
+    demo.add_argument("--once", action="store_true", help="stop all processes and exit after the summary")
     down = actions.add_parser("down", help="stop everything, engines included")
-    down.add_argument("--purge", action="store_true", help="remove the state as well")
+    down.add_argument("--purge", action="store_true", help="also delete the state")
     backup = actions.add_parser("backup", help="write the demo's database and secrets to one encrypted file")
     backup.add_argument("--to", type=Path, required=True, metavar="FILE", help="a new file")
-    restore = actions.add_parser("restore", help="bring database and secrets back from such a file")
+    restore = actions.add_parser("restore", help="restore the database and secrets from a backup file")
     restore.add_argument("--from", dest="source", type=Path, required=True, metavar="FILE", help="the backup")
-    restore.add_argument("--identity", type=Path, metavar="FILE", help="the key that opens it, if not this home's own")
+    restore.add_argument("--identity", type=Path, metavar="FILE", help="the private key (default: the demo's own key)")
     release = actions.add_parser("engine-release", help="install the engine's release in the cache; print its folder")
-    release.add_argument("--version", help="give the same code a later number, to try an upgrade")
+    release.add_argument("--version", help="build the same code as a later version, to try an upgrade")
     run = actions.add_parser("run", help="run a command in the demo's environment")
-    run.add_argument("--role", choices=sorted(ROLES), default="app", help="whose rights it has in the database")
+    run.add_argument("--role", choices=sorted(ROLES), default="app", help="the database role to use")
     run.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")
-    bench = actions.add_parser("bench", help="run a command on a throwaway, migrated database")
+    bench = actions.add_parser("bench", help="run a command on a temporary, migrated database")
     bench.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")
-    detached = actions.add_parser("detached", help="run a command with settings that lead nowhere")
+    detached = actions.add_parser("detached", help="run a command with placeholder settings and no servers")
     detached.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")
     return parser
 
@@ -94,25 +94,25 @@ def _install_engine(version: str | None) -> int:
 def _run(role: str, command: list[str]) -> int:
     home = locate()
     if not home.is_ours:
-        raise SetupError(f"{home.root} is not a Flowplane home yet: run `make demo` first.")
-    return _become(command, environment(home, parts.provide(home.cache), role))
+        raise SetupError(f"{home.root} is not a Flowplane state directory yet: run `make demo` first.")
+    return _exec(command, environment(home, parts.provide(home.cache), role))
 
 
 def words_of(command: list[str]) -> list[str]:
-    """Return what stands after the `--`."""
-    words = command[1:] if command[:1] == ["--"] else command
-    if not words:
-        raise SetupError("Say what to run after `--`.")
-    return words
+    """Return the arguments after `--`."""
+    argv = command[1:] if command[:1] == ["--"] else command
+    if not argv:
+        raise SetupError("Specify a command after `--`.")
+    return argv
 
 
-def _become(command: list[str], variables: dict[str, str]) -> int:
-    """Replace ourselves by the command, so that signals and exit status are its own."""
-    words = words_of(command)
+def _exec(command: list[str], variables: dict[str, str]) -> int:
+    """Replace this process with the command, so that it receives signals and sets the exit status."""
+    argv = words_of(command)
     try:
-        os.execvpe(words[0], words, variables)
+        os.execvpe(argv[0], argv, variables)
     except OSError as error:
-        raise SetupError(f"{words[0]} could not be started: {error.strerror}.") from error
+        raise SetupError(f"{argv[0]} could not be started: {error.strerror}.") from error
 
 
 if __name__ == "__main__":

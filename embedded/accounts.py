@@ -37,12 +37,12 @@ def find(name: str) -> Account | None:
 
 
 def invoking_user() -> str:
-    """Return our own name, as PostgreSQL's peer authentication will see it."""
+    """Return the current user's name, as PostgreSQL's peer authentication sees it."""
     return pwd.getpwuid(os.geteuid()).pw_name
 
 
 def service_account() -> Account | None:
-    """Return the user that services run as, made when missing; None when we are not root and run them ourselves.
+    """Return the service user, creating it if needed. Without root, return None: services run as the current user.
 
     Raises:
         SetupError: the user cannot be created.
@@ -67,23 +67,23 @@ def _create(name: str) -> None:
 
 
 def require_passage(folder: Path, account: Account | None, *, variable: str) -> None:
-    """Refuse a folder that `account` cannot reach. Changes nothing: other people's folders keep their modes.
+    """Check that `account` can reach a folder. Never changes permissions.
 
     Raises:
-        SetupError: names the first closed folder on the way and the two ways out.
+        SetupError: names the first inaccessible folder on the path, and two remedies.
     """
     if account is None:
         return
-    for step in (*reversed(folder.parents), folder):
-        if step.exists() and not _may_enter(step, account):
+    for path in (*reversed(folder.parents), folder):
+        if path.exists() and not _may_enter(path, account):
             raise SetupError(
-                f"{variable} is {folder}, but the user {account.name}, who runs database and engines, may not enter "
-                f"{step}. Choose another folder with {variable}=..., or open {step} yourself (chmod o+x {step})."
+                f"{variable} is {folder}, but the user {account.name}, which runs the database and engines, cannot "
+                f"access {path}. Choose another folder with {variable}=..., or grant access (chmod o+x {path})."
             )
 
 
 def _may_enter(folder: Path, account: Account) -> bool:
-    """Ask the kernel as that user, so that groups, access lists and mounts all count."""
+    """Test access as that user, so that groups, ACLs and mounts all apply."""
     test = shutil.which("test") or "/usr/bin/test"
-    finished = subprocess.run([test, "-x", str(folder)], check=False, cwd="/", **identity(account))
-    return finished.returncode == 0
+    result = subprocess.run([test, "-x", str(folder)], check=False, cwd="/", **identity(account))
+    return result.returncode == 0

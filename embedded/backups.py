@@ -1,4 +1,4 @@
-"""`make backup` and `make restore`: Flowplane's own database and secrets, whether this home is running or not."""
+"""`make backup` and `make restore` for Flowplane's own database and secrets, whether or not the demo is running."""
 
 from __future__ import annotations
 
@@ -29,79 +29,88 @@ if TYPE_CHECKING:
 
 
 def back_up(home: Home, ports: Ports, to: Path) -> str:
-    """Back this home up to a new file and say what is in it. Nothing is interrupted.
+    """Back up the installation to a new file without interrupting it, and return a summary.
 
     Raises:
-        SetupError: there is no home, or the backup was refused.
+        SetupError: there is no state directory, or the backup failed.
     """
     if not home.is_ours:
-        raise SetupError(f"{home.root} is not a Flowplane home yet: run `make demo` first.")
+        raise SetupError(f"{home.root} is not a Flowplane state directory yet: run `make demo` first.")
     machine = furnish(home, ports)
     is_new = not keyring.backup_identity_file(home).exists()
     recipient = keyring.ensure_backup_identity(home)
     with database_up(machine):
-        said = machine.manage("owner", "installation_backup", "--to", str(to.absolute()), "--recipient", recipient)
-    hint = f"\nThe key that opens it was made just now, and `demo-down PURGE=1` removes it: {keyring.KEEP_ELSEWHERE}"
-    return said.strip() + (hint if is_new else "")
+        output = machine.manage("owner", "installation_backup", "--to", str(to.absolute()), "--recipient", recipient)
+    hint = f"\nA private key for backups was created, and `demo-down PURGE=1` deletes it. {keyring.KEEP_ELSEWHERE}"
+    return output.strip() + (hint if is_new else "")
 
 
 def restore(home: Home, ports: Ports, source: Path, identity: Path | None) -> str:
-    """Restore a backup into this home, a fresh one or one in use, and say what was done.
+    """Restore a backup into a new or existing state directory, and return a summary.
 
-    The processes of a running product are stopped for it and started again; engines are left alone. Where nothing ran,
-    nothing runs afterwards.
+    A running product is stopped and restarted, while its engines keep running. A stopped product stays stopped.
 
     Raises:
-        SetupError: it was refused; the home is as it was. Or a process did not start again.
+        SetupError: the restore was refused and nothing changed, or a process failed to restart.
     """
     prepare(home)
     key = identity or keyring.backup_identity_file(home)
     if not key.exists():
-        raise SetupError(f"{key} is not there: name the private key that opens the backup with IDENTITY=FILE.")
-    words = ["--from", str(source.absolute()), "--identity", str(key.absolute())]
+        raise SetupError(f"{key} does not exist. Specify the backup's private key with IDENTITY=FILE.")
+    arguments = ["--from", str(source.absolute()), "--identity", str(key.absolute())]
     is_fresh = not home.database_folder.exists()
-    _bring_secrets(home, words)
+    _restore_secrets(home, arguments)
     machine = furnish(home, ports)
     with database_up(machine) as supervisor, _product_stopped(machine, supervisor):
         database.provide_roles(home, machine.parts)
-        said = machine.manage("owner", "installation_restore", *words)
+        output = machine.manage("owner", "installation_restore", *arguments)
     if is_fresh:
-        # `bootstrap` makes a region's folder only with its row, and that row has come from the backup.
+        # `bootstrap` creates a region's folder only together with its row, and the row came from the backup.
         create_region(home.region / HOME_REGION.slug)
-    return said.strip()
+    return output.strip()
 
 
-def _bring_secrets(home: Home, words: list[str]) -> None:
-    """Give a home that has no database yet the backup's secrets, before others would be made.
+def _restore_secrets(home: Home, arguments: list[str]) -> None:
+    """Copy the backup's secrets into a state directory without a database, before new ones are generated.
 
-    What the backup does not hold is made anew, the backup store's key among it: the store's data lie in the home, so
-    where the home was lost there is nothing left that the old key would open.
+    Secrets that the backup lacks are generated later, including the backup store's key. The store's data was lost with
+    the state directory, so its old key is not needed.
 
     Raises:
-        SetupError: it has others, or the backup does not open.
+        SetupError: the state directory has different secrets, or the backup cannot be read.
     """
     if home.database_folder.exists():
         return
-    places = {name: keyring.secret_file(home, name) for name in keyring.SECRETS}
-    # The certificate last: while it is missing, the key counts as not made.
-    places |= {"ca.key": certificates.authority_key_file(home), "ca.pem": home.certificate}
+    targets = {name: keyring.secret_file(home, name) for name in keyring.SECRETS}
+    # Write the certificate last: without it, the CA counts as not yet created.
+    targets |= {"ca.key": certificates.authority_key_file(home), "ca.pem": home.certificate}
     with tempfile.TemporaryDirectory(dir=home.secrets) as folder:
-        argv: list[str | Path] = [VENV / "bin" / "python", "-m", "config.archive", "secrets", *words, "--to", folder]
+        argv: list[str | Path] = [
+            VENV / "bin" / "python",
+            "-m",
+            "config.archive",
+            "secrets",
+            *arguments,
+            "--to",
+            folder,
+        ]
         run(argv, purpose="Reading the backup", cwd=CHECKOUT, env=base_environment())
-        held = {path.name: path.read_text(encoding="utf-8") for path in Path(folder).iterdir()}
-    brought = {place: held[name] for name, place in places.items() if name in held}
-    if others := [str(place) for place, text in brought.items() if place.exists() and place.read_text() != text]:
+        extracted = {path.name: path.read_text(encoding="utf-8") for path in Path(folder).iterdir()}
+    contents = {target: extracted[name] for name, target in targets.items() if name in extracted}
+    if conflicts := [
+        str(target) for target, text in contents.items() if target.exists() and target.read_text() != text
+    ]:
         raise SetupError(
-            f"This home has secrets of its own that the backup does not know: {', '.join(others)}. Choose a fresh "
-            "FLOWPLANE_HOME, or give this one up with `make demo-down PURGE=1`."
+            f"The state directory has secrets that differ from the backup: {', '.join(conflicts)}. Choose a new "
+            "FLOWPLANE_HOME, or delete this one with `make demo-down PURGE=1`."
         )
-    for place, text in brought.items():
-        write_whole(place, text, mode=0o644 if place == home.certificate else 0o600)
+    for target, text in contents.items():
+        write_whole(target, text, mode=0o644 if target == home.certificate else 0o600)
 
 
 @contextlib.contextmanager
 def _product_stopped(machine: Machine, supervisor: Supervisor | None) -> Iterator[None]:
-    """Stop our four processes, if they run, for the length of the block. Engines are nobody's children."""
+    """Stop the four product processes during the block, if they are running. Engines are detached and keep running."""
     if supervisor is None:
         yield
         return

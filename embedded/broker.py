@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 START_SECONDS = 30.0
 
-# Wake-ups are hints, so losing them with the process is harmless; filling the memory is not.
+# Notifications are only hints, so losing them in a restart is harmless. Unbounded memory use is not.
 CONFIGURATION = """\
 # Written by `python -m embedded` at every start: change embedded/broker.py, not this file.
 port 0
@@ -32,40 +32,40 @@ databases 1
 
 
 def configure(home: Home) -> None:
-    """Write the server's settings; a socket that a killed server left behind is replaced by the server itself."""
+    """Write the server's configuration. Redis itself replaces a socket left by a killed server."""
     text = CONFIGURATION.format(socket=home.broker_socket, folder=home.redis)
     write_whole(home.redis / "redis.conf", text)
 
 
 def server_command(home: Home, parts: Parts) -> list[str]:
-    """Return the argument list that serves in the foreground; SIGTERM stops it."""
+    """Return the command that runs the server in the foreground. SIGTERM stops it."""
     return [str(parts.redis / "redis-server"), str(home.redis / "redis.conf")]
 
 
 def stop_strays(home: Home) -> None:
-    """Stop a server that lost its owner."""
+    """Stop a server whose parent process is gone."""
     stop(processes_inside(home.redis), lambda process: runs_inside(process, home.redis))
 
 
 def wait_until_ready(home: Home, *, seconds: float = START_SECONDS) -> None:
-    """Return when the server answers.
+    """Wait until the server responds.
 
     Raises:
-        SetupError: it did not in time.
+        SetupError: the timeout expired.
     """
     deadline = time.monotonic() + seconds
-    while not _answers(home):
+    while not _responds(home):
         if time.monotonic() > deadline:
             raise SetupError(f"Redis did not start within {seconds:.0f} s; see {home.logs / 'redis.log'}.")
         time.sleep(0.1)
 
 
-def _answers(home: Home) -> bool:
-    with socket.socket(socket.AF_UNIX) as line:
-        line.settimeout(5)
+def _responds(home: Home) -> bool:
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.settimeout(5)
         try:
-            line.connect(str(home.broker_socket))
-            line.sendall(b"PING\r\n")
-            return line.recv(16).startswith(b"+PONG")
+            connection.connect(str(home.broker_socket))
+            connection.sendall(b"PING\r\n")
+            return connection.recv(16).startswith(b"+PONG")
         except OSError:
             return False

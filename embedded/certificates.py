@@ -1,4 +1,4 @@
-"""The installation's own certificate authority, and the web server's certificate from it."""
+"""The installation's certificate authority (CA), and the web server certificate that it issues."""
 
 from __future__ import annotations
 
@@ -42,10 +42,10 @@ def server_key_file(home: Home) -> Path:
 
 
 def ensure_certificates(home: Home, *, now: datetime | None = None) -> None:
-    """Make the authority once, and the web server's certificate whenever less than a third of its life is left.
+    """Create the CA once. Renew the web server's certificate when less than a third of its lifetime remains.
 
     Raises:
-        SetupError: only one half of the authority is there; clients trust the lost half, so we do not replace it.
+        SetupError: the CA's files are incomplete. Clients trust that CA, so it is not replaced.
     """
     moment = now or datetime.now(UTC)
     certificate, key = _ensure_authority(home, moment)
@@ -54,7 +54,7 @@ def ensure_certificates(home: Home, *, now: datetime | None = None) -> None:
 
 
 def _ensure_authority(home: Home, now: datetime) -> tuple[x509.Certificate, ec.EllipticCurvePrivateKey]:
-    # The certificate is written last: while it is missing nobody trusts the key, and both may be made anew.
+    # The certificate is written last. Until it exists no client trusts the key, so both can be recreated.
     if not home.certificate.exists():
         key = ec.generate_private_key(ec.SECP256R1())
         write_whole(authority_key_file(home), _key_text(key), mode=0o600)
@@ -64,8 +64,8 @@ def _ensure_authority(home: Home, now: datetime) -> tuple[x509.Certificate, ec.E
         certificate = x509.load_pem_x509_certificate(home.certificate.read_bytes())
     except (OSError, ValueError) as error:
         raise SetupError(
-            f"The authority's key {authority_key_file(home)} and certificate {home.certificate} must both be there and "
-            f"whole ({error}). Restore them, or start afresh with `make demo-down PURGE=1`."
+            f"The CA key {authority_key_file(home)} and certificate {home.certificate} must both exist and be valid "
+            f"({error}). Restore them, or start over with `make demo-down PURGE=1`."
         ) from error
     if not isinstance(stored_key, ec.EllipticCurvePrivateKey) or stored_key.public_key() != certificate.public_key():
         raise SetupError(f"The key {authority_key_file(home)} does not belong to the certificate {home.certificate}.")
@@ -114,15 +114,15 @@ def _issue_server_certificate(
 
 
 def _is_server_certificate_good(home: Home, authority: x509.Certificate, now: datetime) -> bool:
-    """Tell whether certificate and key are there, belong together, are of this authority, and last a while yet."""
+    """Return whether the certificate exists, matches its key, was issued by this CA, and is not due for renewal."""
     try:
         certificate = x509.load_pem_x509_certificate(server_certificate_file(home).read_bytes())
         key = serialization.load_pem_private_key(server_key_file(home).read_bytes(), password=None)
         certificate.verify_directly_issued_by(authority)
     except (OSError, ValueError, TypeError, InvalidSignature):
         return False
-    lasts = certificate.not_valid_after_utc - now > SERVER_LIFETIME / 3
-    return lasts and isinstance(key, rsa.RSAPrivateKey) and key.public_key() == certificate.public_key()
+    is_fresh = certificate.not_valid_after_utc - now > SERVER_LIFETIME / 3
+    return is_fresh and isinstance(key, rsa.RSAPrivateKey) and key.public_key() == certificate.public_key()
 
 
 def _usage(*, signs_certificates: bool) -> x509.KeyUsage:

@@ -37,13 +37,13 @@ jit = off
 timezone = 'UTC'
 log_timezone = 'UTC'
 log_checkpoints = off
-# A refused statement holds what was to be written, such as the hash of a password; the web process logs the refusal.
+# A failed statement contains its values, such as a password hash. The web process logs the failure.
 log_min_error_statement = panic
 log_error_verbosity = terse
 """
 
-# A throwaway database may forget everything when the machine stops: no waiting for the disk. Tests of what holds when
-# everybody comes at once need a connection for each.
+# A temporary database need not survive a crash, so it does not wait for the disk. Concurrency tests need one connection
+# per client.
 THROWAWAY = """\
 max_connections = 150
 fsync = off
@@ -53,10 +53,10 @@ full_page_writes = off
 
 
 def initialise(home: Home, parts: Parts) -> None:
-    """Make the data folder once. It appears whole or not at all, so a killed run is simply repeated.
+    """Create the data folder once. It appears atomically, so a killed run can be repeated.
 
     Raises:
-        SetupError: the data is of another major version, or initdb failed.
+        SetupError: the data is from another major version, or initdb failed.
     """
     if home.database_folder.exists():
         _require_same_major_version(home, parts)
@@ -73,25 +73,25 @@ def initialise(home: Home, parts: Parts) -> None:
         "peer",
     ]
     argv += ["--encoding", "UTF8", "--locale", "C.UTF-8", "--no-instructions"]
-    run(argv, purpose="Making the database", cwd=home.postgres, env=base_environment(), account=home.account)
+    run(argv, purpose="Creating the database", cwd=home.postgres, env=base_environment(), account=home.account)
     unfinished.rename(home.database_folder)
 
 
-def _require_same_major_version(home: Home, parts: Parts) -> None:
-    made_by = (home.database_folder / "PG_VERSION").read_text(encoding="ascii").strip()
-    answer = run([parts.postgres / "bin" / "postgres", "--version"], purpose="Asking PostgreSQL for its version")
-    ours = answer.split()[-1].partition(".")[0]
-    if made_by != ours:
+def _require_same_major_version(home: Home, binaries: Parts) -> None:
+    data_major = (home.database_folder / "PG_VERSION").read_text(encoding="ascii").strip()
+    output = run([binaries.postgres / "bin" / "postgres", "--version"], purpose="Reading the PostgreSQL version")
+    server_major = output.split()[-1].partition(".")[0]
+    if data_major != server_major:
         raise SetupError(
-            f"The data in {home.database_folder} is PostgreSQL {made_by}'s, and this release brings {ours}: dump it "
-            "with the release that made it, or start afresh with `make demo-down PURGE=1`."
+            f"The data in {home.database_folder} is from PostgreSQL {data_major}, but this release includes "
+            f"{server_major}. Dump it with the release that created it, or start over with `make demo-down PURGE=1`."
         )
 
 
 def configure(home: Home, *, durable: bool = True) -> None:
-    """Write the server's settings and who may sign in: peers on the socket, by the kernel's word for their user.
+    """Write the server's configuration, with peer authentication on its socket.
 
-    The service user, who also runs the engines, is no peer: an engine that went astray cannot read the database.
+    The service user, which also runs the engines, cannot sign in. So a compromised engine cannot connect.
     """
     text = CONFIGURATION.format(socket_folder=home.postgres) + ("" if durable else THROWAWAY)
     peers = "".join(f'us "{invoking_user()}" {role}\n' for role in (SUPERUSER, *ROLES.values()))
@@ -100,39 +100,39 @@ def configure(home: Home, *, durable: bool = True) -> None:
         ("pg_hba.conf", "local all all peer map=us\n"),
         ("pg_ident.conf", peers),
     ):
-        _hand_over(home, home.database_folder / name, content)
+        _write_for_server(home, home.database_folder / name, content)
 
 
-def _hand_over(home: Home, path: Path, content: str) -> None:
+def _write_for_server(home: Home, path: Path, content: str) -> None:
     write_whole(path, content, mode=0o600)
     if home.account is not None:
         shutil.chown(path, home.account.uid, home.account.gid)
 
 
 def server_command(home: Home, parts: Parts) -> list[str]:
-    """Return the argument list that serves this data folder in the foreground; SIGINT stops it quickly and cleanly."""
+    """Return the command that runs the server in the foreground. SIGINT stops it quickly and cleanly."""
     return [str(parts.postgres / "bin" / "postgres"), "-D", str(home.database_folder)]
 
 
 def stop_strays(home: Home) -> None:
-    """Stop a server that lost its owner, and drop the lock files that a killed one left.
+    """Stop a server whose parent process is gone, and delete the lock files of a killed one.
 
-    PostgreSQL would believe a lock file when its process number has passed to any other process of the same user.
+    PostgreSQL treats a lock file as valid if any process of the same user has reused its pid.
     """
     lock = home.database_folder / "postmaster.pid"
     if lock.exists():
         server = Process(int(lock.read_text(encoding="ascii").split()[0]))
         stop([server], lambda process: runs_inside(process, home.database_folder), first=signal.SIGINT)
     stop(processes_inside(home.database_folder), lambda process: runs_inside(process, home.database_folder))
-    for leftover in (lock, home.postgres / ".s.PGSQL.5432", home.postgres / ".s.PGSQL.5432.lock"):
-        leftover.unlink(missing_ok=True)
+    for stale_file in (lock, home.postgres / ".s.PGSQL.5432", home.postgres / ".s.PGSQL.5432.lock"):
+        stale_file.unlink(missing_ok=True)
 
 
 def wait_until_ready(home: Home, *, seconds: float = START_SECONDS) -> None:
-    """Return when the server takes connections.
+    """Wait until the server accepts connections.
 
     Raises:
-        SetupError: it did not in time; its last answer is quoted.
+        SetupError: the timeout expired. The message quotes the last error.
     """
     deadline = time.monotonic() + seconds
     while True:
@@ -147,7 +147,7 @@ def wait_until_ready(home: Home, *, seconds: float = START_SECONDS) -> None:
 
 
 def superuser_address(home: Home) -> str:
-    # Every part is named, so that no PG* variable of the machine leads elsewhere.
+    # Every parameter is explicit, so that no PG* variable can redirect the connection.
     return f"host={home.postgres} port=5432 user={SUPERUSER} dbname=postgres"
 
 
@@ -155,4 +155,4 @@ def provide_roles(home: Home, parts: Parts) -> None:
     """Run the same file that a database administrator runs in production. Harmless when repeated."""
     argv: list[str | Path] = [parts.postgres / "bin" / "psql", "--no-psqlrc", "--quiet", "--tuples-only", "--dbname"]
     argv += [superuser_address(home), "--file", CHECKOUT / "config" / "sql" / "roles.sql"]
-    run(argv, purpose="Making the database roles", env=base_environment())
+    run(argv, purpose="Creating the database roles", env=base_environment())

@@ -1,4 +1,4 @@
-"""`make demo`: start everything, do the main job before your eyes, and serve until Ctrl-C."""
+"""`make demo`: start everything, run the example workflow with live progress, and serve until Ctrl-C."""
 
 from __future__ import annotations
 
@@ -22,34 +22,34 @@ if TYPE_CHECKING:
 
 
 def run(home: Home, ports: Ports, *, once: bool) -> int:
-    """Run the demo and return its exit status: 0 after a whole journey, 130 when interrupted before.
+    """Run the demo and return its exit status: 0 if it completed, 130 if it was interrupted earlier.
 
     Raises:
-        SetupError: something failed; by then everything is stopped again.
+        SetupError: a step failed. All processes have been stopped.
     """
     terminal = Terminal()
     prepare(home)
     with held(home):
         with terminal.step("Prepare folders, programs, keys and certificates"):
             machine = furnish(home, ports)
-        return _demonstrate(machine, terminal, once=once)
+        return _run_demo(machine, terminal, once=once)
 
 
-def _demonstrate(machine: Machine, terminal: Terminal, *, once: bool) -> int:
+def _run_demo(machine: Machine, terminal: Terminal, *, once: bool) -> int:
     done = False
     login = choose_login(machine.home, terminal)
     try:
         with running(machine, terminal.step) as supervisor:
             journey = Journey(machine.home, terminal, Visitor(machine.ports.public_url), login)
             counts = journey.travel()
-            _require_whole(counts)
+            _require_all_outcomes(counts)
             done = True
-            _conclude(machine, terminal, journey, counts)
+            _print_results(machine, terminal, journey, counts)
             if not once:
-                terminal.say("\nServing until Ctrl-C; `make demo-down` stops it from elsewhere.")
+                terminal.say("\nServing until Ctrl-C; `make demo-down` stops it from another terminal.")
                 supervisor.wait()
     except KeyboardInterrupt:
-        terminal.say("\nStopped; the state is kept, and `make demo` goes on with it.")
+        terminal.say("\nStopped. The state is kept, and `make demo` resumes from it.")
         return 0 if done else INTERRUPTED
     return 0
 
@@ -61,24 +61,24 @@ def choose_login(home: Home, terminal: Terminal) -> keyring.Login:
     login = keyring.make_login()
     if not home.database_folder.exists():
         return login
-    # A restored database may hold the usual address, and no backup holds its password.
-    terminal.say("This home has a database but no demo login. The demo makes an account and a cluster of its own.")
+    # A restored database may already contain the default address, but backups do not include its password.
+    terminal.say("Found a database but no demo login. The demo creates its own account and cluster.")
     return replace(login, email=login.email.replace("@", f"-{secrets.token_hex(3)}@"))
 
 
-def _require_whole(counts: dict[str, Any]) -> None:
-    """See that the job was really done, with its two detours."""
+def _require_all_outcomes(counts: dict[str, Any]) -> None:
+    """Check that the orders covered the main path and both error paths."""
     for kind in ("fulfilled", "refused", "payment_retried"):
         if not counts[kind]:
-            raise SetupError(f"The orders ended, but none was {kind.replace('_', ' ')}: {counts}.")
+            raise SetupError(f"The orders finished, but none was {kind.replace('_', ' ')}: {counts}.")
 
 
-def _conclude(machine: Machine, terminal: Terminal, journey: Journey, counts: dict[str, Any]) -> None:
+def _print_results(machine: Machine, terminal: Terminal, journey: Journey, counts: dict[str, Any]) -> None:
     terminal.say("")
     terminal.summary()
     terminal.say(
         f"\n[bold]{counts['fulfilled']} orders fulfilled[/bold], {counts['refused']} refused for lack of stock, "
-        f"{counts['payment_retried']} paid only at a repeated attempt.\n"
+        f"{counts['payment_retried']} paid after a retry.\n"
     )
     terminal.say(f"Console   [bold]{machine.ports.public_url}[/bold]")
     terminal.say(f"Login     {journey.login.email}   {journey.login.password}")

@@ -1,7 +1,7 @@
-"""Releases of the engine: each in a folder of its own in the cache, with the packages that it runs on.
+"""Engine releases. Each has its own folder in the cache, together with its dependencies.
 
-A release is a wheel built from `engine/`. Its folder is named after the wheel's digest, is never changed once it is
-whole, and needs neither this checkout nor its virtual environment: a node that runs from it goes on when those change.
+A release is a wheel built from `engine/`. Its folder is named after the wheel's digest and never changes once complete.
+It needs neither this checkout nor its virtual environment, so running nodes are unaffected when those change.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ LEFT_OUT = (
     *("site-packages", "test", "tests", "idlelib", "tkinter", "turtledemo", "lib2to3", "ensurepip"),
     *("__pycache__", "*.a", "config-*"),
 )
-# -S and -P: neither the machine's own packages nor the working directory can stand in for the release's.
+# -S and -P: neither the machine's own packages nor the working directory can shadow the release's.
 PROGRAM = """#!/bin/sh
 here=$(dirname "$(readlink -f "$0")")
 export PYTHONPATH="$here/engine:$here/packages" PATH="$here/packages/bin" LD_LIBRARY_PATH="$here/python/lib"
@@ -36,9 +36,9 @@ exec {python} -B -S -P -m flowplane_engine "$@"
 
 
 def provide_engine(cache: Path, *, version: str | None = None) -> Path:
-    """Return the folder of the engine's release, made the first time. Its program is `flowplane-engine`.
+    """Return the folder of the engine's release, building it if needed. Its program is `flowplane-engine`.
 
-    `version` builds the same code under another number, for tests of upgrades.
+    `version` builds the same code as another version, for tests of upgrades.
 
     Raises:
         SetupError: it cannot be built or installed.
@@ -46,7 +46,7 @@ def provide_engine(cache: Path, *, version: str | None = None) -> Path:
     releases = cache / "engine"
     make_open_folder(releases)
     runtime = digest(LOCK.read_bytes(), sys.version.encode(), bytes(PYTHON), PROGRAM.encode())
-    # Remembers which wheel these sources make: every process of a laptop asks, and a build takes a second.
+    # Caches which wheel these sources produce: every embedded process needs it, and a build takes a second.
     built = releases / f".built-{digest(runtime.encode(), (version or '').encode(), *_read_sources())}"
     with alone(releases):
         if built.exists() and (release := releases / built.read_text(encoding="utf-8")).is_dir():
@@ -73,7 +73,7 @@ def _build_wheel(folder: Path, version: str | None) -> Path:
         shutil.copy(file, source)
     hatchling = [sys.executable, "-m", "hatchling"]
     if version:
-        run([*hatchling, "version", version], purpose="Numbering the engine", cwd=source)
+        run([*hatchling, "version", version], purpose="Setting the engine's version", cwd=source)
     run([*hatchling, "build", "--target", "wheel", "--directory", folder], purpose="Building the engine", cwd=source)
     return next(folder.glob("*.whl"))
 
@@ -82,7 +82,7 @@ def _install_release(wheel: Path, runtime: Path, unfinished: Path) -> Path:
     if not runtime.exists():
         _install_runtime(unfinished)
         unfinished.rename(runtime)
-    # Files that releases have in common are on the disk once.
+    # Hard links, so that files shared between releases are stored once.
     shutil.copytree(runtime, unfinished, symlinks=True, copy_function=os.link)
     _install(unfinished / "engine", wheel)
     open_to_all(unfinished)
@@ -91,7 +91,7 @@ def _install_release(wheel: Path, runtime: Path, unfinished: Path) -> Path:
 
 def _install_runtime(folder: Path) -> None:
     """Fill a folder with the locked packages, and the program that runs the engine on them."""
-    print("Installing what the engine needs (half a minute the first time)", file=sys.stderr, flush=True)
+    print("Installing the engine's dependencies (half a minute the first time)", file=sys.stderr, flush=True)
     _install(folder / "packages", "--require-hashes", "--requirement", LOCK)
     python = shlex.quote(str(PYTHON))
     # Root runs nodes as another user, who cannot reach a Python below root's home.
@@ -112,7 +112,7 @@ def _copy_python(target: Path) -> None:
     run([sys.executable, "-m", "compileall", "-q", target], purpose="Compiling Python's library")
 
 
-def _install(target: Path, *what: str | Path) -> None:
+def _install(target: Path, *arguments: str | Path) -> None:
     pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--disable-pip-version-check"]
     purpose = "Installing the engine with its locked packages"
-    run([*pip, "--target", target, *what], purpose=purpose, cwd=CHECKOUT, env={**os.environ, "PIP_USER": "0"})
+    run([*pip, "--target", target, *arguments], purpose=purpose, cwd=CHECKOUT, env={**os.environ, "PIP_USER": "0"})

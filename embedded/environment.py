@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from embedded.home import Home
     from embedded.parts import Parts
 
-# What a process may do in the database follows from what it is for.
+# Each kind of process has its own database role.
 ROLES = {"owner": "flowplane_owner", "app": "flowplane_app", "system": "flowplane_system"}
 # Settings of `python -m embedded` itself.
 OWN = (
@@ -28,11 +28,11 @@ OWN = (
     "FLOWPLANE_WEB_TLS_PORT",
     "FLOWPLANE_STORE_PORT",
 )
-# Names the Kubernetes that tests may use. Tests see it under the second name: the product refuses FLOWPLANE_ variables
-# that it does not know, and this one is none of its business.
+# The kubeconfig for tests. Tests receive it under the second name, because the product rejects unknown FLOWPLANE_
+# variables.
 TEST_KUBECONFIG = "FLOWPLANE_TEST_KUBECONFIG"
 TEST_KUBECONFIG_INSIDE = "TESTBED_KUBECONFIG"
-# Settings of the product that a person may choose for the demo; all the others follow from the home.
+# Product settings that the user can override in the demo. All others are derived from the state directory.
 CHOOSABLE = tuple(
     f"FLOWPLANE_{name}"
     for name in (
@@ -52,7 +52,7 @@ CHOOSABLE = tuple(
         "METRICS_TOKEN_FILE",
     )
 )
-# libpq's variables would lead our processes to somebody else's server; Django's to somebody else's settings.
+# libpq's variables could redirect processes to another server, and Django's to other settings.
 FOREIGN_PREFIXES = ("FLOWPLANE_", "PG", "DJANGO_SETTINGS_MODULE")
 
 
@@ -74,10 +74,10 @@ class Ports:
 
 
 def chosen_ports(environ: Mapping[str, str] | None = None) -> Ports:
-    """Return the ports that the environment chooses.
+    """Return the ports configured in the environment.
 
     Raises:
-        SetupError: not a port that an ordinary user may open, or the same one twice.
+        SetupError: a port is invalid, privileged or used twice.
     """
     environ = os.environ if environ is None else environ
     ports = Ports(
@@ -94,29 +94,29 @@ def chosen_ports(environ: Mapping[str, str] | None = None) -> Ports:
 
 
 def _port(environ: Mapping[str, str], variable: str, default: int) -> int:
-    given = environ.get(variable) or str(default)
-    if not given.isdecimal() or not 1024 <= int(given) <= 65535:
-        raise SetupError(f"{variable} is {given!r}: give a port from 1024 to 65535.")
-    return int(given)
+    value = environ.get(variable) or str(default)
+    if not value.isdecimal() or not 1024 <= int(value) <= 65535:
+        raise SetupError(f"{variable} is {value!r}: use a port from 1024 to 65535.")
+    return int(value)
 
 
 def refuse_foreign_settings(environ: Mapping[str, str] | None = None, *, also: tuple[str, ...] = ()) -> None:
-    """Stop at a FLOWPLANE_ variable that we would have to ignore; `also` may be set as well.
+    """Reject FLOWPLANE_ variables that embedded mode would ignore, except those in `also`.
 
     Raises:
-        SetupError: names it and those that may be set.
+        SetupError: lists the rejected and the supported variables.
     """
     environ = os.environ if environ is None else environ
     known = {*OWN, *CHOOSABLE, *also}
     if unknown := sorted(name for name in environ if name.startswith("FLOWPLANE_") and name not in known):
         raise SetupError(
-            f"{', '.join(unknown)}: the embedded mode makes this setting itself, or does not know it. Remove it from "
-            f"the environment. These may be set: {', '.join(sorted(known))}."
+            f"{', '.join(unknown)}: embedded mode sets this variable itself, or does not know it. Remove it from the "
+            f"environment. Supported: {', '.join(sorted(known))}."
         )
 
 
 def chosen_settings(home: Home, ports: Ports, environ: Mapping[str, str] | None = None) -> dict[str, str]:
-    """Return the settings under which `python -m embedded` finds the same home again and makes the same choices."""
+    """Return the variables that give a child `python -m embedded` the same state directory and overrides."""
     environ = os.environ if environ is None else environ
     values = (str(home.root), str(home.cache), str(ports.plain), str(ports.tls), str(ports.store))
     chosen = {name: environ[name] for name in CHOOSABLE if environ.get(name)}
@@ -124,10 +124,10 @@ def chosen_settings(home: Home, ports: Ports, environ: Mapping[str, str] | None 
 
 
 def base_environment(environ: Mapping[str, str] | None = None) -> dict[str, str]:
-    """Return the machine's environment without what would redirect our processes; its proxies and CA bundles stay."""
+    """Return the environment without variables that would redirect Flowplane. Proxies and CA bundles are kept."""
     environ = os.environ if environ is None else environ
-    kept = {name: value for name, value in environ.items() if not name.startswith(FOREIGN_PREFIXES)}
-    return {**kept, "PYTHONUNBUFFERED": "1"}
+    inherited = {name: value for name, value in environ.items() if not name.startswith(FOREIGN_PREFIXES)}
+    return {**inherited, "PYTHONUNBUFFERED": "1"}
 
 
 def environment(
@@ -135,7 +135,7 @@ def environment(
 ) -> dict[str, str]:
     """Return the whole environment of a process with this database role (`owner`, `app` or `system`).
 
-    Secrets are named by file, so that no process list shows them.
+    Secrets are passed as files, so that no process list shows them.
     """
     environ = os.environ if environ is None else environ
     ports = ports or chosen_ports(environ)
@@ -150,7 +150,7 @@ def environment(
         "FLOWPLANE_EMAIL_URL": f"mailbox://{home.mailbox}",
         "FLOWPLANE_HOME": str(home.region),
         "FLOWPLANE_CACHE": str(home.cache),
-        # Of two folders with the same version the last counts: this checkout's.
+        # If two folders have the same version, the last one wins: this checkout's.
         "FLOWPLANE_ENGINE_RELEASES": f"{environ.get('FLOWPLANE_ENGINE_RELEASES', '')},{parts.engine}".lstrip(","),
         "FLOWPLANE_CA_CERT_FILE": str(home.certificate),
         "FLOWPLANE_CA_KEY_FILE": str(certificates.authority_key_file(home)),
@@ -159,12 +159,12 @@ def environment(
 
 
 def detached_environment(environ: Mapping[str, str] | None = None) -> dict[str, str]:
-    """Return settings that load and lead nowhere, for checks that need no server (types, missing migrations)."""
+    """Return valid placeholder settings, for checks that need no server (types, missing migrations)."""
     nowhere = Path("/nonexistent")
     return {
         **base_environment(environ),
         **_common(Ports()),
-        **{f"FLOWPLANE_{name.upper()}": make() for name, make in SECRETS.items()},
+        **{f"FLOWPLANE_{name.upper()}": generate() for name, generate in SECRETS.items()},
         "FLOWPLANE_DATABASE_URL": f"postgresql://{ROLES['owner']}@/flowplane?host={nowhere}",
         "FLOWPLANE_BROKER_URL": f"redis+socket://{nowhere}/redis.sock",
         "FLOWPLANE_EMAIL_URL": f"mailbox://{nowhere}",

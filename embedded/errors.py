@@ -1,5 +1,5 @@
-"""What goes wrong on the machine, in words."""
+"""Errors of embedded mode."""
 
 
 class SetupError(Exception):
-    """A sentence for the person at the terminal: what is wrong, where, and what to do."""
+    """An error shown in the terminal. The message says what is wrong, where, and what to do."""

@@ -1,4 +1,4 @@
-"""Small certainties about files: whole or not there, one holder at a time. Standard library only."""
+"""File helpers: atomic writes, locks and permissions. Standard library only."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from embedded.errors import SetupError
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-# Begins the name of a folder that is still being filled.
+# The name prefix of a folder that is still being filled.
 UNFINISHED = ".unfinished-"
 
 
 def write_whole(path: Path, text: str, *, mode: int = 0o644) -> None:
-    """Write a file so that a reader, or a crash, sees the old one or the new one and nothing between."""
+    """Write a file so that readers see either the old or the new content, even after a crash."""
     handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
     try:
         with os.fdopen(handle, "w", encoding="utf-8") as stream:
@@ -36,18 +36,18 @@ def write_whole(path: Path, text: str, *, mode: int = 0o644) -> None:
 
 
 def digest(*parts: bytes) -> str:
-    """Return a short name for this content."""
-    whole = hashlib.sha256()
+    """Return a short hash of this content."""
+    combined = hashlib.sha256()
     for part in parts:
-        whole.update(hashlib.sha256(part).digest())
-    return whole.hexdigest()[:20]
+        combined.update(hashlib.sha256(part).digest())
+    return combined.hexdigest()[:20]
 
 
 @contextlib.contextmanager
 def alone(path: Path, refusal: str | None = None) -> Iterator[None]:
-    """Hold the lock on this file or folder; the kernel drops it when we die.
+    """Hold an exclusive lock on a file or folder. The kernel releases it when the process exits.
 
-    Waits for another holder, unless there is a `refusal`, which is then raised as SetupError.
+    Wait if it is already locked or, with `busy_message`, raise that message as a SetupError.
     """
     flags = os.O_RDONLY if path.is_dir() else os.O_RDWR | os.O_CREAT
     handle = os.open(path, flags | os.O_CLOEXEC, 0o600)
@@ -61,19 +61,22 @@ def alone(path: Path, refusal: str | None = None) -> Iterator[None]:
 
 
 def drop_unfinished(folder: Path) -> None:
-    """Remove what killed runs have left in a folder of the cache. The caller holds its lock."""
-    for leftover in folder.glob(f"{UNFINISHED}*"):
-        shutil.rmtree(leftover)
+    """Delete what killed runs left in a cache folder. The caller must hold the folder's lock."""
+    for path in folder.glob(f"{UNFINISHED}*"):
+        shutil.rmtree(path)
 
 
 def make_open_folder(folder: Path) -> None:
-    """Make a folder that every user may read, whatever the mask of this one."""
+    """Create a folder that every user can read, regardless of the umask."""
     folder.mkdir(exist_ok=True)
     folder.chmod(0o755)
 
 
 def open_to_all(folder: Path) -> None:
-    """Let everybody read, and run what lies in a bin folder (some installers drop that bit); only the owner writes."""
+    """Make a tree readable by all users and writable only by its owner.
+
+    Files in bin folders become executable, because some installers drop that bit.
+    """
     folder.chmod(0o755)
     for path in folder.rglob("*"):
         if path.is_symlink():

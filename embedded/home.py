@@ -1,4 +1,4 @@
-"""The one folder that holds all state, and the one that holds the cache."""
+"""The state directory (FLOWPLANE_HOME) and the cache (FLOWPLANE_CACHE)."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ MARKER = ".flowplane-home"
 MARKER_TEXT = "All state of one Flowplane. `make demo-down PURGE=1` removes this folder.\n"
 # Linux keeps a unix socket's path in 108 bytes, the last of them zero.
 MAX_SOCKET_PATH_BYTES = 107
-# Supervisor binds its socket under this name first and moves it then.
+# Supervisor first binds its socket with its pid as a suffix, and then renames it.
 MAX_PID = "4194304"
 
 
 @dataclass(frozen=True)
 class Home:
-    """Where everything lies. `account` runs database, broker and engines; None means the invoking user does."""
+    """The layout of a state directory. `account` runs the servers and engines. None means the invoking user."""
 
     root: Path
     cache: Path
@@ -58,7 +58,7 @@ class Home:
 
     @property
     def store(self) -> Path:
-        """What the backup store keeps: its key, and `data` with a folder for each bucket."""
+        """The backup store's folder: its key, and `data` with one folder per bucket."""
         return self.root / "store"
 
     @property
@@ -71,7 +71,7 @@ class Home:
 
     @property
     def demo(self) -> Path:
-        """What the demo's own customer keeps: its env file and its ledger."""
+        """The demo customer's folder, with its env file and its order records."""
         return self.root / "demo"
 
     @property
@@ -96,17 +96,17 @@ class Home:
 
     @property
     def is_ours(self) -> bool:
-        """Only a folder that carries our marker is ever emptied."""
+        """Whether Flowplane's marker file exists. A folder without it is never emptied."""
         return (self.root / MARKER).is_file()
 
 
 def locate(environ: Mapping[str, str] | None = None) -> Home:
-    """Return the home that the environment names, or this user's own. Touches nothing on disk."""
+    """Return the configured state directory, or this user's default. Creates no folders."""
     environ = os.environ if environ is None else environ
     root = _folder(environ, "FLOWPLANE_HOME", "XDG_STATE_HOME", system="/var/lib", personal="~/.local/state")
     cache = _folder(environ, "FLOWPLANE_CACHE", "XDG_CACHE_HOME", system="/var/cache", personal="~/.cache")
     if root == cache or root in cache.parents or cache in root.parents:
-        raise SetupError(f"FLOWPLANE_HOME ({root}) and FLOWPLANE_CACHE ({cache}) must be folders side by side.")
+        raise SetupError(f"FLOWPLANE_HOME ({root}) and FLOWPLANE_CACHE ({cache}) must not overlap.")
     return Home(root, cache, service_account())
 
 
@@ -114,7 +114,7 @@ def _folder(environ: Mapping[str, str], variable: str, xdg: str, *, system: str,
     if given := environ.get(variable):
         folder = Path(given).expanduser()
         if not folder.is_absolute():
-            raise SetupError(f"{variable} is {given}: give it as an absolute path.")
+            raise SetupError(f"{variable} is {given}: use an absolute path.")
         # Symbolic links are followed once, here: sockets, working directories and modes are those of the real folder.
         return folder.resolve()
     base = Path(system) if os.geteuid() == 0 else Path(environ.get(xdg) or personal).expanduser()
@@ -122,42 +122,42 @@ def _folder(environ: Mapping[str, str], variable: str, xdg: str, *, system: str,
 
 
 def prepare(home: Home) -> None:
-    """Make the folders with their owners and modes. Nothing outside the home and the cache is changed.
+    """Create the folders with their owners and modes. Nothing outside the state directory and the cache changes.
 
     Raises:
-        SetupError: the folder belongs to something else, is out of the service user's reach, or its name is too long.
+        SetupError: the folder contains other files, the service user cannot reach it, or its path is too long.
     """
     _require_short_names(home)
-    _require_ours_or_empty(home)
-    _make_reachable(home.root, home.account, "FLOWPLANE_HOME")
+    _require_marked_or_empty(home)
+    _create_reachable(home.root, home.account, "FLOWPLANE_HOME")
     prepare_cache(home)
     write_whole(home.root / MARKER, MARKER_TEXT)
     for folder in (home.authority, home.region):
-        _make(folder, 0o755)
+        _create_folder(folder, 0o755)
     for folder in (home.secrets, home.mailbox, home.logs, home.run):
-        _make(folder, 0o700)
+        _create_folder(folder, 0o700)
     for folder in (home.postgres, home.redis, home.store):
-        _make(folder, 0o700, home.account)
+        _create_folder(folder, 0o700, home.account)
 
 
 def prepare_cache(home: Home) -> None:
-    """Make the cache alone. Raises as `prepare`."""
-    _make_reachable(home.cache, home.account, "FLOWPLANE_CACHE")
+    """Create only the cache. Raises the same errors as `prepare`."""
+    _create_reachable(home.cache, home.account, "FLOWPLANE_CACHE")
 
 
 def purge(home: Home) -> None:
-    """Remove the state, for good; a folder without our marker is refused. The cache stays."""
+    """Permanently delete the state directory, but not the cache. Refuse a folder without the marker."""
     if not home.root.exists():
         return
     if not home.is_ours:
-        raise SetupError(f"{home.root} does not carry {MARKER}, so it is not ours to remove.")
-    # The marker goes last, so that a removal that was cut short can be repeated.
+        raise SetupError(f"{home.root} has no {MARKER} file, so it was not deleted.")
+    # Delete the marker last, so that an interrupted deletion can be repeated.
     for entry in sorted(home.root.iterdir(), key=lambda path: path.name == MARKER):
         if entry.is_dir() and not entry.is_symlink():
             shutil.rmtree(entry)
         else:
             entry.unlink()
-    # A mounted folder stays, empty.
+    # A mount point cannot be deleted, and stays empty.
     with contextlib.suppress(OSError):
         home.root.rmdir()
 
@@ -175,33 +175,33 @@ def _require_short_names(home: Home) -> None:
         )
 
 
-def _require_ours_or_empty(home: Home) -> None:
+def _require_marked_or_empty(home: Home) -> None:
     if home.root.exists() and not home.is_ours and any(home.root.iterdir()):
         raise SetupError(
-            f"FLOWPLANE_HOME is {home.root}, which holds files that are not Flowplane's. Choose a folder of its own."
+            f"FLOWPLANE_HOME is {home.root}, which contains files that are not Flowplane's. Choose an empty folder."
         )
 
 
-def _make_reachable(folder: Path, account: Account | None, variable: str) -> None:
-    _make_with_parents(folder, variable)
+def _create_reachable(folder: Path, account: Account | None, variable: str) -> None:
+    _create_with_parents(folder, variable)
     require_passage(folder.parent, account, variable=variable)
     folder.chmod(0o755)
 
 
-def _make_with_parents(folder: Path, variable: str) -> None:
-    """Make a folder with the parents it lacks, open to all whatever the umask; the parents that exist stay as is."""
+def _create_with_parents(folder: Path, variable: str) -> None:
+    """Create a folder and its missing parents with mode 0755, regardless of the umask. Existing ones are unchanged."""
     try:
-        for step in (*reversed(folder.parents), folder):
-            if not step.exists():
-                step.mkdir()
-                step.chmod(0o755)
+        for path in (*reversed(folder.parents), folder):
+            if not path.exists():
+                path.mkdir()
+                path.chmod(0o755)
     except OSError as error:
         raise SetupError(
-            f"{variable} is {folder}, which cannot be made: {error.strerror} ({error.filename})."
+            f"{variable} is {folder}, which cannot be created: {error.strerror} ({error.filename})."
         ) from error
 
 
-def _make(folder: Path, mode: int, owner: Account | None = None) -> None:
+def _create_folder(folder: Path, mode: int, owner: Account | None = None) -> None:
     folder.mkdir(exist_ok=True)
     folder.chmod(mode)
     if owner is not None:

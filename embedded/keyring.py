@@ -1,4 +1,4 @@
-"""The installation's secrets: each made once, in a file of its own that only we may read."""
+"""The installation's secrets. Each is generated once, in its own file with mode 0600."""
 
 from __future__ import annotations
 
@@ -27,35 +27,35 @@ SECRETS: dict[str, Callable[[], str]] = {
 
 
 def ensure_secrets(home: Home) -> None:
-    """Make the secrets that are missing; those that exist are never touched, for they protect stored data."""
-    for name, make in SECRETS.items():
+    """Generate the missing secrets. Existing ones never change, because they protect stored data."""
+    for name, generate in SECRETS.items():
         path = secret_file(home, name)
         if not path.exists():
-            write_whole(path, make(), mode=0o600)
+            write_whole(path, generate(), mode=0o600)
 
 
 def secret_file(home: Home, name: str) -> Path:
-    """Return where a secret lies. Processes are given this path, so that no secret is in anybody's environment."""
+    """Return the path of a secret. Processes receive the path, so that no environment contains the secret."""
     return home.secrets / name
 
 
 KEEP_ELSEWHERE = (
-    "a real installation keeps this key on another machine and gives this one the public half only, so that whoever "
-    "breaks in here cannot read old backups, and whoever loses this machine can still restore."
+    "In production, keep this key on another machine and give this one only the public key. An intruder then cannot "
+    "read old backups, and you can still restore if this machine is lost."
 )
 
 
 def backup_identity_file(home: Home) -> Path:
-    """Return where the key that opens this home's backups lies, once it is made."""
+    """Return the path of the private key that decrypts this installation's backups."""
     return home.secrets / "backup.identity"
 
 
 def ensure_backup_identity(home: Home) -> str:
-    """Make the key pair of this home's backups once, in the form of `age-keygen`; return the public half."""
+    """Generate the backup key pair once, in `age-keygen` format, and return the public key."""
     path = backup_identity_file(home)
     if not path.exists():
         pair = x25519.Identity.generate()
-        text = f"# Opens the backups of {home.root}. On a laptop it lies here;\n# {KEEP_ELSEWHERE}\n"
+        text = f"# Decrypts the backups of {home.root}. The demo stores it here.\n# {KEEP_ELSEWHERE}\n"
         write_whole(path, f"{text}# public key: {pair.to_public()}\n{pair}\n", mode=0o600)
     secret = path.read_text(encoding="utf-8").split()[-1]
     return str(x25519.Identity.from_str(secret).to_public())
@@ -63,7 +63,7 @@ def ensure_backup_identity(home: Home) -> str:
 
 @dataclass(frozen=True)
 class Login:
-    """The demo's own user, and what it made: enough to sign in again and go on with the same cluster."""
+    """The demo's user and cluster, so that a later run can resume. The field names are the keys of demo.json."""
 
     email: str
     password: str
@@ -71,7 +71,7 @@ class Login:
 
 
 def load_login(home: Home) -> Login | None:
-    """Return the login of an earlier demo in this home, or None."""
+    """Return the login of an earlier demo in this state directory, or None."""
     path = home.secrets / "demo.json"
     return Login(**json.loads(path.read_text(encoding="utf-8"))) if path.exists() else None
 
@@ -81,5 +81,5 @@ def save_login(home: Home, login: Login) -> None:
 
 
 def make_login() -> Login:
-    """Return a fresh login. The address is of a domain that can never receive mail."""
+    """Return a new login. Its domain can never receive mail."""
     return Login(email="ada@demo.example", password=secrets.token_urlsafe(15))

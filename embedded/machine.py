@@ -1,4 +1,4 @@
-"""The whole product on one machine: bring it up in order, take it down in order."""
+"""Start and stop the whole product on one machine, in the right order."""
 
 from __future__ import annotations
 
@@ -24,15 +24,15 @@ if TYPE_CHECKING:
     from embedded.parts import Parts
     from embedded.supervision import Program
 
-# Django's start takes 2 s here; a machine that is busy with other things needs more.
+# Django starts in about 2 s, but takes longer on a busy machine.
 WEB_SECONDS = 180.0
-# Everything that a demo stops on its way out, engines included.
+# The time for a demo to stop everything, engines included.
 HOLDER_SECONDS = 150.0
 
 
 @dataclass(frozen=True)
 class Machine:
-    """A home with everything that it needs to run."""
+    """A state directory with everything that it needs to run."""
 
     home: Home
     parts: Parts
@@ -53,7 +53,7 @@ class Machine:
 
 
 def furnish(home: Home, ports: Ports) -> Machine:
-    """Make folders, programs, secrets and certificates: all that can be made while nothing runs."""
+    """Create everything that needs no running server: folders, binaries, secrets and certificates."""
     prepare(home)
     machine = Machine(home, parts.provide(home.cache), ports)
     keyring.ensure_secrets(home)
@@ -63,16 +63,16 @@ def furnish(home: Home, ports: Ports) -> Machine:
 
 @contextlib.contextmanager
 def held(home: Home) -> Iterator[None]:
-    """Be the only one who starts or stops things in this home. Needs a prepared home.
+    """Lock a prepared state directory, so that no other process starts or stops anything in it.
 
     Raises:
-        SetupError: somebody else is.
+        SetupError: another process holds the lock.
     """
-    refusal = (
-        f"Another `make demo` is using {home.root}. Stop it with Ctrl-C there, or give this one a folder of its own: "
+    busy_message = (
+        f"Another `make demo` is using {home.root}. Stop it with Ctrl-C there, or give this one its own folder: "
         "FLOWPLANE_HOME=..., with FLOWPLANE_WEB_PORT, FLOWPLANE_WEB_TLS_PORT and FLOWPLANE_STORE_PORT."
     )
-    with alone(home.lock, refusal):
+    with alone(home.lock, busy_message):
         home.lock.write_text(str(os.getpid()), encoding="ascii")
         yield
 
@@ -81,18 +81,18 @@ def held(home: Home) -> Iterator[None]:
 def running(
     machine: Machine, announce: Callable[[str], contextlib.AbstractContextManager[object]]
 ) -> Iterator[Supervisor]:
-    """Run the product for the length of the block; afterwards nothing of it runs, engines included.
+    """Run the product during the block. Afterwards stop all of it, engines included.
 
-    `announce` is entered around every part of the start, with a title for people.
+    `announce` wraps each startup step and receives its title.
     """
     supervisor = Supervisor(machine.home, machine.ports)
     try:
-        with announce("Clear what an interrupted run left"):
-            _clear(machine.home, supervisor)
+        with announce("Clean up after interrupted runs"):
+            _stop_servers(machine.home, supervisor)
             require_free_ports(machine.ports)
         with announce("Start PostgreSQL, Redis and the backup store"):
             start_stores(machine, supervisor, programs(machine.home, machine.parts, machine.ports))
-        with announce("Bring the database up to date"):
+        with announce("Migrate the database"):
             database.provide_roles(machine.home, machine.parts)
             machine.manage("owner", "migrate", "--no-input", "--verbosity", "0", SKIP_CHECKS)
             # These two need the tables and not the catalogue, so they load their code meanwhile.
@@ -110,31 +110,33 @@ def running(
 
 @contextlib.contextmanager
 def database_up(machine: Machine) -> Iterator[Supervisor | None]:
-    """Have PostgreSQL for the length of the block: the running product's, whose supervisor is yielded, or one started
-    for it and stopped again. What an interrupted run left is cleared first, as by any other start.
+    """Ensure that PostgreSQL runs during the block.
+
+    If the product is running, yield its supervisor. Otherwise clean up after interrupted runs, start the servers, yield
+    None, and stop them afterwards.
 
     Raises:
-        SetupError: somebody is just starting or stopping the product.
+        SetupError: another process is starting or stopping the product.
     """
     supervisor = Supervisor(machine.home, machine.ports)
     with contextlib.ExitStack() as stack:
-        if _is_held(machine.home, stack):
+        if _is_locked_elsewhere(machine.home, stack):
             if not supervisor.answers() or set(supervisor.states().values()) != {"RUNNING"}:
-                raise SetupError(f"A demo in {machine.home.root} is just starting or stopping. Try again in a moment.")
+                raise SetupError(f"A demo in {machine.home.root} is starting or stopping. Try again in a moment.")
             yield supervisor
             return
         try:
-            _clear(machine.home, supervisor)
+            _stop_servers(machine.home, supervisor)
             start_stores(machine, supervisor, programs(machine.home, machine.parts, machine.ports))
             database.provide_roles(machine.home, machine.parts)
             yield None
         finally:
             with uninterrupted():
-                _clear(machine.home, supervisor)
+                _stop_servers(machine.home, supervisor)
 
 
-def _is_held(home: Home, stack: contextlib.ExitStack) -> bool:
-    """Hold the home until the stack unwinds, or tell that somebody else does."""
+def _is_locked_elsewhere(home: Home, stack: contextlib.ExitStack) -> bool:
+    """Return True if another process holds the lock. Otherwise hold it until the stack unwinds."""
     try:
         stack.enter_context(held(home))
     except SetupError:
@@ -142,20 +144,20 @@ def _is_held(home: Home, stack: contextlib.ExitStack) -> bool:
     return False
 
 
-def _clear(home: Home, supervisor: Supervisor) -> None:
+def _stop_servers(home: Home, supervisor: Supervisor) -> None:
     supervisor.shut_down()
     database.stop_strays(home)
     broker.stop_strays(home)
     store.stop_strays(home)
 
 
-def start_stores(machine: Machine, supervisor: Supervisor, kept: Sequence[Program]) -> None:
-    """Start the process runner with the programs that it is to keep, and of these the servers."""
+def start_stores(machine: Machine, supervisor: Supervisor, supervised: Sequence[Program]) -> None:
+    """Start supervisor with the given programs, and start only the servers among them."""
     database.initialise(machine.home, machine.parts)
     database.configure(machine.home)
     broker.configure(machine.home)
     store.configure(machine.home)
-    supervisor.launch(kept)
+    supervisor.launch(supervised)
     supervisor.start(STORES)
     database.wait_until_ready(machine.home)
     broker.wait_until_ready(machine.home)
@@ -163,16 +165,16 @@ def start_stores(machine: Machine, supervisor: Supervisor, kept: Sequence[Progra
 
 
 def wait_for_web(ports: Ports) -> None:
-    """Return when the web process answers.
+    """Wait until the web process responds.
 
     Raises:
-        SetupError: it does not.
+        SetupError: the timeout expired.
     """
     deadline = time.monotonic() + WEB_SECONDS
     while not _is_serving(ports):
         if time.monotonic() > deadline:
             raise SetupError(
-                f"{ports.public_url}/healthz did not answer 200 within {WEB_SECONDS:.0f} s; see logs/web.log."
+                f"{ports.public_url}/healthz did not return 200 within {WEB_SECONDS:.0f} s; see logs/web.log."
             )
         time.sleep(0.05)
 
@@ -188,7 +190,7 @@ def _is_serving(ports: Ports) -> bool:
 
 
 def halt(machine: Machine, supervisor: Supervisor) -> None:
-    """Stop our processes first, then the engines, so that nobody starts an engine again; the stores go last."""
+    """Stop the product's processes first, so that they cannot restart an engine. Then stop engines, then servers."""
     if supervisor.answers():
         supervisor.stop_together(PRODUCT)
     else:
@@ -199,14 +201,14 @@ def halt(machine: Machine, supervisor: Supervisor) -> None:
             # Supervisor's own shutdown takes a second for each.
             supervisor.stop_together(STORES)
     finally:
-        _clear(machine.home, supervisor)
+        _stop_servers(machine.home, supervisor)
 
 
 def stop_engines(machine: Machine) -> None:
-    """Stop every engine of this home, its data kept.
+    """Stop every engine in this state directory, keeping its data.
 
-    The region's own command lets them finish; a node that it does not know is ended as well. Engines of releases 8.x
-    run on: nothing could start them again, so only `take_down` ends them.
+    The region's own command stops them gracefully. Nodes that it does not know are also stopped. Former engines (8.x)
+    keep running: nothing could start them again, so only `take_down` stops them.
     """
     region = machine.home.region
     try:
@@ -214,17 +216,17 @@ def stop_engines(machine: Machine) -> None:
             argv = [str(VENV / "bin" / "python"), "-m", "provisioning.backends.local.stop_all", str(folder)]
             run(argv, purpose="Stopping the engines", cwd=CHECKOUT)
     finally:
-        left = [process for process in processes_inside(region) if _is_of_our_engine(process)]
-        stop(left, lambda process: runs_inside(process, region))
+        remaining = [process for process in processes_inside(region) if _is_engine_process(process)]
+        stop(remaining, lambda process: runs_inside(process, region))
 
 
-def _is_of_our_engine(process: Process) -> bool:
-    """Tell whether this is a node, or a log server, which may outlive its node for a moment."""
-    return any(word == "flowplane_engine" or word.endswith("/nats-server") for word in process.command)
+def _is_engine_process(process: Process) -> bool:
+    """Return whether this is a node, or a log server, which may outlive its node for a moment."""
+    return any(argument == "flowplane_engine" or argument.endswith("/nats-server") for argument in process.command)
 
 
-def _end_holder(home: Home) -> None:
-    """Ask a demo that is running in this home to stop, as its own Ctrl-C would, and wait until it has."""
+def _stop_running_demo(home: Home) -> None:
+    """Interrupt a demo that is running in this state directory, as Ctrl-C would, and wait until it exits."""
     try:
         with held(home):
             return
@@ -235,13 +237,13 @@ def _end_holder(home: Home) -> None:
 
 
 def take_down(home: Home, ports: Ports, *, with_state: bool) -> bool:
-    """Stop everything of this home, whoever started it; with `with_state`, remove the home. False: there is none."""
+    """Stop all processes of a state directory, and delete it if `with_state`. Return False if there is none."""
     if not home.is_ours:
         if with_state:
             purge(home)
         return False
     machine = furnish(home, ports)
-    _end_holder(home)
+    _stop_running_demo(home)
     with held(home):
         halt(machine, Supervisor(home, ports))
         stop(processes_inside(home.region), lambda process: runs_inside(process, home.region))

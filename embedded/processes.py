@@ -1,4 +1,4 @@
-"""Operating-system processes: run one to its end, find ours, stop them. Standard library only."""
+"""Run, find and stop operating system processes. Standard library only."""
 
 from __future__ import annotations
 
@@ -21,20 +21,20 @@ if TYPE_CHECKING:
 
     from embedded.accounts import Account
 
-# Enough of a failed command's output to see the cause, not so much that the sentence is lost.
+# Enough of a failed command's output to show the cause without burying the message.
 SHOWN_LINES = 25
 GRACE_SECONDS = 15.0
 INTERRUPTED = 130
 
 
 def interruptible() -> None:
-    """Let a polite kill and a closed terminal unwind like Ctrl-C, so that every `finally` runs."""
+    """Handle SIGTERM and SIGHUP like Ctrl-C, so that every `finally` runs."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     signal.signal(signal.SIGHUP, signal.default_int_handler)
 
 
 def run_as_command(work: Callable[[], int]) -> int:
-    """Do what a command is for and return its exit status; what goes wrong is told in a sentence."""
+    """Run a command's main function and return its exit status. Print expected errors without a traceback."""
     interruptible()
     try:
         return work()
@@ -42,8 +42,8 @@ def run_as_command(work: Callable[[], int]) -> int:
         print(error, file=sys.stderr)
         return 1
     except OSError as error:
-        # A full disk, a folder that became read-only, a connection that broke: the system's own words name it.
-        print(f"Stopped by an error of the system: {error}", file=sys.stderr)
+        # The system's message names the cause, such as a full disk, a read-only folder or a broken connection.
+        print(f"Stopped by a system error: {error}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
         return INTERRUPTED
@@ -51,61 +51,61 @@ def run_as_command(work: Callable[[], int]) -> int:
 
 @contextlib.contextmanager
 def uninterrupted() -> Iterator[None]:
-    """Finish the block even when the person presses Ctrl-C again; it must be short.
+    """Finish the block even if the user presses Ctrl-C again. The block must be short.
 
-    A handler that does nothing, not SIG_IGN: commands that we start must stay interruptible.
+    Uses a no-op handler instead of SIG_IGN, so that child processes stay interruptible.
     """
-    with _answering(lambda *_: None):
+    with _handle_interrupts(lambda *_: None):
         yield
 
 
 @contextlib.contextmanager
 def held_back() -> Iterator[None]:
-    """Have an interrupt come when the block is over, which must be short.
+    """Deliver interrupts only after the block, which must be short.
 
-    A handler, not a mask: commands that we start inside would inherit that.
+    Uses a handler instead of a signal mask, which child processes would inherit.
     """
-    if threading.current_thread() is not threading.main_thread():  # no interrupt comes in any other
+    if threading.current_thread() is not threading.main_thread():  # only the main thread receives interrupts
         yield
         return
-    came: list[int] = []
+    received: list[int] = []
     try:
-        with _answering(lambda number, _: came.append(number)):
+        with _handle_interrupts(lambda number, _: received.append(number)):
             yield
     finally:
-        for number in came:
+        for number in received:
             signal.raise_signal(number)
 
 
 @contextlib.contextmanager
-def _answering(answer: Callable[[int, object], None]) -> Iterator[None]:
+def _handle_interrupts(new_handler: Callable[[int, object], None]) -> Iterator[None]:
     numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-    before = [signal.signal(number, answer) for number in numbers]
+    previous = [signal.signal(number, new_handler) for number in numbers]
     try:
         yield
     finally:
-        for number, handler in zip(numbers, before, strict=True):
+        for number, handler in zip(numbers, previous, strict=True):
             signal.signal(number, handler)
 
 
 @contextlib.contextmanager
 def passed_on(child: subprocess.Popen[Any]) -> Iterator[None]:
-    """Leave interrupts to a child that shares our terminal: Ctrl-C reaches it anyway, others are passed on as one."""
+    """Forward SIGTERM and SIGHUP to a child as SIGINT. It shares the terminal, so it receives Ctrl-C directly."""
 
     def interrupt(*_: object) -> None:
         child.send_signal(signal.SIGINT)
 
     handlers = {signal.SIGINT: lambda *_: None, signal.SIGTERM: interrupt, signal.SIGHUP: interrupt}
-    before = {number: signal.signal(number, handler) for number, handler in handlers.items()}
+    previous = {number: signal.signal(number, handler) for number, handler in handlers.items()}
     try:
         yield
     finally:
-        for number, handler in before.items():
+        for number, handler in previous.items():
             signal.signal(number, handler)
 
 
 def identity(account: Account | None) -> dict[str, Any]:
-    """Return the arguments of Popen that make a child run as `account`; none means as ourselves."""
+    """Return the Popen arguments that run a child as `account`. None means the current user."""
     if account is None:
         return {}
     return {"user": account.uid, "group": account.gid, "extra_groups": []}
@@ -119,18 +119,18 @@ def run(
     env: Mapping[str, str] | None = None,
     account: Account | None = None,
 ) -> str:
-    """Run a command to its end and return its output.
+    """Run a command to completion and return its output.
 
-    It gets a session of its own, so that an interrupt reaches it through us and leaves nothing behind.
+    It runs in its own session, so that an interrupt can stop it together with all its children.
 
     Raises:
         SetupError: it could not be started or did not exit with 0; the end of its output is quoted.
     """
-    with contextlib.ExitStack() as guarded:
-        with held_back():  # or an interrupt between the two would leave a child that nobody guards
+    with contextlib.ExitStack() as cleanup:
+        with held_back():  # an interrupt before the cleanup is registered would leak the child
             try:
                 child = subprocess.Popen(
-                    [str(word) for word in argv],
+                    [str(argument) for argument in argv],
                     cwd=cwd,
                     env=env,
                     stdin=subprocess.DEVNULL,
@@ -143,18 +143,18 @@ def run(
                 )
             except OSError as error:
                 raise SetupError(f"{purpose} failed: {argv[0]} could not be started ({error.strerror}).") from error
-            guarded.enter_context(child)
-            guarded.enter_context(session_ended_on_interrupt(child))
+            cleanup.enter_context(child)
+            cleanup.enter_context(session_ended_on_interrupt(child))
         output: str = child.communicate()[0]
     if child.returncode != 0:
-        shown = "\n".join(output.splitlines()[-SHOWN_LINES:])
-        raise SetupError(f"{purpose} failed: {Path(argv[0]).name} ended with {child.returncode}. It said:\n{shown}")
+        tail = "\n".join(output.splitlines()[-SHOWN_LINES:])
+        raise SetupError(f"{purpose} failed: {Path(argv[0]).name} exited with {child.returncode}. Output:\n{tail}")
     return output
 
 
 @contextlib.contextmanager
 def session_ended_on_interrupt(child: subprocess.Popen[Any]) -> Iterator[None]:
-    """End the child's whole session when the block is left by any exception."""
+    """Stop the child's whole session if the block raises any exception."""
     try:
         yield
     except BaseException:
@@ -163,7 +163,7 @@ def session_ended_on_interrupt(child: subprocess.Popen[Any]) -> Iterator[None]:
 
 
 def end_session(child: subprocess.Popen[Any], *, grace_seconds: float = GRACE_SECONDS) -> None:
-    """Stop a child that leads its own session, with all that it started. Running it twice is harmless."""
+    """Stop a child that leads its own session, and everything it started. Idempotent."""
     with contextlib.suppress(ProcessLookupError):
         os.killpg(child.pid, signal.SIGTERM)
     with contextlib.suppress(subprocess.TimeoutExpired):
@@ -175,7 +175,7 @@ def end_session(child: subprocess.Popen[Any], *, grace_seconds: float = GRACE_SE
 
 @dataclass(frozen=True)
 class Process:
-    """One entry of the process table, as we saw it."""
+    """An entry in the process table."""
 
     pid: int
 
@@ -185,7 +185,7 @@ class Process:
 
     @property
     def working_directory(self) -> Path | None:
-        """Where it runs, or None when it is gone or not ours to look at."""
+        """Its working directory, or None if the process is gone or access is denied."""
         try:
             return (self.folder / "cwd").readlink()
         except OSError:
@@ -193,7 +193,7 @@ class Process:
 
     @property
     def environment(self) -> dict[str, str]:
-        """The variables it was started with; empty when it is gone or not ours to look at."""
+        """The variables it was started with; empty when it is gone or access is denied."""
         try:
             raw = (self.folder / "environ").read_bytes()
         except OSError:
@@ -205,7 +205,7 @@ class Process:
     def command(self) -> list[str]:
         """Its argument list; empty when it is gone."""
         try:
-            return [os.fsdecode(word) for word in (self.folder / "cmdline").read_bytes().split(b"\0")]
+            return [os.fsdecode(argument) for argument in (self.folder / "cmdline").read_bytes().split(b"\0")]
         except OSError:
             return []
 
@@ -218,41 +218,41 @@ class Process:
 
 
 def processes() -> Iterator[Process]:
-    """Yield every process but ourselves."""
+    """Yield every process except this one."""
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit() and int(entry.name) != os.getpid():
             yield Process(int(entry.name))
 
 
 def processes_inside(folder: Path) -> list[Process]:
-    """Return the processes whose working directory lies in `folder`. One look at the process table."""
+    """Return the processes whose working directory is inside `folder`. Scans the process table once."""
     return [process for process in processes() if runs_inside(process, folder)]
 
 
 def runs_inside(process: Process, folder: Path) -> bool:
-    """Tell whether a process's working directory lies in `folder`, which must be free of symbolic links."""
+    """Return whether a process's working directory is inside `folder`, which must contain no symbolic links."""
     working_directory = process.working_directory
     return working_directory is not None and working_directory.is_relative_to(folder)
 
 
 def stop(
-    victims: Iterable[Process],
-    still_ours: Callable[[Process], bool],
+    targets: Iterable[Process],
+    is_target: Callable[[Process], bool],
     *,
     first: signal.Signals = signal.SIGTERM,
     grace_seconds: float = GRACE_SECONDS,
 ) -> None:
-    """End these processes: politely, then by force. Returns when they are gone.
+    """Send `first` to the processes, kill those that outlive the grace period, and wait until they exit.
 
-    `still_ours` is asked again once the process is pinned, because its number may have passed to somebody else.
+    `is_target` is checked after a pidfd pins each process, because its pid may have been reused.
     """
     with contextlib.ExitStack() as stack:
         pinned: list[int] = []
-        for process in victims:
+        for process in targets:
             with contextlib.suppress(ProcessLookupError):
                 handle = os.pidfd_open(process.pid)
                 stack.callback(os.close, handle)
-                if still_ours(process):
+                if is_target(process):
                     signal.pidfd_send_signal(handle, first)
                     pinned.append(handle)
         for handle in _alive_after(pinned, grace_seconds):
@@ -262,10 +262,10 @@ def stop(
 
 
 def _alive_after(handles: list[int], seconds: float) -> list[int]:
-    """Wait until all these processes have ended, at most `seconds`; return those that have not."""
+    """Wait up to `seconds` for the processes to exit, and return those that are still running."""
     deadline = time.monotonic() + seconds
     alive = list(handles)
-    while alive and (left := deadline - time.monotonic()) > 0:
-        ended, _, _ = select.select(alive, [], [], left)
-        alive = [handle for handle in alive if handle not in ended]
+    while alive and (remaining := deadline - time.monotonic()) > 0:
+        exited, _, _ = select.select(alive, [], [], remaining)
+        alive = [handle for handle in alive if handle not in exited]
     return alive

@@ -21,8 +21,8 @@ from embedded.processes import Process, processes, runs_inside, stop
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-# Above the testbed's ports, and below the demo's and those that Linux gives to outgoing connections. A port that was
-# found by binding to 0 is one of the latter, and anybody may get it while its server starts or restarts.
+# Above the testbed's ports, and below the demo's and Linux's ephemeral ports. Binding to 0 returns an ephemeral port,
+# which any process can take while its server starts or restarts.
 BLOCKS = range(18000, 26400, 100)
 PREFIX = "flowplane-test-"
 
@@ -36,7 +36,7 @@ def reserve_ports() -> range:
     for first in BLOCKS:
         block = range(first, first + BLOCKS.step)
         with socket.socket(socket.AF_UNIX) as lock, contextlib.suppress(OSError):
-            # An abstract socket belongs to the network namespace, as ports do, and goes with its process.
+            # An abstract socket belongs to the network namespace, as ports do, and closes with its process.
             lock.bind(f"\0flowplane-ports-{first}")
             for port in block:
                 socket.create_server(("127.0.0.1", port)).close()
@@ -46,12 +46,12 @@ def reserve_ports() -> range:
 
 
 _unused = itertools.chain.from_iterable(iter(reserve_ports, None))
-_choosing = threading.Lock()
+_port_lock = threading.Lock()
 
 
 def free_port() -> int:
-    """Return a reserved port, another one at each call."""
-    with _choosing:
+    """Return a different reserved port on each call."""
+    with _port_lock:
         return next(_unused)
 
 
@@ -68,14 +68,14 @@ def engine_ports() -> str:
 
 @contextlib.contextmanager
 def temporary_folder() -> Iterator[Path]:
-    """Yield a folder with a short path that the service user can reach, which TMPDIR need not be.
+    """Yield a folder with a short path that the service user can reach. TMPDIR guarantees neither.
 
-    Afterwards it is removed with all that runs there; by the next `sweep`, if this process is killed.
+    Afterwards, stop its processes and delete it. If this process is killed, `delete_abandoned_folders` does that.
     """
     unnamed = Path(tempfile.mkdtemp(prefix=f"new-{PREFIX}", dir="/tmp")).resolve()
     with alone(unnamed):
         unnamed.chmod(0o755)
-        # It gets the name that is swept only when it is locked: the lock belongs to the folder, not to its name.
+        # Lock it before it gets the prefix that cleanup looks for. The lock survives the rename.
         locked = unnamed.rename(unnamed.with_name(unnamed.name.removeprefix("new-")))
         try:
             # The caller may want to lock its folder too.
@@ -87,28 +87,31 @@ def temporary_folder() -> Iterator[Path]:
 
 @contextlib.contextmanager
 def temporary_home() -> Iterator[Home]:
-    """Yield a home that is not prepared yet and uses the usual cache."""
+    """Yield an unprepared state directory that uses the default cache."""
     with temporary_folder() as folder:
         yield Home(folder / "home", locate().cache, service_account())
 
 
 def sweep() -> None:
-    """Remove temporary folders whose owner was killed: the kernel has dropped their locks."""
+    """Delete temporary folders whose owner was killed, which released their locks."""
     for folder in Path("/tmp").glob(f"{PREFIX}*"):
-        # Held by a living owner, gone already, or another user's: none of our business.
+        # Skip a folder that is in use, already deleted, or owned by another user.
         with contextlib.suppress(OSError, SetupError), alone(folder, "in use"):
             _remove(folder)
 
 
 def _remove(folder: Path) -> None:
-    """End what has its home there, then what runs there (which the former would start again), and delete the folder."""
+    """Stop the folder's processes and delete it.
 
-    def is_at_home(process: Process) -> bool:
+    Processes with their FLOWPLANE_HOME in the folder are stopped first, because they would restart the others.
+    """
+
+    def has_home_inside(process: Process) -> bool:
         return Path(process.environment.get("FLOWPLANE_HOME", "")).is_relative_to(folder)
 
     def is_inside(process: Process) -> bool:
         return runs_inside(process, folder)
 
-    for belongs in (is_at_home, is_inside):
-        stop(filter(belongs, processes()), belongs, grace_seconds=5)
+    for matches in (has_home_inside, is_inside):
+        stop(filter(matches, processes()), matches, grace_seconds=5)
     shutil.rmtree(folder, ignore_errors=True)

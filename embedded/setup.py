@@ -31,7 +31,7 @@ SUPPORTED = ((3, 12), (3, 11))
 
 @dataclass(frozen=True)
 class Tool:
-    """A program that no wheel carries, and the Debian packages that bring it."""
+    """A program that no wheel carries, and the Debian packages that provide it."""
 
     program: str
     packages: tuple[str, ...]
@@ -39,14 +39,14 @@ class Tool:
 
 
 NPM = Tool("npm", ("nodejs", "npm"), "fetches the console's front-end files")
-CHROMIUM = Tool("chromium", ("chromium", "fonts-liberation"), "walks the console in the tests")
+CHROMIUM = Tool("chromium", ("chromium", "fonts-liberation"), "drives the console in the tests")
 FAKETIME = Tool("faketime", ("faketime",), "moves a database's clock in the tests")
 DEVELOPMENT = (NPM, CHROMIUM, FAKETIME)
 TOOLS = {"embedded": (NPM,), "development": DEVELOPMENT, "bench": DEVELOPMENT}
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Set up for running (`embedded`), for tests and checks too (`development`), or for every bench (`bench`)."""
+    """Set up for running (`embedded`), for tests and checks too (`development`), or for every benchmark (`bench`)."""
     parser = argparse.ArgumentParser(prog="embedded.setup", description=main.__doc__)
     parser.add_argument("purpose", choices=sorted(TOOLS), nargs="?", default="embedded")
     purpose = parser.parse_args(argv).purpose
@@ -54,19 +54,19 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         set_up(purpose)
     except SetupError as error:
-        print(f"Set-up stopped. {error}", file=sys.stderr)
+        print(f"Setup stopped. {error}", file=sys.stderr)
         return 1
     except OSError as error:
-        print(f"Set-up stopped by an error of the system: {error}", file=sys.stderr)
+        print(f"Setup stopped by a system error: {error}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
-        print("Set-up interrupted; run the same command again to go on.", file=sys.stderr)
+        print("Setup interrupted; run the same command again to continue.", file=sys.stderr)
         return INTERRUPTED
     return 0
 
 
 def set_up(purpose: str) -> None:
-    """Bring the machine to what `purpose` needs. One at a time for each checkout."""
+    """Install everything that `purpose` needs. Only one setup runs at a time per checkout."""
     if sys.platform != "linux":
         raise SetupError(f"Flowplane runs on Linux; this is {sys.platform}.")
     with alone(CHECKOUT / "requirements"):
@@ -88,26 +88,26 @@ def find_python() -> Path:
     for candidate in (sys.executable, *named, "/usr/bin/python3"):
         if candidate and version_of(Path(candidate)) in SUPPORTED:
             return Path(candidate)
-    wanted = " or ".join(f"{major}.{minor}" for major, minor in sorted(SUPPORTED))
-    raise SetupError(f"Python {wanted} is needed, and none was found on the PATH: install python3 and python3-venv.")
+    versions = " or ".join(f"{major}.{minor}" for major, minor in sorted(SUPPORTED))
+    raise SetupError(f"Python {versions} is needed, and none was found on the PATH: install python3 and python3-venv.")
 
 
 def version_of(python: Path) -> tuple[int, int] | None:
-    """Ask an interpreter for its version; None when it does not run (a version manager's stub, a broken link)."""
-    question = "import sys; print(*sys.version_info[:2])"
+    """Return an interpreter's version, or None if it does not run (a version manager's stub, a broken link)."""
+    script = "import sys; print(*sys.version_info[:2])"
     try:
-        answer = subprocess.run([python, "-c", question], capture_output=True, text=True, check=True, timeout=30)
+        result = subprocess.run([python, "-c", script], capture_output=True, text=True, check=True, timeout=30)
     except (OSError, subprocess.SubprocessError):
         return None
-    major, minor = answer.stdout.split()
+    major, minor = result.stdout.split()
     return int(major), int(minor)
 
 
 def provide_tools(tools: Sequence[Tool], python: Path) -> None:
-    """See that every tool is there, from Debian's packages when we are root.
+    """Ensure that every tool is installed. As root, install missing ones from Debian.
 
     Raises:
-        SetupError: says what to install when we may not, or what apt-get said.
+        SetupError: lists the packages to install manually, or quotes apt-get's error.
     """
     missing = [tool for tool in tools if shutil.which(tool.program) is None]
     packages = [package for tool in missing for package in tool.packages]
@@ -120,18 +120,18 @@ def provide_tools(tools: Sequence[Tool], python: Path) -> None:
         raise SetupError(f"Please install {' '.join(packages)} and try again ({reasons or 'to install wheels'}).")
     print(f"Installing from Debian: {' '.join(packages)}", file=sys.stderr)
     install_packages(packages)
-    still = [tool.program for tool in tools if shutil.which(tool.program) is None]
-    if still:
-        raise SetupError(f"After installing {' '.join(packages)}, {' '.join(still)} is still not on the PATH.")
+    still_missing = [tool.program for tool in tools if shutil.which(tool.program) is None]
+    if still_missing:
+        raise SetupError(f"After installing {' '.join(packages)}, {' '.join(still_missing)} is still not on the PATH.")
 
 
 def can_make_virtual_environments(python: Path) -> bool:
-    """Tell whether this interpreter brings pip along; Debian's leaves that to python3-venv."""
+    """Return whether this interpreter includes pip. Debian ships that separately in python3-venv."""
     return subprocess.run([python, "-c", "import ensurepip, venv"], capture_output=True, check=False).returncode == 0
 
 
 def install_packages(packages: Sequence[str]) -> None:
-    """Install Debian packages without questions. Needs root."""
+    """Install Debian packages without prompts. Needs root."""
     env = {**os.environ, "DEBIAN_FRONTEND": "noninteractive"}
     run(["apt-get", "update"], purpose="Reading Debian's package lists", env=env)
     argv = ["apt-get", "install", "--yes", "--no-install-recommends", *packages]
@@ -139,12 +139,12 @@ def install_packages(packages: Sequence[str]) -> None:
 
 
 def provide_virtual_environment(python: Path) -> None:
-    """Make .venv, or make it anew when it is half-made or of another Python."""
+    """Create .venv, or recreate it if it is incomplete or uses an unsupported Python."""
     interpreter = VENV / "bin" / "python"
     if (VENV / "bin" / "pip").exists() and version_of(interpreter) in SUPPORTED:
         return
-    print(f"Making {VENV}", file=sys.stderr)
-    run([python, "-m", "venv", "--clear", VENV], purpose="Making the virtual environment", cwd=CHECKOUT)
+    print(f"Creating {VENV}", file=sys.stderr)
+    run([python, "-m", "venv", "--clear", VENV], purpose="Creating the virtual environment", cwd=CHECKOUT)
 
 
 def install_requirements(purpose: str) -> None:
@@ -160,7 +160,7 @@ def install_requirements(purpose: str) -> None:
         "pip",
         "install",
         "--quiet",
-        # The lock names every package. Resolving anew, pip would refuse it as soon as a newer release matches an extra.
+        # The lock file lists every package. pip's resolver would reject it as soon as a newer release matches an extra.
         "--no-deps",
         "--require-hashes",
         "--requirement",
@@ -185,7 +185,7 @@ def install_front_end() -> None:
 
 
 def compile_sources() -> None:
-    """Compile what has changed of our code, as pip does for a wheel's.
+    """Compile the changed source files, as pip does for a wheel.
 
     Container images often tell Python to write no bytecode, and then each of our processes would compile it again.
     """
@@ -195,7 +195,7 @@ def compile_sources() -> None:
 
 
 def is_current(stamp: Path, lock: Path) -> bool:
-    """Tell whether this very lock file was installed to its end."""
+    """Return whether exactly this lock file was installed completely."""
     return stamp.exists() and stamp.read_text(encoding="utf-8") == digest(lock.read_bytes())
 
 

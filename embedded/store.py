@@ -1,4 +1,4 @@
-"""A backup store for one machine: rclone serves a folder as S3, on 127.0.0.1 only, with a key of its own."""
+"""A backup store for one machine: rclone serves a folder as S3, on 127.0.0.1 only, with its own key."""
 
 from __future__ import annotations
 
@@ -22,50 +22,50 @@ START_SECONDS = 30.0
 REGION = "local"
 BUCKET = "flowplane-backups"
 ACCESS_KEY = "flowplane"
-# The key comes in by the environment, where no list of processes shows it; an argument would be.
+# The key is passed in the environment, because a process list would show an argument.
 SERVE = 'RCLONE_AUTH_KEY="$(cat "$1")" exec "$2" serve s3 --config /dev/null --addr "$3" "$4"'
-# A server that was killed leaves what it was writing, which is no object and yet keeps a folder that looks like one.
+# A killed server leaves partial uploads. They are not objects, but their folders would still appear in listings.
 TIDY = 'find "$4" -mindepth 2 \\( -name ".rclone_temp_put_*" -type f -o -type d -empty \\) -delete'
 
 
 def configure(home: Home) -> None:
-    """Lay the key where the server's user can read it, and make the bucket: a folder is one."""
+    """Write the key where the server's user can read it, and create the bucket's folder."""
     secret = secret_file(home, "backup_s3_secret_key").read_text(encoding="utf-8")
-    # rclone takes a list here, so a key with its comma needs quotes of its own.
+    # rclone parses this value as a list, so the comma inside it needs quoting.
     write_whole(_key_file(home), f'"{ACCESS_KEY},{secret}"', mode=0o400)
-    _give(home, _key_file(home))
+    _chown(home, _key_file(home))
     for folder in (_data(home), _data(home) / BUCKET):
         folder.mkdir(mode=0o700, exist_ok=True)
-        _give(home, folder)
+        _chown(home, folder)
 
 
 def server_command(home: Home, parts: Parts, port: int) -> list[str]:
-    """Return the argument list that serves in the foreground; SIGTERM stops it."""
+    """Return the command that runs the server in the foreground. SIGTERM stops it."""
     arguments = (_key_file(home), parts.rclone / "rclone", f"127.0.0.1:{port}", _data(home))
-    # Its working folder is how a stray one is known.
+    # `stop_strays` finds the server by its working directory.
     return ["/bin/sh", "-c", f'cd "$5" && {TIDY}; {SERVE}', "store", *map(str, arguments), str(home.store)]
 
 
 def stop_strays(home: Home) -> None:
-    """Stop a server that lost its owner."""
+    """Stop a server whose parent process is gone."""
     stop(processes_inside(home.store), lambda process: runs_inside(process, home.store))
 
 
 def wait_until_ready(home: Home, port: int, *, seconds: float = START_SECONDS) -> None:
-    """Return when the server answers.
+    """Wait until the server responds.
 
     Raises:
-        SetupError: it did not in time.
+        SetupError: the timeout expired.
     """
     deadline = time.monotonic() + seconds
-    while not _answers(port):
+    while not _responds(port):
         if time.monotonic() > deadline:
             raise SetupError(f"The backup store did not start within {seconds:.0f} s; see {home.logs / 'store.log'}.")
         time.sleep(0.1)
 
 
-def _answers(port: int) -> bool:
-    """Ask without a key: a refusal is an answer."""
+def _responds(port: int) -> bool:
+    """Send an unauthenticated request. A rejection shows that the server is up."""
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=5)
     try:
         connection.request("GET", "/")
@@ -84,6 +84,6 @@ def _data(home: Home) -> Path:
     return home.store / "data"
 
 
-def _give(home: Home, path: Path) -> None:
+def _chown(home: Home, path: Path) -> None:
     if home.account is not None:
         os.chown(path, home.account.uid, home.account.gid)

@@ -1,4 +1,4 @@
-"""The process runner: supervisor keeps the three servers and our four processes alive, and stops them in order."""
+"""Run the three servers and the four product processes under supervisor, and stop them in order."""
 
 from __future__ import annotations
 
@@ -30,21 +30,21 @@ if TYPE_CHECKING:
     from embedded.home import Home
     from embedded.parts import Parts
 
-# Supervisor answers within milliseconds of being up; this covers a machine that is busy with everything else.
+# Supervisor responds within milliseconds of starting. The margin is for a busy machine.
 ANSWER_SECONDS = 20.0
-# The sum of the programs' own stopping times, one after the other, and some air.
+# The sum of the programs' stop timeouts, plus a margin.
 STOP_SECONDS = 90.0
 SHOWN_LOG_BYTES = 3000
 STORES = ("postgres", "redis", "store")
 PRODUCT = ("web", "worker", "clock", "watch")
-# Django's system checks load every page's code. The worker makes them, and once is enough.
+# Django's system checks load every page's code. The worker runs them, and once is enough.
 SKIP_CHECKS = "--skip-checks"
 HYPERCORN = (str(VENV / "bin" / "python"), "-m", "hypercorn", "--config", "python:config.hypercorn")
 
 
 @dataclass(frozen=True)
 class Program:
-    """One process that supervisor keeps. Lower priority starts earlier and stops later."""
+    """One process that supervisor manages. Lower priority starts earlier and stops later."""
 
     name: str
     command: Sequence[str]
@@ -71,17 +71,17 @@ def stores(home: Home, parts: Parts, ports: Ports) -> tuple[Program, ...]:
 
 
 def product(home: Home, ports: Ports, *, checkout: Path = CHECKOUT) -> tuple[Program, ...]:
-    """Return our four processes, web on these ports.
+    """Return the four product processes, with web on these ports.
 
-    `checkout` may hold another release: its code runs on our virtual environment and makes its own settings.
+    `checkout` may contain another release. Its code uses this virtual environment and builds its own settings.
     """
-    binaries = VENV / "bin"
-    manage = [str(binaries / "python"), "manage.py"]
+    venv_bin = VENV / "bin"
+    manage = [str(venv_bin / "python"), "manage.py"]
     web = [*HYPERCORN, "--graceful-timeout", "10"]
     web += ["--bind", f"127.0.0.1:{ports.tls}", "--insecure-bind", f"127.0.0.1:{ports.plain}"]
     web += ["--certfile", str(certificates.server_certificate_file(home))]
     web += ["--keyfile", str(certificates.server_key_file(home)), "config.asgi:application"]
-    worker = [str(binaries / "celery"), "--quiet", "-A", "config.celery", "worker", "--pool", "threads"]
+    worker = [str(venv_bin / "celery"), "--quiet", "-A", "config.celery", "worker", "--pool", "threads"]
     worker += [
         "--concurrency",
         "4",
@@ -92,20 +92,20 @@ def product(home: Home, ports: Ports, *, checkout: Path = CHECKOUT) -> tuple[Pro
         "--without-heartbeat",
     ]
     return (
-        Program("web", _as("app", web), 30, folder=checkout),
-        Program("worker", _as("system", worker), 40, stop_seconds=20, folder=checkout),
-        Program("clock", _as("system", [*manage, "clock", SKIP_CHECKS]), 50, folder=checkout),
-        Program("watch", _as("system", [*manage, "watch", SKIP_CHECKS]), 60, folder=checkout),
+        Program("web", _with_role("app", web), 30, folder=checkout),
+        Program("worker", _with_role("system", worker), 40, stop_seconds=20, folder=checkout),
+        Program("clock", _with_role("system", [*manage, "clock", SKIP_CHECKS]), 50, folder=checkout),
+        Program("watch", _with_role("system", [*manage, "watch", SKIP_CHECKS]), 60, folder=checkout),
     )
 
 
-def _as(role: str, command: Sequence[str]) -> list[str]:
-    """Start a command through `embedded run`, which replaces itself: the same environment as in anybody's shell."""
+def _with_role(role: str, command: Sequence[str]) -> list[str]:
+    """Wrap a command in `embedded run`, so that it gets the same environment as when started from a shell."""
     return [str(VENV / "bin" / "python"), "-m", "embedded", "run", "--role", role, "--", *command]
 
 
-def render_configuration(home: Home, kept: Sequence[Program]) -> str:
-    """Return supervisor's configuration. Nothing starts by itself: what comes when is decided in `embedded.machine`."""
+def render_configuration(home: Home, supervised: Sequence[Program]) -> str:
+    """Return supervisor's configuration. Autostart is off, because `embedded.machine` decides the order."""
     sections = [
         _section("unix_http_server", file=home.supervisor_socket, chmod="0700"),
         _section("rpcinterface:supervisor", **{"supervisor.rpcinterface_factory": _RPC_FACTORY}),
@@ -121,7 +121,7 @@ def render_configuration(home: Home, kept: Sequence[Program]) -> str:
             directory=CHECKOUT,
             **({"user": "root"} if os.geteuid() == 0 else {}),
         ),
-        *(_program_section(home, program) for program in kept),
+        *(_program_section(home, program) for program in supervised),
     ]
     return "; Written by `python -m embedded` at every start: change embedded/supervision.py, not this file.\n" + (
         "\n".join(sections)
@@ -134,7 +134,7 @@ _RPC_FACTORY = "supervisor.rpcinterface:make_main_rpcinterface"
 def _program_section(home: Home, program: Program) -> str:
     return _section(
         f"program:{program.name}",
-        command=" ".join(_quoted(word) for word in program.command),
+        command=" ".join(_quoted(argument) for argument in program.command),
         directory=program.folder,
         priority=program.priority,
         autostart="false",
@@ -143,7 +143,7 @@ def _program_section(home: Home, program: Program) -> str:
         startretries=5,
         stopsignal=program.stop_signal,
         stopwaitsecs=program.stop_seconds,
-        # No group signal: an engine that the worker has just begun must outlive the worker.
+        # No group signal: an engine that the worker has just started must outlive the worker.
         killasgroup="false",
         redirect_stderr="true",
         stdout_logfile=home.logs / f"{program.name}.log",
@@ -159,18 +159,18 @@ def _section(title: str, **options: object) -> str:
 
 
 def _escaped(value: str) -> str:
-    """Protect supervisor's own mark for substitution, and its comment sign."""
+    """Escape supervisor's substitution character, and reject its comment marker."""
     if " ;" in value or "\n" in value:
-        raise SetupError(f"{value!r} cannot stand in supervisor's configuration: choose another folder.")
+        raise SetupError(f"{value!r} cannot be used in supervisor's configuration: choose another folder.")
     return value.replace("%", "%%")
 
 
-def _quoted(word: str) -> str:
-    return '"' + word.replace("\\", "\\\\").replace('"', '\\"') + '"'
+def _quoted(argument: str) -> str:
+    return '"' + argument.replace("\\", "\\\\").replace('"', '\\"') + '"'
 
 
 class Supervisor:
-    """The running supervisor of one home."""
+    """The running supervisor of one state directory."""
 
     def __init__(self, home: Home, ports: Ports) -> None:
         self.home = home
@@ -178,13 +178,13 @@ class Supervisor:
         self._configuration = home.run / "supervisord.conf"
         self._child: subprocess.Popen[bytes] | None = None
 
-    def launch(self, kept: Sequence[Program]) -> None:
-        """Start supervisor itself; no program yet.
+    def launch(self, supervised: Sequence[Program]) -> None:
+        """Start supervisor without starting any program.
 
         Raises:
-            SetupError: it did not come up.
+            SetupError: supervisor did not start.
         """
-        write_whole(self._configuration, render_configuration(self.home, kept), mode=0o600)
+        write_whole(self._configuration, render_configuration(self.home, supervised), mode=0o600)
         self.home.supervisor_socket.unlink(missing_ok=True)
         with (self.home.logs / "supervisor.out").open("wb") as output:
             self._child = subprocess.Popen(
@@ -194,18 +194,18 @@ class Supervisor:
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=subprocess.STDOUT,
-                # A Ctrl-C in the terminal is ours to handle; supervisor must not stop in the middle of the demo.
+                # This process handles Ctrl-C. Supervisor must not stop in the middle of the demo.
                 start_new_session=True,
             )
         deadline = time.monotonic() + ANSWER_SECONDS
         while not self.answers():
             if self._child.poll() is not None or time.monotonic() > deadline:
-                said = (self.home.logs / "supervisor.out").read_text(encoding="utf-8", errors="replace")
-                raise SetupError(f"The process runner did not start. It said:\n{said[-SHOWN_LOG_BYTES:]}")
+                log_text = (self.home.logs / "supervisor.out").read_text(encoding="utf-8", errors="replace")
+                raise SetupError(f"Supervisor did not start. Output:\n{log_text[-SHOWN_LOG_BYTES:]}")
             time.sleep(0.05)
 
     def answers(self) -> bool:
-        """Tell whether a supervisor of this home is up, ours or an earlier demo's."""
+        """Return whether a supervisor runs in this state directory, including one from an earlier demo."""
         try:
             self._call("getState")
         except (OSError, http.client.HTTPException):
@@ -213,7 +213,7 @@ class Supervisor:
         return True
 
     def start(self, names: Sequence[str]) -> None:
-        """Start programs and wait until they run. Raises as `wait_until_running`."""
+        """Start programs and wait until they run. Raises the same errors as `wait_until_running`."""
         self.spawn(names)
         self.wait_until_running(names)
 
@@ -223,10 +223,10 @@ class Supervisor:
             self._call("startProcess", name, False)
 
     def wait_until_running(self, names: Sequence[str]) -> None:
-        """Return when each program has stayed up for a second.
+        """Wait until each program has stayed up for a second.
 
         Raises:
-            SetupError: one did not; the end of its log is quoted.
+            SetupError: a program did not; the end of its log is quoted.
         """
         deadline = time.monotonic() + ANSWER_SECONDS
         while (states := self.states()) and any(states[name] != "RUNNING" for name in names):
@@ -237,7 +237,7 @@ class Supervisor:
             time.sleep(0.1)
 
     def stop(self, names: Sequence[str]) -> None:
-        """Stop programs, in this order; one that does not run is fine, one that has just died does not come back."""
+        """Stop programs in this order. Stopped programs are skipped, and one that just crashed is not restarted."""
         for name in names:
             while not self._is_stopped(name):
                 time.sleep(0.05)
@@ -250,54 +250,54 @@ class Supervisor:
         self.stop(names)
 
     def _is_stopped(self, name: str) -> bool:
-        """Ask a program to stop; False when supervisor may start it once more."""
+        """Request that a program stop. Return False while supervisor could still restart it."""
         with contextlib.suppress(Fault):
-            # Supervisor's own waiting looks once a second.
+            # Do not let supervisor wait: it only polls once a second.
             self._call("stopProcess", name, False)
-        # Between a program's end and its next start supervisor knows of nothing to stop, and starts it all the same.
+        # Between a program's exit and its restart, supervisor finds nothing to stop and restarts it anyway.
         with contextlib.suppress(Fault):
             return self.states().get(name) in ("STOPPED", "FATAL", None)
-        return True  # supervisor is on its way out, and starts nothing any more
+        return True  # supervisor is shutting down and starts nothing
 
     def states(self) -> dict[str, str]:
-        """Return each program's state in supervisor's words."""
+        """Return supervisor's state name for each program."""
         return {entry["name"]: entry["statename"] for entry in self._call("getAllProcessInfo")}
 
     @property
     def pid(self) -> int:
-        """The process runner's own process number."""
+        """Supervisor's own pid."""
         return cast("int", self._call("getPID"))
 
     def pid_of(self, name: str) -> int:
-        """The process number of a running program.
+        """Return the pid of a running program.
 
         Raises:
-            SetupError: it does not run now. Its number would be 0, which means all of one's own to `kill`.
+            SetupError: it is not running. Supervisor reports pid 0, which `kill` reads as the caller's process group.
         """
         if not (pid := cast("int", self._call("getProcessInfo", name)["pid"])):
-            raise SetupError(f"The process {name} does not run.")
+            raise SetupError(f"The process {name} is not running.")
         return pid
 
     def exit_status_of(self, name: str) -> int:
-        """How a stopped program ended: 0 when it finished by itself, -1 when a signal ended it."""
+        """Return a stopped program's exit status: 0 for a clean exit, -1 if a signal killed it."""
         return cast("int", self._call("getProcessInfo", name)["exitstatus"])
 
     def wait(self) -> None:
-        """Return never; an interrupt leaves by KeyboardInterrupt.
+        """Block until a KeyboardInterrupt.
 
         Raises:
-            SetupError: supervisor has ended, by somebody else's hand.
+            SetupError: supervisor was stopped from outside.
         """
         assert self._child is not None
         status = self._child.wait()
-        raise SetupError(f"The process runner ended with {status}; see {self.home.logs / 'supervisor.log'}.")
+        raise SetupError(f"Supervisor exited with {status}; see {self.home.logs / 'supervisor.log'}.")
 
     def shut_down(self) -> None:
-        """Stop everything that supervisor keeps, in reverse order, and supervisor; then whatever escaped it."""
+        """Stop all programs in reverse order, then supervisor, then any orphaned processes."""
         with contextlib.suppress(OSError, http.client.HTTPException, Fault):
             pid = self.pid
             self._call("shutdown")
-            _wait_for_end(pid, STOP_SECONDS)
+            _wait_for_exit(pid, STOP_SECONDS)
         if self._child is not None:
             end_session(self._child)
             self._child = None
@@ -309,7 +309,7 @@ class Supervisor:
         return f"The process {name} did not stay up. Its log {log} ends with:\n{tail}"
 
     def _call(self, method: str, *arguments: object) -> Any:
-        """Ask over the socket, on a connection of its own."""
+        """Call supervisor over its socket, on a new connection."""
         transport: Transport = SupervisorTransport(  # type: ignore[no-untyped-call]
             None, None, f"unix://{self.home.supervisor_socket}"
         )
@@ -318,7 +318,7 @@ class Supervisor:
             return getattr(proxy.supervisor, method)(*arguments)
 
 
-def _wait_for_end(pid: int, seconds: float) -> None:
+def _wait_for_exit(pid: int, seconds: float) -> None:
     """Wait for a process that may not be our child."""
     process = Process(pid)
     deadline = time.monotonic() + seconds
@@ -334,27 +334,27 @@ def _is_zombie(process: Process) -> bool:
 
 
 def stop_orphans(home: Home) -> None:
-    """Stop what a killed supervisor left running. Process numbers are not trusted: the environment must be ours."""
+    """Stop the processes that a killed supervisor left running. Identify them by environment, not by pid."""
 
-    def is_ours(process: Process) -> bool:
+    def is_orphan(process: Process) -> bool:
         variables = process.environment
-        is_kept = variables.get("SUPERVISOR_PROCESS_NAME") in (*STORES, *PRODUCT)
-        # Engines lead sessions of their own and outlive all of us.
+        is_supervised = variables.get("SUPERVISOR_PROCESS_NAME") in (*STORES, *PRODUCT)
+        # Engines lead their own sessions and must keep running.
         return (
-            is_kept
+            is_supervised
             and variables.get("SUPERVISOR_SERVER_URL") == f"unix://{home.supervisor_socket}"
             and not (process.leads_session)
         )
 
-    ours = [process for process in processes() if is_ours(process)]
-    product = [process for process in ours if process.environment.get("SUPERVISOR_PROCESS_NAME") in PRODUCT]
-    stop(product, is_ours)
-    # To a PostgreSQL server SIGINT means: disconnect everybody and stop cleanly. Redis understands it, too.
-    stop([process for process in ours if process not in product], is_ours, first=signal.SIGINT)
+    orphans = [process for process in processes() if is_orphan(process)]
+    product = [process for process in orphans if process.environment.get("SUPERVISOR_PROCESS_NAME") in PRODUCT]
+    stop(product, is_orphan)
+    # On SIGINT, PostgreSQL disconnects all clients and stops cleanly. Redis also handles it.
+    stop([process for process in orphans if process not in product], is_orphan, first=signal.SIGINT)
 
 
 def require_free_ports(ports: Ports) -> None:
-    """Refuse to start on a port that somebody else has.
+    """Refuse to start on a port that is in use.
 
     Raises:
         SetupError: names the port and the variable that chooses another.

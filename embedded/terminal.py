@@ -1,4 +1,4 @@
-"""Live progress for a person; plain lines when nobody watches."""
+"""Progress output: live on a terminal, plain lines otherwise."""
 
 from __future__ import annotations
 
@@ -19,21 +19,21 @@ if TYPE_CHECKING:
 
 @dataclass
 class Step:
-    """One thing that is being done."""
+    """One step of the progress display."""
 
     title: str
     seconds: float = 0.0
     _status: Status | None = None
 
     def note(self, text: str) -> None:
-        """Say what it waits for right now."""
+        """Show what the step is waiting for."""
         if self._status is not None:
             self._status.update(f"{escape(self.title)} [dim]{escape(text)}[/dim]")
 
 
 @dataclass
 class Terminal:
-    """Where the demo speaks, and the list of what it has done."""
+    """The demo's output and its completed steps."""
 
     console: Console = field(default_factory=lambda: Console(highlight=False))
     steps: list[Step] = field(default_factory=list)
@@ -42,7 +42,7 @@ class Terminal:
     def step(self, title: str) -> Iterator[Step]:
         """Show a step while the block runs, and its duration afterwards."""
         started = time.monotonic()
-        with self._shown(title) as step:
+        with self._spinner(title) as step:
             try:
                 yield step
             except BaseException:
@@ -53,8 +53,8 @@ class Terminal:
         self.console.print(f"[green]✓[/green] {escape(title)} [dim]{step.seconds:.1f} s[/dim]")
 
     @contextlib.contextmanager
-    def _shown(self, title: str) -> Iterator[Step]:
-        """On a terminal, turn a wheel beside the title; elsewhere the finished line is enough."""
+    def _spinner(self, title: str) -> Iterator[Step]:
+        """Show a spinner next to the title on a terminal. Elsewhere, the final line is enough."""
         if not self.console.is_terminal:
             yield Step(title)
             return
@@ -62,15 +62,15 @@ class Terminal:
             yield Step(title, _status=status)
 
     def say(self, text: str) -> None:
-        """Print a line of our own markup."""
+        """Print a line that may contain Rich markup."""
         self.console.print(text)
 
     def summary(self) -> None:
-        """Print each step with its duration, and the sum."""
-        table = Table(title="What took how long", title_justify="left", box=None, show_header=False)
+        """Print each step with its duration, and the total."""
+        table = Table(title="Time per step", title_justify="left", box=None, show_header=False)
         table.add_column()
         table.add_column(justify="right")
         for step in self.steps:
             table.add_row(escape(step.title), f"{step.seconds:.1f} s")
-        table.add_row("[bold]Together[/bold]", f"[bold]{sum(step.seconds for step in self.steps):.1f} s[/bold]")
+        table.add_row("[bold]Total[/bold]", f"[bold]{sum(step.seconds for step in self.steps):.1f} s[/bold]")
         self.console.print(table)

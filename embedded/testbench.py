@@ -1,4 +1,4 @@
-"""A throwaway PostgreSQL and Redis for the tests: real servers, a folder of their own, gone afterwards."""
+"""Real PostgreSQL and Redis servers for the tests, in a temporary folder that is deleted afterwards."""
 
 from __future__ import annotations
 
@@ -31,28 +31,28 @@ from embedded.supervision import SKIP_CHECKS
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-# Names the copies of the database and of the regions' folder that `reset` goes back to.
+# The name of the database copy and the region folder copy that `reset` restores.
 PRISTINE = "pristine"
 
 
 class Testbench:
-    """One home below the system's folder for temporary files, with both servers running between start and stop."""
+    """A temporary state directory, with both servers running between `start` and `stop`."""
 
     __test__ = False  # pytest: a tool for tests, not a test
 
     def __init__(self, *, cache: Path | None = None) -> None:
-        """Take the folders; the programs come from the same cache as the demo's unless told otherwise."""
+        """Reserve the folder. Binaries come from the demo's cache unless `cache` is given."""
         sweep()
-        self._hold = contextlib.ExitStack()
-        folder = self._hold.enter_context(temporary_folder())
+        self._cleanup = contextlib.ExitStack()
+        folder = self._cleanup.enter_context(temporary_folder())
         self.home = Home(folder / "home", cache or locate().cache, service_account())
         self.store_port = free_port()
         self._children: list[subprocess.Popen[bytes]] = []
 
     def start(self, *, durable: bool = False) -> None:
-        """Start PostgreSQL and Redis and make the roles and the empty database. About 3 s.
+        """Start PostgreSQL and Redis and create the roles and the empty database. About 3 s.
 
-        `durable` makes PostgreSQL wait for the disk, as in earnest: for figures.
+        `durable` makes PostgreSQL wait for the disk, as in production, for benchmarks.
         """
         prepare(self.home)
         self.parts = parts.provide(self.home.cache)
@@ -67,7 +67,7 @@ class Testbench:
         database.provide_roles(self.home, self.parts)
 
     def migrate(self) -> None:
-        """Bring the database up to date, as its owner, and fill the catalogue, as an installation would."""
+        """Migrate the database as its owner, and fill the catalogue, as an installation would."""
         self._manage("owner", "migrate", "--no-input", "--verbosity", "0")
         self._manage("system", "bootstrap")
 
@@ -82,7 +82,7 @@ class Testbench:
             **self.environment("app"),
             "FLOWPLANE_ENGINE_PORTS": engine_ports(),
             # Starting a program as another user forks. gRPC would restart its threads in that child, and they
-            # sometimes crash it before it becomes the program.
+            # sometimes crash it before exec.
             "GRPC_ENABLE_FORK_SUPPORT": "0",
         }
 
@@ -97,16 +97,16 @@ class Testbench:
         database.wait_until_ready(self.home)
 
     def stop_broker(self) -> None:
-        """Stop Redis: for tests of what goes on without it."""
+        """Stop Redis, for tests of a broker outage."""
         broker.stop_strays(self.home)
 
     def start_broker(self) -> None:
-        """Start Redis and return when it answers."""
+        """Start Redis and wait until it responds."""
         self._spawn("redis", broker.server_command(self.home, self.parts))
         broker.wait_until_ready(self.home)
 
     def start_store(self) -> None:
-        """Start the backup store and return when it answers: only few tests need it. Its port is known before."""
+        """Start the backup store, which few tests need, and wait until it responds. Its port is reserved in advance."""
         store.stop_strays(self.home)
         store.configure(self.home)
         self._spawn("store", store.server_command(self.home, self.parts, self.store_port))
@@ -118,14 +118,14 @@ class Testbench:
         return environment(self.home, self.parts, role, ports=ports, environ=base_environment())
 
     def stop(self) -> None:
-        """Stop both servers and whatever still runs in the folder, and remove it. Running it twice is harmless."""
+        """Stop the servers and all other processes in the folder, and delete it. Idempotent."""
         if self.home.database_folder.exists():
             database.stop_strays(self.home)
             broker.stop_strays(self.home)
             store.stop_strays(self.home)
         while self._children:
             end_session(self._children.pop())
-        self._hold.close()
+        self._cleanup.close()
 
     def _spawn(self, name: str, command: Sequence[str]) -> None:
         with (self.home.logs / f"{name}.log").open("wb") as log:
@@ -143,17 +143,17 @@ class Testbench:
 
 
 def reset(home: Home) -> None:
-    """Put a bench's database and regions back as `start_for_tests` left them. Every open connection breaks.
+    """Reset a bench's database and regions to how `start_for_tests` left them. Every open connection breaks.
 
     Raises:
-        SetupError: this is not the home of such a bench; nothing is changed.
+        SetupError: the state directory is not a test bench. Nothing was changed.
     """
     if not (home.root / PRISTINE).is_dir():
-        raise SetupError(f"{home.root} is not a test bench: run tests by `make test`.")
+        raise SetupError(f"{home.root} is not a test bench: run tests with `make test`.")
     with psycopg.connect(database.superuser_address(home), autocommit=True) as connection:
         connection.execute("DROP DATABASE flowplane WITH (FORCE)")
         connection.execute(f"CREATE DATABASE flowplane TEMPLATE {PRISTINE} OWNER flowplane_owner STRATEGY FILE_COPY")
-        # A copy has all rights of config/sql/roles.sql but those on the database itself.
+        # A copy has all grants from config/sql/roles.sql except those on the database itself.
         connection.execute("REVOKE ALL ON DATABASE flowplane FROM PUBLIC")
         connection.execute("GRANT CONNECT ON DATABASE flowplane TO flowplane_app, flowplane_system")
     stop(processes_inside(home.region), lambda process: runs_inside(process, home.region))
@@ -166,8 +166,8 @@ def run_on_bench(command: Sequence[str]) -> int:
     bench = Testbench()
     try:
         variables = bench.start_for_tests()
-        if given := os.environ.get(TEST_KUBECONFIG):
-            variables[TEST_KUBECONFIG_INSIDE] = given
+        if kubeconfig := os.environ.get(TEST_KUBECONFIG):
+            variables[TEST_KUBECONFIG_INSIDE] = kubeconfig
         with subprocess.Popen(command, cwd=CHECKOUT, env=variables) as child, passed_on(child):
             return child.wait()
     finally:

@@ -33,18 +33,18 @@ class Broker:
 
 
 def read_broker_url(text: str) -> Broker:
-    """Read one URL, or several separated by semicolons as Celery has it. A parameter applies to all of them.
+    """Read one URL, or several separated by semicolons, as in Celery. A parameter applies to all of them.
 
     Raises:
         ImproperlyConfigured: a URL or one of its parameters cannot be used.
     """
     urls = [
-        split_url("FLOWPLANE_BROKER_URL", one, schemes=_SCHEMES, example=_EXAMPLE)
-        for one in re.split(r";\s*(?=[\w+]+://)", text)
+        split_url("FLOWPLANE_BROKER_URL", entry, schemes=_SCHEMES, example=_EXAMPLE)
+        for entry in re.split(r";\s*(?=[\w+]+://)", text)
     ]
-    url = replace(urls[0], parameters={name: value for one in urls for name, value in one.parameters.items()})
-    if any(one.scheme != url.scheme for one in urls):
-        raise url.error("mixes several schemes. Begin all its URLs alike.")
+    url = replace(urls[0], parameters={name: value for entry in urls for name, value in entry.parameters.items()})
+    if any(entry.scheme != url.scheme for entry in urls):
+        raise url.error("mixes several schemes. Use the same scheme in all its URLs.")
     if url.scheme == "redis+socket":
         if url.hosts != (("", None),) or not url.path:
             raise url.error("must name a socket like redis+socket:///run/redis/redis.sock.")
@@ -54,25 +54,25 @@ def read_broker_url(text: str) -> Broker:
     is_sentinel = url.scheme == "sentinel"
     url.refuse_other_parameters(("ssl", *_TLS, *_READ_BY_CELERY, *(_SENTINEL if is_sentinel else ())))
     tls = _read_tls(url)
-    addresses = ";".join(_format(one, host, port) for one in urls for host, port in one.hosts)
+    addresses = ";".join(_format(entry, host, port) for entry in urls for host, port in entry.hosts)
     return Broker(addresses, tls, {**_TRANSPORT, **(_read_sentinel(url, tls) if is_sentinel else {})})
 
 
 def _read_tls(url: Url) -> dict[str, Any] | None:
-    given = url.parameters
-    is_implied = url.scheme == "rediss" or not given.keys().isdisjoint(_TLS)
+    parameters = url.parameters
+    is_implied = url.scheme == "rediss" or not parameters.keys().isdisjoint(_TLS)
     if not url.read_flag("ssl", default=is_implied):
         if is_implied:
-            raise url.error("has ssl=false beside rediss:// or an ssl_ parameter. Remove one of them.")
+            raise url.error("has ssl=false together with rediss:// or an ssl_ parameter. Remove one of them.")
         return None
     url.require_one_of("ssl_cert_reqs", _VERIFY_MODES)
     url.require_files(*_TLS_FILES)
     # Celery's default accepts any certificate.
-    mode = _VERIFY_MODES[given.get("ssl_cert_reqs", "required")]
+    mode = _VERIFY_MODES[parameters.get("ssl_cert_reqs", "required")]
     return {
         "ssl_cert_reqs": mode,
         "ssl_check_hostname": url.read_flag("ssl_check_hostname", default=mode is not ssl.CERT_NONE),
-        **{name: given[name] for name in _TLS_TEXTS if name in given},
+        **{name: parameters[name] for name in _TLS_TEXTS if name in parameters},
     }
 
 
@@ -93,7 +93,7 @@ def _read_sentinel(url: Url, tls: dict[str, Any] | None) -> dict[str, Any]:
 
 
 def _format(url: Url, host: str, port: int | None) -> str:
-    """Write the URL of one server with everything escaped that Celery could misread."""
+    """Return the URL of one server, escaping everything that Celery could misread."""
     database = url.path.strip("/") or "0"
     if not database.isdecimal():
         raise url.error(f"must end in the number of a database, as in {_EXAMPLE}.")

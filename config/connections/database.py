@@ -1,4 +1,4 @@
-"""FLOWPLANE_DATABASE_URL: a PostgreSQL connection URI, whose parameters reach every connection that we make."""
+"""FLOWPLANE_DATABASE_URL: a PostgreSQL connection URI, whose parameters apply to every connection."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def read_database_url(text: str) -> dict[str, Any]:
     if not parameters["dbname"]:
         raise url.error(f"names no database. It must look like {_EXAMPLE}.")
     if "," in parameters["host"]:
-        # libpq's default would settle for a standby.
+        # libpq's default would accept a standby.
         parameters.setdefault("target_session_attrs", "primary")
     return {
         "ENGINE": "django.db.backends.postgresql",
@@ -75,7 +75,7 @@ def _check_parameters(url: Url) -> None:
     url.require_numbers(*(name for name in url.parameters if name.startswith(_NUMBERS)))
     if url.parameters.get("port", "").strip("0123456789,"):
         raise url.error("has an invalid port. Use numbers, separated by commas.")
-    # libpq goes on without a file that is missing, and so without the check that it was meant for.
+    # libpq ignores a missing file, and so skips the check that needs it.
     url.require_files("sslcert", "sslkey", "sslcrl", "passfile")
     if url.parameters.get("sslrootcert") != "system":
         url.require_files("sslrootcert")
@@ -84,12 +84,12 @@ def _check_parameters(url: Url) -> None:
 def _complete_tls(url: Url) -> dict[str, str]:
     if url.parameters.get("sslrootcert") == "system":
         url.require_one_of("sslmode", ("verify-full",))
-        # The OpenSSL in psycopg's wheel does not know where this system keeps its authorities.
+        # The OpenSSL in psycopg's wheel does not know where this system keeps its CA certificates.
         return {"sslmode": "verify-full", "sslrootcert": ssl.get_default_verify_paths().cafile or "system"}
     if url.read_flag("ssl", default=False):
         url.require_one_of("sslmode", ("require", "verify-ca", "verify-full"))
         return {"sslmode": url.parameters.get("sslmode", "require")}
     if url.parameters.keys() & {"sslrootcert", "sslcert"}:
-        # libpq would fall back to clear text, which nobody who names a certificate means.
+        # libpq would fall back to clear text, but a URL that names a certificate expects TLS.
         return {"sslmode": url.parameters.get("sslmode") or os.environ.get("PGSSLMODE", "require")}
     return {}

@@ -1,4 +1,4 @@
-"""Split a server's URL. It may hold a password, so no error repeats it."""
+"""Split a server's URL. It may contain a password, so errors never quote it."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Url:
     parameters: Mapping[str, str] = field(repr=False)
 
     def error(self, problem: str) -> ImproperlyConfigured:
-        """Make an error that begins with the variable's name."""
+        """Return an error that starts with the variable's name."""
         return ImproperlyConfigured(f"{self.variable} {problem}")
 
     def refuse_other_parameters(self, known: Collection[str]) -> None:
@@ -61,7 +61,7 @@ class Url:
                 raise self.error(f"names a file in {name} that cannot be read.")
 
     def require_numbers(self, *names: str) -> None:
-        """Refuse when one of these parameters is no whole number."""
+        """Refuse when one of these parameters is not a whole number."""
         for name in names:
             if not self.parameters.get(name, "0").isdecimal():
                 raise self.error(f"has an invalid {name}. Use a whole number.")
@@ -78,11 +78,11 @@ def split_url(variable: str, text: str, *, schemes: Collection[str], example: st
     """Split the variable's text.
 
     Raises:
-        ImproperlyConfigured: it has another scheme, or is no URL.
+        ImproperlyConfigured: it has another scheme, or is not a URL.
     """
     scheme = text.strip().partition("://")[0].lower()
     if scheme not in schemes:
-        raise ImproperlyConfigured(f"{variable} must begin with {' or '.join(f'{name}://' for name in schemes)}.")
+        raise ImproperlyConfigured(f"{variable} must start with {' or '.join(f'{name}://' for name in schemes)}.")
     try:
         parts = _match(_URL, text.strip())
         hosts = tuple(_split_host(host) for host in parts["hosts"].split(","))
@@ -96,7 +96,7 @@ def split_url(variable: str, text: str, *, schemes: Collection[str], example: st
     if len(parameters) < len({pair[0] for pair in pairs}):
         raise ImproperlyConfigured(f"{variable} gives one parameter several values. Keep one of them.")
     if "\0" in unquote(text):
-        raise ImproperlyConfigured(f"{variable} holds %00, which would cut it off there. Write a % as %25.")
+        raise ImproperlyConfigured(f"{variable} contains %00, which would truncate it. Write a % as %25.")
     return Url(variable, scheme, user, password, hosts, path, parameters)
 
 

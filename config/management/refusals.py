@@ -1,4 +1,4 @@
-"""What keeps a command from its work, said to the operator as one sentence instead of a traceback."""
+"""Report a command's failure to the operator as a short message instead of a traceback."""
 
 from __future__ import annotations
 
@@ -13,18 +13,18 @@ from config.archive import Refusal
 
 
 @contextlib.contextmanager
-def said_in_a_sentence(aftermath: str) -> Iterator[None]:
-    """Turn refusals of ours, of the system and of the database into a `CommandError`.
+def said_in_a_sentence(consequence: str) -> Iterator[None]:
+    """Convert backup, operating system and database errors into a `CommandError`.
 
     Args:
-        aftermath: how things stand after what the system or the database refused.
+        consequence: describes the state after an operating system or database error.
     """
     try:
         yield
-    except Refusal as refusal:
-        raise CommandError(str(refusal)) from refusal
+    except Refusal as error:
+        raise CommandError(str(error)) from error
     except OSError as error:
-        raise CommandError(f"{aftermath} The system said: {error}.") from error
+        raise CommandError(f"{consequence} System error: {error}.") from error
     except (DjangoDatabaseError, psycopg.Error) as error:
-        # The first line only: those below may quote a row.
-        raise CommandError(f"{aftermath} The database said: {str(error).splitlines()[0]}.") from error
+        # Only the first line: later lines may quote a row.
+        raise CommandError(f"{consequence} Database error: {str(error).splitlines()[0]}.") from error

@@ -1,56 +1,56 @@
--- The three database roles, the database, and who may do what in it.
+-- The three database roles, the database, and their privileges.
 --
--- Run once by the administrator of the server (PostgreSQL 15 or newer), and again whenever you like: it changes
--- nothing that is already so.      psql --no-psqlrc --dbname postgres --file config/sql/roles.sql
--- The administrator needs CREATEROLE and CREATEDB, as managed databases give them, and need not be a superuser.
+-- The server's administrator runs this file (PostgreSQL 15 or newer). It is idempotent.
+--   psql --no-psqlrc --dbname postgres --file config/sql/roles.sql
+-- The administrator needs CREATEROLE and CREATEDB, which managed databases grant, and need not be a superuser.
 --
 --   flowplane_owner   owns the tables and runs the migrations; backs the database up, and restores it into a new one
 --   flowplane_app     the web process: sees only the rows that row-level security lets its request see
---   flowplane_system  worker, clock, watcher: sees all rows, by policies of the tables, not by BYPASSRLS
+--   flowplane_system  worker, clock, watch: sees all rows through table policies, not BYPASSRLS
 --
--- No role gets a password here: give each one the way to sign in that your site uses (ALTER ROLE ... PASSWORD,
--- certificates, or peer as on the laptop).
+-- No role gets a password here. Configure the authentication that your site uses: ALTER ROLE ... PASSWORD,
+-- certificates, or peer as in the demo.
 
 \set ON_ERROR_STOP on
 SET client_min_messages = warning;
 
 DO $$
 DECLARE
-    wanted text;
+    role_name text;
 BEGIN
     IF current_setting('server_version_num')::int < 150000 THEN
         RAISE 'Flowplane needs PostgreSQL 15 or newer, and this server is %.', current_setting('server_version');
     END IF;
-    FOREACH wanted IN ARRAY ARRAY['flowplane_owner', 'flowplane_app', 'flowplane_system'] LOOP
-        IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = wanted) THEN
-            EXECUTE format('CREATE ROLE %I', wanted);
+    FOREACH role_name IN ARRAY ARRAY['flowplane_owner', 'flowplane_app', 'flowplane_system'] LOOP
+        IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = role_name) THEN
+            EXECUTE format('CREATE ROLE %I', role_name);
         END IF;
         -- Only a superuser may name these attributes, even to leave them as they are.
-        IF EXISTS (SELECT FROM pg_roles WHERE rolname = wanted AND (rolsuper OR rolbypassrls)) THEN
-            EXECUTE format('ALTER ROLE %I NOSUPERUSER NOBYPASSRLS', wanted);
+        IF EXISTS (SELECT FROM pg_roles WHERE rolname = role_name AND (rolsuper OR rolbypassrls)) THEN
+            EXECUTE format('ALTER ROLE %I NOSUPERUSER NOBYPASSRLS', role_name);
         END IF;
     END LOOP;
-    -- An administrator who is no superuser must be a member of a role to give it a database.
+    -- An administrator who is not a superuser must be a member of a role to give it a database.
     IF NOT pg_has_role('flowplane_owner', 'USAGE') THEN
         EXECUTE format('GRANT flowplane_owner TO %I', current_user);
     END IF;
 END
 $$;
 
--- CREATEDB: a backup is restored into a database of its own, which then takes the other one's name.
+-- CREATEDB: a backup is restored into a new database, which then replaces the current one.
 ALTER ROLE flowplane_owner LOGIN CREATEDB NOCREATEROLE;
--- NOINHERIT: membership alone opens nothing; the web process must say SET LOCAL ROLE where it means it.
+-- NOINHERIT: membership alone grants nothing. The web process must run SET LOCAL ROLE explicitly.
 ALTER ROLE flowplane_system LOGIN NOCREATEDB NOCREATEROLE;
 ALTER ROLE flowplane_app LOGIN NOINHERIT NOCREATEDB NOCREATEROLE;
 GRANT flowplane_system TO flowplane_app;
--- So that a restore may see and, when told to, end their connections. It shows the owner nothing that it does not own.
+-- Lets a restore see their connections and, with --force, terminate them. The owner gains access to no further data.
 GRANT flowplane_app, flowplane_system TO flowplane_owner;
 
--- A migration that waits for a lock makes everybody who comes after it wait, too: it gives up instead, and is repeated.
+-- A migration that waits for a lock blocks all later queries. It times out instead, and is then retried.
 ALTER ROLE flowplane_owner SET lock_timeout = '5s';
 
--- Whoever freezes in a transaction holds its locks, a region's row for one, and everybody would wait for it: its session
--- is ended. Nothing of ours waits in a transaction but the page on which operators see what a turn would do now.
+-- A process that freezes in a transaction keeps its locks, such as a region's row, and blocks all others. The timeout
+-- terminates its session. Only the operator page that previews the next action waits inside a transaction.
 ALTER ROLE flowplane_app SET idle_in_transaction_session_timeout = '30s';
 ALTER ROLE flowplane_system SET idle_in_transaction_session_timeout = '30s';
 
@@ -68,7 +68,7 @@ ALTER SCHEMA public OWNER TO flowplane_owner;
 REVOKE ALL ON SCHEMA public FROM PUBLIC;
 GRANT USAGE ON SCHEMA public TO flowplane_app, flowplane_system;
 
--- Tables that migrations make from now on; a migration may take some of this back (history is append-only).
+-- Applies to tables that migrations create later. A migration may revoke some of this (history is append-only).
 ALTER DEFAULT PRIVILEGES FOR ROLE flowplane_owner IN SCHEMA public
     GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO flowplane_app, flowplane_system;
 ALTER DEFAULT PRIVILEGES FOR ROLE flowplane_owner IN SCHEMA public

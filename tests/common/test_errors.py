@@ -1,4 +1,4 @@
-"""The error tree: each branch says whether to try again, and what may be read."""
+"""The error hierarchy: retry hints, and public and internal details."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from common.errors import ControlPlaneError, Permanent, Temporary
 
 
 def branches() -> list[type[ControlPlaneError]]:
-    """The branches below the root."""
+    """Return the direct subclasses of the base error."""
     return ControlPlaneError.__subclasses__()
 
 
-def test_the_tree_has_its_seven_branches() -> None:
+def test_hierarchy_has_seven_branches() -> None:
     named = {branch.__name__ for branch in branches() if branch.__module__ == errors.__name__}
     assert named == {
         "InvalidRequest",
@@ -32,13 +32,13 @@ def test_a_branch_has_a_stable_code_and_a_status(branch: type[ControlPlaneError]
     assert 400 <= branch.http_status < 600
 
 
-def test_the_public_sentence_and_the_detail_for_logs_stay_apart() -> None:
+def test_public_message_and_internal_detail_are_separate() -> None:
     error = ControlPlaneError("Try again.", internal="socket 7", field="name")
     assert str(error) == error.message == "Try again."
     assert error.internal == "socket 7"
     assert error.details == {"field": "name"}
 
 
-def test_only_what_is_temporary_says_when_to_try_again() -> None:
+def test_only_temporary_errors_have_a_retry_delay() -> None:
     assert Temporary("Later.", retry_after_seconds=3).retry_after_seconds == 3
     assert not hasattr(Permanent("Stuck."), "retry_after_seconds")

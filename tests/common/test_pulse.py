@@ -1,4 +1,4 @@
-"""A pulse says that a process gets anywhere, and its probe tells an old one from a young one."""
+"""The heartbeat file, its probe, and the worker's liveness check."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def probe(file: Path, seconds: float) -> subprocess.CompletedProcess[str]:
 
 
 class Clock:
-    """A clock that is set by hand."""
+    """A manually advanced clock."""
 
     seconds = 0.0
 
@@ -40,55 +40,55 @@ def vitals(clock: Clock) -> pulse.Vitals:
     return pulse.Vitals(clock)
 
 
-def test_a_young_pulse_is_good(tmp_path: Path) -> None:
+def test_probe_accepts_a_recent_heartbeat(tmp_path: Path) -> None:
     pulse.beat(tmp_path / "pulse")
-    done = probe(tmp_path / "pulse", 60)
-    assert (done.returncode, done.stderr) == (0, "")
+    result = probe(tmp_path / "pulse", 60)
+    assert (result.returncode, result.stderr) == (0, "")
 
 
-def test_an_old_one_is_not(tmp_path: Path) -> None:
+def test_probe_rejects_an_old_heartbeat(tmp_path: Path) -> None:
     (tmp_path / "pulse").write_text(str(time.monotonic() - 3600), encoding="ascii")
-    done = probe(tmp_path / "pulse", 60)
-    assert done.returncode == 1
-    assert re.search(r"no pulse within 60 s: the last one is 36\d\d s old", done.stderr)
+    result = probe(tmp_path / "pulse", 60)
+    assert result.returncode == 1
+    assert re.search(r"no heartbeat within 60 s: the last one is 36\d\d s old", result.stderr)
 
 
 @pytest.mark.parametrize("content", [None, "", "soon"])
-def test_none_is_not(tmp_path: Path, content: str | None) -> None:
+def test_probe_rejects_a_missing_or_invalid_heartbeat(tmp_path: Path, content: str | None) -> None:
     if content is not None:
         (tmp_path / "pulse").write_text(content)
-    done = probe(tmp_path / "pulse", 60)
-    assert done.returncode == 1
-    assert "there is none" in done.stderr
+    result = probe(tmp_path / "pulse", 60)
+    assert result.returncode == 1
+    assert "there is none" in result.stderr
 
 
-def test_nobody_asked_for_a_pulse() -> None:
+def test_heartbeat_file_is_optional() -> None:
     pulse.beat(None)
 
 
-def test_a_worker_that_waits_for_messages_is_well(vitals: pulse.Vitals, clock: Clock) -> None:
+def test_idle_worker_is_not_stuck(vitals: pulse.Vitals, clock: Clock) -> None:
     for _ in range(100):
         vitals.turn()
         clock.seconds += pulse.MAX_LOOP_SECONDS
         assert vitals.fault() == ""
 
 
-def test_a_worker_without_a_broker_is_well(vitals: pulse.Vitals, clock: Clock) -> None:
+def test_worker_without_a_broker_is_not_stuck(vitals: pulse.Vitals, clock: Clock) -> None:
     clock.seconds += 1e6
-    assert vitals.fault() == "", "it never had one"
+    assert vitals.fault() == "", "never connected"
     vitals.turn()
     vitals.disconnect()
     clock.seconds += 1e6
-    assert vitals.fault() == "", "it has lost it"
+    assert vitals.fault() == "", "disconnected"
 
 
-def test_a_loop_that_turns_no_more_is_a_fault(vitals: pulse.Vitals, clock: Clock) -> None:
+def test_worker_that_stops_polling_is_stuck(vitals: pulse.Vitals, clock: Clock) -> None:
     vitals.turn()
     clock.seconds += pulse.MAX_LOOP_SECONDS + 1
-    assert "no message has been looked for" in vitals.fault()
+    assert "the consumer has not polled" in vitals.fault()
 
 
-def test_a_task_without_an_end_is_a_fault(vitals: pulse.Vitals, clock: Clock) -> None:
+def test_worker_with_an_overlong_task_is_stuck(vitals: pulse.Vitals, clock: Clock) -> None:
     vitals.begin("one")
     clock.seconds += pulse.MAX_TASK_SECONDS
     vitals.begin("two")

@@ -1,4 +1,4 @@
-"""The pretended region, for tests of the doors."""
+"""The fake region, for tests of the HTTP endpoints."""
 
 from __future__ import annotations
 

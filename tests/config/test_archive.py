@@ -1,4 +1,4 @@
-"""The archive as a file: what stands in it, who can open it, and what is said of one that is not whole."""
+"""The backup file: its content, its encryption, and the errors for damaged files."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ from config.archive import PIECE_BYTES, Manifest, Refusal
 
 ROOT = Path(__file__).parents[2]
 SECRETS = {"secret_key": b"canary-5d1f", "ca.pem": b"-----BEGIN CERTIFICATE-----\ncanary-77aa\n"}
-# Several pieces, the last one short, of bytes that no compression makes smaller.
+# Incompressible data that fills several chunks, with a short last one.
 DUMP = os.urandom(PIECE_BYTES * 2 + 12_345)
 ME, STRANGER = x25519.Identity.generate(), x25519.Identity.generate()
 
 
 def make_manifest(**overrides: Any) -> Manifest:
-    """What an archive of two tables says."""
+    """Return the manifest of a backup with two tables."""
     fields: dict[str, Any] = {
         "archive_id": str(uuid4()),
         "installation": "https://flowplane.example",
@@ -49,18 +49,18 @@ def make_manifest(**overrides: Any) -> Manifest:
 
 
 def pieces(content: bytes) -> Iterator[bytes]:
-    """As pg_dump's output is read."""
+    """Split content into chunks, like pg_dump's output."""
     stream = io.BytesIO(content)
     return iter(lambda: stream.read(PIECE_BYTES), b"")
 
 
 def exhaust(dump: Iterator[bytes]) -> None:
-    """Find everything in order."""
+    """Read a dump and accept it."""
     deque(dump, maxlen=0)
 
 
 def write(path: Path, dump: Iterator[bytes] | None = None, **overrides: Any) -> Manifest:
-    """An archive for ME, unless told otherwise."""
+    """Write a backup file, encrypted for KEY by default."""
     options = {"recipients": [ME.to_public()], "check": exhaust, **overrides}
     manifest = options.pop("manifest", None) or make_manifest()
     archive.write(path, manifest, SECRETS, pieces(DUMP) if dump is None else dump, **options)
@@ -68,14 +68,14 @@ def write(path: Path, dump: Iterator[bytes] | None = None, **overrides: Any) -> 
 
 
 def read(path: Path, identity: Any = ME) -> bytes:
-    """The dump in an archive, read to its end."""
+    """Return the whole dump from a backup file."""
     with archive.opened(path, [identity]) as opened:
         return b"".join(opened.dump())
 
 
 @pytest.fixture(scope="module")
 def whole(tmp_path_factory: pytest.TempPathFactory) -> bytes:
-    """The bytes of a good archive."""
+    """Return the bytes of a valid backup file."""
     path = tmp_path_factory.mktemp("archive") / "whole.age"
     write(path)
     return path.read_bytes()
@@ -83,21 +83,21 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> bytes:
 
 @pytest.fixture
 def spoilt(tmp_path: Path) -> Any:
-    """`spoilt(content)`: a file with this content."""
+    """Return a function that writes content to a file and returns its path."""
 
     def make(content: bytes) -> Path:
-        path = tmp_path / "spoilt.age"
+        path = tmp_path / "input.age"
         path.write_bytes(content)
         return path
 
     return make
 
 
-# --- What goes in comes out ---
+# --- Round trip ---
 
 
 @pytest.mark.parametrize("size", [0, 1, PIECE_BYTES, len(DUMP)])
-def test_what_went_in_comes_out(tmp_path: Path, size: int) -> None:
+def test_round_trip(tmp_path: Path, size: int) -> None:
     manifest = write(tmp_path / "backup.age", pieces(DUMP[:size]))
     with archive.opened(tmp_path / "backup.age", [STRANGER, ME]) as opened:
         assert opened.manifest == manifest
@@ -105,24 +105,24 @@ def test_what_went_in_comes_out(tmp_path: Path, size: int) -> None:
         assert b"".join(opened.dump()) == DUMP[:size]
 
 
-def test_each_recipient_opens_it(tmp_path: Path) -> None:
+def test_each_recipient_can_decrypt(tmp_path: Path) -> None:
     write(tmp_path / "backup.age", recipients=[ME.to_public(), STRANGER.to_public()])
     assert read(tmp_path / "backup.age", ME) == read(tmp_path / "backup.age", STRANGER) == DUMP
 
 
-def test_it_is_for_its_owner_only_and_nothing_lies_beside_it(tmp_path: Path) -> None:
+def test_file_is_private_and_no_temporary_file_remains(tmp_path: Path) -> None:
     write(tmp_path / "backup.age")
     assert stat.S_IMODE((tmp_path / "backup.age").stat().st_mode) == 0o600
     assert [path.name for path in tmp_path.iterdir()] == ["backup.age"]
 
 
-def test_no_secret_stands_in_it_in_clear(whole: bytes) -> None:
+def test_file_contains_no_plaintext(whole: bytes) -> None:
     for secret in (*SECRETS.values(), b"canary", DUMP[:64], b"tenants_user", b"flowplane.example"):
         assert secret not in whole
 
 
-def test_stock_tools_open_it(tmp_path: Path, whole: bytes) -> None:
-    """What `age --decrypt | tar x` leaves; `age` itself stands behind pyrage."""
+def test_standard_tools_can_unpack_the_file(tmp_path: Path, whole: bytes) -> None:
+    """Equivalent to `age --decrypt | tar x`, because pyrage wraps age."""
     with tarfile.open(fileobj=io.BytesIO(pyrage.decrypt(whole, [ME]))) as tar:
         tar.extractall(tmp_path, filter="data")
     script = "sha256sum --quiet --check SHA256SUMS && cat database/*"
@@ -142,11 +142,11 @@ def test_memory_does_not_grow_with_the_dump(tmp_path: Path) -> None:
         f"write(Path({str(tmp_path / 'large.age')!r}), (block for _ in range(75)))\n"
         "print(peak() - before)\n"
     )
-    done = subprocess.run([sys.executable, "-c", script], cwd=ROOT, capture_output=True, text=True, check=True)
-    assert int(done.stdout) < 60, "MiB more, for 300 MiB written and read back"
+    result = subprocess.run([sys.executable, "-c", script], cwd=ROOT, capture_output=True, text=True, check=True)
+    assert int(result.stdout) < 60, "MiB more, for 300 MiB written and read back"
 
 
-# --- What is refused, each in its own words ---
+# --- Invalid files ---
 
 
 def head_length(content: bytes) -> int:
@@ -154,80 +154,80 @@ def head_length(content: bytes) -> int:
 
 
 @pytest.mark.parametrize("kept", [1, 10, 22, 60, 200])
-def test_cut_off_in_its_head(whole: bytes, spoilt: Any, kept: int) -> None:
-    with pytest.raises(Refusal, match="is cut off: it ends inside its head"):
+def test_truncated_inside_the_header(whole: bytes, spoilt: Any, kept: int) -> None:
+    with pytest.raises(Refusal, match="is truncated inside its header"):
         read(spoilt(whole[:kept]))
 
 
 @pytest.mark.parametrize("more", [0, 8])
-def test_cut_off_right_behind_its_head(whole: bytes, spoilt: Any, more: int) -> None:
-    with pytest.raises(Refusal, match="is cut off: it ends inside its head"):
+def test_truncated_right_after_the_header(whole: bytes, spoilt: Any, more: int) -> None:
+    with pytest.raises(Refusal, match="is truncated inside its header"):
         read(spoilt(whole[: head_length(whole) + more]))
 
 
 @pytest.mark.parametrize("missing", [1, 17, 600, 65_552, 70_000, PIECE_BYTES, PIECE_BYTES * 2])
-def test_cut_off_later(whole: bytes, spoilt: Any, missing: int) -> None:
-    with pytest.raises(Refusal, match="is cut off, or damaged at its very end"):
+def test_truncated_in_the_body(whole: bytes, spoilt: Any, missing: int) -> None:
+    with pytest.raises(Refusal, match="is truncated, or damaged at its end"):
         read(spoilt(whole[:-missing]))
 
 
 @pytest.mark.parametrize("chunk", [1, 20, 100])
-def test_cut_off_exactly_between_two_chunks_of_age(whole: bytes, spoilt: Any, chunk: int) -> None:
-    with pytest.raises(Refusal, match="is cut off, or damaged at its very end"):
+def test_truncated_between_two_age_chunks(whole: bytes, spoilt: Any, chunk: int) -> None:
+    with pytest.raises(Refusal, match="is truncated, or damaged at its end"):
         read(spoilt(whole[: head_length(whole) + 16 + chunk * 65_552]))
 
 
-def test_something_was_added(whole: bytes, spoilt: Any) -> None:
-    with pytest.raises(Refusal, match="is cut off, or damaged at its very end"):
+def test_appended_bytes_are_detected(whole: bytes, spoilt: Any) -> None:
+    with pytest.raises(Refusal, match="is truncated, or damaged at its end"):
         read(spoilt(whole + b"x"))
 
 
-@pytest.mark.parametrize("place", [0.1, 0.5, 0.9])
-def test_a_flipped_bit_is_noticed(whole: bytes, spoilt: Any, place: float) -> None:
+@pytest.mark.parametrize("position", [0.1, 0.5, 0.9])
+def test_flipped_bit_is_detected(whole: bytes, spoilt: Any, position: float) -> None:
     content = bytearray(whole)
-    content[int(len(content) * place)] ^= 1
-    with pytest.raises(Refusal, match="is damaged: a part of it is not what was written"):
+    content[int(len(content) * position)] ^= 1
+    with pytest.raises(Refusal, match="is damaged: part of its content has changed"):
         read(spoilt(bytes(content)))
 
 
-def test_a_flipped_bit_in_the_head_is_noticed(whole: bytes, spoilt: Any) -> None:
+def test_flipped_bit_in_the_header_is_detected(whole: bytes, spoilt: Any) -> None:
     content = bytearray(whole)
     content[head_length(whole) - 5] ^= 1
-    with pytest.raises(Refusal, match="is damaged in its head"):
+    with pytest.raises(Refusal, match="has a damaged header"):
         read(spoilt(bytes(content)))
 
 
-def test_another_identity_does_not_open_it(whole: bytes, spoilt: Any) -> None:
-    with pytest.raises(Refusal, match=r"The identity does not open .*: it was encrypted for another one"):
+def test_other_key_cannot_decrypt(whole: bytes, spoilt: Any) -> None:
+    with pytest.raises(Refusal, match=r"The private key cannot decrypt .*: it was encrypted for another key"):
         read(spoilt(whole), STRANGER)
 
 
 @pytest.mark.parametrize(
-    ("content", "sentence"),
+    ("content", "message"),
     [
         (b"", "is empty"),
-        (b"PGDMP\x01\x0f\x00 a dump in clear", "is no backup of a Flowplane: those are age files"),
-        (os.urandom(500), "is no backup of a Flowplane: those are age files"),
+        (b"PGDMP\x01\x0f\x00 a dump in clear", "is not a Flowplane backup: it is not an age file"),
+        (os.urandom(500), "is not a Flowplane backup: it is not an age file"),
     ],
 )
-def test_not_an_archive(spoilt: Any, content: bytes, sentence: str) -> None:
-    with pytest.raises(Refusal, match=sentence):
+def test_not_an_archive(spoilt: Any, content: bytes, message: str) -> None:
+    with pytest.raises(Refusal, match=message):
         read(spoilt(content))
 
 
-def test_an_absent_file_is_named(tmp_path: Path) -> None:
+def test_missing_file_is_reported(tmp_path: Path) -> None:
     with pytest.raises(Refusal, match=r"absent\.age cannot be read: No such file"):
         read(tmp_path / "absent.age")
 
 
 @pytest.mark.parametrize("inside", [b"", b"Dear diary,\n" * 200, bytes(10_240)])
-def test_somebody_elses_age_file(spoilt: Any, inside: bytes) -> None:
-    with pytest.raises(Refusal, match="opens, but is no backup of a Flowplane"):
+def test_unrelated_age_file_is_rejected(spoilt: Any, inside: bytes) -> None:
+    with pytest.raises(Refusal, match="was decrypted, but is not a Flowplane backup"):
         read(spoilt(pyrage.encrypt(inside, [ME.to_public()])))
 
 
 def tar_of(*members: tuple[str, bytes]) -> bytes:
-    """An archive in clear that we did not write."""
+    """Return an unencrypted tar file with these members."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:
         for name, content in members:
@@ -240,31 +240,31 @@ def tar_of(*members: tuple[str, bytes]) -> bytes:
 @pytest.mark.parametrize(
     "members",
     [
-        [("database/000000", b"x"), ("SHA256SUMS", b"")],  # sums that are not these
-        [("database/000001", b"x")],  # not the first
+        [("database/000000", b"x"), ("SHA256SUMS", b"")],  # wrong checksums
+        [("database/000001", b"x")],  # the first chunk is missing
         [("../../etc/passwd", b"x")],
         [],
     ],
 )
-def test_a_list_of_contents_that_is_not_true(spoilt: Any, members: list[tuple[str, bytes]]) -> None:
+def test_content_that_does_not_match_the_checksums_is_rejected(spoilt: Any, members: list[tuple[str, bytes]]) -> None:
     manifest = ("manifest.json", make_manifest(secrets=()).to_json())
-    with pytest.raises(Refusal, match="does not hold what its list of contents says"):
+    with pytest.raises(Refusal, match="its content does not match its checksums"):
         read(spoilt(pyrage.encrypt(tar_of(manifest, *members), [ME.to_public()])))
 
 
-def test_a_format_of_a_later_day(tmp_path: Path) -> None:
+def test_newer_format_is_rejected(tmp_path: Path) -> None:
     later = tmp_path / "later.age"
     later.write_bytes(
         pyrage.encrypt(tar_of(("manifest.json", make_manifest(format=2).to_json())), [ME.to_public()]),
     )
-    with pytest.raises(Refusal, match="is of format 2, and this Flowplane reads 1"):
+    with pytest.raises(Refusal, match="has format 2, but this version reads format 1"):
         read(later)
 
 
 # --- Keys ---
 
 
-def test_an_identity_file_is_read_as_age_keygen_writes_it(tmp_path: Path) -> None:
+def test_private_keys_are_read_in_age_keygen_format(tmp_path: Path) -> None:
     path = tmp_path / "identity"
     path.write_text(f"# created: 2026-11-25\n# public key: {ME.to_public()}\n{ME}\n\n{STRANGER}\n")
     assert [str(found) for found in archive.identities_from(path)] == [str(ME), str(STRANGER)]
@@ -274,47 +274,47 @@ def test_an_identity_file_is_read_as_age_keygen_writes_it(tmp_path: Path) -> Non
     "content",
     ["", "# only a comment\n", "AGE-SECRET-KEY-1QQQQ", pytest.param(str(ME.to_public()), id="public key"), "\x00"],
 )
-def test_a_file_without_an_identity_is_refused_and_not_repeated(tmp_path: Path, content: str) -> None:
+def test_invalid_key_file_is_rejected_without_quoting_it(tmp_path: Path, content: str) -> None:
     path = tmp_path / "identity"
     path.write_text(content)
-    with pytest.raises(Refusal, match="holds no identity") as refusal:
+    with pytest.raises(Refusal, match="contains no private key") as error:
         archive.identities_from(path)
-    assert "QQQQ" not in str(refusal.value)
+    assert "QQQQ" not in str(error.value)
 
 
-def test_an_absent_identity_is_named(tmp_path: Path) -> None:
+def test_missing_key_file_is_reported(tmp_path: Path) -> None:
     with pytest.raises(Refusal, match=r"identity cannot be read: No such file"):
         archive.identities_from(tmp_path / "identity")
 
 
 @pytest.mark.parametrize("text", ["", "age1", "bob", pytest.param(str(ME), id="private key")])
 def test_a_recipient_is_a_public_key(text: str) -> None:
-    with pytest.raises(Refusal, match="begins with age1"):
+    with pytest.raises(Refusal, match="starts with age1"):
         archive.recipients_from([text])
 
 
-# --- Writing that does not come to its end ---
+# --- Failed writes ---
 
 
-def test_a_name_that_is_taken_is_left_alone(tmp_path: Path) -> None:
+def test_existing_file_is_not_overwritten(tmp_path: Path) -> None:
     (tmp_path / "backup.age").write_bytes(b"yesterday's")
-    with pytest.raises(Refusal, match="a backup replaces no other"):
+    with pytest.raises(Refusal, match="a backup never overwrites a file"):
         write(tmp_path / "backup.age")
     assert (tmp_path / "backup.age").read_bytes() == b"yesterday's"
 
 
-def test_a_name_that_is_taken_meanwhile_is_left_alone(tmp_path: Path) -> None:
-    def meanwhile() -> Iterator[bytes]:
+def test_file_created_during_the_backup_is_not_overwritten(tmp_path: Path) -> None:
+    def racing_dump() -> Iterator[bytes]:
         yield from pieces(DUMP)
-        (tmp_path / "backup.age").write_bytes(b"somebody else's")
+        (tmp_path / "backup.age").write_bytes(b"another file")
 
-    with pytest.raises(Refusal, match="a backup replaces no other"):
-        write(tmp_path / "backup.age", meanwhile())
-    assert (tmp_path / "backup.age").read_bytes() == b"somebody else's"
+    with pytest.raises(Refusal, match="a backup never overwrites a file"):
+        write(tmp_path / "backup.age", racing_dump())
+    assert (tmp_path / "backup.age").read_bytes() == b"another file"
     assert [path.name for path in tmp_path.iterdir()] == ["backup.age"]
 
 
-def test_an_archive_that_a_killed_run_left_with_two_names_is_not_written_over(tmp_path: Path) -> None:
+def test_backup_left_hard_linked_by_a_killed_run_is_not_overwritten(tmp_path: Path) -> None:
     write(tmp_path / "backup.age")
     (tmp_path / ".backup.age.unfinished").hardlink_to(tmp_path / "backup.age")
     (tmp_path / "backup.age").rename(tmp_path / "yesterday.age")
@@ -324,52 +324,52 @@ def test_an_archive_that_a_killed_run_left_with_two_names_is_not_written_over(tm
     assert sorted(path.name for path in tmp_path.iterdir()) == ["backup.age", "yesterday.age"]
 
 
-def test_a_folder_that_is_not_there(tmp_path: Path) -> None:
-    with pytest.raises(Refusal, match=r"No backup can be written to .*: No such file"):
+def test_missing_folder_is_reported(tmp_path: Path) -> None:
+    with pytest.raises(Refusal, match=r"Cannot write the backup to .*: No such file"):
         write(tmp_path / "absent" / "backup.age")
 
 
 @pytest.mark.parametrize("after", [0, 1, 2])
-def test_a_dump_that_breaks_off_leaves_nothing_and_its_own_words(tmp_path: Path, after: int) -> None:
-    def breaking() -> Iterator[bytes]:
+def test_failed_dump_keeps_its_error_and_leaves_no_file(tmp_path: Path, after: int) -> None:
+    def failing_dump() -> Iterator[bytes]:
         yield from [bytes(PIECE_BYTES)] * after
         raise Refusal("pg_dump failed.")
 
     with pytest.raises(Refusal, match=r"^pg_dump failed\.$"):
-        write(tmp_path / "backup.age", breaking())
+        write(tmp_path / "backup.age", failing_dump())
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_dump_that_does_not_read_well_leaves_nothing(tmp_path: Path) -> None:
-    def displeased(dump: Iterator[bytes]) -> None:
+def test_failed_verification_leaves_no_file(tmp_path: Path) -> None:
+    def failing_check(dump: Iterator[bytes]) -> None:
         exhaust(dump)
         raise Refusal("pg_restore failed.")
 
     with pytest.raises(Refusal, match="pg_restore failed"):
-        write(tmp_path / "backup.age", check=displeased)
+        write(tmp_path / "backup.age", check=failing_check)
     assert list(tmp_path.iterdir()) == []
 
 
-def test_what_a_killed_run_left_is_taken_over(tmp_path: Path) -> None:
+def test_temporary_file_of_a_killed_run_is_reused(tmp_path: Path) -> None:
     (tmp_path / ".backup.age.unfinished").write_bytes(b"x" * 100_000_00)
     write(tmp_path / "backup.age")
     assert read(tmp_path / "backup.age") == DUMP
     assert [path.name for path in tmp_path.iterdir()] == ["backup.age"]
 
 
-def test_two_at_a_time_do_not_write_into_one_file(tmp_path: Path) -> None:
-    def meeting_another() -> Iterator[bytes]:
+def test_concurrent_backup_to_the_same_file_is_refused(tmp_path: Path) -> None:
+    def concurrent_dump() -> Iterator[bytes]:
         with pytest.raises(Refusal, match=r"Another backup to .* is running"):
             write(tmp_path / "backup.age")
         yield from pieces(DUMP)
 
-    write(tmp_path / "backup.age", meeting_another())
+    write(tmp_path / "backup.age", concurrent_dump())
     assert read(tmp_path / "backup.age") == DUMP
 
 
 @pytest.fixture(params=["limit", "tmpfs"] if os.geteuid() == 0 else ["limit"])
 def small_disk(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]:
-    """A folder in which a file of more than 1 MiB finds no room: a small disk, or a limit that fails the same way."""
+    """Yield a folder where writes fail beyond 1 MiB, through a small disk or a file size limit."""
     if request.param == "limit":
         before = resource.getrlimit(resource.RLIMIT_FSIZE)
         resource.setrlimit(resource.RLIMIT_FSIZE, (1 << 20, before[1]))
@@ -381,19 +381,19 @@ def small_disk(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]
     subprocess.run(["umount", tmp_path], check=True)
 
 
-# age swallows what its last write of at most 64 KiB raises: the file would look whole.
+# age swallows an error in its last write of up to 64 KiB, so the file would look complete.
 @pytest.mark.parametrize("size", [len(DUMP), (1 << 20) - 4_000, (1 << 20) - 2_000])
-def test_a_full_disk_is_said_and_nothing_is_left(small_disk: Path, size: int) -> None:
+def test_full_disk_is_reported_and_leaves_no_file(small_disk: Path, size: int) -> None:
     with pytest.raises(OSError, match=r"No space left on device|File too large"):
         write(small_disk / "backup.age", pieces(DUMP[:size]))
     assert list(small_disk.iterdir()) == []
 
 
-# --- The second door ---
+# --- Command line ---
 
 
 def second_door(*arguments: str | Path) -> subprocess.CompletedProcess[str]:
-    """Without any setting, as where all is lost."""
+    """Run `python -m config.archive` without any settings, as after a total loss."""
     argv = [sys.executable, "-m", "config.archive", *map(str, arguments)]
     env = {name: value for name, value in os.environ.items() if not name.startswith(("FLOWPLANE_", "DJANGO_"))}
     return subprocess.run(argv, cwd=ROOT, env=env, capture_output=True, text=True, check=False)
@@ -406,52 +406,50 @@ def identity(tmp_path: Path) -> Path:
     return path
 
 
-def test_the_secrets_come_out_without_any_setting(spoilt: Any, whole: bytes, identity: Path, tmp_path: Path) -> None:
-    words = ("secrets", "--from", spoilt(whole), "--identity", identity, "--to", tmp_path / "deep" / "secrets")
-    for _ in range(2):  # the same once more is fine
-        done = second_door(*words)
-        assert (done.returncode, done.stderr) == (0, "")
+def test_secrets_are_extracted_without_settings(spoilt: Any, whole: bytes, identity: Path, tmp_path: Path) -> None:
+    arguments = ("secrets", "--from", spoilt(whole), "--identity", identity, "--to", tmp_path / "deep" / "secrets")
+    for _ in range(2):  # repeating it is harmless
+        result = second_door(*arguments)
+        assert (result.returncode, result.stderr) == (0, "")
     folder = tmp_path / "deep" / "secrets"
     assert {path.name: path.read_bytes() for path in folder.iterdir()} == SECRETS
     assert {stat.S_IMODE(path.stat().st_mode) for path in folder.iterdir()} == {0o600}
-    assert "canary" not in done.stdout
+    assert "canary" not in result.stdout
 
     (folder / "secret_key").write_text("another")
     (folder / "ca.pem").unlink()
-    done = second_door(*words)
-    assert done.returncode == 1
-    assert f"{folder / 'secret_key'}: there already, with another content" in done.stderr
+    result = second_door(*arguments)
+    assert result.returncode == 1
+    assert f"{folder / 'secret_key'}: already exists with different content" in result.stderr
     assert not (folder / "ca.pem").exists()
 
 
 @pytest.mark.parametrize("name", ["../outside", "{folder}/outside", "a/../../outside", "..", ".hidden", "", "Upper"])
-def test_a_secret_of_a_name_that_leads_elsewhere_is_refused(
-    spoilt: Any, identity: Path, tmp_path: Path, name: str
-) -> None:
-    """Whoever knows the public key can write an archive: it must not choose the files that we write."""
+def test_unsafe_secret_name_is_rejected(spoilt: Any, identity: Path, tmp_path: Path, name: str) -> None:
+    """Anyone with the public key can write a backup, so a backup must not control which paths are written."""
     name = name.format(folder=tmp_path)
     members = (("manifest.json", make_manifest(secrets=(name,)).to_json()), (f"secrets/{name}", b"chosen"))
     sums = "".join(f"{sha256(content).hexdigest()}  {member}\n" for member, content in members)
     path = spoilt(pyrage.encrypt(tar_of(*members, ("SHA256SUMS", sums.encode())), [ME.to_public()]))
-    done = second_door("secrets", "--from", path, "--identity", identity, "--to", tmp_path / "deep" / "secrets")
-    assert done.returncode == 1
-    assert f"The backup names a secret {name!r}, which no Flowplane does" in done.stderr
-    assert sorted(found.name for found in tmp_path.rglob("*")) == ["identity", "spoilt.age"]
+    result = second_door("secrets", "--from", path, "--identity", identity, "--to", tmp_path / "deep" / "secrets")
+    assert result.returncode == 1
+    assert f"The backup contains the invalid secret name {name!r}" in result.stderr
+    assert sorted(found.name for found in tmp_path.rglob("*")) == ["identity", "input.age"]
 
 
-def test_a_look_inside_reads_it_to_the_end(spoilt: Any, whole: bytes, identity: Path) -> None:
-    done = second_door("show", "--from", spoilt(whole), "--identity", identity)
-    assert done.returncode == 0
-    assert f"Whole; {len(DUMP)} bytes of dump." in done.stdout
-    assert "canary" not in done.stdout
-    done = second_door("show", "--from", spoilt(whole[:-1]), "--identity", identity)
-    assert (done.returncode, done.stdout) == (1, "")
-    assert "Traceback" not in done.stderr
+def test_show_verifies_the_whole_file(spoilt: Any, whole: bytes, identity: Path) -> None:
+    result = second_door("show", "--from", spoilt(whole), "--identity", identity)
+    assert result.returncode == 0
+    assert f"Verified. The dump has {len(DUMP)} bytes." in result.stdout
+    assert "canary" not in result.stdout
+    result = second_door("show", "--from", spoilt(whole[:-1]), "--identity", identity)
+    assert (result.returncode, result.stdout) == (1, "")
+    assert "Traceback" not in result.stderr
 
 
-def test_secrets_are_written_only_when_the_archive_is_whole(
+def test_secrets_are_not_extracted_from_a_damaged_file(
     spoilt: Any, whole: bytes, identity: Path, tmp_path: Path
 ) -> None:
-    done = second_door("secrets", "--from", spoilt(whole[:-1]), "--identity", identity, "--to", tmp_path / "secrets")
-    assert done.returncode == 1
+    result = second_door("secrets", "--from", spoilt(whole[:-1]), "--identity", identity, "--to", tmp_path / "secrets")
+    assert result.returncode == 1
     assert not (tmp_path / "secrets").exists()

@@ -1,4 +1,4 @@
-"""Settings from the environment: strict, so that a misspelt one stops the start instead of being ignored."""
+"""Settings from the environment. A misspelt variable prevents startup instead of being ignored."""
 
 from __future__ import annotations
 
@@ -29,31 +29,31 @@ def test_a_file_may_hold_the_value(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("variables", [{}, {"NAME": ""}])
-def test_a_missing_variable_stops_the_start_and_is_named(variables: dict[str, str]) -> None:
+def test_missing_variable_is_reported(variables: dict[str, str]) -> None:
     with pytest.raises(ImproperlyConfigured, match="FLOWPLANE_NAME is not set"):
         environment(**variables).text("NAME")
 
 
-def test_files_saved_on_windows_are_read_or_named(tmp_path):
+def test_files_saved_on_windows_are_read_or_reported(tmp_path):
     file = tmp_path / "value"
-    given = environment(NAME_FILE=str(file), CREDENTIAL_PEPPER_FILE=str(file))
+    env = environment(NAME_FILE=str(file), CREDENTIAL_PEPPER_FILE=str(file))
     file.write_text("value\r\n", encoding="utf-8-sig")
-    assert (given.text("NAME"), given.text("CREDENTIAL_PEPPER")) == ("value", "\ufeffvalue")
+    assert (env.text("NAME"), env.text("CREDENTIAL_PEPPER")) == ("value", "\ufeffvalue")
     file.write_text("value", encoding="utf-16")
     with pytest.raises(ImproperlyConfigured, match="FLOWPLANE_NAME_FILE names a file that is not UTF-8"):
-        given.text("NAME")
+        env.text("NAME")
 
 
-def test_a_default_stands_in_for_a_missing_variable() -> None:
+def test_missing_variable_uses_the_default() -> None:
     assert environment().text("NAME", "default") == "default"
 
 
-def test_a_variable_and_its_file_contradict_each_other(tmp_path: Path) -> None:
+def test_setting_a_variable_and_its_file_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(ImproperlyConfigured, match="both set"):
         environment(NAME="value", NAME_FILE=str(tmp_path)).text("NAME")
 
 
-def test_a_file_that_cannot_be_read_is_named_by_its_variable(tmp_path: Path) -> None:
+def test_unreadable_file_is_reported_with_its_variable(tmp_path: Path) -> None:
     with pytest.raises(ImproperlyConfigured, match="FLOWPLANE_NAME_FILE names a file that cannot be read"):
         environment(NAME_FILE=str(tmp_path / "absent")).text("NAME")
     (tmp_path / "empty").touch()
@@ -61,35 +61,35 @@ def test_a_file_that_cannot_be_read_is_named_by_its_variable(tmp_path: Path) -> 
         environment(NAME_FILE=str(tmp_path / "empty")).text("NAME")
 
 
-def test_a_setting_without_effect_is_accepted_named_and_never_read() -> None:
-    given = environment(OLD="x", OLDER_FILE="/absent")
-    assert given.accept_without_effect("OLD", "OLDER", "OLDEST") == ["FLOWPLANE_OLD", "FLOWPLANE_OLDER_FILE"]
-    given.refuse_unknown()
+def test_obsolete_setting_is_accepted_and_listed_but_never_read() -> None:
+    env = environment(OLD="x", OLDER_FILE="/absent")
+    assert env.accept_without_effect("OLD", "OLDER", "OLDEST") == ["FLOWPLANE_OLD", "FLOWPLANE_OLDER_FILE"]
+    env.refuse_unknown()
 
 
-def test_several_addresses_are_read_one_by_one() -> None:
-    given = environment(URLS="https://a.example/, http://b.example", BAD="https://a.example,b.example")
-    assert given.web_addresses("URLS") == ("https://a.example", "http://b.example")
-    assert given.web_addresses("NONE") == ()
+def test_address_list_is_parsed() -> None:
+    env = environment(URLS="https://a.example/, http://b.example", BAD="https://a.example,b.example")
+    assert env.web_addresses("URLS") == ("https://a.example", "http://b.example")
+    assert env.web_addresses("NONE") == ()
     with pytest.raises(ImproperlyConfigured, match="separated by commas"):
-        given.web_addresses("BAD")
+        env.web_addresses("BAD")
 
 
-def test_what_belongs_together_is_there_as_a_whole_or_not_at_all() -> None:
+def test_grouped_variables_must_be_set_together() -> None:
     assert environment().all_or_none("KEY", "SECRET") is None
     assert environment(KEY="k", SECRET="s").all_or_none("KEY", "SECRET") == {"KEY": "k", "SECRET": "s"}
     with pytest.raises(ImproperlyConfigured, match="FLOWPLANE_SECRET must be set too, because FLOWPLANE_KEY is"):
         environment(KEY="k").all_or_none("KEY", "SECRET")
 
 
-def test_an_unknown_variable_stops_the_start_and_is_named() -> None:
+def test_unknown_variable_is_reported() -> None:
     env = environment(NAME="value", NAEM="value")
     env.text("NAME")
     with pytest.raises(ImproperlyConfigured, match="FLOWPLANE_NAEM"):
         env.refuse_unknown()
 
 
-def test_variables_of_others_are_none_of_ours() -> None:
+def test_variables_without_the_prefix_are_ignored() -> None:
     Environment({"PATH": "/bin", "FLOWPLANEX": "1"}).refuse_unknown()
 
 
@@ -105,7 +105,7 @@ def test_an_optional_number_may_be_absent() -> None:
     assert environment(SECONDS="7").optional_number("SECONDS") == 7
 
 
-def test_a_word_is_one_of_those_allowed() -> None:
+def test_value_must_be_an_allowed_choice() -> None:
     assert environment(FORMAT="json").one_of("FORMAT", ("text", "json")) == "json"
     with pytest.raises(ImproperlyConfigured, match="one of: text, json"):
         environment(FORMAT="xml").one_of("FORMAT", ("text", "json"))
@@ -118,7 +118,7 @@ def test_a_flag_is_on_or_off() -> None:
 
 
 @pytest.mark.parametrize("value", ["26500", "26999-26500", "80-90", "65000-65536", "a-b"])
-def test_a_range_of_ports_runs_from_first_to_last(value: str) -> None:
+def test_port_range_is_inclusive(value: str) -> None:
     assert environment(PORTS="26500-26501").port_range("PORTS", "1-2") == range(26500, 26502)
     with pytest.raises(ImproperlyConfigured, match="range of ports"):
         environment(PORTS=value).port_range("PORTS", "1-2")
@@ -127,7 +127,7 @@ def test_a_range_of_ports_runs_from_first_to_last(value: str) -> None:
 @pytest.mark.parametrize(
     "value", ["https://flowplane.example", "http://127.0.0.1:8000/", "https://flowplane.example/a/"]
 )
-def test_an_address_is_read_without_its_last_slash(value: str) -> None:
+def test_trailing_slash_is_stripped(value: str) -> None:
     assert environment(URL=value).web_address("URL") == value.rstrip("/")
 
 
@@ -152,15 +152,15 @@ def test_an_address_has_a_scheme_and_a_host(value: str) -> None:
         environment(URL=value).web_address("URL")
 
 
-def test_an_address_with_a_password_is_not_repeated():
-    with pytest.raises(ImproperlyConfigured, match="without a user or password") as refusal:
+def test_error_does_not_quote_an_address_with_a_password():
+    with pytest.raises(ImproperlyConfigured, match="without a user or password") as error:
         environment(URL="https://key:can/ary@s3.example").web_address("URL")
-    assert "ary" not in str(refusal.value)
+    assert "ary" not in str(error.value)
 
 
-def test_networks_are_read_as_people_list_them():
+def test_network_list_is_parsed():
     networks = environment(PROXIES="127.0.0.1, 10.1.2.3/8\nfd00::/8,").networks("PROXIES")
-    assert [str(one) for one in networks] == ["127.0.0.1/32", "10.0.0.0/8", "fd00::/8"]
+    assert [str(network) for network in networks] == ["127.0.0.1/32", "10.0.0.0/8", "fd00::/8"]
     with pytest.raises(ImproperlyConfigured, match="must be IP addresses or networks"):
         environment(PROXIES="nginx").networks("PROXIES")
 
@@ -170,16 +170,16 @@ def test_master_keys_are_fernet_keys() -> None:
     assert environment(KEYS=f"{keys[0]}, {keys[1]}").fernet_keys("KEYS") == keys
 
 
-@pytest.mark.parametrize("spoilt", ["not-a-key", "{key},", "{key},c2hvcnQ=", "ключ"])
-def test_a_key_that_is_none_stops_the_start_and_is_not_repeated(spoilt: str) -> None:
+@pytest.mark.parametrize("invalid", ["not-a-key", "{key},", "{key},c2hvcnQ=", "ключ"])
+def test_invalid_key_is_rejected_without_quoting_it(invalid: str) -> None:
     key = Fernet.generate_key().decode()
-    with pytest.raises(ImproperlyConfigured, match="FLOWPLANE_KEYS must be Fernet keys") as refusal:
-        environment(KEYS=spoilt.format(key=key)).fernet_keys("KEYS")
-    assert key not in str(refusal.value)
+    with pytest.raises(ImproperlyConfigured, match="FLOWPLANE_KEYS must be Fernet keys") as error:
+        environment(KEYS=invalid.format(key=key)).fernet_keys("KEYS")
+    assert key not in str(error.value)
 
 
 @pytest.mark.parametrize("name", ["MASTER_KEYS", "PUBLIC_URL", "API_URL", "BROKER_URL"])
-def test_the_settings_refuse_to_start_and_name_the_variable(name: str) -> None:
+def test_invalid_setting_prevents_startup_and_is_named(name: str) -> None:
     variables = {key: value for key, value in os.environ.items() if key != f"FLOWPLANE_{name}_FILE"}
     start = subprocess.run(
         [sys.executable, "manage.py", "bootstrap"],

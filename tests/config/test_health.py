@@ -1,4 +1,4 @@
-"""Alive, getting anywhere, how much of everything."""
+"""The liveness, readiness and metrics endpoints."""
 
 from __future__ import annotations
 
@@ -36,28 +36,28 @@ pytestmark = pytest.mark.django_db
 
 @pytest.fixture
 def cluster(alice: Person, region: PretendRegion) -> Cluster:
-    """A cluster of Acorn's."""
+    """Create a cluster in the organization Acorn."""
     return services.create_cluster(actor=alice.actor, request=ask()).cluster
 
 
 @pytest.fixture(autouse=True)
 def quiet() -> None:
-    """Whatever else the database holds waits for nothing."""
+    """Ensure that no existing row is due."""
     Cluster.objects.update(due_at=None)
     OutgoingMail.objects.update(due_at=None)
 
 
-def test_a_living_process_says_so_without_the_database(client: WebClient) -> None:
+def test_healthz_does_not_use_the_database(client: WebClient) -> None:
     with CaptureQueriesContext(connection) as queries:
-        answer: Any = health.healthz(client.get("/healthz").wsgi_request)
-    assert answer.status_code == 200
+        response: Any = health.healthz(client.get("/healthz").wsgi_request)
+    assert response.status_code == 200
     assert not [query for query in queries if "flowplane" not in query["sql"] and "ROLE" not in query["sql"]]
 
 
-def test_ready_means_that_nothing_waits_too_long(client: WebClient) -> None:
-    answer = client.get("/readyz")
-    assert answer.status_code == 200, answer.content
-    assert set(answer.json()["checks"]) == {
+def test_ready_when_nothing_is_overdue(client: WebClient) -> None:
+    response = client.get("/readyz")
+    assert response.status_code == 200, response.content
+    assert set(response.json()["checks"]) == {
         "database",
         "migrations",
         "turns",
@@ -66,71 +66,71 @@ def test_ready_means_that_nothing_waits_too_long(client: WebClient) -> None:
         "broker",
         "regions",
     }
-    assert all(check["ok"] and check["message"].endswith(".") for check in answer.json()["checks"].values())
+    assert all(check["ok"] and check["message"].endswith(".") for check in response.json()["checks"].values())
 
 
-def test_a_region_that_is_away_is_said_and_no_reason_to_be_down(client: WebClient, region: PretendRegion) -> None:
+def test_region_problems_are_reported_without_failing_readiness(client: WebClient, region: PretendRegion) -> None:
     Region.objects.exclude(pk="pretend").delete()
     wakeups.note_watch("pretend", age_seconds=20)
-    said = client.get("/readyz").json()["checks"]["regions"]["message"]
-    assert re.fullmatch(r"Every region answers\. Last heard: pretend 2\d s ago\.", said)
-    said = client.get("/metrics").content.decode()
-    assert 'flowplane_region_watched{region="pretend"} 1.0' in said
-    assert 'flowplane_region_watch_age_seconds{region="pretend"} 2' in said
+    text = client.get("/readyz").json()["checks"]["regions"]["message"]
+    assert re.fullmatch(r"All regions are reachable\. Last watch update: pretend 2\d s ago\.", text)
+    text = client.get("/metrics").content.decode()
+    assert 'flowplane_region_watched{region="pretend"} 1.0' in text
+    assert 'flowplane_region_watch_age_seconds{region="pretend"} 2' in text
     wakeups.forget_watch("pretend")
-    assert "pretend: nobody hears of its changes" in client.get("/readyz").json()["checks"]["regions"]["message"]
-    said = client.get("/metrics").content.decode()
-    assert 'flowplane_region_watched{region="pretend"} 0.0' in said
-    assert "flowplane_region_watch_age_seconds{" not in said
+    assert "pretend: not watched" in client.get("/readyz").json()["checks"]["regions"]["message"]
+    text = client.get("/metrics").content.decode()
+    assert 'flowplane_region_watched{region="pretend"} 0.0' in text
+    assert "flowplane_region_watch_age_seconds{" not in text
     Region.objects.filter(pk="pretend").update(
         silent_since=Now() - timedelta(hours=1), placed=3, max_clusters=4, silence="No."
     )
-    answer = client.get("/readyz")
-    assert answer.status_code == 200
-    assert "pretend: no answer since 20" in answer.json()["checks"]["regions"]["message"]
-    said = client.get("/metrics").content.decode()
-    assert 'flowplane_region_clusters{region="pretend",state="open"} 3.0' in said
-    assert 'flowplane_region_max_clusters{region="pretend"} 4.0' in said
-    assert 'flowplane_region_silent_seconds{region="pretend"} 36' in said
+    response = client.get("/readyz")
+    assert response.status_code == 200
+    assert "pretend: unreachable since 20" in response.json()["checks"]["regions"]["message"]
+    text = client.get("/metrics").content.decode()
+    assert 'flowplane_region_clusters{region="pretend",state="open"} 3.0' in text
+    assert 'flowplane_region_max_clusters{region="pretend"} 4.0' in text
+    assert 'flowplane_region_silent_seconds{region="pretend"} 36' in text
     Region.objects.filter(pk="pretend").update(maintenance_since=Now())
     assert "pretend: in maintenance since 20" in client.get("/readyz").json()["checks"]["regions"]["message"]
 
 
-def test_how_long_a_step_has_been_under_way_is_counted_until_it_is_over(client: WebClient, cluster: Cluster) -> None:
+def test_step_age_is_reported_until_the_step_finishes(client: WebClient, cluster: Cluster) -> None:
     step = OperationStep.objects.filter(operation__cluster=cluster).earliest("position")
     OperationStep.objects.exclude(pk=step.pk).update(started_at=None)
     OperationStep.objects.filter(pk=step.pk).update(started_at=Now() - timedelta(seconds=3600), finished_at=None)
-    said = client.get("/metrics").content.decode()
-    assert f'flowplane_operation_step_seconds{{step="{step.kind}"}} 36' in said
+    text = client.get("/metrics").content.decode()
+    assert f'flowplane_operation_step_seconds{{step="{step.kind}"}} 36' in text
     OperationStep.objects.filter(pk=step.pk).update(finished_at=Now())
     assert "flowplane_operation_step_seconds{" not in client.get("/metrics").content.decode()
 
 
-def test_a_turn_that_nobody_takes_is_not_ready(client: WebClient, cluster: Cluster) -> None:
+def test_overdue_reconciliation_fails_readiness(client: WebClient, cluster: Cluster) -> None:
     late = Now() - timedelta(seconds=health.MAX_OVERDUE_TURN_SECONDS + 5)
     Cluster.objects.filter(pk=cluster.pk).update(due_at=late)
-    answer = client.get("/readyz")
-    assert answer.status_code == 503
-    assert not answer.json()["checks"]["turns"]["ok"]
-    assert "clock" in answer.json()["checks"]["turns"]["message"]
+    response = client.get("/readyz")
+    assert response.status_code == 503
+    assert not response.json()["checks"]["turns"]["ok"]
+    assert "clock" in response.json()["checks"]["turns"]["message"]
 
 
-def test_a_mail_that_nobody_sends_is_not_ready(client: WebClient) -> None:
+def test_overdue_mail_fails_readiness(client: WebClient) -> None:
     mail = OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, address="a@example.com")
     late = Now() - timedelta(seconds=health.MAX_UNSENT_MAIL_SECONDS + 5)
     OutgoingMail.objects.filter(pk=mail.pk).update(created_at=late, due_at=Now())
-    answer = client.get("/readyz")
-    assert answer.status_code == 503
-    assert not answer.json()["checks"]["mail"]["ok"]
+    response = client.get("/readyz")
+    assert response.status_code == 503
+    assert not response.json()["checks"]["mail"]["ok"]
 
 
 def test_metrics_count_rows(client: WebClient, cluster: Cluster) -> None:
     conditions = [{"type": ConditionType.AVAILABLE.value, "status": Truth.TRUE.value}]
     Cluster.objects.filter(pk=cluster.pk).update(conditions=conditions, due_at=Now() - timedelta(seconds=30))
     with CaptureQueriesContext(connection) as queries:
-        answer = client.get("/metrics")
-    text = answer.content.decode()
-    assert answer.status_code == 200
+        response = client.get("/metrics")
+    text = response.content.decode()
+    assert response.status_code == 200
     assert 'flowplane_clusters{available="true",lifecycle="running",stalled="false"}' in text
     assert 'flowplane_operations{kind="create",state="pending"}' in text
     assert "flowplane_turns_overdue 1.0" in text
@@ -141,16 +141,16 @@ def test_metrics_count_rows(client: WebClient, cluster: Cluster) -> None:
 
 
 def sample(client: WebClient, name: str) -> float | None:
-    """The value of one metric; None when it has no sample."""
+    """Return a metric's value, or None if it has no sample."""
     lines = client.get("/metrics").content.decode().splitlines()
     return next((float(line.rpartition(" ")[2]) for line in lines if line.startswith(f"{name} ")), None)
 
 
-def test_metrics_tell_of_backups_without_naming_anybody(client: WebClient, cluster: Cluster) -> None:
+def test_backup_metrics_contain_no_ids(client: WebClient, cluster: Cluster) -> None:
     assert sample(client, "flowplane_backup_newest_seconds") is None
     make_backup(cluster, finished_at=Now() - timedelta(hours=2))
     make_backup(cluster, finished_at=Now() - timedelta(hours=1))
-    make_backup(cluster, state="failed", error_message="The store does not answer.")
+    make_backup(cluster, state="failed", error_message="The store is unavailable.")
     assert sample(client, 'flowplane_backups{state="completed"}') == 2
     assert sample(client, 'flowplane_backups{state="failed"}') == 1
     newest = sample(client, "flowplane_backup_newest_seconds")
@@ -165,12 +165,12 @@ OVERDUE, WORST = "flowplane_backups_overdue", "flowplane_backups_overdue_seconds
 
 
 def scheduled(cluster: Cluster, *, every_hours: int, created_hours_ago: int = 0, **overrides: Any) -> None:
-    """Have a cluster be backed up so often."""
+    """Set a cluster's backup interval and age."""
     created_at = Now() - timedelta(hours=created_hours_ago)
     Cluster.objects.filter(pk=cluster.pk).update(backup_every_hours=every_hours, created_at=created_at, **overrides)
 
 
-def test_a_busy_cluster_hides_none_whose_schedule_fails(
+def test_recent_backup_of_one_cluster_does_not_hide_overdue_clusters(
     client: WebClient, alice: Person, charlie: Person, cluster: Cluster
 ) -> None:
     busy = cluster
@@ -194,38 +194,38 @@ def test_a_busy_cluster_hides_none_whose_schedule_fails(
 
 
 @pytest.mark.parametrize(
-    ("circumstances", "count"),
+    ("fields", "count"),
     [
         ({"every_hours": 0, "created_hours_ago": 100}, 0),  # no schedule
-        ({"every_hours": 24, "created_hours_ago": 1}, 0),  # its first one may come yet
+        ({"every_hours": 24, "created_hours_ago": 1}, 0),  # the first backup is not overdue yet
         ({"every_hours": 24, "created_hours_ago": 100}, 1),
-        ({"every_hours": 24, "created_hours_ago": 100, "hold": "set_back"}, 1),  # nobody backs it up meanwhile
-        ({"every_hours": 24, "created_hours_ago": 100, "lifecycle": "suspended"}, 0),  # nothing changes in it
+        ({"every_hours": 24, "created_hours_ago": 100, "hold": "set_back"}, 1),  # paused, so not backed up
+        ({"every_hours": 24, "created_hours_ago": 100, "lifecycle": "suspended"}, 0),  # its data does not change
         ({"every_hours": 24, "created_hours_ago": 100, "deleted_at": Now()}, 0),
     ],
 )
-def test_without_any_backup_a_clusters_beginning_counts(
-    client: WebClient, cluster: Cluster, circumstances: dict[str, Any], count: int
+def test_cluster_without_backups_counts_from_its_creation(
+    client: WebClient, cluster: Cluster, fields: dict[str, Any], count: int
 ) -> None:
-    scheduled(cluster, **circumstances)
+    scheduled(cluster, **fields)
     assert sample(client, OVERDUE) == count
     assert sample(client, WORST) == pytest.approx(count * 100 * 3600, abs=60)
 
 
-def test_metrics_tell_the_age_of_flowplanes_own_backup(client: WebClient) -> None:
+def test_metrics_report_the_age_of_the_installation_backup(client: WebClient) -> None:
     name, now = "flowplane_installation_backup_seconds", datetime.now(UTC)
-    assert sample(client, name) == math.inf, "a rule on the age sounds when there is none"
+    assert sample(client, name) == math.inf, "an alert on the age must fire when there is no backup"
     backup.put_on_record(make_manifest(created_at=now - timedelta(hours=30)), 1)
     backup.put_on_record(make_manifest(created_at=now - timedelta(hours=2)), 1)
     assert sample(client, name) == pytest.approx(2 * 3600, abs=60)
-    # Restored from another one, in whose trail it does not stand itself.
+    # Restore an older backup, which does not contain its own audit event.
     restore.after_restore(connection, make_manifest(created_at=now - timedelta(hours=5)))
     assert sample(client, name) == pytest.approx(5 * 3600, abs=60)
     backup.put_on_record(make_manifest(created_at=now), 1)
     assert sample(client, name) == pytest.approx(0, abs=60)
 
 
-def test_metrics_tell_what_waits_for_an_operator(client: WebClient, cluster: Cluster) -> None:
+def test_metrics_report_what_waits_for_an_operator(client: WebClient, cluster: Cluster) -> None:
     names = (
         'flowplane_clusters_held{hold="set_back"}',
         "flowplane_installation_set_back",
@@ -243,26 +243,26 @@ def test_metrics_tell_what_waits_for_an_operator(client: WebClient, cluster: Clu
     ]  # fmt: skip
 
 
-def test_a_database_set_back_stays_ready_and_says_so(client: WebClient, cluster: Cluster) -> None:
+def test_stale_database_is_reported_without_failing_readiness(client: WebClient, cluster: Cluster) -> None:
     installation.set_back()
     Cluster.objects.update(due_at=None)
-    answer = client.get("/readyz")
-    assert answer.status_code == 200
-    check = answer.json()["checks"]["installation"]
-    assert (check["ok"], "older copy" in check["message"]) == (True, True)
+    response = client.get("/readyz")
+    assert response.status_code == 200
+    check = response.json()["checks"]["installation"]
+    assert (check["ok"], "database is stale" in check["message"]) == (True, True)
 
 
-def test_metrics_without_a_token_are_for_this_machine(client: WebClient) -> None:
+def test_metrics_without_a_token_are_local_only(client: WebClient) -> None:
     assert client.get("/metrics", REMOTE_ADDR="192.0.2.7").status_code == 403
 
 
-def test_a_proxy_on_this_machine_does_not_open_the_metrics(client, settings):
+def test_local_proxy_does_not_expose_the_metrics(client, settings):
     settings.TRUSTED_PROXIES = [ip_network("127.0.0.1")]
     assert client.get("/metrics", headers={"X-Forwarded-For": "127.0.0.1"}).status_code == 403
 
 
 @pytest.mark.parametrize("host", ["10.42.0.17:8000", "[fd00::17]:8000", "web.flowplane.svc"])
-def test_only_probes_and_metrics_answer_under_any_host(client, host):
+def test_only_probes_and_metrics_accept_any_host(client, host):
     paths = ("/healthz", "/readyz", "/metrics", "/accounts/login/", "/api/v1/clusters")
     assert [client.get(path, headers={"Host": host}).status_code for path in paths] == [200, 200, 200, 400, 400]
 
@@ -275,21 +275,21 @@ def test_metrics_are_compressed_and_have_no_needless_series(client):
 
 
 def test_readiness_reports_redis_without_depending_on_it(client, monkeypatch):
-    assert client.get("/readyz").json()["checks"]["broker"]["message"] == "Redis answers."
+    assert client.get("/readyz").json()["checks"]["broker"]["message"] == "Redis is available."
     with Celery(broker="redis+socket:///nonexistent", set_as_current=False, fixups=[]) as unreachable:
         unreachable.conf.broker_transport_options = {"max_retries": 0}
         monkeypatch.setattr(wakeups, "current_app", unreachable)
-        answer = client.get("/readyz")
-    assert answer.status_code == 200
-    assert "Redis does not answer" in answer.json()["checks"]["broker"]["message"]
+        response = client.get("/readyz")
+    assert response.status_code == 200
+    assert "Redis is unavailable" in response.json()["checks"]["broker"]["message"]
 
 
-def test_metrics_with_a_token_are_for_its_holder(client: WebClient, settings: Settings) -> None:
+def test_metrics_require_the_configured_token(client: WebClient, settings: Settings) -> None:
     settings.METRICS_TOKEN = "m" * 20
     assert client.get("/metrics").status_code == 403
     assert client.get("/metrics", headers={"Authorization": "Bearer wrong"}).status_code == 403
-    answer = client.get("/metrics", headers={"Authorization": f"Bearer {'m' * 20}"}, REMOTE_ADDR="192.0.2.7")
-    assert answer.status_code == 200
+    response = client.get("/metrics", headers={"Authorization": f"Bearer {'m' * 20}"}, REMOTE_ADDR="192.0.2.7")
+    assert response.status_code == 200
 
 
 def test_request_metrics_name_routes_and_never_objects(client: WebClient, cluster: Cluster) -> None:

@@ -1,4 +1,4 @@
-"""Backup and restore of the installation itself, by the commands that an operator types, on a server of their own."""
+"""The installation's backup and restore commands, run against a dedicated server."""
 
 from __future__ import annotations
 
@@ -38,9 +38,9 @@ CLUSTERS = 300
 EVENT = "INSERT INTO tenants_auditevent (id, actor_kind, actor_id, actor_label, source_address, request_id, action, \
 target_kind, target_id, changes) VALUES (gen_random_uuid(), 'system', '', %s, '', '', 'test.noted', 'test', '', '{}')"
 
-# Of a cluster in a restored database, what is not as it was: it is on hold, and turns begun before count no more.
+# The cluster columns that a restore changes: it pauses each cluster and fences earlier reconciliations.
 HELD = ["hold", "due_at", "lease_epoch", "lease_expires_at"]
-# What a restore writes into: the trail, and that the database is set back.
+# The tables that a restore changes, to record its audit event and mark the database as stale.
 MARKED = {"tenants_auditevent", "provisioning_cluster", "provisioning_installation"}
 
 CASTS = re.compile(r"::(character varying|text)(\[\])?|[()]")
@@ -48,14 +48,12 @@ CASTS = re.compile(r"::(character varying|text)(\[\])?|[()]")
 
 @dataclass(frozen=True)
 class Done:
-    """How a command ended."""
-
     status: int
     said: str
 
 
 class Installation:
-    """A migrated database with people and clusters in it, its secrets, and the commands on both."""
+    """A migrated database with users and clusters, its secrets, and helpers to run commands."""
 
     def __init__(self, bench: Testbench) -> None:
         self.bench = bench
@@ -64,16 +62,16 @@ class Installation:
         self.identity = keyring.backup_identity_file(bench.home)
 
     def environment(self, role: str = "owner", **overrides: str) -> dict[str, str]:
-        """A process's environment; `MASTER_KEYS_FILE=...` replaces a setting."""
+        """Return a process environment. An override such as `MASTER_KEYS_FILE=...` replaces a setting."""
         return {
             **self.bench.environment(role),
             **{f"FLOWPLANE_{name}": value for name, value in overrides.items()},
         }
 
-    def start(self, *words: str | Path, role: str = "owner", **overrides: str) -> subprocess.Popen[str]:
-        """A command, running."""
+    def start(self, *arguments: str | Path, role: str = "owner", **overrides: str) -> subprocess.Popen[str]:
+        """Start a management command."""
         return subprocess.Popen(
-            [sys.executable, "manage.py", *map(str, words)],
+            [sys.executable, "manage.py", *map(str, arguments)],
             cwd=CHECKOUT,
             env=self.environment(role, **overrides),
             stdout=subprocess.PIPE,
@@ -81,15 +79,15 @@ class Installation:
             text=True,
         )
 
-    def run(self, *words: str | Path, role: str = "owner", **overrides: str) -> Done:
-        """A command, at its end."""
-        with self.start(*words, role=role, **overrides) as running:
-            said = running.communicate()[0]
-        assert "Traceback" not in said, said
-        return Done(running.returncode, said)
+    def run(self, *arguments: str | Path, role: str = "owner", **overrides: str) -> Done:
+        """Run a management command to completion."""
+        with self.start(*arguments, role=role, **overrides) as process:
+            output = process.communicate()[0]
+        assert "Traceback" not in output, output
+        return Done(process.returncode, output)
 
     def run_script(self, script: str) -> subprocess.CompletedProcess[str]:
-        """Lines of Python in a process of their own, with the settings of a command, at their end."""
+        """Run Python code in a new process, with the same settings as a command."""
         return subprocess.run(
             [sys.executable, "-c", script],
             cwd=CHECKOUT,
@@ -100,54 +98,52 @@ class Installation:
         )
 
     def new_name(self) -> Path:
-        """A file that is not there yet."""
+        """Return an unused file name."""
         return self.files / f"{uuid4().hex[:8]}.age"
 
     def back_up(self, **overrides: str) -> Path:
-        """A new archive, and a database that does not tell of it."""
+        """Create a backup file and delete its audit event."""
         path = self.new_name()
-        done = self.run("installation_backup", "--to", path, "--recipient", self.recipient, **overrides)
-        assert done.status == 0, done.said
+        result = self.run("installation_backup", "--to", path, "--recipient", self.recipient, **overrides)
+        assert result.status == 0, result.said
         self.forget("installation.backed_up")
         return path
 
     def forget(self, action: str) -> None:
-        """Take something out of the trail."""
         with self.connect() as connection:
             connection.execute("DELETE FROM tenants_auditevent WHERE action = %s", [action])
 
     def restoring(self, path: Path, *flags: str) -> tuple[str | Path, ...]:
-        """The words of a restore."""
         return ("installation_restore", "--from", path, "--identity", self.identity, *flags)
 
     def connect(self, role: str = "postgres", database: str = "flowplane") -> psycopg.Connection[Any]:
-        """A connection of the test's own, which commits by itself."""
+        """Open an autocommit connection."""
         address = f"host={self.bench.home.postgres} user={role} dbname={database}"
         return psycopg.connect(address, autocommit=True, application_name="the test")
 
-    def ask(self, question: str, *values: object, role: str = "postgres", database: str = "flowplane") -> list[Any]:
-        """The answer's rows."""
+    def ask(self, statement: str, *values: object, role: str = "postgres", database: str = "flowplane") -> list[Any]:
+        """Run a query and return its rows."""
         with self.connect(role, database) as connection:
-            return connection.execute(question, values or None).fetchall()
+            return connection.execute(statement, values or None).fetchall()
 
     def imprint(self, database: str = "flowplane") -> dict[str, tuple[int, str]]:
-        """Every row of every table, as a number and a hash."""
-        prints = {}
+        """Return the row count and a content hash of every table."""
+        checksums = {}
         with self.connect(database=database) as connection:
             for (table,) in connection.execute("SELECT tablename FROM pg_tables WHERE schemaname = 'public'"):
-                question = sql.SQL("SELECT count(*), md5(string_agg(t::text, '|' ORDER BY t::text)) FROM {} t")
-                row = connection.execute(question.format(sql.Identifier(table))).fetchone()
+                statement = sql.SQL("SELECT count(*), md5(string_agg(t::text, '|' ORDER BY t::text)) FROM {} t")
+                row = connection.execute(statement.format(sql.Identifier(table))).fetchone()
                 assert row is not None
-                prints[table] = row
-        return prints
+                checksums[table] = row
+        return checksums
 
     def clusters(self, database: str = "flowplane") -> list[Any]:
-        """Each cluster, without what is written on those that are held."""
-        question = "SELECT to_jsonb(c) - %s::text[] FROM provisioning_cluster c ORDER BY id"
-        return self.ask(question, HELD, database=database)
+        """Return all cluster rows without the columns that pausing changes."""
+        statement = "SELECT to_jsonb(c) - %s::text[] FROM provisioning_cluster c ORDER BY id"
+        return self.ask(statement, HELD, database=database)
 
     def holds(self, database: str = "flowplane") -> list[Any]:
-        """Why clusters are held, each reason once, and whether the database knows that it was set back."""
+        """Return the distinct pause reasons, and whether the database is marked as stale."""
         return self.ask(
             "SELECT array(SELECT DISTINCT hold FROM provisioning_cluster),"
             " EXISTS (SELECT FROM provisioning_installation WHERE set_back_at IS NOT NULL)",
@@ -155,16 +151,16 @@ class Installation:
         )
 
     def schema(self, database: str = "flowplane") -> str:
-        """Tables, owners, grants, default privileges, policies, triggers: whatever a schema consists of, as SQL."""
+        """Return the schema as SQL, including owners, grants, default privileges, policies and triggers."""
         argv = [str(self.bench.parts.postgres / "bin" / "pg_dump"), "--schema-only", "--username=postgres", database]
         env = {"PGHOST": str(self.bench.home.postgres), "PATH": os.environ["PATH"]}
-        done = subprocess.run(argv, env=env, capture_output=True, text=True, check=True)
-        # Each dump protects itself with a word of its own, and casts in conditions are written otherwise once restored.
-        lines = (line for line in done.stdout.splitlines() if "restrict " not in line)
+        result = subprocess.run(argv, env=env, capture_output=True, text=True, check=True)
+        # Each dump has a random restrict key, and a restore changes how casts in conditions are printed.
+        lines = (line for line in result.stdout.splitlines() if "restrict " not in line)
         return "\n".join(CASTS.sub("", line) for line in lines)
 
     def databases(self) -> set[str]:
-        """All on the server that are not PostgreSQL's own."""
+        """Return the names of all databases except the built-in ones."""
         return {name for (name,) in self.ask("SELECT datname FROM pg_database")} - {
             "postgres",
             "template0",
@@ -172,7 +168,6 @@ class Installation:
         }
 
     def drop(self, *names: str) -> None:
-        """Remove databases."""
         with self.connect(database="postgres") as connection:
             for name in names:
                 connection.execute(sql.SQL("DROP DATABASE IF EXISTS {} WITH (FORCE)").format(sql.Identifier(name)))
@@ -180,7 +175,7 @@ class Installation:
 
 @pytest.fixture(scope="module")
 def installation() -> Iterator[Installation]:
-    """One for this file's tests; they leave it as they found it."""
+    """Yield the installation that this module's tests share. Each test must leave it unchanged."""
     bench = Testbench()
     try:
         bench.start()
@@ -195,13 +190,13 @@ def installation() -> Iterator[Installation]:
 
 @pytest.fixture(scope="module")
 def saved(installation: Installation) -> Path:
-    """An archive of the installation as it is between the tests."""
+    """Return a backup of the installation's initial state."""
     return installation.back_up()
 
 
 @pytest.fixture
 def before(installation: Installation) -> Iterator[dict[str, tuple[int, str]]]:
-    """What the database holds; afterwards it must hold the same, and there must be no other database."""
+    """Assert after the test that the database is unchanged and that no other database exists."""
     state = installation.imprint()
     yield state
     assert installation.imprint() == state
@@ -210,7 +205,7 @@ def before(installation: Installation) -> Iterator[dict[str, tuple[int, str]]]:
 
 @pytest.fixture
 def tidy(installation: Installation, saved: Path) -> Iterator[None]:
-    """Afterwards, bring the saved state back by other means, and remove whatever came beside."""
+    """Reset the database from a copy after the test, and drop all other databases."""
     with installation.connect(database="postgres") as connection:
         connection.execute("CREATE DATABASE kept TEMPLATE flowplane OWNER flowplane_owner")
     acl = installation.ask("SELECT datacl FROM pg_database WHERE datname = 'flowplane'")
@@ -224,21 +219,21 @@ def tidy(installation: Installation, saved: Path) -> Iterator[None]:
     installation.drop(*installation.databases() - {"flowplane"})
 
 
-def note(installation: Installation, word: str, role: str = "flowplane_owner") -> None:
-    """Write something that is in no backup yet."""
+def note(installation: Installation, label: str, role: str = "flowplane_owner") -> None:
+    """Insert a row that no backup contains yet."""
     with installation.connect(role) as connection:
-        connection.execute(EVENT, [word])
+        connection.execute(EVENT, [label])
 
 
 def opened(installation: Installation, path: Path) -> archive.Archive:
-    """An archive, read to its end."""
+    """Read and verify a whole backup file."""
     with archive.opened(path, archive.identities_from(installation.identity)) as source:
         for _ in source.dump():
             pass
         return source
 
 
-# --- A backup is whole ---
+# --- Backup content ---
 
 
 def test_no_policy_hides_a_row_from_the_backup(installation: Installation, saved: Path) -> None:
@@ -255,19 +250,19 @@ def test_no_policy_hides_a_row_from_the_backup(installation: Installation, saved
     assert rows["tenants_auditevent"] == CLUSTERS * 20
 
 
-def test_where_a_policy_would_hide_rows_there_is_no_backup(installation: Installation) -> None:
+def test_backup_fails_if_a_policy_would_hide_rows(installation: Installation) -> None:
     with installation.connect() as connection:
         connection.execute("ALTER TABLE tenants_credential FORCE ROW LEVEL SECURITY")
         path = installation.new_name()
-        done = installation.run("installation_backup", "--to", path, "--recipient", installation.recipient)
+        result = installation.run("installation_backup", "--to", path, "--recipient", installation.recipient)
         connection.execute("ALTER TABLE tenants_credential NO FORCE ROW LEVEL SECURITY")
-    assert done.status == 1
-    assert "pg_dump failed." in done.said
-    assert "row-level security policy" in done.said
+    assert result.status == 1
+    assert "pg_dump failed." in result.said
+    assert "row-level security policy" in result.said
     assert list(path.parent.glob(f"*{path.name}*")) == []
 
 
-def test_the_secrets_are_in_it(installation: Installation, saved: Path) -> None:
+def test_backup_contains_the_secrets(installation: Installation, saved: Path) -> None:
     home = installation.bench.home
     found = opened(installation, saved).secrets
     kept = ("secret_key", "credential_pepper", "master_keys")
@@ -278,13 +273,13 @@ def test_the_secrets_are_in_it(installation: Installation, saved: Path) -> None:
     }
 
 
-def test_it_is_on_record(installation: Installation, before: Any) -> None:
+def test_backup_is_audited(installation: Installation, before: Any) -> None:
     path = installation.new_name()
-    done = installation.run("installation_backup", "--to", path, "--recipient", installation.recipient)
-    assert done.status == 0, done.said
+    result = installation.run("installation_backup", "--to", path, "--recipient", installation.recipient)
+    assert result.status == 0, result.said
     manifest = opened(installation, path).manifest
-    question = "SELECT target_id, changes FROM tenants_auditevent WHERE action = 'installation.backed_up'"
-    ((target, changes),) = installation.ask(question)
+    statement = "SELECT target_id, changes FROM tenants_auditevent WHERE action = 'installation.backed_up'"
+    ((target, changes),) = installation.ask(statement)
     assert target == manifest.archive_id
     assert changes == {
         "created_at": [None, manifest.created_at.isoformat()],
@@ -293,29 +288,29 @@ def test_it_is_on_record(installation: Installation, before: Any) -> None:
     installation.forget("installation.backed_up")
 
 
-def test_a_backup_that_cannot_be_put_on_record_is_whole_and_said(installation: Installation, before: Any) -> None:
+def test_failed_audit_is_reported_and_keeps_the_backup(installation: Installation, before: Any) -> None:
     path = installation.new_name()
     with installation.connect() as connection:
         quiet = "CHECK (action <> 'installation.backed_up') NOT VALID"
         connection.execute(f"ALTER TABLE tenants_auditevent ADD CONSTRAINT quiet {quiet}")
-        done = installation.run("installation_backup", "--to", path, "--recipient", installation.recipient)
+        result = installation.run("installation_backup", "--to", path, "--recipient", installation.recipient)
         connection.execute("ALTER TABLE tenants_auditevent DROP CONSTRAINT quiet")
-    assert done.status == 1
-    assert f"{path} is whole. Only the audit trail, and with it /metrics, does not know of it." in done.said
+    assert result.status == 1
+    assert f"{path} is complete, but is missing from the audit trail and so from /metrics." in result.said
     opened(installation, path)
 
 
-def test_nothing_of_it_can_be_read_without_the_identity(installation: Installation, saved: Path) -> None:
+def test_backup_is_unreadable_without_the_private_key(installation: Installation, saved: Path) -> None:
     content = saved.read_bytes()
     canaries = [*(secret.decode() for secret in opened(installation, saved).secrets.values())]
-    for question in (
+    for statement in (
         "SELECT digest FROM tenants_credentialsecret LIMIT 3",
         "SELECT encode(private_sealed, 'escape') FROM tenants_signingkey",
         "SELECT password FROM tenants_user LIMIT 3",
         "SELECT email FROM tenants_user LIMIT 3",
         "SELECT name || ' ' FROM tenants_organization LIMIT 3",
     ):
-        canaries += [text for (text,) in installation.ask(question)]
+        canaries += [text for (text,) in installation.ask(statement)]
     assert len(canaries) > 10
     assert [text for text in canaries if any(spelling in content for spelling in spellings(text))] == []
     assert b"CREATE TABLE" not in content
@@ -323,7 +318,7 @@ def test_nothing_of_it_can_be_read_without_the_identity(installation: Installati
     assert stat.S_IMODE(saved.stat().st_mode) == 0o600
 
 
-def test_it_is_one_moment_while_others_write(installation: Installation, tidy: None) -> None:
+def test_backup_is_consistent_under_concurrent_writes(installation: Installation, tidy: None) -> None:
     is_over = threading.Event()
 
     def write() -> None:
@@ -338,14 +333,14 @@ def test_it_is_one_moment_while_others_write(installation: Installation, tidy: N
     finally:
         is_over.set()
         writer.join()
-    # The rehearsal counts every table and compares with what the backup counted in its own snapshot.
-    done = installation.run(*installation.restoring(path, "--rehearse"))
-    assert done.status == 0, done.said
+    # The restore test compares every table's row count with the count from the backup's snapshot.
+    result = installation.run(*installation.restoring(path, "--rehearse"))
+    assert result.status == 0, result.said
 
 
 @dataclass(frozen=True)
 class Spies:
-    """Stand-ins for PostgreSQL's programs that note how they were called before they become the real ones."""
+    """Wrappers that log their arguments and environment, then run PostgreSQL's real programs."""
 
     folder: Path
     notes: Path
@@ -381,110 +376,110 @@ def test_no_secret_is_on_a_command_line_and_only_the_password_in_an_environment(
             "FLOWPLANE_DATABASE_URL": url,
             "FLOWPLANE_POSTGRES_BIN": str(spies.folder),
         },
-    ) as running:
-        assert running.wait() == 0
+    ) as process:
+        assert process.wait() == 0
     installation.forget("installation.backed_up")
-    noted = spies.notes.read_text()
-    argv = [line for line in noted.splitlines() if line.startswith("ARGV")]
+    log = spies.notes.read_text()
+    argv = [line for line in log.splitlines() if line.startswith("ARGV")]
     assert sum("--snapshot=" in line for line in argv) == 1
     assert not any("canary" in line for line in argv)
-    assert "PGPASSWORD=pass/word-canary" in noted
-    assert "FLOWPLANE_" not in noted
-    assert key not in noted
+    assert "PGPASSWORD=pass/word-canary" in log
+    assert "FLOWPLANE_" not in log
+    assert key not in log
 
 
-# --- What a backup needs ---
+# --- Backup prerequisites ---
 
 
-def test_only_the_owner_may(installation: Installation) -> None:
-    words = ("--to", installation.new_name(), "--recipient", installation.recipient)
-    done = installation.run("installation_backup", *words, role="system")
-    assert done.status == 1
-    assert "Run this as flowplane_owner: FLOWPLANE_DATABASE_URL names flowplane_system" in done.said
+def test_backup_requires_the_owner_role(installation: Installation) -> None:
+    arguments = ("--to", installation.new_name(), "--recipient", installation.recipient)
+    result = installation.run("installation_backup", *arguments, role="system")
+    assert result.status == 1
+    assert "Run this as flowplane_owner: FLOWPLANE_DATABASE_URL names flowplane_system" in result.said
 
 
 @pytest.mark.parametrize(
-    ("version", "sentence"),
+    ("version", "message"),
     [
         (None, "There is no pg_dump in {folder} (FLOWPLANE_POSTGRES_BIN). Install PostgreSQL's client programs, 16"),
-        ("pg_dump (PostgreSQL) 13.4 (Debian)", "{folder}/pg_dump is of PostgreSQL 13, and the server of 16"),
-        ("no such library", "{folder}/pg_dump does not say of which PostgreSQL it is"),
+        ("pg_dump (PostgreSQL) 13.4 (Debian)", "{folder}/pg_dump is from PostgreSQL 13, but the server runs 16"),
+        ("no such library", "{folder}/pg_dump does not report its PostgreSQL version"),
     ],
 )
-def test_a_missing_or_older_pg_dump_is_named(
-    installation: Installation, tmp_path: Path, version: str | None, sentence: str
+def test_missing_or_older_pg_dump_is_reported(
+    installation: Installation, tmp_path: Path, version: str | None, message: str
 ) -> None:
     if version:
         (tmp_path / "pg_dump").write_text(f"#!/bin/sh\necho '{version}'\n")
         (tmp_path / "pg_dump").chmod(0o755)
-    words = ("installation_backup", "--to", installation.new_name(), "--recipient", installation.recipient)
-    done = installation.run(*words, POSTGRES_BIN=str(tmp_path))
-    assert done.status == 1
-    assert sentence.format(folder=tmp_path) in done.said
+    arguments = ("installation_backup", "--to", installation.new_name(), "--recipient", installation.recipient)
+    result = installation.run(*arguments, POSTGRES_BIN=str(tmp_path))
+    assert result.status == 1
+    assert message.format(folder=tmp_path) in result.said
 
 
-def test_a_database_without_tables_or_a_server_is_said(installation: Installation) -> None:
+def test_empty_or_unreachable_database_is_reported(installation: Installation) -> None:
     path = installation.new_name()
-    words = ("installation_backup", "--to", path, "--recipient", installation.recipient)
-    for url, sentence in (
+    arguments = ("installation_backup", "--to", path, "--recipient", installation.recipient)
+    for url, message in (
         (f"?host={installation.bench.home.postgres}", "never migrated"),
-        ("?host=/nonexistent", "The database said: connection is bad"),
+        ("?host=/nonexistent", "Database error: connection is bad"),
     ):
-        done = installation.run(*words, DATABASE_URL=f"postgresql://flowplane_owner@/postgres{url}")
-        assert done.status == 1
-        assert sentence in done.said
+        result = installation.run(*arguments, DATABASE_URL=f"postgresql://flowplane_owner@/postgres{url}")
+        assert result.status == 1
+        assert message in result.said
     assert list(path.parent.glob(f"*{path.name}*")) == []
 
 
-def test_an_authority_that_is_not_there_is_named(installation: Installation) -> None:
-    words = ("installation_backup", "--to", installation.new_name(), "--recipient", installation.recipient)
-    done = installation.run(*words, CA_KEY_FILE="/nonexistent/ca.key")
-    assert done.status == 1
-    assert "/nonexistent/ca.key is not there" in done.said
+def test_missing_ca_key_is_reported(installation: Installation) -> None:
+    arguments = ("installation_backup", "--to", installation.new_name(), "--recipient", installation.recipient)
+    result = installation.run(*arguments, CA_KEY_FILE="/nonexistent/ca.key")
+    assert result.status == 1
+    assert "/nonexistent/ca.key is missing" in result.said
 
 
-def test_a_full_disk_is_said_and_nothing_is_left(installation: Installation) -> None:
+def test_full_disk_is_reported_and_leaves_no_file(installation: Installation) -> None:
     path = installation.new_name()
-    words = (sys.executable, "manage.py", "installation_backup", "--to", str(path))
-    done = subprocess.run(
-        ["sh", "-c", 'ulimit -f 200; exec "$@"', "sh", *words, "--recipient", installation.recipient],
+    arguments = (sys.executable, "manage.py", "installation_backup", "--to", str(path))
+    result = subprocess.run(
+        ["sh", "-c", 'ulimit -f 200; exec "$@"', "sh", *arguments, "--recipient", installation.recipient],
         cwd=CHECKOUT,
         env=installation.environment(),
         capture_output=True,
         text=True,
         check=False,
     )
-    assert done.returncode == 1
-    assert "nothing is left of what was begun. The system said: [Errno 27] File too large" in done.stderr
+    assert result.returncode == 1
+    assert "no partial file remains. System error: [Errno 27] File too large" in result.stderr
     assert list(path.parent.glob(f"*{path.name}*")) == []
 
 
-# --- A restore brings everything back ---
+# --- Successful restores ---
 
 
-def test_everything_comes_back_as_it_was(installation: Installation, saved: Path, tidy: None) -> None:
+def test_restore_recovers_rows_schema_and_grants(installation: Installation, saved: Path, tidy: None) -> None:
     state, schema, clusters = installation.imprint(), installation.schema(), installation.clusters()
-    rights = installation.ask("SELECT datdba::regrole::text, datacl::text FROM pg_database WHERE datname = 'flowplane'")
+    grants = installation.ask("SELECT datdba::regrole::text, datacl::text FROM pg_database WHERE datname = 'flowplane'")
     with installation.connect() as connection:
         connection.execute("TRUNCATE tenants_credential, provisioning_cluster CASCADE")
         connection.execute("UPDATE tenants_organization SET name = 'Spoilt'")
         connection.execute("DROP POLICY tenants_credential_seen ON tenants_credential")
         connection.execute("GRANT DELETE ON tenants_auditevent TO flowplane_app")
-    spoilt = installation.imprint()
+    damaged = installation.imprint()
 
-    done = installation.run(*installation.restoring(saved))
-    assert done.status == 0, done.said
+    result = installation.run(*installation.restoring(saved))
+    assert result.status == 0, result.said
 
     now = installation.imprint()
     assert {table for table in state if now[table] != state[table]} == MARKED
     assert installation.clusters() == clusters
     assert installation.schema() == schema
-    assert rights == installation.ask(
+    assert grants == installation.ask(
         "SELECT datdba::regrole::text, datacl::text FROM pg_database WHERE datname = 'flowplane'"
     )
-    (former,) = [name for name in installation.databases() if "_replaced_" in name]
-    assert f"The former database is kept as {former}" in done.said
-    assert installation.imprint(former) == spoilt
+    (previous,) = [name for name in installation.databases() if "_replaced_" in name]
+    assert f"The previous database is kept as {previous}" in result.said
+    assert installation.imprint(previous) == damaged
     manifest = opened(installation, saved).manifest
     ((target, changes),) = installation.ask(
         "SELECT target_id, changes FROM tenants_auditevent WHERE action = 'installation.restored'"
@@ -494,25 +489,25 @@ def test_everything_comes_back_as_it_was(installation: Installation, saved: Path
     assert 0 <= changes["age_seconds"][1] < 3600
 
 
-def test_a_restored_database_is_set_back_and_a_rehearsal_leaves_the_present_one_as_it_is(
+def test_restore_marks_the_database_stale_and_a_restore_test_does_not(
     installation: Installation, saved: Path, tidy: None
 ) -> None:
     assert installation.holds() == [([""], False)]
-    done = installation.run(*installation.restoring(saved, "--rehearse"))
-    assert done.status == 0, done.said
-    assert "“Installations” at /operator/" not in done.said
+    result = installation.run(*installation.restoring(saved, "--rehearse"))
+    assert result.status == 0, result.said
+    assert "“Installations” at /operator/" not in result.said
     assert installation.holds() == [([""], False)]
 
-    done = installation.run(*installation.restoring(saved))
-    assert done.status == 0, done.said
-    assert "nothing is removed in any region" in done.said
-    assert "“Installations” at /operator/" in done.said
+    result = installation.run(*installation.restoring(saved))
+    assert result.status == 0, result.said
+    assert "nothing is deleted in any region" in result.said
+    assert "“Installations” at /operator/" in result.said
     assert installation.holds() == [(["set_back"], True)]
-    (former,) = [name for name in installation.databases() if "_replaced_" in name]
-    assert installation.holds(former) == [([""], False)]
+    (previous,) = [name for name in installation.databases() if "_replaced_" in name]
+    assert installation.holds(previous) == [([""], False)]
 
 
-def test_the_walls_stand_in_a_restored_database(installation: Installation, saved: Path, tidy: None) -> None:
+def test_tenant_isolation_works_in_a_restored_database(installation: Installation, saved: Path, tidy: None) -> None:
     assert installation.run(*installation.restoring(saved)).status == 0
     owned = [
         table
@@ -528,8 +523,8 @@ def test_the_walls_stand_in_a_restored_database(installation: Installation, save
             assert connection.execute(f"SELECT 1 FROM {table}").fetchall() == [], table
         connection.execute("SELECT set_config('flowplane.organization', %s, true)", [str(organization)])
         for table in owned:
-            seen = connection.execute(f"SELECT DISTINCT organization_id FROM {table}").fetchall()
-            assert seen in ([], [(organization,)]), table
+            visible = connection.execute(f"SELECT DISTINCT organization_id FROM {table}").fetchall()
+            assert visible in ([], [(organization,)]), table
         assert connection.execute("SELECT count(*) FROM provisioning_cluster").fetchone() == (1,)
     with installation.connect("flowplane_app") as connection, pytest.raises(psycopg.errors.InsufficientPrivilege):
         connection.execute("DELETE FROM tenants_auditevent")
@@ -537,15 +532,15 @@ def test_the_walls_stand_in_a_restored_database(installation: Installation, save
 
 
 def test_the_product_works_on_a_restored_database(installation: Installation, saved: Path, tidy: None) -> None:
-    """The token-signing keys open, sequences go on, and the catalogue is complete: nothing is left to be made."""
+    """The token-signing keys decrypt, sequences continue, and the catalogue is complete."""
     assert installation.run(*installation.restoring(saved)).status == 0
     script = (
         "from tenants import tokens; from tenants.models import SigningKey;"
         "from django.contrib.auth.models import Group;"
         "tokens._private_key(SigningKey.objects.get().kid); Group.objects.create(name='next'); print('opened')"
     )
-    done = installation.run("shell", "--no-imports", "--command", script, role="owner")
-    assert "opened" in done.said
+    result = installation.run("shell", "--no-imports", "--command", script, role="owner")
+    assert "opened" in result.said
     assert installation.run("migrate", "--check").status == 0
     assert installation.run("bootstrap", role="system").status == 0
 
@@ -558,11 +553,11 @@ def test_a_database_without_data_is_replaced_and_not_kept(
         with installation.connect(database="postgres") as connection:
             connection.execute("CREATE DATABASE fresh OWNER flowplane_owner")
     url = f"postgresql://flowplane_owner@/{name}?host={installation.bench.home.postgres}"
-    done = installation.run(*installation.restoring(saved), DATABASE_URL=url)
-    assert done.status == 0, done.said
+    result = installation.run(*installation.restoring(saved), DATABASE_URL=url)
+    assert result.status == 0, result.said
     assert installation.databases() == {"flowplane", "kept", name}
-    theirs, ours = installation.imprint(name), installation.imprint()
-    assert {table for table in ours if theirs[table] != ours[table]} == MARKED
+    restored, original = installation.imprint(name), installation.imprint()
+    assert {table for table in original if restored[table] != original[table]} == MARKED
     assert installation.clusters(name) == installation.clusters()
 
 
@@ -574,8 +569,8 @@ def test_an_older_schema_is_migrated_forward(installation: Installation, tidy: N
     path = installation.back_up(DATABASE_URL=url)
     assert "mfa.0003_authenticator_type_uniq" not in opened(installation, path).manifest.migrations
 
-    done = installation.run(*installation.restoring(path))
-    assert done.status == 0, done.said
+    result = installation.run(*installation.restoring(path))
+    assert result.status == 0, result.said
     assert installation.schema() == installation.schema("kept")
     assert installation.run("migrate", "--check").status == 0
 
@@ -583,11 +578,11 @@ def test_an_older_schema_is_migrated_forward(installation: Installation, tidy: N
 # --- A restore that is refused changes nothing ---
 
 
-def test_programs_newer_than_the_server_restore_it_whole(installation: Installation, tidy: None) -> None:
+def test_restore_works_with_programs_newer_than_the_server(installation: Installation, tidy: None) -> None:
     schema, clusters = installation.schema(), installation.clusters()
     path = installation.back_up(POSTGRES_BIN=str(NEWER_PROGRAMS))
-    done = installation.run(*installation.restoring(path), POSTGRES_BIN=str(NEWER_PROGRAMS))
-    assert done.status == 0, done.said
+    result = installation.run(*installation.restoring(path), POSTGRES_BIN=str(NEWER_PROGRAMS))
+    assert result.status == 0, result.said
     assert (installation.schema(), installation.clusters()) == (schema, clusters)
 
 
@@ -596,57 +591,55 @@ def test_a_newer_schema_is_refused(installation: Installation, before: Any) -> N
         connection.execute("INSERT INTO django_migrations (app, name, applied) VALUES ('tenants', '0999_later', now())")
         path = installation.back_up()
         connection.execute("DELETE FROM django_migrations WHERE name = '0999_later'")
-    done = installation.run(*installation.restoring(path))
-    assert done.status == 1
-    assert "of a newer Flowplane" in done.said
-    assert "does not know tenants.0999_later" in done.said
+    result = installation.run(*installation.restoring(path))
+    assert result.status == 1
+    assert "from a newer Flowplane" in result.said
+    assert "does not know tenants.0999_later" in result.said
 
 
-def test_a_stranger_to_the_archive_gets_nothing(
+def test_wrong_private_key_changes_nothing(
     installation: Installation, saved: Path, before: Any, tmp_path: Path
 ) -> None:
     other = tmp_path / "identity"
     other.write_text(str(x25519.Identity.generate()))
-    done = installation.run("installation_restore", "--from", saved, "--identity", other)
-    assert done.status == 1
-    assert "it was encrypted for another one" in done.said
+    result = installation.run("installation_restore", "--from", saved, "--identity", other)
+    assert result.status == 1
+    assert "it was encrypted for another key" in result.said
 
 
 @pytest.mark.parametrize("share", [0.0005, 0.5, 0.999])
-def test_an_archive_that_is_cut_off_changes_nothing(
+def test_truncated_backup_changes_nothing(
     installation: Installation, saved: Path, before: Any, tmp_path: Path, share: float
 ) -> None:
     content = saved.read_bytes()
     cut = tmp_path / "cut.age"
     cut.write_bytes(content[: int(len(content) * share)])
-    done = installation.run(*installation.restoring(cut))
-    assert done.status == 1
-    assert "is cut off" in done.said
+    result = installation.run(*installation.restoring(cut))
+    assert result.status == 1
+    assert "is truncated" in result.said
 
 
-def test_an_archive_that_is_damaged_changes_nothing(
-    installation: Installation, saved: Path, before: Any, tmp_path: Path
-) -> None:
+def test_damaged_backup_changes_nothing(installation: Installation, saved: Path, before: Any, tmp_path: Path) -> None:
     content = bytearray(saved.read_bytes())
     content[len(content) * 2 // 3] ^= 1
     damaged = tmp_path / "damaged.age"
     damaged.write_bytes(content)
-    done = installation.run(*installation.restoring(damaged))
-    assert done.status == 1
-    assert "is damaged" in done.said
+    result = installation.run(*installation.restoring(damaged))
+    assert result.status == 1
+    assert "is damaged" in result.said
 
 
-def test_a_server_that_lacks_the_right_says_who_can_give_it(
+def test_missing_createdb_privilege_is_reported_with_the_remedy(
     installation: Installation, saved: Path, before: Any
 ) -> None:
     with installation.connect(database="postgres") as connection:
         connection.execute("ALTER ROLE flowplane_owner NOCREATEDB")
-        done = installation.run(*installation.restoring(saved))
+        result = installation.run(*installation.restoring(saved))
         connection.execute("ALTER ROLE flowplane_owner CREATEDB")
-    assert done.status == 1
+    assert result.status == 1
     assert (
-        "flowplane_owner may not make a database (permission denied to create database). Let the administrator"
-        in done.said
+        "flowplane_owner may not create a database (permission denied to create database). Ask the administrator"
+        in result.said
     )
 
 
@@ -660,58 +653,56 @@ def strange_keys(tmp_path: Path) -> Path:
     return path
 
 
-def with_keys(installation: Installation, path: Path, *words: str | Path, **overrides: str) -> Done:
-    """A command under other master keys."""
-    return installation.run(*words, MASTER_KEYS_FILE=str(path), **overrides)
+def with_keys(installation: Installation, path: Path, *arguments: str | Path, **overrides: str) -> Done:
+    """Run a command with other master keys."""
+    return installation.run(*arguments, MASTER_KEYS_FILE=str(path), **overrides)
 
 
-def test_another_installations_archive_is_refused_where_there_is_data(
+def test_backup_of_another_installation_cannot_replace_existing_data(
     installation: Installation, saved: Path, before: Any, strange_keys: Path
 ) -> None:
-    done = with_keys(installation, strange_keys, *installation.restoring(saved))
-    assert done.status == 1
-    assert "The backup is of another installation (http://localhost:8080)" in done.said
-    assert "do not hold its MASTER_KEYS, and the present database holds data" in done.said
-    assert "python -m config.archive secrets" in done.said
+    result = with_keys(installation, strange_keys, *installation.restoring(saved))
+    assert result.status == 1
+    assert "The backup is from another installation (http://localhost:8080)" in result.said
+    assert "do not contain its MASTER_KEYS, and the current database has data" in result.said
+    assert "python -m config.archive secrets" in result.said
 
 
-def test_on_a_fresh_machine_the_secrets_come_first(installation: Installation, saved: Path, strange_keys: Path) -> None:
+def test_new_machine_needs_the_secrets_first(installation: Installation, saved: Path, strange_keys: Path) -> None:
     with installation.connect(database="postgres") as connection:
         connection.execute("CREATE DATABASE fresh OWNER flowplane_owner")
     url = f"postgresql://flowplane_owner@/fresh?host={installation.bench.home.postgres}"
-    done = with_keys(installation, strange_keys, *installation.restoring(saved), DATABASE_URL=url)
-    assert done.status == 1
-    assert "do not hold the backup's MASTER_KEYS yet" in done.said
+    result = with_keys(installation, strange_keys, *installation.restoring(saved), DATABASE_URL=url)
+    assert result.status == 1
+    assert "do not contain the backup's MASTER_KEYS yet" in result.said
 
     secrets = strange_keys.parent / "secrets"
-    words = ("secrets", "--from", saved, "--identity", installation.identity, "--to", secrets)
+    arguments = ("secrets", "--from", saved, "--identity", installation.identity, "--to", secrets)
     subprocess.run(
-        [sys.executable, "-m", "config.archive", *map(str, words)], cwd=CHECKOUT, check=True, capture_output=True
+        [sys.executable, "-m", "config.archive", *map(str, arguments)], cwd=CHECKOUT, check=True, capture_output=True
     )
-    # The authority lies where the settings say already.
-    brought = [path for path in secrets.iterdir() if not path.name.startswith("ca.")]
-    overrides = {f"{path.name.upper()}_FILE": str(path) for path in brought}
-    done = installation.run(*installation.restoring(saved), **overrides, DATABASE_URL=url)
-    assert done.status == 0, done.said
+    # The CA files are already at their configured paths.
+    extracted = [path for path in secrets.iterdir() if not path.name.startswith("ca.")]
+    overrides = {f"{path.name.upper()}_FILE": str(path) for path in extracted}
+    result = installation.run(*installation.restoring(saved), **overrides, DATABASE_URL=url)
+    assert result.status == 0, result.said
     installation.drop("fresh")
 
 
-def test_keys_that_were_changed_since_may_stand_in_front(
+def test_newer_master_keys_may_precede_the_backups_keys(
     installation: Installation, saved: Path, before: Any, strange_keys: Path
 ) -> None:
     old = keyring.secret_file(installation.bench.home, "master_keys").read_text()
     strange_keys.write_text(f"{strange_keys.read_text()},{old}")
-    done = with_keys(installation, strange_keys, *installation.restoring(saved, "--rehearse"))
-    assert done.status == 0, done.said
+    result = with_keys(installation, strange_keys, *installation.restoring(saved, "--rehearse"))
+    assert result.status == 0, result.said
     installation.forget("installation.restore_rehearsed")
 
 
-def test_the_authority_comes_back_where_there_is_none(
-    installation: Installation, saved: Path, tidy: None, tmp_path: Path
-) -> None:
+def test_missing_ca_is_restored(installation: Installation, saved: Path, tidy: None, tmp_path: Path) -> None:
     files = {"CA_CERT_FILE": str(tmp_path / "ca.pem"), "CA_KEY_FILE": str(tmp_path / "ca.key")}
-    done = installation.run(*installation.restoring(saved), **files)
-    assert done.status == 0, done.said
+    result = installation.run(*installation.restoring(saved), **files)
+    assert result.status == 0, result.said
     home = installation.bench.home
     assert (tmp_path / "ca.pem").read_bytes() == home.certificate.read_bytes()
     assert (tmp_path / "ca.key").read_bytes() == certificates.authority_key_file(home).read_bytes()
@@ -719,85 +710,85 @@ def test_the_authority_comes_back_where_there_is_none(
     assert stat.S_IMODE((tmp_path / "ca.pem").stat().st_mode) == 0o644
 
 
-def test_an_authority_that_cannot_be_written_is_said_and_another_restore_brings_it(
+def test_failed_ca_write_is_reported_and_a_second_restore_fixes_it(
     installation: Installation, saved: Path, tidy: None, tmp_path: Path
 ) -> None:
     files = {"CA_CERT_FILE": str(tmp_path / "absent" / "ca.pem"), "CA_KEY_FILE": str(tmp_path / "absent" / "ca.key")}
-    done = installation.run(*installation.restoring(saved), **files)
-    assert done.status == 1
-    assert "see in its audit trail whether it is the restored one. The system said: [Errno 2]" in done.said
+    result = installation.run(*installation.restoring(saved), **files)
+    assert result.status == 1
+    assert "Its audit trail shows whether it is the restored one. System error: [Errno 2]" in result.said
     restored = "SELECT count(*) FROM tenants_auditevent WHERE action = 'installation.restored'"
     assert installation.ask(restored) == [(1,)]
     (tmp_path / "absent").mkdir()
-    done = installation.run(*installation.restoring(saved), **files)
-    assert done.status == 0, done.said
+    result = installation.run(*installation.restoring(saved), **files)
+    assert result.status == 0, result.said
     assert sorted(path.name for path in (tmp_path / "absent").iterdir()) == ["ca.key", "ca.pem"]
 
 
-def test_another_authority_and_session_key_are_kept_and_said(
+def test_different_ca_and_secret_key_are_kept_and_reported(
     installation: Installation, saved: Path, tidy: None, tmp_path: Path
 ) -> None:
     (tmp_path / "ca.pem").write_text("another")
     (tmp_path / "secret_key").write_text("another-" * 10)
     files = {"CA_CERT_FILE": str(tmp_path / "ca.pem"), "CA_KEY_FILE": str(tmp_path / "ca.key")}
     files["SECRET_KEY_FILE"] = str(tmp_path / "secret_key")
-    done = installation.run(*installation.restoring(saved), **files)
-    assert done.status == 0, done.said
-    assert f"{tmp_path / 'ca.pem'} holds another authority than the backup, and was kept" in done.said
-    assert "everybody has to sign in again" in done.said
+    result = installation.run(*installation.restoring(saved), **files)
+    assert result.status == 0, result.said
+    assert f"{tmp_path / 'ca.pem'} contains a different CA than the backup, and was kept" in result.said
+    assert "all users must sign in again" in result.said
     assert (tmp_path / "ca.pem").read_text() == "another"
     assert not (tmp_path / "ca.key").exists()
 
 
-# --- Processes that run ---
+# --- Running processes ---
 
 
-def test_running_processes_are_named_and_keep_their_database(
+def test_connected_processes_are_listed_and_block_the_restore(
     installation: Installation, saved: Path, before: Any
 ) -> None:
     with installation.connect("flowplane_app") as web, installation.connect("flowplane_system") as worker:
-        done = installation.run(*installation.restoring(saved))
-        assert done.status == 1
+        result = installation.run(*installation.restoring(saved))
+        assert result.status == 1
         for role in ("flowplane_app", "flowplane_system"):
-            assert f"{role} ({PROCESSES[role]}; the test, pid " in done.said
+            assert f"{role} ({PROCESSES[role]}; the test, pid " in result.said
         assert web.execute("SELECT 1").fetchone() == worker.execute("SELECT 1").fetchone() == (1,)
 
 
-def test_force_ends_their_connections(installation: Installation, saved: Path, tidy: None) -> None:
+def test_force_terminates_connections(installation: Installation, saved: Path, tidy: None) -> None:
     note(installation, "lost")
     with installation.connect("flowplane_app") as web, installation.connect("flowplane_system") as worker:
         worker.autocommit = False
-        worker.execute("SELECT pg_advisory_xact_lock(1)")  # in the middle of something
-        done = installation.run(*installation.restoring(saved, "--force"))
-        assert done.status == 0, done.said
+        worker.execute("SELECT pg_advisory_xact_lock(1)")  # leaves a transaction open
+        result = installation.run(*installation.restoring(saved, "--force"))
+        assert result.status == 0, result.said
         for connection in (web, worker):
             with pytest.raises(psycopg.OperationalError):
                 connection.execute("SELECT 1")
     assert installation.ask("SELECT count(*) FROM tenants_auditevent WHERE actor_label = 'lost'") == [(0,)]
 
 
-def test_even_force_spares_the_administrator(installation: Installation, saved: Path, before: Any) -> None:
+def test_force_does_not_disconnect_the_administrator(installation: Installation, saved: Path, before: Any) -> None:
     with installation.connect("postgres") as administrator:
-        done = installation.run(*installation.restoring(saved, "--force"))
-        assert done.status == 1
-        assert "Connected to flowplane: postgres (no process of ours; " in done.said
+        result = installation.run(*installation.restoring(saved, "--force"))
+        assert result.status == 1
+        assert "Connected to flowplane: postgres (not a Flowplane process; " in result.said
         assert administrator.execute("SELECT 1").fetchone() == (1,)
 
 
 def test_one_restore_at_a_time(installation: Installation, saved: Path, before: Any) -> None:
     with installation.connect("flowplane_owner", "postgres") as other:
         other.execute("SELECT pg_advisory_lock(hashtext('flowplane.restore.flowplane'))")
-        done = installation.run(*installation.restoring(saved))
-    assert done.status == 1
-    assert "Another restore of flowplane is running" in done.said
+        result = installation.run(*installation.restoring(saved))
+    assert result.status == 1
+    assert "Another restore of flowplane is running" in result.said
 
 
-def test_a_rehearsal_runs_beside_the_product_and_is_on_record(installation: Installation, saved: Path) -> None:
+def test_restore_test_runs_alongside_the_product_and_is_audited(installation: Installation, saved: Path) -> None:
     state = installation.imprint()
     with installation.connect("flowplane_system") as worker:
-        done = installation.run(*installation.restoring(saved, "--rehearse"))
-        assert done.status == 0, done.said
-        assert "Rehearsed, and removed again" in done.said
+        result = installation.run(*installation.restoring(saved, "--rehearse"))
+        assert result.status == 0, result.said
+        assert "Restore test passed and cleaned up" in result.said
         assert worker.execute("SELECT 1").fetchone() == (1,)
     assert installation.databases() == {"flowplane"}
     ((target, seconds),) = installation.ask(
@@ -814,7 +805,7 @@ BUSY_CLEANER = {
     "autovacuum_naptime": "1s",
     "autovacuum_vacuum_insert_threshold": "0",
     "autovacuum_analyze_threshold": "0",
-    # So slow that it is still there when the restore goes.
+    # Slow enough that it is still running when the database is dropped.
     "autovacuum_vacuum_cost_delay": "100ms",
     "autovacuum_vacuum_cost_limit": "1",
 }
@@ -825,7 +816,7 @@ from django.db import connection
 from config import restore
 from config.database_server import database_server
 with database_server() as server, server.database_beside():
-    with restore._django_in(server.beside), connection.cursor() as cursor:
+    with restore._use_database(server.beside), connection.cursor() as cursor:
         cursor.execute("CREATE TABLE much AS SELECT generate_series(1, 300000) AS n")
     cleaning = "SELECT 1 FROM pg_stat_activity WHERE datname = %s AND usename IS NULL"
     while not server.connection.execute(cleaning, [server.beside]).fetchone():
@@ -834,15 +825,15 @@ print("gone")
 """
 
 
-def test_an_autovacuum_that_came_by_does_not_keep_the_database_beside(installation: Installation, before: Any) -> None:
+def test_autovacuum_does_not_prevent_dropping_the_new_database(installation: Installation, before: Any) -> None:
     with installation.connect(database="postgres") as connection:
         for name, value in BUSY_CLEANER.items():
             connection.execute(sql.SQL("ALTER SYSTEM SET {} = {}").format(sql.Identifier(name), sql.Literal(value)))
         connection.execute("SELECT pg_reload_conf()")
-        done = installation.run_script(CLEANED_BESIDE)
+        result = installation.run_script(CLEANED_BESIDE)
         connection.execute("ALTER SYSTEM RESET ALL")
         connection.execute("SELECT pg_reload_conf()")
-    assert done.stdout == "gone\n", done.stderr
+    assert result.stdout == "gone\n", result.stderr
 
 
 INTERRUPTED = """
@@ -850,54 +841,54 @@ import django; django.setup()
 from contextlib import suppress
 from config.database_server import database_server
 with suppress(KeyboardInterrupt), database_server() as server, server.database_beside():
-    server.connection.pgconn.{left}
+    server.connection.pgconn.{call}
     raise KeyboardInterrupt
 print("gone")
 """
 
 
-@pytest.mark.parametrize("left", ["finish()", "send_query(b'SELECT 1')"], ids=["closed", "asking"])
-def test_an_interrupt_that_spoils_the_connection_leaves_no_database_beside(
-    installation: Installation, before: Any, left: str
+@pytest.mark.parametrize("call", ["finish()", "send_query(b'SELECT 1')"], ids=["closed", "mid-query"])
+def test_new_database_is_dropped_after_an_interrupt_breaks_the_connection(
+    installation: Installation, before: Any, call: str
 ) -> None:
-    """As the driver leaves it, when the interrupt comes while an answer does."""
-    done = installation.run_script(INTERRUPTED.format(left=left))
-    with installation.connect(database="postgres") as watch:
-        until_it_has_left(watch)
-    assert done.stdout == "gone\n", done.stderr
+    """The driver leaves the connection in these states when an interrupt arrives during a response."""
+    result = installation.run_script(INTERRUPTED.format(call=call))
+    with installation.connect(database="postgres") as monitor:
+        until_it_has_left(monitor)
+    assert result.stdout == "gone\n", result.stderr
 
 
-def test_what_after_restore_refuses_is_not_restored(installation: Installation, saved: Path, before: Any) -> None:
+def test_error_in_after_restore_aborts_the_restore(installation: Installation, saved: Path, before: Any) -> None:
     script = (
         "import django; django.setup()\n"
         "from pathlib import Path\n"
         "from config import restore\n"
         "from config.archive import Refusal\n"
-        "def displeased(connection, manifest): raise Refusal('Not like this.')\n"
-        "restore.after_restore = displeased\n"
+        "def reject(connection, manifest): raise Refusal('Rejected.')\n"
+        "restore.after_restore = reject\n"
         f"restore.restore(Path({str(saved)!r}), Path({str(installation.identity)!r}))\n"
     )
-    done = installation.run_script(script)
-    assert "config.archive.Refusal: Not like this." in done.stderr
+    result = installation.run_script(script)
+    assert "config.archive.Refusal: Rejected." in result.stderr
 
 
-# --- Killed in the middle ---
+# --- Killed commands ---
 
 
-def until(holds: Callable[[], bool], running: subprocess.Popen[str]) -> None:
-    """Wait for a moment of a command's life; it may be over before we see it."""
-    while not holds() and running.poll() is None:
+def until(condition: Callable[[], bool], running: subprocess.Popen[str]) -> None:
+    """Wait until the condition is true or the command has exited."""
+    while not condition() and running.poll() is None:
         time.sleep(0.01)
 
 
 def kill(running: subprocess.Popen[str]) -> None:
-    """As the kernel does when memory runs out."""
+    """Send SIGKILL, like the kernel's OOM killer."""
     running.send_signal(signal.SIGKILL)
     running.communicate()
 
 
 def until_it_has_left(watch: psycopg.Connection[Any]) -> None:
-    """Wait for the end of a killed restore's sessions: each ends its last statement first, be it a commit."""
+    """Wait until a killed restore's sessions close. Each first finishes its last statement, which may be a commit."""
     while watch.execute("SELECT 1 FROM pg_stat_activity WHERE application_name = 'flowplane restore'").fetchone():
         time.sleep(0.05)
 
@@ -908,61 +899,61 @@ def test_a_killed_backup_leaves_no_archive_and_the_next_one_works(
 ) -> None:
     path = installation.new_name()
     unfinished = path.with_name(f".{path.name}.unfinished")
-    words = ("installation_backup", "--to", path, "--recipient", installation.recipient)
-    with installation.start(*words) as running:
-        until(unfinished.exists, running)
+    arguments = ("installation_backup", "--to", path, "--recipient", installation.recipient)
+    with installation.start(*arguments) as process:
+        until(unfinished.exists, process)
         time.sleep(later_seconds)
-        kill(running)
-    if path.exists():  # it was quicker than we: then it is whole
+        kill(process)
+    if path.exists():  # it finished before the kill, so it must be valid
         installation.forget("installation.backed_up")
         opened(installation, path)
         return
     assert stat.S_IMODE(unfinished.stat().st_mode) == 0o600
-    assert installation.run(*words).status == 0
+    assert installation.run(*arguments).status == 0
     installation.forget("installation.backed_up")
     assert not unfinished.exists()
     opened(installation, path)
 
 
 def moments(installation: Installation, watch: psycopg.Connection[Any]) -> Mapping[str, Callable[[], bool]]:
-    """Moments of a restore, in their order, as seen from outside."""
+    """Return a check for each externally visible stage of a restore, in order."""
 
-    def is_there(question: str) -> bool:
-        return bool(watch.execute(question).fetchone())
+    def has_rows(statement: str) -> bool:
+        return bool(watch.execute(statement).fetchone())
 
-    def beside_has(question: str) -> bool:
+    def new_database_has_rows(statement: str) -> bool:
         try:
-            return bool(installation.ask(question, database="flowplane_restoring"))
+            return bool(installation.ask(statement, database="flowplane_restoring"))
         except psycopg.OperationalError:
             return False
 
     return {
-        "made": lambda: is_there("SELECT 1 FROM pg_database WHERE datname = 'flowplane_restoring'"),
-        "being filled": lambda: is_there("SELECT 1 FROM pg_stat_activity WHERE query LIKE 'COPY public.tenants_%'"),
-        "filled": lambda: beside_has("SELECT 1 FROM pg_class WHERE relname = 'tenants_auditevent'"),
-        "finished": lambda: beside_has(
+        "created": lambda: has_rows("SELECT 1 FROM pg_database WHERE datname = 'flowplane_restoring'"),
+        "loading": lambda: has_rows("SELECT 1 FROM pg_stat_activity WHERE query LIKE 'COPY public.tenants_%'"),
+        "loaded": lambda: new_database_has_rows("SELECT 1 FROM pg_class WHERE relname = 'tenants_auditevent'"),
+        "finished": lambda: new_database_has_rows(
             "SELECT 1 FROM pg_class WHERE relname = 'tenants_auditevent' AND reltuples > 0 AND EXISTS"
             " (SELECT 1 FROM pg_stat_user_tables WHERE relname = 'tenants_auditevent' AND last_analyze IS NOT NULL)"
         ),
-        "in place": lambda: is_there("SELECT 1 FROM pg_database WHERE datname LIKE 'flowplane_replaced_%'"),
+        "swapped": lambda: has_rows("SELECT 1 FROM pg_database WHERE datname LIKE 'flowplane_replaced_%'"),
     }
 
 
-@pytest.mark.parametrize("moment", ["made", "being filled", "filled", "finished", "in place"])
+@pytest.mark.parametrize("stage", ["created", "loading", "loaded", "finished", "swapped"])
 def test_a_killed_restore_leaves_the_old_database_or_the_new_one(
-    installation: Installation, saved: Path, tidy: None, moment: str
+    installation: Installation, saved: Path, tidy: None, stage: str
 ) -> None:
     new = installation.imprint()
     note(installation, "only in the old one")
     old = installation.imprint()
-    with installation.connect(database="postgres") as watch:
-        with installation.start(*installation.restoring(saved)) as running:
-            # Some later moments are seen only through a new connection at each look, which is costly.
-            until(moments(installation, watch)["made"], running)
-            until(moments(installation, watch)[moment], running)
-            kill(running)
-        until_it_has_left(watch)
-        is_new = moments(installation, watch)["in place"]()
+    with installation.connect(database="postgres") as monitor:
+        with installation.start(*installation.restoring(saved)) as process:
+            # Some later stages need a new connection for each check, which is expensive.
+            until(moments(installation, monitor)["created"], process)
+            until(moments(installation, monitor)[stage], process)
+            kill(process)
+        until_it_has_left(monitor)
+        is_new = moments(installation, monitor)["swapped"]()
     now = installation.imprint()
     if is_new:
         assert {table for table in new if now[table] != new[table]} == MARKED
@@ -974,51 +965,53 @@ def test_a_killed_restore_leaves_the_old_database_or_the_new_one(
         assert now == old
     assert installation.run("migrate", "--check").status == 0
 
-    # Whatever was left beside is in nobody's way.
-    done = installation.run(*installation.restoring(saved))
-    assert done.status == 0, done.said
+    # A database left by the killed restore does not block the next one.
+    result = installation.run(*installation.restoring(saved))
+    assert result.status == 0, result.said
     assert "flowplane_restoring" not in installation.databases()
 
 
-def test_killed_while_it_waits_for_its_place(installation: Installation, saved: Path, tidy: None) -> None:
-    """In the very transaction that renames: somebody came in, and PostgreSQL waits for 5 s for them to go."""
+def test_restore_killed_during_the_swap_keeps_the_old_database(
+    installation: Installation, saved: Path, tidy: None
+) -> None:
+    """A client has connected, so PostgreSQL waits 5 s for it inside the rename transaction."""
     note(installation, "only in the old one")
     old = installation.imprint()
-    with installation.connect(database="postgres") as watch:
-        with installation.start(*installation.restoring(saved)) as running:
-            until(moments(installation, watch)["made"], running)
+    with installation.connect(database="postgres") as monitor:
+        with installation.start(*installation.restoring(saved)) as process:
+            until(moments(installation, monitor)["created"], process)
             with installation.connect("flowplane_app"):
                 waiting = "SELECT 1 FROM pg_stat_activity WHERE query LIKE 'ALTER DATABASE%' AND state = 'active'"
-                until(lambda: bool(watch.execute(waiting).fetchone()), running)
-                assert running.poll() is None
-                kill(running)
-        until_it_has_left(watch)
+                until(lambda: bool(monitor.execute(waiting).fetchone()), process)
+                assert process.poll() is None
+                kill(process)
+        until_it_has_left(monitor)
     assert installation.imprint() == old
 
 
-def test_somebody_who_comes_in_meanwhile_keeps_the_old_database(
+def test_client_that_connects_during_a_restore_keeps_the_old_database(
     installation: Installation, saved: Path, before: Any, tmp_path: Path
 ) -> None:
     files = {"CA_CERT_FILE": str(tmp_path / "ca.pem"), "CA_KEY_FILE": str(tmp_path / "ca.key")}
     with (
-        installation.connect(database="postgres") as watch,
-        installation.start(*installation.restoring(saved), **files) as running,
+        installation.connect(database="postgres") as monitor,
+        installation.start(*installation.restoring(saved), **files) as process,
     ):
-        until(moments(installation, watch)["made"], running)
+        until(moments(installation, monitor)["created"], process)
         with installation.connect("flowplane_app"):
-            said = running.communicate()[0]
-    assert running.returncode == 1
-    assert "Connected to flowplane: flowplane_app (web; the test" in said
-    assert list(tmp_path.iterdir()) == [], "nor is the backup's authority put in its place"
+            output = process.communicate()[0]
+    assert process.returncode == 1
+    assert "Connected to flowplane: flowplane_app (web; the test" in output
+    assert list(tmp_path.iterdir()) == [], "the backup's CA must not be installed either"
 
 
 def test_an_interrupted_restore_cleans_up(installation: Installation, saved: Path, before: Any) -> None:
-    with installation.connect(database="postgres") as watch:
-        # Whoever runs the tests in the background has them ignore SIGINT, and they would pass that on.
-        ours = signal.signal(signal.SIGINT, signal.default_int_handler)
-        with installation.start(*installation.restoring(saved)) as running:
-            signal.signal(signal.SIGINT, ours)
-            until(moments(installation, watch)["made"], running)
-            running.send_signal(signal.SIGINT)
-            running.communicate()
-        assert running.returncode != 0
+    with installation.connect(database="postgres") as monitor:
+        # A background test run ignores SIGINT, and the child would inherit that.
+        previous_handler = signal.signal(signal.SIGINT, signal.default_int_handler)
+        with installation.start(*installation.restoring(saved)) as process:
+            signal.signal(signal.SIGINT, previous_handler)
+            until(moments(installation, monitor)["created"], process)
+            process.send_signal(signal.SIGINT)
+            process.communicate()
+        assert process.returncode != 0

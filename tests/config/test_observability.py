@@ -1,4 +1,4 @@
-"""Request ids and log lines: what happened can be found again, and says nothing that it should not."""
+"""Request ids and log lines: events can be traced, and no payload is logged."""
 
 from __future__ import annotations
 
@@ -14,19 +14,26 @@ from config.observability import LineFormatter, request_id_var
 from tests.conftest import WebClient
 
 
-def record(message: str = "turn: start_engine", **extra: Any) -> logging.LogRecord:
-    made = logging.LogRecord("provisioning.reconciler", logging.INFO, __file__, 1, message, None, None)
-    made.__dict__.update(extra)
-    return made
+def record(message: str = "reconcile: start_engine", **extra: Any) -> logging.LogRecord:
+    entry = logging.LogRecord("provisioning.reconciler", logging.INFO, __file__, 1, message, None, None)
+    entry.__dict__.update(extra)
+    return entry
 
 
-def test_a_line_names_what_it_is_about() -> None:
+def test_line_contains_the_context_fields() -> None:
     cluster_id = uuid4()
     line = json.loads(LineFormatter(as_json=True).format(record(cluster_id=cluster_id, seconds=0.5)))
-    assert line["message"] == "turn: start_engine"
+    assert line["message"] == "reconcile: start_engine"
     assert (line["cluster_id"], line["seconds"], line["level"]) == (str(cluster_id), "0.5", "info")
     text = LineFormatter(as_json=False).format(record(cluster_id=cluster_id))
-    assert text.endswith(f"provisioning.reconciler: turn: start_engine  cluster_id={cluster_id}")
+    assert text.endswith(f"provisioning.reconciler: reconcile: start_engine  cluster_id={cluster_id}")
+
+
+def test_reconcile_id_is_also_logged_as_turn_id() -> None:
+    line = json.loads(LineFormatter(as_json=True).format(record(reconcile_id="abc")))
+    assert (line["reconcile_id"], line["turn_id"]) == ("abc", "abc")
+    assert LineFormatter(as_json=False).format(record(reconcile_id="abc")).endswith("  reconcile_id=abc turn_id=abc")
+    assert "turn_id" not in LineFormatter(as_json=True).format(record())
 
 
 def test_a_line_carries_no_payload() -> None:
@@ -34,7 +41,7 @@ def test_a_line_carries_no_payload() -> None:
     assert "secret" not in line
 
 
-def test_a_message_cannot_pretend_to_be_two_json_lines() -> None:
+def test_newline_in_a_message_does_not_split_the_json_line() -> None:
     assert "\n" not in LineFormatter(as_json=True).format(record("one\ntwo"))
 
 
@@ -46,7 +53,7 @@ def test_a_line_inside_a_request_carries_its_id() -> None:
         request_id_var.reset(token)
 
 
-def test_an_error_brings_its_traceback() -> None:
+def test_error_includes_its_traceback() -> None:
     try:
         raise ZeroDivisionError
     except ZeroDivisionError:
@@ -69,10 +76,10 @@ def test_an_error_brings_its_traceback() -> None:
         ("", False),
     ],
 )
-def test_a_plain_request_id_of_the_callers_is_kept(client: WebClient, given: str, is_kept: bool) -> None:
-    answered = client.get("/healthz", headers={"X-Request-Id": given})["X-Request-Id"]
-    assert (answered == given) is is_kept
-    assert is_kept or answered.isalnum()
+def test_valid_request_id_from_the_caller_is_kept(client: WebClient, given: str, is_kept: bool) -> None:
+    request_id = client.get("/healthz", headers={"X-Request-Id": given})["X-Request-Id"]
+    assert (request_id == given) is is_kept
+    assert is_kept or request_id.isalnum()
 
 
 @pytest.mark.django_db
@@ -87,13 +94,13 @@ def test_requests_are_logged_on_demand_by_route(client, settings, caplog):
 @pytest.mark.django_db
 def test_a_wrong_host_is_logged_in_one_line(client, caplog):
     client.get("/", headers={"Host": "stranger.example"})
-    (line,) = (LineFormatter(as_json=False).format(one) for one in caplog.records)
+    (line,) = (LineFormatter(as_json=False).format(entry) for entry in caplog.records)
     assert "stranger.example" in line
     assert "\n" not in line
 
 
 @pytest.mark.django_db
-def test_made_up_methods_share_one_series(client: WebClient) -> None:
+def test_unknown_methods_share_one_series(client: WebClient) -> None:
     client.generic("BREW", "/healthz")
     text = client.get("/metrics").content.decode()
     assert "BREW" not in text

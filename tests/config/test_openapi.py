@@ -1,4 +1,4 @@
-"""The OpenAPI document: whole, valid, and true."""
+"""The OpenAPI document is complete, valid and accurate."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ UNDOCUMENTED = {"/api/v1/openapi.json"}
 
 
 def routes(patterns: list[URLPattern | URLResolver], prefix: str = "/") -> Iterator[tuple[str, Any]]:
-    """Every address below /api with its view class."""
+    """Yield every route under /api with its view class."""
     for entry in patterns:
         path = prefix + str(entry.pattern)
         if isinstance(entry, URLResolver):
@@ -41,7 +41,7 @@ def routes(patterns: list[URLPattern | URLResolver], prefix: str = "/") -> Itera
 
 @pytest.fixture(scope="module")
 def document() -> dict[str, Any]:
-    """The document, made without a warning."""
+    """Generate the document, failing on any warning."""
     out = StringIO()
     call_command("spectacular", "--format", "openapi-json", "--fail-on-warn", stdout=out)
     parsed: dict[str, Any] = json.loads(out.getvalue())
@@ -66,7 +66,7 @@ def test_every_served_route_and_method_is_documented(document: dict[str, Any]) -
     assert documented == served
 
 
-def test_every_operation_says_how_its_errors_look(document: dict[str, Any]) -> None:
+def test_every_operation_documents_its_errors(document: dict[str, Any]) -> None:
     for path, operations in document["paths"].items():
         for method, operation in operations.items():
             for status in ("400", "401", "403", "503"):
@@ -83,39 +83,41 @@ def test_every_write_takes_an_idempotency_key(document: dict[str, Any]) -> None:
 
 
 def test_the_document_is_served(document: dict[str, Any], anonymous: RestClient, db: None) -> None:
-    answer = anonymous.get("/api/v1/openapi.json")
-    assert answer.status_code == 200
-    assert json.loads(answer.content)["paths"].keys() == document["paths"].keys()
+    response = anonymous.get("/api/v1/openapi.json")
+    assert response.status_code == 200
+    assert json.loads(response.content)["paths"].keys() == document["paths"].keys()
 
 
 @pytest.mark.django_db
-def test_answers_look_as_documented(
+def test_responses_match_their_schemas(
     document: dict[str, Any], api: Callable[[Person], APIClient], alice: Person, region: PretendRegion
 ) -> None:
     cluster: Cluster = services.create_cluster(actor=alice.actor, request=ask()).cluster
-    proven = make_backup(cluster, verified_at=Now(), recovery_seconds=12.5, loss_seconds=3600.0)
-    Cluster.objects.filter(pk=cluster.pk).update(data_epoch=1, data_source=proven)
-    services.drill_backup(actor=alice.actor, backup_id=proven.pk)
+    verified = make_backup(cluster, verified_at=Now(), recovery_seconds=12.5, loss_seconds=3600.0)
+    Cluster.objects.filter(pk=cluster.pk).update(data_epoch=1, data_source=verified)
+    services.drill_backup(actor=alice.actor, backup_id=verified.pk)
     client = api(alice)
     operation = client.get(f"/api/v1/clusters/{cluster.pk}/operations").json()["items"][0]
-    filled = {"{cluster_id}": str(cluster.pk), "{operation_id}": operation["id"], "{backup_id}": str(proven.pk)}
-    seen = 0
+    filled = {"{cluster_id}": str(cluster.pk), "{operation_id}": operation["id"], "{backup_id}": str(verified.pk)}
+    checked = 0
     for path, operations in document["paths"].items():
         address = path
         for name, value in filled.items():
             address = address.replace(name, value)
         if "get" not in operations or "{" in address or address.endswith("env-file") or "/trust/" in address:
             continue
-        answer = client.get(address)
-        assert answer.status_code == 200, (address, answer.content)
+        response = client.get(address)
+        assert response.status_code == 200, (address, response.content)
         schema = operations["get"]["responses"]["200"]["content"]["application/json"]["schema"]
-        jsonschema.Draft202012Validator(closed(schema | {"components": document["components"]})).validate(answer.json())
-        seen += 1
-    assert seen >= 14
+        jsonschema.Draft202012Validator(closed(schema | {"components": document["components"]})).validate(
+            response.json()
+        )
+        checked += 1
+    assert checked >= 14
 
 
 def closed(schema: Any) -> Any:
-    """The schema with no room for undocumented members, and OpenAPI 3.0's `nullable` in JSON Schema's words."""
+    """Return the schema with undocumented members forbidden, and OpenAPI 3.0's `nullable` converted to JSON Schema."""
     if isinstance(schema, list):
         return [closed(item) for item in schema]
     if not isinstance(schema, dict):
@@ -134,7 +136,7 @@ def test_the_document_says_how_to_get_a_token(document: dict[str, Any], settings
     assert {"oauth2": []} in document["paths"]["/api/v1/clusters"]["get"]["security"]
 
 
-def test_the_schemas_of_bodies_refuse_what_the_server_refuses(document: dict[str, Any]) -> None:
+def test_request_schemas_reject_what_the_server_rejects(document: dict[str, Any]) -> None:
     def is_valid(method: str, path: str, body: dict[str, Any]) -> bool:
         schema = document["paths"][f"/api/v1/{path}"][method]["requestBody"]["content"]["application/json"]["schema"]
         return bool(jsonschema.Draft202012Validator(schema | {"components": document["components"]}).is_valid(body))

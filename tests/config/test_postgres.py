@@ -1,4 +1,4 @@
-"""PostgreSQL as others run it: without a superuser for us, with newer programs, upgraded from 14."""
+"""Other PostgreSQL setups: no superuser, newer client programs, and a server upgraded from 14."""
 
 import subprocess
 from contextlib import closing
@@ -23,7 +23,7 @@ from tests.config.postgres import NEWER_PROGRAMS, PROGRAMS
 def provide_roles_as_managed_administrator(home, _parts):
     with psycopg.connect(database.superuser_address(home), autocommit=True) as superuser:
         superuser.execute("CREATE ROLE administrator CREATEROLE CREATEDB")
-    # The option also holds after the file's \connect.
+    # The option also applies after the file's \connect.
     address = f"{database.superuser_address(home)} options=-crole=administrator"
     for _ in range(2):
         subprocess.run([PROGRAMS / "psql", "-Xq", address, "-f", CHECKOUT / "config/sql/roles.sql"], check=True)
@@ -49,14 +49,14 @@ def newer_dump(url):
     return subprocess.run([NEWER_PROGRAMS / "pg_dump", "-Fc", url], capture_output=True, check=True).stdout
 
 
-def test_an_administrator_who_is_no_superuser_sets_the_roles_up(url):
+def test_roles_can_be_created_without_a_superuser(url):
     with psycopg.connect(url.replace("flowplane_owner", "flowplane_app")) as web:
         web.execute("INSERT INTO words VALUES ('granted')")
         with pytest.raises(psycopg.errors.InsufficientPrivilege):
             web.execute("CREATE TABLE mine ()")
 
 
-def test_a_newer_pg_restore_is_forgiven_nothing_but_its_timeouts(url, newer_dump):
+def test_only_timeout_errors_of_a_newer_pg_restore_are_ignored(url, newer_dump):
     with pytest.raises(Refusal, match='"words" already exists'):
         find_tools(NEWER_PROGRAMS, server_major=16).fill(read_database_url(url), iter([newer_dump]))
 

@@ -1,4 +1,4 @@
-"""Errors on their way out: one shape for programs, a page for people, and nothing of ours in either."""
+"""Error responses: one JSON shape for programs, a page for people, and no internal detail in either."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def test_each_kind_of_error_has_its_status_and_code(error: Exception, status: in
     assert problem.body()["type"] == f"urn:flowplane:problem:{code}"
 
 
-def test_what_nobody_foresaw_has_no_problem_of_its_own() -> None:
+def test_unexpected_error_has_no_problem() -> None:
     assert problems.problem_of(ZeroDivisionError("secret")) is None
 
 
@@ -72,13 +72,13 @@ def test_what_nobody_foresaw_has_no_problem_of_its_own() -> None:
     ("error", "seconds"),
     [(Temporary("Later.", retry_after_seconds=2.2), "3"), (drf.Throttled(wait=1.5), "2"), (OperationalError(), "5")],
 )
-def test_what_may_be_retried_says_when(error: Exception, seconds: str) -> None:
+def test_retryable_errors_set_retry_after(error: Exception, seconds: str) -> None:
     problem = problems.problem_of(error)
     assert problem is not None
     assert problems.to_json(problem)["Retry-After"] == seconds
 
 
-def test_internal_detail_stays_inside() -> None:
+def test_internal_detail_is_not_exposed() -> None:
     problem = problems.problem_of(ControlPlaneError("Public.", internal="password=hunter2", field="name"))
     assert problem is not None
     text = problems.to_json(problem).content.decode()
@@ -92,7 +92,7 @@ def test_details_never_replace_a_standard_member() -> None:
     assert (problem.body()["code"], problem.body()["status"]) == ("invalid_request", 400)
 
 
-def test_the_first_wrong_member_is_named_however_deep() -> None:
+def test_first_invalid_member_is_named_when_nested() -> None:
     error = drf.ValidationError({"steps": [{}, {"name": ["Too long."]}]})
     problem = problems.problem_of(error)
     assert problem is not None
@@ -100,7 +100,7 @@ def test_the_first_wrong_member_is_named_however_deep() -> None:
     assert "Too long." in problem.detail
 
 
-def test_an_unforeseen_error_is_answered_without_a_word_of_it() -> None:
+def test_unexpected_error_text_is_not_exposed() -> None:
     request: HttpRequest = RequestFactory().get("/api/v1/clusters")
     try:
         raise ZeroDivisionError("division of secrets")
@@ -111,7 +111,7 @@ def test_an_unforeseen_error_is_answered_without_a_word_of_it() -> None:
     assert json.loads(response.content)["code"] == "internal_error"
 
 
-def test_a_database_that_is_away_before_the_view_is_a_503() -> None:
+def test_database_outage_before_the_view_is_a_503() -> None:
     request: HttpRequest = RequestFactory().get("/api/v1/clusters")
     try:
         raise OperationalError("could not connect to server")
@@ -122,18 +122,18 @@ def test_a_database_that_is_away_before_the_view_is_a_503() -> None:
 
 
 @pytest.mark.django_db
-class TestAtTheDoor:
+class TestOverHttp:
     def test_an_unknown_address_is_a_problem_below_api_and_a_page_elsewhere(self, client: WebClient) -> None:
-        below = client.get("/api/v1/no-such-thing")
-        assert (below.status_code, below["Content-Type"]) == (404, "application/problem+json")
-        assert below.json()["request_id"] == below["X-Request-Id"]
+        api_response = client.get("/api/v1/no-such-thing")
+        assert (api_response.status_code, api_response["Content-Type"]) == (404, "application/problem+json")
+        assert api_response.json()["request_id"] == api_response["X-Request-Id"]
         page = client.get("/no-such-page")
         assert (page.status_code, page["Content-Type"].split(";")[0]) == (404, "text/html")
 
     @pytest.mark.parametrize("identifier", ["1", "x" * 36, "%00", "00000000-0000-0000-0000-00000000000g"])
     def test_a_malformed_id_is_not_found(self, api: Api, alice: Person, identifier: str) -> None:
-        answer = api(alice).get(f"{CLUSTERS}/{identifier}")
-        assert (answer.status_code, answer.json()["code"]) == (404, "not_found")
+        response = api(alice).get(f"{CLUSTERS}/{identifier}")
+        assert (response.status_code, response.json()["code"]) == (404, "not_found")
 
     @pytest.mark.parametrize(
         ("body", "status"),
@@ -156,22 +156,22 @@ class TestAtTheDoor:
         ],
         ids=lambda value: repr(value)[:30],
     )
-    def test_a_hostile_body_is_the_callers_fault(self, api: Api, alice: Person, body: bytes, status: int) -> None:
+    def test_malformed_body_is_a_client_error(self, api: Api, alice: Person, body: bytes, status: int) -> None:
         client: Any = api(alice)
-        answer = client.generic("POST", CLUSTERS, body, content_type="application/json")
-        assert answer.status_code == status, answer.content
-        assert answer["Content-Type"] == "application/problem+json"
+        response = client.generic("POST", CLUSTERS, body, content_type="application/json")
+        assert response.status_code == status, response.content
+        assert response["Content-Type"] == "application/problem+json"
 
     def test_another_media_type_is_refused(self, api: Api, alice: Person) -> None:
         client: Any = api(alice)
-        answer = client.generic("POST", CLUSTERS, b"<a/>", content_type="application/xml")
-        assert (answer.status_code, answer.json()["code"]) == (415, "unsupported_media_type")
+        response = client.generic("POST", CLUSTERS, b"<a/>", content_type="application/xml")
+        assert (response.status_code, response.json()["code"]) == (415, "unsupported_media_type")
 
-    def test_a_method_that_is_not_there_is_refused(self, api: Api, alice: Person) -> None:
-        answer = api(alice).put(CLUSTERS, {}, format="json")
-        assert (answer.status_code, answer.json()["code"]) == (405, "method_not_allowed")
+    def test_unsupported_method_is_refused(self, api: Api, alice: Person) -> None:
+        response = api(alice).put(CLUSTERS, {}, format="json")
+        assert (response.status_code, response.json()["code"]) == (405, "method_not_allowed")
 
     def test_a_body_with_an_unknown_charset_is_refused(self, api: Api, alice: Person) -> None:
         client: Any = api(alice)
-        answer = client.generic("POST", CLUSTERS, b"{}", content_type="application/json; charset=utf-16")
-        assert answer.status_code == 400
+        response = client.generic("POST", CLUSTERS, b"{}", content_type="application/json; charset=utf-16")
+        assert response.status_code == 400

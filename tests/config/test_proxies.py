@@ -28,9 +28,9 @@ def proxies(settings):
         ("192.0.2.7", "198.51.100.1", "192.0.2.7"),
     ],
 )
-def test_the_client_is_the_first_hop_that_is_no_trusted_proxy(client, peer, forwarded_for, expected):
-    answer = client.get("/healthz", REMOTE_ADDR=peer, headers={"X-Forwarded-For": forwarded_for})
-    assert answer.wsgi_request.META["REMOTE_ADDR"] == expected
+def test_client_is_the_first_untrusted_hop(client, peer, forwarded_for, expected):
+    response = client.get("/healthz", REMOTE_ADDR=peer, headers={"X-Forwarded-For": forwarded_for})
+    assert response.wsgi_request.META["REMOTE_ADDR"] == expected
 
 
 def test_wrong_passwords_lock_out_only_their_sender(client):
@@ -43,13 +43,13 @@ def test_wrong_passwords_lock_out_only_their_sender(client):
 
 
 @pytest.mark.parametrize(("peer", "is_sent"), [("10.0.0.1", True), ("192.0.2.7", False)])
-def test_hsts_is_sent_when_a_trusted_proxy_ended_tls(client, settings, peer, is_sent):
+def test_hsts_is_sent_when_a_trusted_proxy_terminated_tls(client, settings, peer, is_sent):
     settings.SECURE_HSTS_SECONDS = 60
-    answer = client.get("/healthz", REMOTE_ADDR=peer, headers={"X-Forwarded-Proto": "https"})
-    assert ("Strict-Transport-Security" in answer) is is_sent
+    response = client.get("/healthz", REMOTE_ADDR=peer, headers={"X-Forwarded-Proto": "https"})
+    assert ("Strict-Transport-Security" in response) is is_sent
 
 
-def test_an_unlisted_proxy_is_named_once(client, caplog):
+def test_unlisted_proxy_is_logged_once(client, caplog):
     for _ in range(2):
         client.get("/healthz", REMOTE_ADDR="192.0.2.7", headers={"X-Forwarded-For": "198.51.100.1"})
     assert caplog.text.count("192.0.2.7 sent X-Forwarded-For") == 1

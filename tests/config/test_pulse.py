@@ -1,4 +1,4 @@
-"""Real processes keep their pulse: with and without a broker, and not when they are stuck."""
+"""Real processes write heartbeats with or without a broker, and stop when they are stuck."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ QUIET = ("--without-gossip", "--without-mingle", "--without-heartbeat", "--logle
 
 @contextmanager
 def running(file: Path, *command: str, **settings: str) -> Iterator[subprocess.Popen[bytes]]:
-    """Run one of our processes, and end it."""
+    """Run a Flowplane process during the block."""
     environment = {
         **os.environ,
         "FLOWPLANE_DATABASE_URL": os.environ["FLOWPLANE_DATABASE_URL"].replace("flowplane_app@", "flowplane_system@"),
@@ -41,7 +41,7 @@ def running(file: Path, *command: str, **settings: str) -> Iterator[subprocess.P
 
 
 def beats(file: Path, *, seconds: float = 90) -> bool:
-    """Tell whether a new pulse comes in time."""
+    """Return whether a new heartbeat is written within the timeout."""
     before, deadline = file.read_text() if file.exists() else "", time.monotonic() + seconds
     while time.monotonic() < deadline:
         if file.exists() and file.read_text() != before:
@@ -51,7 +51,9 @@ def beats(file: Path, *, seconds: float = 90) -> bool:
 
 
 @pytest.mark.parametrize("command", [("manage.py", "clock"), ("manage.py", "watch"), (*WORKER, *QUIET)], ids=str)
-def test_a_process_beats_until_it_is_frozen(django_db_setup: None, tmp_path: Path, command: tuple[str, ...]) -> None:
+def test_process_writes_heartbeats_until_it_is_frozen(
+    django_db_setup: None, tmp_path: Path, command: tuple[str, ...]
+) -> None:
     file = tmp_path / "pulse"
     with running(file, *command) as process:
         assert beats(file), (tmp_path / "log").read_text()
@@ -61,13 +63,13 @@ def test_a_process_beats_until_it_is_frozen(django_db_setup: None, tmp_path: Pat
         assert not beats(file, seconds=2 * pulse.BEAT_SECONDS)
 
 
-def test_a_worker_beats_without_a_broker(django_db_setup: None, tmp_path: Path) -> None:
+def test_worker_writes_heartbeats_without_a_broker(django_db_setup: None, tmp_path: Path) -> None:
     file = tmp_path / "pulse"
     with running(file, *WORKER, *QUIET, FLOWPLANE_BROKER_URL="redis://127.0.0.1:1/0") as process:
         assert beats(file), (tmp_path / "log").read_text()
         assert beats(file)
         deadline = time.monotonic() + 90
-        while "Cannot connect to redis" not in (said := (tmp_path / "log").read_text()):
-            assert time.monotonic() < deadline, said
+        while "Cannot connect to redis" not in (log := (tmp_path / "log").read_text()):
+            assert time.monotonic() < deadline, log
             time.sleep(0.2)
         assert process.poll() is None

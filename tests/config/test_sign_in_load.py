@@ -12,16 +12,16 @@ from config import asgi
 
 
 def test_a_burst_of_sign_ins_leaves_threads_for_other_requests(monkeypatch):
-    running, may_end = [], asyncio.Event()
+    running, may_finish = [], asyncio.Event()
 
     async def django(scope, receive, _send):
         if not (await receive())["more_body"]:
             running.append(scope["path"])
-        await may_end.wait()
+        await may_finish.wait()
 
-    async def post(path, *, is_whole=True):
+    async def post(path, *, is_complete=True):
         async def receive():
-            return {"type": "http.request", "body": b"", "more_body": not is_whole}
+            return {"type": "http.request", "body": b"", "more_body": not is_complete}
 
         scope = {
             "type": "http",
@@ -35,10 +35,10 @@ def test_a_burst_of_sign_ins_leaves_threads_for_other_requests(monkeypatch):
 
     async def burst():
         login = "/accounts/login/"
-        requests = asyncio.gather(post(login, is_whole=False), *map(post, [login] * 8), post("/oauth/token"))
+        requests = asyncio.gather(post(login, is_complete=False), *map(post, [login] * 8), post("/oauth/token"))
         await asyncio.sleep(0)
         assert running == [login, login, "/oauth/token"]
-        may_end.set()
+        may_finish.set()
         await requests
         assert running.count(login) == 8
 
@@ -48,8 +48,8 @@ def test_a_burst_of_sign_ins_leaves_threads_for_other_requests(monkeypatch):
 
 
 @pytest.mark.django_db
-def test_a_read_only_database_does_not_blame_the_person():
+def test_sign_in_on_a_read_only_database_returns_503():
     with transaction.atomic(), connection.cursor() as cursor:
         cursor.execute("SET TRANSACTION READ ONLY")
-        answer = Client().post("/accounts/login/", {"login": "ada@example.com", "password": "wrong"})
-    assert answer.status_code == 503
+        response = Client().post("/accounts/login/", {"login": "ada@example.com", "password": "wrong"})
+    assert response.status_code == 503

@@ -1,4 +1,4 @@
-"""What a process says at its start about the engine's image, and about settings of the release before."""
+"""Startup messages about the engine image and about obsolete settings."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ START = "import django; django.setup(); from django.conf import settings; print(
 
 
 def start(**variables: object) -> subprocess.CompletedProcess[str]:
-    given = {f"FLOWPLANE_{name}": str(value) for name, value in variables.items()}
+    overrides = {f"FLOWPLANE_{name}": str(value) for name, value in variables.items()}
     return subprocess.run(
         [sys.executable, "-c", START],
         cwd=CHECKOUT,
-        env={**os.environ, **given},
+        env={**os.environ, **overrides},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
@@ -30,24 +30,24 @@ def start(**variables: object) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_the_former_image_is_refused_by_name_with_a_region_on_kubernetes(tmp_path: Path) -> None:
+def test_former_engine_image_is_refused_with_a_kubernetes_region(tmp_path: Path) -> None:
     (tmp_path / "north.yaml").touch()
-    done = start(ENGINE_IMAGE="mirror.example/camunda/zeebe", KUBECONFIG_DIR=tmp_path)
-    assert done.returncode != 0
-    assert "FLOWPLANE_ENGINE_IMAGE names mirror.example/camunda/zeebe, the former engine's image" in done.stdout
+    result = start(ENGINE_IMAGE="mirror.example/camunda/zeebe", KUBECONFIG_DIR=tmp_path)
+    assert result.returncode != 0
+    assert "FLOWPLANE_ENGINE_IMAGE names mirror.example/camunda/zeebe, the former engine's image" in result.stdout
 
 
-def test_with_local_regions_only_it_counts_as_unset_and_one_warning_names_everything() -> None:
-    done = start(ENGINE_IMAGE="camunda/zeebe", EDGE_REST_PORT=8443, CAMUNDA_LICENSE_KEY="not-for-logs")
-    assert done.returncode == 0, done.stdout
-    assert "image=[]" in done.stdout
-    (warning,) = (line for line in done.stdout.splitlines() if "FLOWPLANE_" in line)
+def test_former_engine_image_counts_as_unset_with_local_regions_and_joins_one_warning() -> None:
+    result = start(ENGINE_IMAGE="camunda/zeebe", EDGE_REST_PORT=8443, CAMUNDA_LICENSE_KEY="not-for-logs")
+    assert result.returncode == 0, result.stdout
+    assert "image=[]" in result.stdout
+    (warning,) = (line for line in result.stdout.splitlines() if "FLOWPLANE_" in line)
     assert "FLOWPLANE_CAMUNDA_LICENSE_KEY, FLOWPLANE_EDGE_REST_PORT, FLOWPLANE_ENGINE_IMAGE=camunda/zeebe" in warning
-    assert "not-for-logs" not in done.stdout
+    assert "not-for-logs" not in result.stdout
 
 
 @pytest.mark.parametrize("image", ["", "registry.example/engine"])
-def test_a_missing_image_is_named(settings, caplog, tmp_path: Path, image: str) -> None:
+def test_missing_image_is_reported(settings, caplog, tmp_path: Path, image: str) -> None:
     (tmp_path / "north.yaml").touch()
     settings.REGION_VALUES_DIR, settings.ENGINE_IMAGE = tmp_path, image
     startup.check_engine_image()
@@ -83,7 +83,7 @@ def test_a_region_that_pins_one_image_is_warned(settings, caplog, tmp_path: Path
     assert "in north.yaml pins one image" in caplog.text
 
 
-def test_a_region_that_relies_on_ingress_nginx_is_named(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_region_that_relies_on_ingress_nginx_is_reported(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     (tmp_path / "north.yaml").write_text("edge: {kind: ingress}")
     (tmp_path / "south.yaml").write_text("edge: {kind: ingress, ingress: {className: haproxy}}")
     with override_settings(REGION_VALUES_DIR=tmp_path):

@@ -45,7 +45,7 @@ def port():
 
 @pytest.fixture(scope="module")
 def headers(django_db_setup, django_db_blocker):
-    """A signed-in owner's, committed for the other process to see."""
+    """Return the headers of a signed-in owner. The session is committed, so that the server process sees it."""
     browser, token = Client(), "a" * 32
     with django_db_blocker.unblock(), transaction.atomic():
         set_role("flowplane_system")
@@ -102,14 +102,14 @@ def test_a_large_chunked_body_is_refused(call):
 
 
 def test_an_endless_body_is_refused_before_its_end(call):
-    answer = call("PATCH", ORGANIZATION, b" " * (MAX_BODY_BYTES + 1), {"content-length": str(2**40)})
-    assert answer["code"] == "payload_too_large"
+    response = call("PATCH", ORGANIZATION, b" " * (MAX_BODY_BYTES + 1), {"content-length": str(2**40)})
+    assert response["code"] == "payload_too_large"
 
 
-def test_half_a_request_has_no_effect_and_an_idle_connection_stays(port, headers, call):
+def test_partial_request_has_no_effect_and_an_idle_connection_stays_open(port, headers, call):
     before = call("GET", ORGANIZATION)["name"]
-    with closing(http.client.HTTPConnection("127.0.0.1", port)) as leaving:
-        leaving.request("PATCH", ORGANIZATION, b'{"name":"Half"}', {**headers, "content-length": "99"})
+    with closing(http.client.HTTPConnection("127.0.0.1", port)) as aborted:
+        aborted.request("PATCH", ORGANIZATION, b'{"name":"Half"}', {**headers, "content-length": "99"})
     time.sleep(6)  # Hypercorn's own keep-alive is 5 s
     assert call("GET", ORGANIZATION)["name"] == before
     assert hypercorn.keep_alive_timeout >= 65

@@ -1,4 +1,4 @@
-"""What the web process is served by."""
+"""The WSGI application."""
 
 from __future__ import annotations
 
@@ -24,25 +24,25 @@ def test_no_charset_reaches_a_codec(charset: str) -> None:
     assert request.content_type == "application/json"
 
 
-def test_the_application_makes_such_requests() -> None:
+def test_application_uses_utf8_requests() -> None:
     assert application.request_class is Utf8Request
 
 
 @pytest.fixture
-def _connections_stay() -> Iterator[None]:
-    """Django closes connections at both ends of a request; a test has none that may be closed."""
-    ends = (request_started, request_finished)
-    for end in ends:
-        end.disconnect(close_old_connections)
+def _keep_connections() -> Iterator[None]:
+    """Stop Django from closing the test's database connections when a request starts or finishes."""
+    signals = (request_started, request_finished)
+    for signal in signals:
+        signal.disconnect(close_old_connections)
     yield
-    for end in ends:
-        end.connect(close_old_connections)
+    for signal in signals:
+        signal.connect(close_old_connections)
 
 
-@pytest.mark.usefixtures("_connections_stay")
+@pytest.mark.usefixtures("_keep_connections")
 @pytest.mark.parametrize("method", ["GET", "HEAD"])
-def test_every_answer_has_a_chunk(method: str) -> None:
-    # Hypercorn sends the status with the first chunk: an answer without any becomes a 500, a page without its style.
+def test_every_response_has_a_chunk(method: str) -> None:
+    # Hypercorn sends the status with the first chunk. A response without one becomes a 500, and pages lose their CSS.
     environ: dict[str, Any] = {}
     setup_testing_defaults(environ)
     environ |= {"REQUEST_METHOD": method, "PATH_INFO": "/static/console/console.css", "HTTP_HOST": "localhost"}

@@ -1,4 +1,4 @@
-"""A bench of this package's own: its servers are killed and restarted here."""
+"""A separate test bench for this package, whose tests kill and restart its servers."""
 
 from __future__ import annotations
 
@@ -17,30 +17,30 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 
-def wait_until(holds: Callable[[], object]) -> None:
-    """Look again and again, for 20 s."""
+def wait_until(condition: Callable[[], object]) -> None:
+    """Poll the condition for up to 20 s."""
     deadline = time.monotonic() + 20
-    while not holds():
+    while not condition():
         assert time.monotonic() < deadline
         time.sleep(0.05)
 
 
 @pytest.fixture
 def folder() -> Iterator[Path]:
-    """A short path that the service user can reach; pytest's own are neither."""
+    """Yield a short path that the service user can reach. pytest's own paths are neither."""
     with temporary_folder() as path:
         yield path
 
 
 @pytest.fixture
 def home(folder: Path) -> Home:
-    """A home that is not prepared yet."""
+    """Return an unprepared state directory."""
     return Home(folder / "home", folder / "cache", service_account())
 
 
 @pytest.fixture(scope="module")
 def bench() -> Iterator[Testbench]:
-    """PostgreSQL and Redis, running."""
+    """Yield a bench with PostgreSQL and Redis running."""
     bench = Testbench()
     try:
         bench.start()

@@ -40,7 +40,7 @@ def test_a_strict_client_accepts_the_web_server_for_localhost(home: Home) -> Non
     assert len(chain) == 2
 
 
-def test_the_web_server_can_be_reached_by_number_as_well(home: Home) -> None:
+def test_server_certificate_covers_the_ip_address(home: Home) -> None:
     names = load(server_certificate_file(home)).extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     assert [str(address) for address in names.get_values_for_type(x509.IPAddress)] == ["127.0.0.1"]
 
@@ -64,13 +64,13 @@ def test_keys_are_for_the_owner_only(home: Home) -> None:
         assert path.stat().st_mode & 0o777 == 0o600
 
 
-def test_nothing_is_replaced_while_it_is_good(home: Home) -> None:
+def test_valid_certificates_are_not_replaced(home: Home) -> None:
     before = (home.certificate.read_bytes(), server_certificate_file(home).read_bytes())
     ensure_certificates(home, now=datetime.now(UTC) + SERVER_LIFETIME / 2)
     assert (home.certificate.read_bytes(), server_certificate_file(home).read_bytes()) == before
 
 
-def test_the_web_server_gets_a_new_certificate_in_its_last_third_from_the_same_authority(home: Home) -> None:
+def test_server_certificate_is_renewed_by_the_same_ca_in_its_last_third(home: Home) -> None:
     before = load(server_certificate_file(home))
     authority = home.certificate.read_bytes()
     ensure_certificates(home, now=datetime.now(UTC) + SERVER_LIFETIME * 2 / 3 + timedelta(days=1))
@@ -87,19 +87,19 @@ def test_a_damaged_server_certificate_is_replaced(home: Home, damage: str) -> No
     load(server_certificate_file(home)).verify_directly_issued_by(load(home.certificate))
 
 
-def test_a_lost_authority_key_stops_the_start_instead_of_breaking_every_client(home: Home) -> None:
+def test_missing_ca_key_prevents_startup(home: Home) -> None:
     authority_key_file(home).unlink()
-    with pytest.raises(SetupError, match=r"must both be there and whole.*start afresh with `make demo-down PURGE=1`"):
+    with pytest.raises(SetupError, match=r"must both exist and be valid.*start over with `make demo-down PURGE=1`"):
         ensure_certificates(home)
 
 
-def test_an_authority_that_was_never_finished_is_made_anew(home: Home) -> None:
+def test_incomplete_ca_is_recreated(home: Home) -> None:
     home.certificate.unlink()
     ensure_certificates(home)
     verifier = PolicyBuilder().store(Store([load(home.certificate)])).build_server_verifier(x509.DNSName("localhost"))
     assert verifier.verify(load(server_certificate_file(home)), [])
 
 
-def test_openssl_agrees(home: Home) -> None:
+def test_openssl_verifies_the_chain(home: Home) -> None:
     argv = ["openssl", "verify", "-x509_strict", "-CAfile", str(home.certificate), str(server_certificate_file(home))]
     assert subprocess.run(argv, capture_output=True, check=False).returncode == 0

@@ -24,12 +24,12 @@ def server_pid(bench: Testbench) -> int:
     return int((bench.home.database_folder / "postmaster.pid").read_text().split()[0])
 
 
-def test_the_roles_can_be_made_again_without_harm(bench: Testbench) -> None:
+def test_creating_the_roles_is_idempotent(bench: Testbench) -> None:
     database.provide_roles(bench.home, bench.parts)
     database.provide_roles(bench.home, bench.parts)
 
 
-def test_no_role_of_ours_is_above_row_level_security(bench: Testbench) -> None:
+def test_no_role_bypasses_row_level_security(bench: Testbench) -> None:
     with connect(bench, "postgres") as connection:
         rows = connection.execute(
             "SELECT rolname FROM pg_roles WHERE (rolsuper OR rolbypassrls OR rolcreaterole) AND rolname LIKE 'flow%'"
@@ -37,7 +37,7 @@ def test_no_role_of_ours_is_above_row_level_security(bench: Testbench) -> None:
     assert rows == []
 
 
-def test_the_web_role_reaches_the_system_role_only_by_saying_so(bench: Testbench) -> None:
+def test_web_role_needs_set_role_to_act_as_the_system_role(bench: Testbench) -> None:
     with connect(bench, "flowplane_owner") as owner:
         owner.execute("CREATE TABLE seen (word text)")
         owner.execute("INSERT INTO seen VALUES ('a row')")
@@ -53,18 +53,18 @@ def test_the_web_role_reaches_the_system_role_only_by_saying_so(bench: Testbench
             owner.execute("DROP TABLE seen")
 
 
-def test_the_web_role_cannot_make_tables(bench: Testbench) -> None:
+def test_web_role_cannot_create_tables(bench: Testbench) -> None:
     with connect(bench, "flowplane_app") as app, pytest.raises(psycopg.errors.InsufficientPrivilege):
         app.execute("CREATE TABLE mine (word text)")
 
 
-def test_only_the_owner_gives_up_waiting_for_a_lock(bench: Testbench) -> None:
+def test_only_the_owner_has_a_lock_timeout(bench: Testbench) -> None:
     for role, seconds in (("flowplane_owner", "5s"), ("flowplane_app", "0"), ("flowplane_system", "0")):
         with connect(bench, role) as connection:
             assert connection.execute("SHOW lock_timeout").fetchone() == (seconds,)
 
 
-def test_who_freezes_in_a_transaction_holds_nobody_up_for_long(bench: Testbench) -> None:
+def test_idle_transactions_time_out_except_for_the_owner(bench: Testbench) -> None:
     for role, seconds in (("flowplane_owner", "0"), ("flowplane_app", "30s"), ("flowplane_system", "30s")):
         with connect(bench, role) as connection:
             assert connection.execute("SHOW idle_in_transaction_session_timeout").fetchone() == (seconds,)
@@ -80,11 +80,11 @@ def test_the_user_that_engines_run_as_cannot_sign_in(bench: Testbench) -> None:
         return  # Without root there is one user for everything.
     psql = str(bench.parts.postgres / "bin" / "psql")
     argv = [psql, database.superuser_address(bench.home), "-c", "SELECT 1"]
-    finished = subprocess.run(
+    result = subprocess.run(
         argv, cwd=bench.home.postgres, capture_output=True, check=False, text=True, **identity(bench.home.account)
     )
-    assert finished.returncode != 0
-    assert "Peer authentication failed" in finished.stderr
+    assert result.returncode != 0
+    assert "Peer authentication failed" in result.stderr
 
 
 def test_the_server_runs_as_the_service_user(bench: Testbench) -> None:
@@ -92,17 +92,17 @@ def test_the_server_runs_as_the_service_user(bench: Testbench) -> None:
     assert owner == (bench.home.account.uid if bench.home.account else os.geteuid())
 
 
-def test_a_killed_server_is_succeeded_even_when_its_number_passed_to_another_process(bench: Testbench) -> None:
+def test_killed_server_restarts_even_if_its_pid_was_reused(bench: Testbench) -> None:
     os.kill(server_pid(bench), signal.SIGKILL)
     lock = bench.home.database_folder / "postmaster.pid"
-    # A process of the same user under the old number: PostgreSQL by itself would refuse to start.
-    with subprocess.Popen(["sleep", "60"], cwd="/", **identity(bench.home.account)) as stranger:
+    # A process of the same user has the old pid, so PostgreSQL would refuse to start.
+    with subprocess.Popen(["sleep", "60"], cwd="/", **identity(bench.home.account)) as unrelated:
         text = lock.read_text().splitlines()
-        lock.write_text("\n".join([str(stranger.pid), *text[1:]]) + "\n")
+        lock.write_text("\n".join([str(unrelated.pid), *text[1:]]) + "\n")
         database.stop_strays(bench.home)
         bench.restart_database()
-        assert stranger.poll() is None
-        stranger.kill()
+        assert unrelated.poll() is None
+        unrelated.kill()
     with connect(bench, "flowplane_app") as app:
         assert app.execute("SELECT 1").fetchone() == (1,)
 
@@ -114,12 +114,12 @@ def test_a_stray_server_is_stopped(bench: Testbench) -> None:
     bench.restart_database()
 
 
-def test_data_of_another_major_version_is_refused_with_a_way_out(bench: Testbench) -> None:
+def test_data_of_another_major_version_is_refused(bench: Testbench) -> None:
     version = bench.home.database_folder / "PG_VERSION"
     before = version.read_text()
     version.write_text("11\n")
     try:
-        with pytest.raises(SetupError, match="is PostgreSQL 11's, and this release brings"):
+        with pytest.raises(SetupError, match="is from PostgreSQL 11, but this release includes"):
             database.initialise(bench.home, bench.parts)
     finally:
         version.write_text(before)
@@ -138,6 +138,6 @@ def test_psql_ignores_the_machines_own_settings(bench: Testbench, monkeypatch: p
     database.wait_until_ready(bench.home)
 
 
-def test_the_version_of_the_client_fits_the_server(bench: Testbench) -> None:
-    said = run([bench.parts.postgres / "bin" / "psql", "--version"], purpose="Asking psql")
-    assert (bench.home.database_folder / "PG_VERSION").read_text().strip() in said
+def test_client_version_matches_the_server(bench: Testbench) -> None:
+    output = run([bench.parts.postgres / "bin" / "psql", "--version"], purpose="Reading the psql version")
+    assert (bench.home.database_folder / "PG_VERSION").read_text().strip() in output

@@ -1,4 +1,4 @@
-"""The whole product as processes of their own, started, interrupted, killed and taken down as a person would."""
+"""The whole product in real processes, started, interrupted, killed and stopped as a user would."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
 @dataclass
 class Laptop:
-    """One machine's settings, and the commands that a person gives on it."""
+    """One machine's settings, with helpers to run commands on it."""
 
     folder: Path
     variables: dict[str, str] = field(default_factory=dict)
@@ -50,14 +50,14 @@ class Laptop:
 
     def finish(self, *arguments: str) -> tuple[int, str]:
         with self.command(*arguments) as running:
-            said: str = running.communicate()[0]
-        return running.returncode, said
+            output: str = running.communicate()[0]
+        return running.returncode, output
 
     def leftovers(self) -> list[list[str]]:
-        """Return the command lines of all processes that have to do with this home."""
-        return [process.command for process in processes() if self._is_ours(process)]
+        """Return the command lines of all processes of this state directory."""
+        return [process.command for process in processes() if self._belongs_to_demo(process)]
 
-    def _is_ours(self, process: Process) -> bool:
+    def _belongs_to_demo(self, process: Process) -> bool:
         if runs_inside(process, self.folder):
             return True
         return str(self.folder) in f"{process.command}{process.environment}"
@@ -67,7 +67,7 @@ class Laptop:
 def laptop(folder: Path) -> Iterator[Laptop]:
     variables = {
         "FLOWPLANE_HOME": str(folder / "home"),
-        # Shared with everybody: what is made for it is found by content.
+        # The cache is content-addressed, so it can be shared.
         "FLOWPLANE_CACHE": str(locate().cache),
         "FLOWPLANE_WEB_PORT": str(free_port()),
         "FLOWPLANE_WEB_TLS_PORT": str(free_port()),
@@ -82,15 +82,15 @@ def laptop(folder: Path) -> Iterator[Laptop]:
 
 def read_until(running: subprocess.Popen[str], mark: str) -> str:
     assert running.stdout is not None
-    said: list[str] = []
+    output: list[str] = []
     for line in running.stdout:
-        said.append(line)
+        output.append(line)
         if mark in line:
-            return "".join(said)
-    raise AssertionError(f"it ended without saying {mark!r}:\n{''.join(said)}")
+            return "".join(output)
+    raise AssertionError(f"the process exited without printing {mark!r}:\n{''.join(output)}")
 
 
-def test_from_sign_up_to_fulfilled_orders_and_again_on_the_same_engine(laptop: Laptop) -> None:
+def test_demo_completes_and_a_second_run_reuses_the_engine(laptop: Laptop) -> None:
     before = modes_of_parents(laptop.folder / "home")
 
     status, first = laptop.finish("demo", "--once")
@@ -108,12 +108,12 @@ def test_from_sign_up_to_fulfilled_orders_and_again_on_the_same_engine(laptop: L
     assert laptop.leftovers() == []
     assert json.loads((laptop.folder / "home/secrets/demo.json").read_text()) == login
 
-    status, said = laptop.finish("down", "--purge")
-    assert status == 0, said
+    status, output = laptop.finish("down", "--purge")
+    assert status == 0, output
     assert not (laptop.folder / "home").exists()
 
 
-def test_the_demo_resumes_its_cluster_and_leaves_an_engine_of_a_former_release_running(laptop: Laptop) -> None:
+def test_demo_resumes_its_cluster_and_leaves_a_former_engine_running(laptop: Laptop) -> None:
     with laptop.command("demo") as demo:
         read_until(demo, "Serving until")
         login = json.loads((laptop.folder / "home/secrets/demo.json").read_text())
@@ -128,24 +128,26 @@ def test_the_demo_resumes_its_cluster_and_leaves_an_engine_of_a_former_release_r
     folder.mkdir()
     (folder / "card.json").write_text('{"release": "8.5.8"}')
 
-    ours = folder.with_name(login["cluster_id"])
+    cluster_folder = folder.with_name(login["cluster_id"])
     with (
         subprocess.Popen(["cat"], cwd=folder, stdin=subprocess.PIPE) as former,
-        subprocess.Popen(["bin/nats-server"], executable="cat", cwd=ours, stdin=subprocess.PIPE) as stray_log_server,
+        subprocess.Popen(
+            ["bin/nats-server"], executable="cat", cwd=cluster_folder, stdin=subprocess.PIPE
+        ) as stray_log_server,
     ):
-        status, said = laptop.finish("demo", "--once")
-        assert status == 0, said
-        assert "Ship the order that the last demo left waiting" in said
+        status, output = laptop.finish("demo", "--once")
+        assert status == 0, output
+        assert "Ship the order that the last demo left waiting" in output
         assert stray_log_server.poll() is not None
         assert former.poll() is None
         laptop.finish("down")
         assert former.poll() is not None
 
 
-def test_an_interrupted_demo_leaves_no_process_and_the_next_one_goes_on_until_it_is_taken_down(laptop: Laptop) -> None:
+def test_interrupted_demo_leaves_no_process_and_the_next_one_resumes(laptop: Laptop) -> None:
     with laptop.command("demo", "--once") as demo:
         read_until(demo, "Found an organization")
-        time.sleep(0.3)  # in the middle of making the engine
+        time.sleep(0.3)  # while the engine is being created
         demo.send_signal(signal.SIGTERM)
         demo.communicate()
     assert demo.returncode == 130
@@ -153,11 +155,11 @@ def test_an_interrupted_demo_leaves_no_process_and_the_next_one_goes_on_until_it
 
     with laptop.command("demo") as demo:
         journey = read_until(demo, "Serving until")
-        status, said = laptop.finish("down")
+        status, output = laptop.finish("down")
         demo.communicate()
     assert "Sign up" not in journey
-    assert status == 0, said
-    assert "is stopped; its state is kept" in said
+    assert status == 0, output
+    assert f"Stopped all processes of {laptop.folder / 'home'}. Its state is kept." in output
     assert demo.returncode == 0
     assert laptop.leftovers() == []
 
@@ -165,25 +167,25 @@ def test_an_interrupted_demo_leaves_no_process_and_the_next_one_goes_on_until_it
 def test_a_second_demo_is_refused_and_a_killed_one_is_taken_down(laptop: Laptop) -> None:
     with laptop.command("demo") as demo:
         read_until(demo, "Start web, worker, clock and watch")
-        status, said = laptop.finish("demo", "--once")
+        status, output = laptop.finish("demo", "--once")
         assert status == 1
-        assert said.startswith("Another `make demo` is using")
-        runners = [process for process in processes() if "supervisord" in str(process.command)]
-        ours = [process for process in runners if str(laptop.folder) in str(process.command)]
-        for pid in (demo.pid, *(process.pid for process in ours)):
+        assert output.startswith("Another `make demo` is using")
+        supervisors = [process for process in processes() if "supervisord" in str(process.command)]
+        own_supervisors = [process for process in supervisors if str(laptop.folder) in str(process.command)]
+        for pid in (demo.pid, *(process.pid for process in own_supervisors)):
             os.kill(pid, signal.SIGKILL)
         demo.communicate()
     assert laptop.leftovers() != []
-    status, said = laptop.finish("down")
-    assert status == 0, said
+    status, output = laptop.finish("down")
+    assert status == 0, output
     assert laptop.leftovers() == []
     assert (laptop.folder / "home").exists()
 
 
-def test_a_taken_port_stops_the_start_with_a_sentence_and_leaves_nothing(laptop: Laptop) -> None:
+def test_port_in_use_prevents_startup_with_a_message_and_leaves_no_process(laptop: Laptop) -> None:
     with socket.create_server(("127.0.0.1", int(laptop.variables["FLOWPLANE_WEB_PORT"]))):
-        status, said = laptop.finish("demo", "--once")
+        status, output = laptop.finish("demo", "--once")
     assert status == 1
-    assert f"Port {laptop.variables['FLOWPLANE_WEB_PORT']} of 127.0.0.1 is taken by another program" in said
-    assert "Traceback" not in said
+    assert f"Port {laptop.variables['FLOWPLANE_WEB_PORT']} of 127.0.0.1 is taken by another program" in output
+    assert "Traceback" not in output
     assert laptop.leftovers() == []

@@ -1,4 +1,4 @@
-"""The engine's release: a folder of its own that needs nothing of this checkout."""
+"""An engine release is a self-contained folder, independent of this checkout."""
 
 from __future__ import annotations
 
@@ -16,19 +16,23 @@ def provide(version=None):
 def test_the_service_user_runs_a_node_from_the_release_alone():
     release = provide()
 
-    said = run(
-        [release / "flowplane-engine", "--version"], purpose="Asking", cwd="/", env={}, account=service_account()
+    output = run(
+        [release / "flowplane-engine", "--version"],
+        purpose="Reading the version",
+        cwd="/",
+        env={},
+        account=service_account(),
     )
 
-    assert said.strip() == release.name.split("-")[0] == "1.0.0"
+    assert output.strip() == release.name.split("-")[0] == "1.0.0"
 
 
-def test_the_release_does_not_change_and_is_made_once():
+def test_release_is_immutable_and_built_once():
     release = provide()
-    made = release.stat().st_mtime_ns
+    built_at = release.stat().st_mtime_ns
 
     assert provide() == release
-    assert release.stat().st_mtime_ns == made
+    assert release.stat().st_mtime_ns == built_at
     assert [path for path in release.rglob("*") if not path.is_symlink() and path.stat().st_mode & 0o022] == []
 
 

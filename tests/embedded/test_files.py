@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-def test_a_failed_write_leaves_the_old_file_and_no_rest(tmp_path: Path) -> None:
+def test_failed_write_keeps_the_old_file_and_leaves_no_temporary_file(tmp_path: Path) -> None:
     path = tmp_path / "file"
     write_whole(path, "old")
     with pytest.raises(UnicodeEncodeError):
@@ -20,12 +20,12 @@ def test_a_failed_write_leaves_the_old_file_and_no_rest(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == [path]
 
 
-def test_a_written_file_has_the_mode_asked_for(tmp_path: Path) -> None:
+def test_written_file_has_the_requested_mode(tmp_path: Path) -> None:
     write_whole(tmp_path / "secret", "x", mode=0o600)
     assert (tmp_path / "secret").stat().st_mode & 0o777 == 0o600
 
 
-def test_a_second_holder_is_refused_with_the_sentence(tmp_path: Path) -> None:
+def test_second_lock_holder_gets_the_busy_message(tmp_path: Path) -> None:
     with (
         alone(tmp_path / "lock", "taken"),
         pytest.raises(SetupError, match="taken"),
@@ -34,12 +34,12 @@ def test_a_second_holder_is_refused_with_the_sentence(tmp_path: Path) -> None:
         pass
 
 
-def test_a_lock_is_free_after_its_holder_left(tmp_path: Path) -> None:
+def test_lock_is_released_after_the_block(tmp_path: Path) -> None:
     with alone(tmp_path, "taken"):
         pass
     with alone(tmp_path, "taken"):
         pass
 
 
-def test_where_one_part_ends_changes_the_digest() -> None:
+def test_digest_depends_on_part_boundaries() -> None:
     assert digest(b"ab", b"c") != digest(b"a", b"bc")

@@ -13,25 +13,25 @@ from embedded.home import MARKER, Home, locate, prepare, purge
 
 def modes_of_parents(path: Path) -> dict[Path, tuple[int, int, int]]:
     return {
-        parent: (stat.S_IMODE(seen.st_mode), seen.st_uid, seen.st_gid)
+        parent: (stat.S_IMODE(info.st_mode), info.st_uid, info.st_gid)
         for parent in path.parents
-        if (seen := parent.stat())
+        if (info := parent.stat())
     }
 
 
-def test_root_keeps_state_with_the_system_and_others_with_their_own_files() -> None:
+def test_root_uses_system_folders_and_other_users_xdg_folders() -> None:
     home = locate({"XDG_STATE_HOME": "/srv/ada/state", "XDG_CACHE_HOME": "/srv/ada/cache"})
     expected = "/var/lib /var/cache" if os.geteuid() == 0 else "/srv/ada/state /srv/ada/cache"
     assert f"{home.root.parent} {home.cache.parent}" == expected
 
 
 def test_a_relative_home_is_refused() -> None:
-    with pytest.raises(SetupError, match="FLOWPLANE_HOME is state: give it as an absolute path"):
+    with pytest.raises(SetupError, match="FLOWPLANE_HOME is state: use an absolute path"):
         locate({"FLOWPLANE_HOME": "state"})
 
 
 def test_a_cache_inside_the_home_is_refused_because_purging_would_remove_it() -> None:
-    with pytest.raises(SetupError, match="side by side"):
+    with pytest.raises(SetupError, match="must not overlap"):
         locate({"FLOWPLANE_HOME": "/srv/flowplane", "FLOWPLANE_CACHE": "/srv/flowplane/cache"})
 
 
@@ -52,7 +52,7 @@ def test_preparing_twice_is_harmless(home: Home) -> None:
     assert (home.region / "kept").read_text() == "data"
 
 
-def test_a_strict_umask_does_not_close_the_home_to_the_service_user(home: Home) -> None:
+def test_strict_umask_does_not_lock_out_the_service_user(home: Home) -> None:
     before = os.umask(0o077)
     try:
         prepare(Home(home.root / "deep" / "er", home.cache, home.account))
@@ -61,39 +61,39 @@ def test_a_strict_umask_does_not_close_the_home_to_the_service_user(home: Home) 
     require_passage(home.root / "deep" / "er" / "region", home.account, variable="FLOWPLANE_HOME")
 
 
-def test_secrets_and_stores_are_closed_to_others(home: Home) -> None:
+def test_secrets_and_server_folders_are_private(home: Home) -> None:
     prepare(home)
     for closed in (home.secrets, home.run, home.postgres, home.redis, home.mailbox):
         assert stat.S_IMODE(closed.stat().st_mode) == 0o700
 
 
-def test_a_parent_that_the_service_user_may_not_enter_is_named_and_left_alone(folder: Path) -> None:
+def test_inaccessible_parent_is_reported_and_unchanged(folder: Path) -> None:
     closed = folder / "closed"
     closed.mkdir(mode=0o700)
     home = Home(closed / "home", folder / "cache", service_account())
     if home.account is None:
-        prepare(home)  # Without root we run everything ourselves, and may enter.
+        prepare(home)  # Without root, everything runs as the current user, who has access.
         return
-    with pytest.raises(SetupError, match=rf"flowplane, who runs .* may not enter {closed}\..*chmod o\+x {closed}"):
+    with pytest.raises(SetupError, match=rf"flowplane, which runs .* cannot access {closed}\..*chmod o\+x {closed}"):
         prepare(home)
     assert stat.S_IMODE(closed.stat().st_mode) == 0o700
 
 
-def test_a_home_whose_sockets_would_not_fit_is_refused(folder: Path) -> None:
+def test_path_too_long_for_sockets_is_refused(folder: Path) -> None:
     home = Home(folder / ("x" * 90), folder / "cache")
     with pytest.raises(SetupError, match=r"too long by \d+ bytes.*Choose a shorter folder"):
         prepare(home)
     assert not home.root.exists()
 
 
-def test_a_folder_with_other_peoples_files_is_refused(home: Home) -> None:
+def test_folder_with_other_files_is_refused(home: Home) -> None:
     home.root.mkdir()
     (home.root / "thesis.tex").write_text("precious")
-    with pytest.raises(SetupError, match="holds files that are not Flowplane's"):
+    with pytest.raises(SetupError, match="contains files that are not Flowplane's"):
         prepare(home)
 
 
-def test_purging_removes_a_home_of_ours(home: Home) -> None:
+def test_purging_deletes_a_marked_state_directory(home: Home) -> None:
     prepare(home)
     purge(home)
     assert not home.root.exists()
@@ -102,7 +102,7 @@ def test_purging_removes_a_home_of_ours(home: Home) -> None:
 def test_purging_refuses_a_folder_without_our_marker(home: Home) -> None:
     prepare(home)
     (home.root / MARKER).unlink()
-    with pytest.raises(SetupError, match="not ours to remove"):
+    with pytest.raises(SetupError, match="so it was not deleted"):
         purge(home)
     assert home.secrets.exists()
 

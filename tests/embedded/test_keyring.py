@@ -13,7 +13,7 @@ def test_every_secret_is_a_file_for_the_owner_only(home: Home) -> None:
         assert secret_file(home, name).stat().st_mode & 0o777 == 0o600
 
 
-def test_a_secret_is_never_made_again(home: Home) -> None:
+def test_existing_secret_is_never_regenerated(home: Home) -> None:
     prepare(home)
     ensure_secrets(home)
     before = {name: secret_file(home, name).read_text() for name in SECRETS}
@@ -29,7 +29,7 @@ def test_the_master_key_is_a_fernet_key(home: Home) -> None:
     Fernet(secret_file(home, "master_keys").read_text())
 
 
-def test_a_login_is_found_again(home: Home) -> None:
+def test_saved_login_can_be_loaded(home: Home) -> None:
     prepare(home)
     assert load_login(home) is None
     login = Login("ada@demo.example", "correct horse", "some-cluster")

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 @pytest.fixture(autouse=True)
-def release_of_all(home: Home) -> None:
+def shared_engine_release(home: Home) -> None:
     """Install the engine once for all tests: it takes the longest."""
     prepare(home)
     (home.cache / "engine").symlink_to(provide_engine(locate().cache).parent)
@@ -34,24 +34,24 @@ def test_the_programs_run_as_the_service_user(home: Home) -> None:
         [programs.rclone / "rclone", "version"],
     )
     for argv in commands:
-        run(argv, purpose="Running a part", cwd=home.redis, account=home.account)
+        run(argv, purpose="Running a binary", cwd=home.redis, account=home.account)
 
 
-def test_a_second_time_copies_nothing_and_clears_nothing_but_leftovers(home: Home) -> None:
+def test_second_call_copies_nothing(home: Home) -> None:
     first = provide(home)
     before = (first.postgres.stat().st_ino, first.redis.stat().st_ino)
     assert provide(home) == first
     assert (first.postgres.stat().st_ino, first.redis.stat().st_ino) == before
 
 
-def test_a_copy_that_was_cut_short_is_made_anew(home: Home) -> None:
-    leftover = home.cache / "redis" / ".unfinished-killed"
-    leftover.mkdir(parents=True)
+def test_interrupted_copy_is_redone(home: Home) -> None:
+    unfinished = home.cache / "redis" / ".unfinished-killed"
+    unfinished.mkdir(parents=True)
     programs = parts.provide(home.cache)
-    assert not leftover.exists()
+    assert not unfinished.exists()
     assert (programs.redis / "redis-server").exists()
 
 
-def test_the_name_in_the_cache_follows_the_content() -> None:
-    names = {parts.content_digest(part, parts._find(part)) for part in (parts.POSTGRES, parts.REDIS, parts.RCLONE)}
+def test_cache_name_depends_on_the_content() -> None:
+    names = {parts.content_digest(spec, parts._find(spec)) for spec in (parts.POSTGRES, parts.REDIS, parts.RCLONE)}
     assert len(names) == 3

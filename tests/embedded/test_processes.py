@@ -31,19 +31,19 @@ def test_the_output_of_a_command_is_returned() -> None:
     assert run(["echo", "hello"], purpose="Greeting") == "hello\n"
 
 
-def test_a_failed_command_is_told_with_what_it_said() -> None:
-    with pytest.raises(SetupError, match=r"Trying failed: sh ended with 3. It said:\noh no"):
+def test_failed_command_is_reported_with_its_output() -> None:
+    with pytest.raises(SetupError, match=r"Trying failed: sh exited with 3. Output:\noh no"):
         run(["sh", "-c", "echo oh no; exit 3"], purpose="Trying")
 
 
-def test_a_missing_command_is_told() -> None:
+def test_missing_command_is_reported() -> None:
     with pytest.raises(SetupError, match=r"Trying failed: no-such-program could not be started \(No such file"):
         run(["no-such-program"], purpose="Trying")
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 def test_an_interrupted_run_leaves_no_process(tmp_path: Path, number: signal.Signals) -> None:
-    # Whoever runs the tests in the background has it ignore SIGINT, and it would pass that on.
+    # A background test run ignores SIGINT, and the child would inherit that.
     program = (
         "import signal\n"
         "from embedded.processes import interruptible, run\n"
@@ -58,23 +58,23 @@ def test_an_interrupted_run_leaves_no_process(tmp_path: Path, number: signal.Sig
         time.sleep(0.05)
     parent.send_signal(number)
     assert parent.wait(30) != 0
-    # It was told to end together with the shell that is waited for.
+    # The child is signalled together with its shell, but only the shell is waited for.
     wait_until(lambda: not is_alive(int(child_file.read_text())))
 
 
-def test_an_interrupt_that_was_held_back_comes_afterwards() -> None:
-    seen = []
-    before = signal.signal(signal.SIGTERM, lambda *_: seen.append("the interrupt"))
+def test_deferred_interrupt_arrives_after_the_block() -> None:
+    events = []
+    before = signal.signal(signal.SIGTERM, lambda *_: events.append("the interrupt"))
     try:
         with held_back():
             signal.raise_signal(signal.SIGTERM)
-            seen.append("the end of the block")
+            events.append("the end of the block")
     finally:
         signal.signal(signal.SIGTERM, before)
-    assert seen == ["the end of the block", "the interrupt"]
+    assert events == ["the end of the block", "the interrupt"]
 
 
-def test_a_process_that_ignores_the_request_is_ended_by_force(tmp_path: Path) -> None:
+def test_process_that_ignores_sigterm_is_killed(tmp_path: Path) -> None:
     with subprocess.Popen([sys.executable, "-c", STUBBORN], cwd=tmp_path, stdout=subprocess.PIPE) as child:
         assert child.stdout is not None
         child.stdout.readline()
@@ -82,17 +82,17 @@ def test_a_process_that_ignores_the_request_is_ended_by_force(tmp_path: Path) ->
         assert child.wait(5) == -signal.SIGKILL
 
 
-def test_a_number_that_passed_to_somebody_else_is_not_signalled() -> None:
+def test_reused_pid_is_not_signalled() -> None:
     with subprocess.Popen(["sleep", "60"]) as child:
         stop([Process(child.pid)], lambda _: False, grace_seconds=0.1)
         assert child.poll() is None
         child.kill()
 
 
-def test_what_a_process_was_started_with_can_be_read(tmp_path: Path) -> None:
+def test_process_details_can_be_read(tmp_path: Path) -> None:
     with subprocess.Popen(["sleep", "60"], cwd=tmp_path, env={"MARK": "a=b"}, start_new_session=True) as child:
         process = Process(child.pid)
-        # The kernel closes what Popen waits for a moment before it has put the variables in place.
+        # Popen returns just before the kernel has set up the new environment.
         deadline = time.monotonic() + 30
         while not process.environment and time.monotonic() < deadline:
             time.sleep(0.01)
@@ -103,7 +103,7 @@ def test_what_a_process_was_started_with_can_be_read(tmp_path: Path) -> None:
         child.kill()
 
 
-def test_a_process_that_is_gone_reads_as_nothing() -> None:
+def test_exited_process_has_empty_details() -> None:
     with subprocess.Popen(["true"]) as child:
         pass
     process = Process(child.pid)

@@ -15,12 +15,12 @@ def port_of_another_process() -> int:
     return int(subprocess.check_output([sys.executable, "-c", program], cwd=CHECKOUT))
 
 
-def test_nobody_else_gets_a_reserved_port_though_nothing_listens_on_it() -> None:
+def test_reserved_port_is_exclusive_even_while_unused() -> None:
     ports = [*reserve_ports(), free_port(), free_port(), port_of_another_process()]
     assert len(set(ports)) == len(ports)
 
 
-def test_a_temporary_home_goes_with_its_processes_and_no_others() -> None:
+def test_temporary_home_cleanup_stops_only_its_own_processes() -> None:
     def start(home) -> subprocess.Popen[bytes]:
         return subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE, env={"FLOWPLANE_HOME": str(home.root)})
 
@@ -34,7 +34,7 @@ def test_a_temporary_home_goes_with_its_processes_and_no_others() -> None:
         assert not home.root.parent.exists()
 
 
-def test_a_block_in_which_something_listens_is_passed_over(monkeypatch) -> None:
+def test_block_with_a_port_in_use_is_skipped(monkeypatch) -> None:
     first = reserve_ports().start + 1
     monkeypatch.setattr("embedded.scratch.BLOCKS", range(first, first + 20, 10))
     with socket.create_server(("127.0.0.1", first + 3)):

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-def test_the_interpreter_that_runs_us_will_do() -> None:
+def test_supported_interpreter_is_found() -> None:
     assert version_of(find_python()) in SUPPORTED
 
 
@@ -38,11 +38,11 @@ def test_without_apt_the_missing_packages_are_named_with_their_reason(
         provide_tools(tools, find_python())
 
 
-def test_what_is_there_is_not_asked_for() -> None:
+def test_installed_tool_is_not_requested() -> None:
     provide_tools((Tool("sh", ("dash",), "runs scripts"),), find_python())
 
 
-def test_a_lock_file_is_current_only_when_this_very_content_was_installed(tmp_path: Path) -> None:
+def test_lock_file_is_current_only_if_the_same_content_was_installed(tmp_path: Path) -> None:
     lock, stamp = tmp_path / "lock", tmp_path / "stamp"
     lock.write_text("a==1")
     assert not is_current(stamp, lock)
@@ -52,7 +52,7 @@ def test_a_lock_file_is_current_only_when_this_very_content_was_installed(tmp_pa
     assert not is_current(stamp, lock)
 
 
-def test_set_up_uses_nothing_but_the_standard_library() -> None:
+def test_setup_uses_only_the_standard_library() -> None:
     """-S -I: no site-packages, so that an import of an installed wheel fails here as on a fresh machine."""
     program = f"import sys; sys.path.insert(0, {str(CHECKOUT)!r}); import embedded.setup"
     subprocess.run([sys.executable, "-I", "-S", "-c", program], check=True)
@@ -70,10 +70,10 @@ def test_lock_files_name_hashes_and_no_download_addresses() -> None:
         ]
 
 
-def test_a_failed_set_up_ends_with_a_sentence_and_not_a_traceback(tmp_path: Path) -> None:
+def test_failed_setup_prints_a_message_without_a_traceback(tmp_path: Path) -> None:
     env = {**os.environ, "PATH": str(tmp_path), "PYTHONPATH": str(CHECKOUT)}
     argv = [sys.executable, "-m", "embedded.setup", "development"]
-    finished = subprocess.run(argv, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
-    assert finished.returncode == 1
-    assert finished.stderr.startswith("Set-up stopped. Please install nodejs npm")
-    assert "Traceback" not in finished.stderr
+    result = subprocess.run(argv, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
+    assert result.returncode == 1
+    assert result.stderr.startswith("Setup stopped. Please install nodejs npm")
+    assert "Traceback" not in result.stderr

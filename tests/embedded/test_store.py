@@ -21,7 +21,7 @@ def client(bench: Testbench, secret: str | None = None) -> Minio:
     return Minio(f"127.0.0.1:{bench.store_port}", store.ACCESS_KEY, key, secure=False, region=store.REGION)
 
 
-def test_the_store_keeps_what_it_is_given_over_a_restart(bench: Testbench) -> None:
+def test_objects_survive_a_restart(bench: Testbench) -> None:
     bench.start_store()
     client(bench).put_object(store.BUCKET, "a/b", io.BytesIO(b"kept"), 4)
     store.stop_strays(bench.home)
@@ -30,20 +30,20 @@ def test_the_store_keeps_what_it_is_given_over_a_restart(bench: Testbench) -> No
     assert client(bench).get_object(store.BUCKET, "a/b").data == b"kept"
 
 
-def test_what_a_killed_server_was_writing_is_no_object(bench: Testbench) -> None:
+def test_partial_upload_of_a_killed_server_is_not_listed(bench: Testbench) -> None:
     bench.start_store()
     client(bench).put_object(store.BUCKET, "whole/a", io.BytesIO(b"kept"), 4)
     client(bench).put_object(store.BUCKET, "torn/1", io.BytesIO(b"half"), 4)
-    whole = bench.home.store / "data" / store.BUCKET / "torn" / "1"
-    whole.rename(whole.with_name(".rclone_temp_put_1"))
+    upload = bench.home.store / "data" / store.BUCKET / "torn" / "1"
+    upload.rename(upload.with_name(".rclone_temp_put_1"))
     store.stop_strays(bench.home)
     bench.start_store()
-    found = {one.object_name for one in client(bench).list_objects(store.BUCKET)}
+    found = {entry.object_name for entry in client(bench).list_objects(store.BUCKET)}
     assert "whole/" in found
     assert "torn/" not in found
 
 
-def test_the_store_refuses_another_key_and_shows_its_own_to_nobody(bench: Testbench) -> None:
+def test_store_refuses_a_wrong_key_and_hides_its_own(bench: Testbench) -> None:
     bench.start_store()
     secret = secret_file(bench.home, "backup_s3_secret_key").read_text()
     with pytest.raises(MinioException, match="Response code: 403"):
@@ -60,12 +60,12 @@ def test_the_store_listens_on_loopback_only(bench: Testbench) -> None:
 
 
 def listening(process: Process) -> set[str]:
-    """Addresses of a process's TCP sockets in state 0A, as the kernel writes them."""
-    held = set()
+    """Return the addresses of a process's listening TCP sockets (state 0A), in the kernel's format."""
+    descriptors = set()
     for path in (process.folder / "fd").iterdir():
         with contextlib.suppress(FileNotFoundError):  # closed meanwhile
-            held.add(str(path.readlink()))
+            descriptors.add(str(path.readlink()))
     lines = [
         line.split() for table in ("tcp", "tcp6") for line in (process.folder / "net" / table).read_text().splitlines()
     ]
-    return {words[1] for words in lines if words[3] == "0A" and f"socket:[{words[9]}]" in held}
+    return {columns[1] for columns in lines if columns[3] == "0A" and f"socket:[{columns[9]}]" in descriptors}

@@ -21,12 +21,12 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 SLEEP = [sys.executable, "-c", "import time; time.sleep(300)"]
-# It leaves its file once it is ready to be asked to end.
+# Creates its file once the signal handler is installed.
 POLITE = (
     "import pathlib, signal, sys, time; signal.signal(signal.SIGTERM, lambda *_: sys.exit(0));"
     "pathlib.Path(sys.argv[1]).touch(); time.sleep(300)"
 )
-# What an engine is to the worker: a child in a session of its own, with the environment it inherited.
+# Starts a child as the worker starts an engine: in its own session, with the inherited environment.
 WITH_ENGINE = (
     "import subprocess, time; subprocess.Popen(['sleep', '300'], start_new_session=True, cwd='/'); time.sleep(300)"
 )
@@ -43,9 +43,9 @@ def supervisor(home: Home) -> Iterator[Supervisor]:
 def processes_of(home: Home) -> dict[str, Process]:
     url = f"unix://{home.supervisor_socket}"
     return {
-        f"{seen['SUPERVISOR_PROCESS_NAME']}{' engine' if process.leads_session else ''}": process
+        f"{variables['SUPERVISOR_PROCESS_NAME']}{' engine' if process.leads_session else ''}": process
         for process in processes()
-        if (seen := process.environment).get("SUPERVISOR_SERVER_URL") == url
+        if (variables := process.environment).get("SUPERVISOR_SERVER_URL") == url
     }
 
 
@@ -60,20 +60,20 @@ def test_programs_run_until_they_are_stopped(supervisor: Supervisor) -> None:
     assert not supervisor.answers()
 
 
-def test_a_program_runs_in_its_folder_and_how_it_ended_is_told(supervisor: Supervisor) -> None:
+def test_program_runs_in_its_folder_and_reports_its_exit_status(supervisor: Supervisor) -> None:
     folder = supervisor.home.mailbox
-    listens = folder / "listens"
-    polite = [sys.executable, "-c", POLITE, str(listens)]
-    kept = [Program("web", SLEEP, 10, folder=folder), Program("clock", polite, 20)]
-    supervisor.launch(kept)
+    ready_file = folder / "listens"
+    graceful = [sys.executable, "-c", POLITE, str(ready_file)]
+    programs = [Program("web", SLEEP, 10, folder=folder), Program("clock", graceful, 20)]
+    supervisor.launch(programs)
     supervisor.start(["web", "clock"])
     assert processes_of(supervisor.home)["web"].working_directory == folder
-    wait_until(listens.exists)
+    wait_until(ready_file.exists)
     supervisor.stop(["web", "clock"])
     assert [supervisor.exit_status_of(name) for name in ("web", "clock")] == [-1, 0]
 
 
-def test_a_killed_program_comes_back(supervisor: Supervisor) -> None:
+def test_killed_program_is_restarted(supervisor: Supervisor) -> None:
     supervisor.launch([Program("web", SLEEP, 10)])
     supervisor.start(["web"])
     before = processes_of(supervisor.home)["web"]
@@ -85,9 +85,9 @@ def test_a_killed_program_that_is_stopped_before_its_next_start_stays_stopped(su
     supervisor.launch([Program("web", SLEEP, 10)])
     supervisor.start(["web"])
     pid, runner = supervisor.pid_of("web"), supervisor.pid
-    time.sleep(0.3)  # until it waits for the next question
+    time.sleep(0.3)  # until supervisor waits for the next request
     with ThreadPoolExecutor() as pool:
-        # It takes the connection, then sees the death, and only then reads what is asked.
+        # Supervisor accepts the connection, then notices the exit, and only then reads the request.
         os.kill(runner, signal.SIGSTOP)
         try:
             os.kill(pid, signal.SIGKILL)
@@ -96,12 +96,12 @@ def test_a_killed_program_that_is_stopped_before_its_next_start_stays_stopped(su
         finally:
             os.kill(runner, signal.SIGCONT)
         stopped.result()
-    time.sleep(1.5)  # it looks about itself once a second
+    time.sleep(1.5)  # supervisor polls once a second
     assert supervisor.states() == {"web": "STOPPED"}
 
 
-def test_a_program_that_does_not_stay_up_is_told_with_its_last_words(supervisor: Supervisor) -> None:
-    # A shell, because an interpreter may take the second after which supervisor believes that it stays up.
+def test_failed_start_is_reported_with_the_log(supervisor: Supervisor) -> None:
+    # Use a shell: Python may need more than the second after which supervisor considers a program running.
     supervisor.launch([Program("web", ["/bin/sh", "-c", "echo 'no such 100 % setting; really'; exit 1"], 10)])
     with pytest.raises(SetupError, match=r"web did not stay up(.|\n)*no such 100 % setting; really"):
         supervisor.start(["web"])
@@ -117,11 +117,11 @@ def test_orphans_of_a_killed_supervisor_are_stopped_and_engines_are_not(supervis
     runner.kill()
     runner.wait()
     stop_orphans(home)
-    left = processes_of(home)
+    remaining = processes_of(home)
     try:
-        assert list(left) == ["worker engine"]
+        assert list(remaining) == ["worker engine"]
     finally:
-        for process in left.values():
+        for process in remaining.values():
             os.kill(process.pid, signal.SIGKILL)
 
 
@@ -134,9 +134,9 @@ def test_an_earlier_demos_supervisor_is_found_and_stopped(supervisor: Supervisor
     assert not processes_of(supervisor.home)
 
 
-def test_a_socket_that_a_killed_supervisor_left_is_no_obstacle(supervisor: Supervisor) -> None:
-    with socket.socket(socket.AF_UNIX) as dead:
-        dead.bind(str(supervisor.home.supervisor_socket))
+def test_stale_socket_does_not_prevent_startup(supervisor: Supervisor) -> None:
+    with socket.socket(socket.AF_UNIX) as stale:
+        stale.bind(str(supervisor.home.supervisor_socket))
     assert not supervisor.answers()
     supervisor.launch([Program("web", SLEEP, 10)])
     assert supervisor.answers()
@@ -152,7 +152,7 @@ def test_a_path_that_the_configuration_cannot_hold_is_refused(home: Home) -> Non
         render_configuration(home, [Program("web", ["run", "a ;b"], 10)])
 
 
-def test_a_taken_port_is_named_with_the_way_to_another() -> None:
+def test_port_in_use_is_reported_with_its_setting() -> None:
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         taken.listen()

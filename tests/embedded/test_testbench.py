@@ -22,18 +22,18 @@ OWNER = (
 )
 
 
-def test_a_bench_whose_owner_was_killed_is_swept_with_its_servers() -> None:
+def test_bench_of_a_killed_owner_is_deleted_with_its_servers() -> None:
     env = {**os.environ, "PYTHONPATH": str(CHECKOUT)}
     with subprocess.Popen([sys.executable, "-c", OWNER], env=env, stdout=subprocess.PIPE, text=True) as owner:
         assert owner.stdout is not None
         folder = Path(owner.stdout.readline().strip())
         sweep()
-        assert processes_inside(folder), "a living owner's bench was swept"
+        assert processes_inside(folder), "the bench of a running owner was deleted"
         servers = processes_inside(folder)
-        assert any(server.leads_session for server in servers), "they would end with their owner"
+        assert any(server.leads_session for server in servers), "the servers must outlive their owner"
         owner.send_signal(signal.SIGKILL)
     sweep()
-    # Every new bench sweeps, so another worker may be at it.
+    # Every new bench runs this cleanup, so another test worker may be deleting the folder.
     wait_until(lambda: not folder.exists())
     assert not any(runs_inside(server, folder) for server in servers)
 

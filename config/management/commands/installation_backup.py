@@ -1,4 +1,4 @@
-"""Back up Flowplane itself: its database and its secrets. Engines' data have backups of their own."""
+"""Back up Flowplane's own database and secrets. Engine data is backed up separately."""
 
 from __future__ import annotations
 
@@ -12,25 +12,24 @@ from config.management.refusals import said_in_a_sentence
 
 
 class Command(BaseCommand):
-    """For a timer, as `flowplane_owner`. Harms nothing that runs."""
+    """Meant to run on a schedule, as `flowplane_owner`. It does not disturb running processes."""
 
     help = "Write one encrypted file from which this installation's database and secrets can be restored."
 
     def add_arguments(self, parser: CommandParser) -> None:
-        """Where to, and for whom."""
         parser.add_argument("--to", type=Path, required=True, metavar="FILE", help="a new file")
         parser.add_argument(
             "--recipient",
             action="append",
             required=True,
             metavar="age1...",
-            help="public key of whoever may restore it; may be given several times",
+            help="a public key to encrypt the backup for; can be repeated",
         )
 
     def handle(self, *args: Any, to: Path, recipient: list[str], **options: Any) -> None:
-        """Write it, read it back, put it on record, and say what is in it."""
-        with said_in_a_sentence("There is no backup, and nothing is left of what was begun."):
+        """Write and verify the backup, record it in the audit trail, and print a summary."""
+        with said_in_a_sentence("The backup failed, and no partial file remains."):
             manifest, size_bytes = back_up(to.absolute(), recipient)
-        with said_in_a_sentence(f"{to} is whole. Only the audit trail, and with it /metrics, does not know of it."):
+        with said_in_a_sentence(f"{to} is complete, but is missing from the audit trail and so from /metrics."):
             put_on_record(manifest, size_bytes)
-        self.stdout.write(f"{to}: {manifest}; {size_bytes / 1e6:.1f} MB, read back and whole.")
+        self.stdout.write(f"{to}: {manifest}; {size_bytes / 1e6:.1f} MB, read back and verified.")

@@ -1,4 +1,4 @@
-"""Restore Flowplane itself from a backup that `installation_backup` wrote, or rehearse it."""
+"""Restore Flowplane itself from a file written by `installation_backup`, or test that restore."""
 
 from __future__ import annotations
 
@@ -10,46 +10,50 @@ from django.core.management.base import BaseCommand, CommandParser
 from config.management.refusals import said_in_a_sentence
 from config.restore import Outcome, rehearse, restore
 
-# The database is set back, as `provisioning.services.installation.set_back` has it: what that means for a person.
+# Explains the effect of `provisioning.services.stale_database.mark_stale` to the operator.
 AFTERWARDS = (
-    "Until an operator has acknowledged it, nothing is removed in any region; clusters that are not there as they are "
-    "wished here stay as they are until each was looked at. See “Installations” at /operator/."
+    "The database is marked as stale. Until an operator acknowledges this, nothing is deleted in any region. "
+    "Clusters that differ from their desired state stay paused until each is reviewed. See “Installations” at "
+    "/operator/."
 )
 
 
 class Command(BaseCommand):
-    """For operators, as `flowplane_owner`, with the processes stopped."""
+    """Operators run this as `flowplane_owner`, with Flowplane's processes stopped."""
 
-    help = "Put a backup of this installation in the place of its database."
+    help = "Replace this installation's database with a backup."
 
     def add_arguments(self, parser: CommandParser) -> None:
-        """What from, with which key, and how far to go."""
         parser.add_argument("--from", dest="source", type=Path, required=True, metavar="FILE", help="the backup")
         parser.add_argument(
-            "--identity", type=Path, required=True, metavar="FILE", help="the private key that opens it"
+            "--identity", type=Path, required=True, metavar="FILE", help="the private key that decrypts it"
         )
-        how = parser.add_mutually_exclusive_group()
-        how.add_argument("--force", action="store_true", help="end the connections of processes that still run")
-        how.add_argument("--rehearse", action="store_true", help="do everything but the last step; processes may run")
+        mode = parser.add_mutually_exclusive_group()
+        mode.add_argument("--force", action="store_true", help="terminate the connections of running processes")
+        mode.add_argument(
+            "--rehearse",
+            action="store_true",
+            help="test the restore without replacing the database; processes can keep running",
+        )
 
     def handle(self, *args: Any, source: Path, identity: Path, force: bool, **options: Any) -> None:
-        """Restore, and say what was restored and what is left to do."""
-        aftermath = (
-            "The restore broke off. The database is whole: see in its audit trail whether it is the restored one."
+        """Run the restore, and print the result and the next steps."""
+        consequence = (
+            "The restore stopped early. The database is intact. Its audit trail shows whether it is the restored one."
         )
-        with said_in_a_sentence(aftermath):
-            outcome = rehearse(source, identity) if options["rehearse"] else restore(source, identity, force=force)
-        self.stdout.write("\n".join(_sentences(outcome, rehearsed=options["rehearse"])))
+        with said_in_a_sentence(consequence):
+            result = rehearse(source, identity) if options["rehearse"] else restore(source, identity, force=force)
+        self.stdout.write("\n".join(_format_result(result, rehearsed=options["rehearse"])))
 
 
-def _sentences(outcome: Outcome, *, rehearsed: bool) -> list[str]:
-    done = "Rehearsed, and removed again" if rehearsed else "Restored"
-    lines = [f"{done} in {outcome.seconds:.1f} s: {outcome.manifest}."]
-    if outcome.replaced:
+def _format_result(result: Outcome, *, rehearsed: bool) -> list[str]:
+    summary = "Restore test passed and cleaned up" if rehearsed else "Restored"
+    lines = [f"{summary} in {result.seconds:.1f} s: {result.manifest}."]
+    if result.replaced:
         lines.append(
-            f"The former database is kept as {outcome.replaced}. When it is not needed any more: "
-            f"DROP DATABASE {outcome.replaced}"
+            f"The previous database is kept as {result.replaced}. When you no longer need it: DROP DATABASE "
+            f"{result.replaced}"
         )
     if not rehearsed:
         lines.append(AFTERWARDS)
-    return [*lines, *outcome.notes]
+    return [*lines, *result.notes]

@@ -1,4 +1,4 @@
-"""FLOWPLANE_BROKER_URL, as Celery then connects by it."""
+"""FLOWPLANE_BROKER_URL, tested through Celery's connections."""
 
 import socket
 import subprocess
@@ -40,7 +40,7 @@ def test_the_servers_certificate_and_name_are_checked_unless_the_url_says_otherw
             ping(url)
 
 
-def test_the_first_sentinel_that_answers_names_the_master(relay, home, tmp_path):
+def test_first_reachable_sentinel_names_the_master(relay, home, tmp_path):
     port, master, configuration = free_port(), relay(home.broker_socket), tmp_path / "sentinel.conf"
     configuration.write_text(
         f"bind 127.0.0.1\nport {port}\nrequirepass a;b\nsentinel monitor main 127.0.0.1 {master} 1\n"
@@ -60,7 +60,7 @@ def test_the_first_sentinel_that_answers_names_the_master(relay, home, tmp_path)
             sentinel.kill()
 
 
-def test_celery_gets_a_password_with_special_characters_whole():
+def test_password_with_special_characters_reaches_celery_intact():
     connection = connect("redis://app:a;b@c[d%2F+=@[::1]:6380/3")
     assert (connection.userid, connection.password) == ("app", "a;b@c[d/+=")
     assert (connection.hostname, connection.port, connection.virtual_host) == ("::1", 6380, "3")
@@ -73,8 +73,8 @@ def test_a_worker_never_gives_up_on_the_broker():
 @pytest.mark.parametrize(
     ("url", "problem"),
     [
-        ("redis.example:6379", "must begin with redis://"),
-        ("amqp://u:canary@host", "must begin with redis://"),
+        ("redis.example:6379", "must start with redis://"),
+        ("amqp://u:canary@host", "must start with redis://"),
         ("redis://:canary/x@host", "write / as %2F"),
         ("redis://:canary@host/queue", "number of a database"),
         ("redis://:canary@host?tls=true", "not supported: tls"),
@@ -83,12 +83,12 @@ def test_a_worker_never_gives_up_on_the_broker():
         ("rediss://:canary@one;redis://two", "mixes several schemes"),
         ("sentinel://:canary@host:26379/0", "needs a master_name"),
         ("redis://:canary@host?connect_timeout=5", "not supported: connect_timeout"),
-        ("rediss://:canary@host?ssl=false", "has ssl=false beside"),
+        ("rediss://:canary@host?ssl=false", "has ssl=false together with"),
         ("redis+socket:///run/redis.sock?db=1", "not supported: db"),
         ("redis+socket://run/redis.sock", "must name a socket"),
     ],
 )
-def test_a_refusal_names_the_variable_and_shows_no_secret(url, problem):
-    with pytest.raises(ImproperlyConfigured, match=f"^FLOWPLANE_BROKER_URL .*{problem}") as refusal:
+def test_error_names_the_variable_and_shows_no_secret(url, problem):
+    with pytest.raises(ImproperlyConfigured, match=f"^FLOWPLANE_BROKER_URL .*{problem}") as error:
         read_broker_url(url)
-    assert "canary" not in str(refusal.value)
+    assert "canary" not in str(error.value)

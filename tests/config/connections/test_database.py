@@ -1,4 +1,4 @@
-"""FLOWPLANE_DATABASE_URL means what it means to psql, for every connection of ours."""
+"""FLOWPLANE_DATABASE_URL has the same meaning as in psql, for every connection."""
 
 import traceback
 from contextlib import closing
@@ -19,10 +19,12 @@ from tests.config.postgres import PROGRAMS
 
 @pytest.fixture
 def ask(django_db_blocker):
-    def ask(address, question="SELECT 1"):
-        made = ConnectionHandler({"default": read_database_url(f"postgresql://flowplane_app@{address}")})["default"]
-        with django_db_blocker.unblock(), closing(made), made.cursor() as cursor:
-            return cursor.execute(question).fetchone()[0]
+    def ask(address, statement="SELECT 1"):
+        connection = ConnectionHandler({"default": read_database_url(f"postgresql://flowplane_app@{address}")})[
+            "default"
+        ]
+        with django_db_blocker.unblock(), closing(connection), connection.cursor() as cursor:
+            return cursor.execute(statement).fetchone()[0]
 
     return ask
 
@@ -33,7 +35,7 @@ def plain(relay, home):
 
 
 @pytest.mark.parametrize("parameter", ["sslmode=require", "ssl=true", "sslrootcert=system", "sslrootcert={ca}"])
-def test_a_server_without_tls_is_refused_when_tls_is_demanded(ask, plain, home, parameter):
+def test_server_without_tls_is_refused_when_tls_is_required(ask, plain, home, parameter):
     assert ask(f"{plain}/flowplane") == 1
     with pytest.raises(OperationalError, match="SSL was required"):
         ask(f"{plain}/flowplane?{parameter.format(ca=home.certificate)}")
@@ -54,7 +56,7 @@ def test_the_servers_certificate_is_checked(ask, relay, home, tls, monkeypatch):
     assert ask(f"{address}system") == 1
 
 
-def test_backup_and_restore_demand_tls_as_well(plain, monkeypatch):
+def test_backup_and_restore_also_require_tls(plain, monkeypatch):
     database = read_database_url(f"postgresql://flowplane_owner@{plain}/flowplane?sslmode=require")
     with pytest.raises(Refusal, match="SSL"), find_tools(PROGRAMS, server_major=16).dumping(database, "1-1") as dump:
         list(dump)
@@ -63,7 +65,7 @@ def test_backup_and_restore_demand_tls_as_well(plain, monkeypatch):
         pass
 
 
-def test_the_next_host_is_tried_and_options_arrive(ask, plain):
+def test_next_host_is_tried_and_options_are_applied(ask, plain):
     address = f"127.0.0.1:{free_port()},{plain}/flowplane?options=-c%20work_mem=7MB"
     assert ask(address, "SHOW work_mem") == "7MB"
 
@@ -78,7 +80,7 @@ def test_the_next_host_is_tried_and_options_arrive(ask, plain):
         ("postgresql://?dbname=f&user=u@x&password=a+b&port=1", {"user": "u@x", "password": "a+b", "port": "1"}),
     ],
 )
-def test_urls_are_read_as_providers_and_people_write_them(url, expected):
+def test_common_url_forms_are_parsed(url, expected):
     assert to_libpq(read_database_url(url)).items() >= expected.items()
 
 
@@ -92,12 +94,12 @@ def test_urls_are_read_as_providers_and_people_write_them(url, expected):
         ("postgresql://u:12/a?canary=b@db/f", "not percent-encoded"),
         ("postgresql://u:canary@db:99999/f", "must look like"),
         ("postgresql://u:canary@db", "names no database"),
-        ("jdbc:postgresql://u:canary@db/f", "must begin with postgresql://"),
+        ("jdbc:postgresql://u:canary@db/f", "must start with postgresql://"),
         ("postgresql://u:canary@db/f?sslmode=require&sslmode=disable", "several values"),
-        ("postgresql://u:canary%00@db/f", "holds %00"),
+        ("postgresql://u:canary%00@db/f", "contains %00"),
         ("postgresql://u:canary@db/f?port=abc", "invalid port"),
         ("postgresql://u:canary@db/f?sslmode", "invalid sslmode"),
-        ("host=db password=canary", "must begin with postgresql://"),
+        ("host=db password=canary", "must start with postgresql://"),
         ("postgresql://u:canary@db/f?sslMode=require", "not supported: sslMode"),
         ("postgresql://u@db/f?sslpassword=canary", "not supported: sslpassword"),
         ("postgresql://u:canary@db/f?sslmode=required", "invalid sslmode"),
@@ -106,7 +108,7 @@ def test_urls_are_read_as_providers_and_people_write_them(url, expected):
         ("postgresql://u:canary@db/f?sslmode=require&sslrootcert=/absent", "file in sslrootcert"),
     ],
 )
-def test_a_refusal_names_the_variable_and_shows_no_secret(url, problem):
-    with pytest.raises(ImproperlyConfigured, match=f"^FLOWPLANE_DATABASE_URL .*{problem}") as refusal:
+def test_error_names_the_variable_and_shows_no_secret(url, problem):
+    with pytest.raises(ImproperlyConfigured, match=f"^FLOWPLANE_DATABASE_URL .*{problem}") as error:
         read_database_url(url)
-    assert "canary" not in "".join(traceback.format_exception(refusal.value))
+    assert "canary" not in "".join(traceback.format_exception(error.value))

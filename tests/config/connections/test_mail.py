@@ -18,12 +18,12 @@ from config.connections.mail import read_mail_url
         ("smtp://relay:1025/?tls=Off", 1025, "none"),
     ],
 )
-def test_port_and_encryption_follow_each_other(url, port, encryption):
+def test_port_and_encryption_imply_each_other(url, port, encryption):
     server = read_mail_url(url)
     assert (server.port, server.encryption) == (port, encryption)
 
 
-def test_an_address_as_user_works_and_other_parameters_are_named():
+def test_email_address_works_as_user_and_ignored_parameters_are_listed():
     server = read_mail_url("smtp://ops@corp.example:a%2Fb+c@host?timeout=3")
     assert (server.user, server.password, server.host) == ("ops@corp.example", "a/b+c", "host")
     assert server.ignored == ("timeout in FLOWPLANE_EMAIL_URL",)
@@ -40,7 +40,7 @@ def test_an_address_as_user_works_and_other_parameters_are_named():
         "host",
     ],
 )
-def test_a_refusal_names_the_variable_and_shows_no_secret(url):
-    with pytest.raises(ImproperlyConfigured, match=r"^FLOWPLANE_EMAIL_URL ") as refusal:
+def test_error_names_the_variable_and_shows_no_secret(url):
+    with pytest.raises(ImproperlyConfigured, match=r"^FLOWPLANE_EMAIL_URL ") as error:
         read_mail_url(url)
-    assert "canary" not in str(refusal.value)
+    assert "canary" not in str(error.value)
