@@ -1,1 +1,1 @@
-"""Figures for docs/performance.md: measured on the running product, side by side with a baseline in the same run."""
+"""Benchmarks for docs/performance.md. They measure the running product against a baseline in the same run."""

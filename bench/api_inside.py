@@ -1,7 +1,7 @@
-"""Inside a process that answers requests: how many statements one takes, and how much CPU, ours and bare in turn.
+"""The in-process part of `bench.api`: statements and CPU per request, for Flowplane and for bare views.
 
-Every request is a WSGI call of the whole application, from the middleware to the last byte; no socket and no HTTP
-parser, which would cost both sides the same. CPU is this process's and, read from the kernel, its database backend's.
+Each request is a WSGI call through the whole application. Sockets and HTTP parsing are left out, because they cost both
+sides the same. CPU is measured for this process and, through the kernel, for its database backend.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ OURS, BARE = "/api/v1/clusters", "/bare/clusters"
 PAGE_ROWS = 50
 MARK = "bench request: "
 
-# What `startproject` puts in front of a view.
+# The default middleware of `startproject`.
 PLAIN_MIDDLEWARE = [
     "django.middleware.security.SecurityMiddleware",
     "django.contrib.sessions.middleware.SessionMiddleware",
@@ -61,17 +61,17 @@ PLAIN_MIDDLEWARE = [
     "django.middleware.clickjacking.XFrameOptionsMiddleware",
 ]
 
-# Requests in a block, and how many before it are not counted: the server plans a prepared statement anew five times.
+# Requests per block, and uncounted warm-up requests. PostgreSQL replans a prepared statement five times.
 BLOCKS = {"create": 25, "get": 50, "list": 8, "numbered": 2, "query": 40}
 WARM_UP = 8
 
 
-# --- Who asks ---------------------------------------------------------------------------------------------------------
+# --- Callers ---
 
 
 @dataclass(frozen=True)
 class Caller:
-    """An organization with a program's access token and its owner's session."""
+    """An organization with an API access token and its owner's session."""
 
     organization: str
     token: str
@@ -80,14 +80,14 @@ class Caller:
 
 @dataclass(frozen=True)
 class Place:
-    """Where a page begins: for us a cursor, for others a number."""
+    """The start of a page: a cursor for Flowplane, a page number for the bare view."""
 
     cursor: str
     number: int
 
 
 def make_callers(count: int) -> list[Caller]:
-    """So many organizations on a plan without limits that matter."""
+    """Create `count` organizations on a plan with very high limits."""
     terms = {"max_clusters": 10_000_000, "max_members": 5, "max_credentials_per_cluster": 10}
     plan, _ = Plan.objects.get_or_create(slug="bench", defaults={"name": "Bench", **terms})
     return [_make_caller(plan) for _ in range(count)]
@@ -112,7 +112,7 @@ def _make_caller(plan: Plan) -> Caller:
 
 
 def places_of(organization: UUID, rows: int) -> dict[str, Place]:
-    """The first page, the one in the middle, and the last full one."""
+    """Return the positions of the first, middle and last page."""
     last = (rows - 1) // PAGE_ROWS + 1
     return {
         "first": Place("", 1),
@@ -122,18 +122,18 @@ def places_of(organization: UUID, rows: int) -> dict[str, Place]:
 
 
 def _cursor_before(organization: UUID, offset: int) -> str:
-    """What a caller who had walked so far would hold: the cursor after the row before the offset."""
+    """Return the cursor that a client holds after paging through `offset` rows."""
     listed = Cluster.objects.filter(organization_id=organization).order_by("-created_at", "-pk")
-    two = list(listed.values_list("pk", flat=True)[offset - 1 : offset + 1])
-    return slice_newest_first(Cluster.objects.filter(pk__in=two), Page(limit=1)).next_cursor
+    pair = list(listed.values_list("pk", flat=True)[offset - 1 : offset + 1])
+    return slice_newest_first(Cluster.objects.filter(pk__in=pair), Page(limit=1)).next_cursor
 
 
-# --- One request ------------------------------------------------------------------------------------------------------
+# --- One request ---
 
 
 @dataclass(frozen=True)
 class Answer:
-    """What came back, and what it took."""
+    """A response with its wall and CPU time."""
 
     status: int
     body: bytes
@@ -153,14 +153,14 @@ class Ask:
     by_session: bool = False
 
     def environ(self) -> dict[str, Any]:
-        """As a web server hands it over."""
+        """Return the WSGI environ."""
         path, _, query = self.path.partition("?")
         raw = json.dumps(self.body).encode() if self.body is not None else b""
-        identity = {"HTTP_AUTHORIZATION": f"Bearer {self.caller.token}"}
+        auth_headers = {"HTTP_AUTHORIZATION": f"Bearer {self.caller.token}"}
         if self.by_session:
             csrf = "c" * 32
             cookies = f"{settings.SESSION_COOKIE_NAME}={self.caller.session}; {settings.CSRF_COOKIE_NAME}={csrf}"
-            identity = {"HTTP_COOKIE": cookies, "HTTP_X_CSRFTOKEN": csrf}
+            auth_headers = {"HTTP_COOKIE": cookies, "HTTP_X_CSRFTOKEN": csrf}
         return {
             "REQUEST_METHOD": self.method,
             "SCRIPT_NAME": "",
@@ -177,80 +177,80 @@ class Ask:
             "wsgi.url_scheme": "http",
             "wsgi.input": io.BytesIO(raw),
             "wsgi.errors": sys.stderr,
-            **identity,
+            **auth_headers,
             **{f"HTTP_{name.upper().replace('-', '_')}": value for name, value in self.headers},
         }
 
 
-def answer_of(application: WSGIHandler, ask: Ask) -> Answer:
-    """Let the application answer; its connection to the database stays open, as in the web process."""
+def answer_of(application: WSGIHandler, request: Ask) -> Answer:
+    """Call the application. Its database connection stays open, as in the web process."""
     statuses: list[str] = []
 
     def start(status: str, _headers: Any, _error: Any = None) -> Callable[[bytes], object]:
         statuses.append(status)
         return bytes
 
-    environ = ask.environ()
-    began, used = time.perf_counter(), time.process_time()
+    environ = request.environ()
+    started, used = time.perf_counter(), time.process_time()
     chunks: Any = application(environ, start)
     body = b"".join(chunks)
     chunks.close()
-    cpu_seconds, seconds = time.process_time() - used, time.perf_counter() - began
-    answer = Answer(int(statuses[0].split()[0]), body, seconds, cpu_seconds)
+    cpu_seconds, seconds = time.process_time() - used, time.perf_counter() - started
+    response = Answer(int(statuses[0].split()[0]), body, seconds, cpu_seconds)
     expected = HTTPStatus.OK
-    if ask.method == "POST":
-        expected = HTTPStatus.ACCEPTED if ask.path.startswith(OURS) else HTTPStatus.CREATED
-    if answer.status != expected:
-        raise SystemExit(f"{ask.method} {ask.path} answered {answer.status}: {answer.body.decode()}")
-    return answer
+    if request.method == "POST":
+        expected = HTTPStatus.ACCEPTED if request.path.startswith(OURS) else HTTPStatus.CREATED
+    if response.status != expected:
+        raise SystemExit(f"{request.method} {request.path} returned {response.status}: {response.body.decode()}")
+    return response
 
 
-def creation(path: str, caller: Caller, **also: Any) -> Ask:
-    """A wish for a cluster under a name of its own."""
-    wish = {"name": uuid4().hex, "stage": "dev", "region": "local", "plan_type": "small", "channel": "stable"}
-    return Ask("POST", path, caller, {**wish, "release": "1.0.0"}, **also)
+def creation(path: str, caller: Caller, **options: Any) -> Ask:
+    """Return a request that creates a cluster with a unique name."""
+    body = {"name": uuid4().hex, "stage": "dev", "region": "local", "plan_type": "small", "channel": "stable"}
+    return Ask("POST", path, caller, {**body, "release": "1.0.0"}, **options)
 
 
-def listing(path: str, caller: Caller, place: Place, **also: Any) -> Ask:
-    """A page of fifty."""
-    query = (f"?cursor={place.cursor}" if place.cursor else "") if path == OURS else f"?page={place.number}"
-    return Ask("GET", path + query, caller, **also)
+def listing(path: str, caller: Caller, position: Place, **options: Any) -> Ask:
+    """Return a request for a page of fifty clusters."""
+    query = (f"?cursor={position.cursor}" if position.cursor else "") if path == OURS else f"?page={position.number}"
+    return Ask("GET", path + query, caller, **options)
 
 
-# --- Statements -------------------------------------------------------------------------------------------------------
+# --- Statements ---
 
 
-def count(facts: Facts) -> None:
-    """Make each request once behind a mark of its own in the server's log, which another process reads."""
+def count(inputs: Facts) -> None:
+    """Send each request once, after writing a marker to the server log. `bench.api` reads the log."""
     application = Application()
-    small, large = facts.callers[0], facts.large
-    asks: dict[str, Ask] = {}
-    for way in ("token", "session"):
-        also: dict[str, Any] = {"by_session": way == "session"}
-        asks[f"create, ours, {way}"] = creation(OURS, small, **also)
-        asks[f"create, bare, {way}"] = creation(BARE, small, **also)
-        asks[f"get, ours, {way}"] = Ask("GET", f"{OURS}/{facts.cluster}", large, **also)
-        asks[f"get, bare, {way}"] = Ask("GET", f"{BARE}/{facts.cluster}", large, **also)
-        for where, place in facts.places.items():
-            asks[f"list, {where}, ours, {way}"] = listing(OURS, large, place, **also)
-            asks[f"list, {where}, bare, {way}"] = listing(BARE, large, place, **also)
+    small, large = inputs.callers[0], inputs.large
+    requests: dict[str, Ask] = {}
+    for auth in ("token", "session"):
+        options: dict[str, Any] = {"by_session": auth == "session"}
+        requests[f"create, Flowplane, {auth}"] = creation(OURS, small, **options)
+        requests[f"create, bare, {auth}"] = creation(BARE, small, **options)
+        requests[f"get, Flowplane, {auth}"] = Ask("GET", f"{OURS}/{inputs.cluster}", large, **options)
+        requests[f"get, bare, {auth}"] = Ask("GET", f"{BARE}/{inputs.cluster}", large, **options)
+        for page, position in inputs.places.items():
+            requests[f"list, {page}, Flowplane, {auth}"] = listing(OURS, large, position, **options)
+            requests[f"list, {page}, bare, {auth}"] = listing(BARE, large, position, **options)
     key = (("Idempotency-Key", uuid4().hex),)
-    asks["create, ours, token and idempotency key"] = creation(OURS, small, headers=key)
-    for ask in (creation(OURS, small), creation(BARE, small), *list(asks.values())[2:4]):
-        answer_of(application, ask)  # keys are opened and modules loaded
-    for name, ask in asks.items():
+    requests["create, Flowplane, token and idempotency key"] = creation(OURS, small, headers=key)
+    for request in (creation(OURS, small), creation(BARE, small), *list(requests.values())[2:4]):
+        answer_of(application, request)  # warm up: load keys and modules
+    for name, request in requests.items():
         _mark(name)
-        answer_of(application, ask)
+        answer_of(application, request)
     _mark("end")
 
 
 def _mark(name: str) -> None:
-    """Below Django, which would first ask whether the connection is alive."""
+    """Write a marker to the server log. Bypasses Django, which would first run a connection health check."""
     connection.ensure_connection()
     connection.connection.execute(f"SELECT '{MARK}{name}'")
 
 
-# --- CPU --------------------------------------------------------------------------------------------------------------
+# --- CPU ---
 
 
 @dataclass(frozen=True)
@@ -263,38 +263,38 @@ class Cost:
 
     @property
     def both(self) -> float:
-        """CPU of both."""
+        """The CPU of the web process and the database backend together."""
         return self.web + self.database
 
 
 def cost_of(
     application: WSGIHandler,
-    asks: Sequence[Ask],
+    requests: Sequence[Ask],
     *,
     warm_up: int = WARM_UP,
     role: str = "flowplane_app",
     before_each: Callable[[], Any] = gc.get_count,
 ) -> Cost:
-    """The mean of a block of requests, after some that are not counted.
+    """Return the mean cost of a block of requests, excluding the warm-up.
 
-    On a connection of its own: the product gives one up after a minute, which may be in the middle of a block.
+    Opens a new connection, because the product closes connections after a minute, possibly in the middle of a block.
     """
-    _become(role)
-    for ask in asks[:warm_up]:
-        answer_of(application, ask)
+    _switch_role(role)
+    for request in requests[:warm_up]:
+        answer_of(application, request)
     gc.collect()
     backend = _backend()
-    used, answers = _cpu_of(backend), []
-    for ask in asks[warm_up:]:
+    used, responses = _cpu_of(backend), []
+    for request in requests[warm_up:]:
         before_each()
-        answers.append(answer_of(application, ask))
-    database = (_cpu_of(backend) - used) / len(answers)
-    wall, web = (statistics.fmean(getattr(one, name) for one in answers) for name in ("seconds", "cpu_seconds"))
+        responses.append(answer_of(application, request))
+    database = (_cpu_of(backend) - used) / len(responses)
+    wall, web = (statistics.fmean(getattr(sample, name) for sample in responses) for name in ("seconds", "cpu_seconds"))
     return Cost(*(seconds * 1000 for seconds in (wall, web, database)))
 
 
-def _become(role: str) -> None:
-    """Ask the database as this role from here on, on a new connection."""
+def _switch_role(role: str) -> None:
+    """Reconnect to the database as this role."""
     connection.close()
     connection.settings_dict["USER"] = role
 
@@ -305,7 +305,7 @@ def _backend() -> int:
 
 
 def _cpu_of(process_id: int) -> float:
-    """Seconds of CPU by the kernel's own clock, finer than its ticks."""
+    """Return a process's CPU seconds from scheduler statistics, which are finer than clock ticks."""
     return int(Path(f"/proc/{process_id}/schedstat").read_text(encoding="ascii").split()[0]) / 1e9
 
 
@@ -314,115 +314,121 @@ def _plain_handler() -> WSGIHandler:
         return WSGIHandler()
 
 
-def _print_costs(title: str, costs: Mapping[str, Sequence[Cost]], against: Sequence[str], ours: str = "ours") -> None:
-    """A row for each side, with ours against it where that says something."""
-    for name, several in costs.items():
+def _print_costs(
+    title: str, costs: Mapping[str, Sequence[Cost]], against: Sequence[str], subject: str = "Flowplane"
+) -> None:
+    """Print a row per side, with the subject's ratio to each side in `against`."""
+    for name, samples in costs.items():
         cells = [f"| {title} | {name}"]
-        cells += [spread([getattr(one, part) for one in several], " ms") for part in ("wall", "web", "database")]
+        cells += [spread([getattr(sample, part) for sample in samples], " ms") for part in ("wall", "web", "database")]
         for part in ("web", "both"):
-            pairs = ([getattr(one, part) for one in side] for side in (costs[ours], several))
+            pairs = ([getattr(sample, part) for sample in side] for side in (costs[subject], samples))
             cells.append(str(ratio_of(*pairs)) if name in against else "")
         print(" | ".join(cells) + " |", flush=True)
 
 
 COST_HEAD = """
-| request | side | wall | CPU, web | CPU, its database backend | ours : it, web's CPU | ours : it, CPU of both |
+| request | side | wall | CPU, web | CPU, database backend | Flowplane : side, web CPU | Flowplane : side, total CPU |
 |---|---|---|---|---|---|---|"""
 
 
-def create(facts: Facts, *, has_broker: bool) -> None:
-    """Accepting a creation, against a bare insert."""
+def create(inputs: Facts, *, has_broker: bool) -> None:
+    """Compare accepting a creation with a bare insert."""
     product, plain = Application(), _plain_handler()
-    half = len(facts.callers) // 2
-    fresh = iter(facts.callers[1:half] if has_broker else facts.callers[half:])
+    half = len(inputs.callers) // 2
+    fresh = iter(inputs.callers[1:half] if has_broker else inputs.callers[half:])
 
     def block(application: WSGIHandler, path: str, before_each: Callable[[], Any] = gc.get_count) -> Cost:
         caller = next(fresh)
-        asks = [creation(path, caller) for _ in range(BLOCKS["create"] + WARM_UP)]
-        return cost_of(application, asks, before_each=before_each)
+        requests = [creation(path, caller) for _ in range(BLOCKS["create"] + WARM_UP)]
+        return cost_of(application, requests, before_each=before_each)
 
     stalls = Stalls()
-    before_each = _silence if has_broker else gc.get_count
+    before_each = _clear_notification if has_broker else gc.get_count
     sides = {
-        "ours": lambda: block(product, OURS, before_each),
+        "Flowplane": lambda: block(product, OURS, before_each),
         "bare": lambda: block(product, BARE),
         "bare, Django's own middleware only": lambda: block(plain, BARE),
     }
-    costs = interleaved(sides, facts.pairs, stalls)
+    costs = interleaved(sides, inputs.pairs, stalls)
     _print_costs("create" if has_broker else "create, Redis down", costs, list(sides)[1:])
     print(stalls, file=sys.stderr)
 
 
-def _silence() -> None:
-    """Forget that a message is on its way, as a worker does that begins to look: each creation sends one."""
+def _clear_notification() -> None:
+    """Clear the pending-notification flag as a worker would, so that every creation sends a message."""
     with current_app.producer_or_acquire() as producer:
         producer.connection.default_channel.client.delete(RINGING)
 
 
-def read(facts: Facts) -> None:
-    """One cluster, and a list at three depths, against bare views; then as a role that no policy binds."""
+def read(inputs: Facts) -> None:
+    """Compare a get and lists at three depths with bare views, then with a role exempt from row-level security."""
     product, plain = Application(), _plain_handler()
     stalls = Stalls()
 
-    def block(application: WSGIHandler, ask: Ask, times: str, role: str = "flowplane_app") -> Callable[[], Cost]:
+    def block(application: WSGIHandler, request: Ask, times: str, role: str = "flowplane_app") -> Callable[[], Cost]:
         warm_up = 1 if times == "numbered" else WARM_UP
-        return partial(cost_of, application, [ask] * (BLOCKS[times] + warm_up), warm_up=warm_up, role=role)
+        return partial(cost_of, application, [request] * (BLOCKS[times] + warm_up), warm_up=warm_up, role=role)
 
     def get(path: str) -> Ask:
-        return Ask("GET", f"{path}/{facts.cluster}", facts.large)
+        return Ask("GET", f"{path}/{inputs.cluster}", inputs.large)
 
     sides = {
-        "ours": block(product, get(OURS), "get"),
+        "Flowplane": block(product, get(OURS), "get"),
         "bare": block(product, get(BARE), "get"),
         "bare, Django's own middleware only": block(plain, get(BARE), "get"),
     }
-    _print_costs("get", interleaved(sides, facts.pairs, stalls), list(sides)[1:])
-    lists = {f"ours, {where} page": listing(OURS, facts.large, place) for where, place in facts.places.items()}
-    depths = interleaved({name: block(product, ask, "list") for name, ask in lists.items()}, facts.pairs, stalls)
-    _print_costs("list", depths, ["ours, first page"], ours="ours, last page")
-    numbered = {f"bare, {where} page": listing(BARE, facts.large, place) for where, place in facts.places.items()}
+    _print_costs("get", interleaved(sides, inputs.pairs, stalls), list(sides)[1:])
+    lists = {
+        f"Flowplane, {page} page": listing(OURS, inputs.large, position) for page, position in inputs.places.items()
+    }
+    depths = interleaved(
+        {name: block(product, request, "list") for name, request in lists.items()}, inputs.pairs, stalls
+    )
+    _print_costs("list", depths, ["Flowplane, first page"], subject="Flowplane, last page")
+    numbered = {f"bare, {page} page": listing(BARE, inputs.large, position) for page, position in inputs.places.items()}
     shallow = interleaved(
         {
-            name: block(product, ask, "list" if "first" in name else "numbered")
-            for name, ask in {**numbered, "ours, last page": lists["ours, last page"]}.items()
+            name: block(product, request, "list" if "first" in name else "numbered")
+            for name, request in {**numbered, "Flowplane, last page": lists["Flowplane, last page"]}.items()
         },
-        facts.pairs,
+        inputs.pairs,
         stalls,
     )
-    _print_costs("list", shallow, list(numbered), ours="ours, last page")
-    for title, ask in (("get", get(OURS)), ("list, middle page", lists["ours, middle page"])):
-        walls = {
-            "through the wall": block(product, ask, title.partition(",")[0]),
-            "without the wall": block(product, ask, title.partition(",")[0], role="flowplane_owner"),
+    _print_costs("list", shallow, list(numbered), subject="Flowplane, last page")
+    for title, request in (("get", get(OURS)), ("list, middle page", lists["Flowplane, middle page"])):
+        roles = {
+            "with row-level security": block(product, request, title.partition(",")[0]),
+            "without row-level security": block(product, request, title.partition(",")[0], role="flowplane_owner"),
         }
-        costs = interleaved(walls, facts.pairs, stalls)
-        _print_costs(title, costs, ["without the wall"], ours="through the wall")
+        costs = interleaved(roles, inputs.pairs, stalls)
+        _print_costs(title, costs, ["without row-level security"], subject="with row-level security")
     print(stalls, file=sys.stderr)
 
 
-# --- Row-level security, by the statement -----------------------------------------------------------------------------
+# --- Row-level security, per statement ---
 
 
-def wall(facts: Facts) -> None:
-    """The very statements of the get and the list, through the policies and by the owner, whom none binds.
+def wall(inputs: Facts) -> None:
+    """Time the statements of get and list with row-level security, and as the owner role, which is exempt.
 
-    Both ask with the selectors' explicit filter, as the product does.
+    Both sides use the selectors' explicit filter, as the product does.
     """
     print("| statement | side | wall | CPU of the backend | with : without, wall | with : without, CPU |")
     print("|---|---|---|---|---|---|")
     stalls = Stalls()
-    for title, look in _looks(facts).items():
+    for title, query in _scoped_reads(inputs).items():
         sides = {
-            "with the wall": partial(_look_cost, "flowplane_app", look),
-            "with the wall, and the statement that says who asks": partial(_look_cost, "flowplane_app", look, True),
-            "without": partial(_look_cost, "flowplane_owner", look),
+            "with row-level security": partial(_read_cost, "flowplane_app", query),
+            "with row-level security, including the scope statement": partial(_read_cost, "flowplane_app", query, True),
+            "without": partial(_read_cost, "flowplane_owner", query),
         }
-        costs = interleaved(sides, facts.pairs, stalls)
-        for name, several in costs.items():
+        costs = interleaved(sides, inputs.pairs, stalls)
+        for name, samples in costs.items():
             cells = [f"| {title} | {name}"]
-            cells += [spread([getattr(one, part) for one in several], " ms") for part in ("wall", "database")]
+            cells += [spread([getattr(sample, part) for sample in samples], " ms") for part in ("wall", "database")]
             for part in ("wall", "database"):
-                pairs = ([getattr(one, part) for one in side] for side in (several, costs["without"]))
+                pairs = ([getattr(sample, part) for sample in side] for side in (samples, costs["without"]))
                 cells.append("" if name == "without" else str(ratio_of(*pairs)))
             print(" | ".join(cells) + " |", flush=True)
     print(stalls, file=sys.stderr)
@@ -430,56 +436,56 @@ def wall(facts: Facts) -> None:
 
 @dataclass(frozen=True)
 class Look:
-    """A read, and whose rows it is about."""
+    """A read and the organization that it is scoped to."""
 
     organization: UUID
     read: Callable[[], Any]
 
 
-def _looks(facts: Facts) -> dict[str, Look]:
-    organization = UUID(facts.large.organization)
+def _scoped_reads(inputs: Facts) -> dict[str, Look]:
+    organization = UUID(inputs.large.organization)
     actor = Actor(PrincipalKind.SYSTEM, "", "", organization, permissions_of(Role.OWNER))
-    reads: dict[str, Callable[[], Any]] = {"get": partial(selectors.cluster, actor, UUID(facts.cluster))}
-    for where, place in facts.places.items():
-        reads[f"list, {where} page"] = partial(selectors.clusters_of, actor, Page(cursor=place.cursor))
+    reads: dict[str, Callable[[], Any]] = {"get": partial(selectors.cluster, actor, UUID(inputs.cluster))}
+    for page, position in inputs.places.items():
+        reads[f"list, {page} page"] = partial(selectors.clusters_of, actor, Page(cursor=position.cursor))
     return {name: Look(organization, read) for name, read in reads.items()}
 
 
-def _look_cost(role: str, look: Look, includes_scope: bool = False) -> Cost:
-    """What the database took for one look, in the mean of a block; building rows and objects is left out."""
-    _become(role)
+def _read_cost(role: str, query: Look, includes_scope: bool = False) -> Cost:
+    """Return the mean database cost of a read over one block, excluding the construction of rows and objects."""
+    _switch_role(role)
     backend = _backend()
-    took: list[tuple[float, float]] = []
+    timings: list[tuple[float, float]] = []
 
-    def timed(execute: Callable[..., Any], *known: Any) -> Any:
-        used, began = _cpu_of(backend), time.perf_counter()
-        answer = execute(*known)
-        took.append((time.perf_counter() - began, _cpu_of(backend) - used))
-        return answer
+    def timed(execute: Callable[..., Any], *arguments: Any) -> Any:
+        used, started = _cpu_of(backend), time.perf_counter()
+        response = execute(*arguments)
+        timings.append((time.perf_counter() - started, _cpu_of(backend) - used))
+        return response
 
     for number in range(WARM_UP + BLOCKS["query"]):
         if number == WARM_UP:
-            took.clear()
+            timings.clear()
         with transaction.atomic():
             with connection.cursor() as cursor:
                 cursor.execute("SELECT 1")  # BEGIN goes with the first statement, whichever it is
             if includes_scope:
                 with connection.execute_wrapper(timed):
-                    scope(organization_id=look.organization)
+                    scope(organization_id=query.organization)
             else:
-                scope(organization_id=look.organization)
+                scope(organization_id=query.organization)
             with connection.execute_wrapper(timed):
-                look.read()
-    walls, used = ([one[place] for one in took] for place in (0, 1))
+                query.read()
+    walls, used = ([sample[index] for sample in timings] for index in (0, 1))
     return Cost(sum(walls) / BLOCKS["query"] * 1000, 0.0, sum(used) / BLOCKS["query"] * 1000)
 
 
-# --- The programs -----------------------------------------------------------------------------------------------------
+# --- Commands ---
 
 
 @dataclass(frozen=True)
 class Facts:
-    """What all measurements here are about; it comes from a file."""
+    """The inputs of all measurements."""
 
     large: Caller
     callers: Sequence[Caller]
@@ -489,34 +495,34 @@ class Facts:
 
     @classmethod
     def load(cls, path: Path) -> Facts:
-        """As `api` wrote them."""
-        given = json.loads(path.read_text(encoding="utf-8"))
+        """Read the file that `bench.api` wrote."""
+        content = json.loads(path.read_text(encoding="utf-8"))
         return cls(
-            large=Caller(**given["large"]),
-            callers=[Caller(**one) for one in given["callers"]],
-            cluster=given["cluster"],
-            places={where: Place(**one) for where, one in given["places"].items()},
-            pairs=given["pairs"],
+            large=Caller(**content["large"]),
+            callers=[Caller(**fields) for fields in content["callers"]],
+            cluster=content["cluster"],
+            places={page: Place(**fields) for page, fields in content["positions"].items()},
+            pairs=content["pairs"],
         )
 
 
-def main(words: Sequence[str]) -> None:
-    """Run one measurement; the first word says which, the others what about."""
-    what, *rest = words
-    if what == "callers":
+def main(arguments: Sequence[str]) -> None:
+    """Run the command named by the first argument."""
+    command, *rest = arguments
+    if command == "callers":
         print(json.dumps([asdict(caller) for caller in make_callers(int(rest[0]))]))
-    elif what == "places":
-        places = places_of(UUID(rest[0]), int(rest[1]))
-        print(json.dumps({where: asdict(place) for where, place in places.items()}))
+    elif command == "positions":
+        positions = places_of(UUID(rest[0]), int(rest[1]))
+        print(json.dumps({page: asdict(position) for page, position in positions.items()}))
     else:
         programs: dict[str, Callable[[Facts], None]] = {
             "count": count,
             "create": partial(create, has_broker=True),
             "create-without-broker": partial(create, has_broker=False),
             "read": read,
-            "wall": wall,
+            "row-level-security": wall,
         }
-        programs[what](Facts.load(Path(rest[0])))
+        programs[command](Facts.load(Path(rest[0])))
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
-"""What our REST door is compared with: the same rows behind bare views of REST framework, as lean as they can be.
+"""The baseline for the REST API: minimal REST framework views on the same rows.
 
-The same authentication and the same table; no services, no permissions of a role, no operation, no audit event, no
-wake-up, and nothing in the answer that is not a column of the row.
+They use the same authentication and table. They skip services, role permissions, operations, audit events and worker
+notifications, and return only columns of the row.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from django.urls import path
 from rest_framework import generics, serializers
 from rest_framework.pagination import PageNumberPagination
 
-from config.urls import urlpatterns as ours
+from config.urls import urlpatterns as product_patterns
 from provisioning.models import Cluster, PlanType, Region, Release
 from tenants.api.base import actor_in
 from tenants.models import Audience
@@ -22,7 +22,7 @@ PAGE_ROWS = 50
 
 
 class BareCluster(serializers.ModelSerializer[Cluster]):
-    """The columns that our answer shows, too; of these the first six are chosen by the caller."""
+    """The columns that the real API also returns. The caller sets the first six."""
 
     region = serializers.PrimaryKeyRelatedField(queryset=Region.objects.filter(is_open=True))
     plan_type = serializers.PrimaryKeyRelatedField(queryset=PlanType.objects.filter(is_offered=True))
@@ -42,7 +42,7 @@ class BareCluster(serializers.ModelSerializer[Cluster]):
             "conditions",
             "endpoint_grpc",
             "endpoint_rest",
-            "backup_every_hours",
+            "backup_every_hproduct_patterns",
             "backups_kept",
             "drill_every_days",
             "backup_due_at",
@@ -55,40 +55,40 @@ class BareCluster(serializers.ModelSerializer[Cluster]):
 
 
 class Numbered(PageNumberPagination):
-    """Pages by number: a count, and an offset."""
+    """Page-number pagination, which needs a count and an offset."""
 
     page_size = PAGE_ROWS
 
 
 class BareView(generics.GenericAPIView[Cluster]):
-    """What both views below share: the organization's rows."""
+    """The base of both views."""
 
     serializer_class = BareCluster
 
     def get_queryset(self) -> QuerySet[Cluster]:
-        """The organization's clusters, newest first."""
+        """Return the organization's clusters, newest first."""
         rows = Cluster.objects.filter(organization_id=actor_in(self.request).organization, deleted_at=None)
         return rows.order_by("-created_at", "-pk")
 
 
 class BareClusters(BareView, generics.ListCreateAPIView[Cluster]):
-    """A list by page number, and a creation that writes the row and the audience it cannot be without."""
+    """Lists clusters by page number, and creates them."""
 
     pagination_class = Numbered
 
     def perform_create(self, serializer: serializers.BaseSerializer[Cluster]) -> None:
-        """Two rows."""
-        place: dict[str, Any] = {"organization_id": actor_in(self.request).organization}
+        """Insert the cluster and its required audience."""
+        scope: dict[str, Any] = {"organization_id": actor_in(self.request).organization}
         chosen: dict[str, Any] = serializer.validated_data
-        serializer.save(audience=Audience.objects.create(**place), partitions=chosen["plan_type"].partitions, **place)
+        serializer.save(audience=Audience.objects.create(**scope), partitions=chosen["plan_type"].partitions, **scope)
 
 
 class BareClusterView(BareView, generics.RetrieveAPIView[Cluster]):
-    """One row."""
+    """Returns one cluster."""
 
 
 urlpatterns = [
-    *ours,
+    *product_patterns,
     path("bare/clusters", BareClusters.as_view()),
     path("bare/clusters/<uuid:pk>", BareClusterView.as_view()),
 ]

@@ -1,4 +1,4 @@
-"""The product's own settings, with the bare views beside its addresses: both sides in one process."""
+"""The product's settings with the bare views added, so that one process serves both sides."""
 
 from __future__ import annotations
 

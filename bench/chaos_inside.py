@@ -1,6 +1,6 @@
-"""What `bench.chaos` asks of the account database at the end: one line for everything that is amiss.
+"""The final database checks of `bench.chaos`. Prints one line per problem.
 
-Reads from its input, as JSON, what customers were told of: `{"operations": {id: [cluster, kind]}, "clusters": [id]}`.
+Reads what customers saw from stdin, as JSON: `{"operations": {id: [cluster, kind]}, "clusters": [id]}`.
 """
 
 from __future__ import annotations
@@ -28,56 +28,56 @@ from tenants.models import AuditEvent  # noqa: E402
 OVERDUE = timedelta(minutes=2)
 
 
-def findings(told: Mapping[str, Any]) -> Iterator[str]:
-    """One sentence for each thing that is not as it should be."""
+def findings(expected: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a message for each inconsistency."""
     sweeper.take_inventories()
     for entry in Leftover.objects.filter(state=LeftoverState.FOUND):
-        yield f"in the region and nobody's: {entry} {entry.found}"
+        yield f"orphan in the region: {entry} {entry.found}"
     for entry in Leftover.objects.filter(state=LeftoverState.MISSING):
-        yield f"wished and not in the region: {entry}"
-    # A backup that was given up is removed ten minutes later: the engine may still write some of it.
+        yield f"missing from the region: {entry}"
+    # An abandoned backup is deleted ten minutes later, because the engine may still be writing it.
     for entry in Leftover.objects.filter(state=LeftoverState.REMOVING, due_at__lt=Now() - OVERDUE):
-        yield f"was to be removed and is not: {entry}"
+        yield f"deletion overdue: {entry}"
     for row in Operation.objects.filter(state__in=OPEN_STATES, cluster__drill_of=None):
         yield f"operation {row.pk} ({row.kind}) is still {row.state}"
     for cluster in Cluster.objects.live().exclude(hold=""):
-        yield f"cluster {cluster.pk} is held: {cluster.hold}"
+        yield f"cluster {cluster.pk} is paused: {cluster.hold}"
     for cluster in Cluster.objects.live().filter(is_on_trial=True):
-        yield f"cluster {cluster.pk} is still on trial"
+        yield f"cluster {cluster.pk} is still rolling out"
     for cluster in Cluster.objects.live().filter(lease_expires_at__lt=Now()):
-        yield f"cluster {cluster.pk} has a lease that nobody gave back"
-    yield from _unknown_to_customers(told)
+        yield f"cluster {cluster.pk} has an expired lease that was not released"
+    yield from _unknown_to_customers(expected)
     yield from _audit_gaps()
 
 
-def _unknown_to_customers(told: Mapping[str, Any]) -> Iterator[str]:
-    """Every operation and cluster is one that a customer was told of, and the other way round."""
-    accepted = {number: tuple(about) for number, about in told["operations"].items()}
-    asked = Operation.objects.exclude(actor_kind="system")
-    held = {str(row.pk): (str(row.cluster_id), row.kind) for row in asked.only("cluster", "kind")}
-    for number in accepted.keys() | held.keys():
-        if accepted.get(number) != held.get(number):
-            yield f"operation {number}: a customer was told {accepted.get(number)}, the database has {held.get(number)}"
+def _unknown_to_customers(expected: Mapping[str, Any]) -> Iterator[str]:
+    """Compare the stored operations and clusters with those that customers saw, in both directions."""
+    accepted = {key: tuple(fields) for key, fields in expected["operations"].items()}
+    requested = Operation.objects.exclude(actor_kind="system")
+    stored = {str(row.pk): (str(row.cluster_id), row.kind) for row in requested.only("cluster", "kind")}
+    for key in accepted.keys() | stored.keys():
+        if accepted.get(key) != stored.get(key):
+            yield f"operation {key}: a customer saw {accepted.get(key)}, the database has {stored.get(key)}"
     live = {str(row.pk) for row in Cluster.objects.live().filter(drill_of=None).only("pk")}
-    for number in live ^ set(told["clusters"]):
-        yield f"cluster {number} is {'nobody’s' if number in live else 'not there any more'}"
+    for key in live ^ set(expected["clusters"]):
+        yield f"cluster {key} is {'unknown to customers' if key in live else 'missing'}"
 
 
 def _audit_gaps() -> Iterator[str]:
-    """Every change that a person asked for has one audit event, and every event its change."""
-    asked = Counter(
+    """Check that requested changes and audit events match one to one."""
+    requested = Counter(
         (str(row.cluster_id), row.kind)
         for row in Operation.objects.exclude(actor_kind="system").only("cluster", "kind")
     )
-    told = Counter(
+    audited = Counter(
         (event.target_id, event.action.removeprefix("cluster.").removesuffix("_requested"))
         for event in AuditEvent.objects.filter(action__startswith="cluster.", action__endswith="_requested")
     )
-    for key in asked.keys() | told.keys():
-        if asked[key] != told[key]:
-            yield f"{key} was asked for {asked[key]} times and audited {told[key]} times"
+    for key in requested.keys() | audited.keys():
+        if requested[key] != audited[key]:
+            yield f"{key} was requested {requested[key]} times and audited {audited[key]} times"
 
 
 if __name__ == "__main__":
-    for sentence in findings(json.load(sys.stdin)):
-        sys.stdout.write(sentence + "\n")
+    for problem in findings(json.load(sys.stdin)):
+        sys.stdout.write(problem + "\n")

@@ -1,4 +1,4 @@
-"""A process that a bench starts, holds still, and ends."""
+"""A child process that a benchmark can pause and stop."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from embedded.setup import CHECKOUT
 
 
 class Child:
-    """A process of a side's, with all that it starts."""
+    """A process of one benchmark side, with its output sent to a log file."""
 
     def __init__(self, argv: Sequence[str], log: Path, env: Mapping[str, str] | None = None) -> None:
         with log.open("ab") as output:
@@ -26,7 +26,7 @@ class Child:
         return self._child.pid
 
     def end(self) -> None:
-        """Stop it, by force when it does not go."""
+        """Terminate the process, and kill it if it does not exit."""
         with contextlib.suppress(ProcessLookupError):
             self._child.send_signal(signal.SIGCONT)
             self._child.terminate()
@@ -38,7 +38,7 @@ class Child:
 
     @contextmanager
     def held(self) -> Iterator[None]:
-        """Have it stand still for the length of the block."""
+        """Pause the process for the duration of the block."""
         self._child.send_signal(signal.SIGSTOP)
         try:
             yield

@@ -46,7 +46,7 @@ def _measure_creation() -> dict[str, object]:
         with running(machine, lambda _title: contextlib.nullcontext()):
             visitor = newcomer(machine)
             seconds = [_time_creation(visitor) for _ in range(CLUSTERS)]
-    return _figure("create accepted → first call answered", seconds, 2, "credential and token included")
+    return _figure("create accepted → first successful call", seconds, 2, "credential and token included")
 
 
 def _time_creation(visitor: Visitor) -> float:
@@ -61,7 +61,7 @@ def _time_creation(visitor: Visitor) -> float:
         verify=variables["REQUESTS_CA_BUNDLE"],
         timeout=30,
     ).json()["access_token"]
-    wait_for(lambda: _publish(variables, token), seconds=60, what="The engine's first answer")
+    wait_for(lambda: _publish(variables, token), seconds=60, what="The engine's first response")
     seconds = time.perf_counter() - accepted_at
     remove_cluster(visitor, cluster_id)
     return seconds
@@ -85,10 +85,10 @@ def _measure_demo() -> dict[str, object]:
     for _ in range(DEMOS):
         with temporary_home() as home:
             environment = {**os.environ, "FLOWPLANE_HOME": str(home.root)}
-            begun = time.perf_counter()
+            started = time.perf_counter()
             run(["make", "demo", "ONCE=1"], purpose="The demo", cwd=CHECKOUT, env=environment)
-            seconds.append(time.perf_counter() - begun)
-    return _figure("`make demo ONCE=1`", seconds, 17, "fresh home, until the command has ended")
+            seconds.append(time.perf_counter() - started)
+    return _figure("`make demo ONCE=1`", seconds, 17, "fresh state directory, until the command exits")
 
 
 def _figure(what: str, seconds: list[float], goal: float, method: str) -> dict[str, object]:

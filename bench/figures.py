@@ -1,6 +1,6 @@
 """`make bench-product`: the figures of docs/performance.md that need a running product. Prints them in Markdown.
 
-Counts are exact; times are medians with their spread, on whatever else the machine is doing.
+Counts are exact; times are medians with their spread, and are affected by other load on the machine.
 """
 
 from __future__ import annotations
@@ -36,23 +36,23 @@ WAKES = 200
 
 
 def main() -> int:
-    """Bring a product up in a folder of its own, measure, print, and remove it."""
+    """Start the product in a temporary folder, measure, print the results and clean up."""
     with temporary_home() as home:
         machine = furnish(home, chosen_ports())
         with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
             visitor = newcomer(machine)
             _show("accepted -> healthy", _accepted_to_healthy(visitor))
             cluster_id = _healthy_cluster(visitor)[0]
-            _show_inside("no-op turn", machine, "noop", cluster_id)
-            _show_inside("wake -> turn recorded", machine, "wakes", cluster_id)
+            _show_inside("no-op reconciliation", machine, "noop", cluster_id)
+            _show_inside("enqueue -> reconciliation recorded", machine, "enqueue", cluster_id)
             time.sleep(20)
-            _show("memory at rest (PSS)", _memory(machine, supervisor))
+            _show("idle memory (PSS)", _memory(machine, supervisor))
     return 0
 
 
 @contextlib.contextmanager
 def temporary_home() -> Iterator[Home]:
-    """Yield a home that is removed afterwards."""
+    """Yield a state directory that is deleted afterwards."""
     folder = Path(tempfile.mkdtemp(prefix="flowplane-figures-", dir="/tmp"))
     folder.chmod(0o755)
     home = Home(folder / "home", locate().cache, service_account())
@@ -71,10 +71,10 @@ def _show(title: str, *lines: str) -> None:
 
 
 def newcomer(machine: Machine, name: str = "ada") -> Visitor:
-    """A person who has signed up and founded an organization; each needs a name of its own."""
+    """Sign up a user and create an organization. Each user needs a unique name."""
     visitor = Visitor(machine.ports.public_url)
     login = replace(keyring.make_login(), email=f"{name}@demo.example")
-    keyring.save_login(machine.home, login)  # or the journey would go on with the one before
+    keyring.save_login(machine.home, login)  # otherwise the previous login would be reused
     journey = Journey(machine.home, Terminal(), visitor, login)
     journey.enter()
     journey.join_organization()
@@ -85,23 +85,23 @@ def newcomer(machine: Machine, name: str = "ada") -> Visitor:
 
 
 def _accepted_to_healthy(visitor: Visitor) -> str:
-    """One cluster after the other, each removed before the next."""
-    took = []
+    """Time cluster creations in sequence, deleting each cluster before the next."""
+    durations = []
     for _ in range(CLUSTERS):
         cluster_id, seconds = _healthy_cluster(visitor)
-        took.append(seconds)
+        durations.append(seconds)
         remove_cluster(visitor, cluster_id)
-    return _spread(took)
+    return _spread(durations)
 
 
 def _healthy_cluster(visitor: Visitor) -> tuple[str, float]:
-    """Create a cluster; its id, and the seconds from acceptance to health by the operation's own times.
+    """Create a cluster. Return its id and the seconds from accepted to healthy, by the operation's timestamps.
 
-    Asked for rarely: on two cores the asking itself would take the engine's start its time.
+    Polls rarely, because on two cores polling would slow the engine's start.
     """
-    made = create_cluster(visitor)
-    cluster_id: str = made["cluster"]["id"]
-    operation = made["operation"]
+    created = create_cluster(visitor)
+    cluster_id: str = created["cluster"]["id"]
+    operation = created["operation"]
     while operation["state"] != "succeeded":
         time.sleep(1.0)
         operation = visitor.api("GET", f"/operations/{operation['id']}")
@@ -110,9 +110,9 @@ def _healthy_cluster(visitor: Visitor) -> tuple[str, float]:
 
 
 def create_cluster(visitor: Visitor) -> Any:
-    """Ask for a small cluster, and return the answer."""
-    wish = {"name": f"bench-{uuid4().hex[:6]}", "stage": "dev", "region": "local", "plan_type": "small"}
-    return visitor.api("POST", "/clusters", {**wish, "channel": "stable"})
+    """Request a small cluster and return the response."""
+    body = {"name": f"bench-{uuid4().hex[:6]}", "stage": "dev", "region": "local", "plan_type": "small"}
+    return visitor.api("POST", "/clusters", {**body, "channel": "stable"})
 
 
 def remove_cluster(visitor: Visitor, cluster_id: str) -> None:
@@ -124,11 +124,11 @@ def remove_cluster(visitor: Visitor, cluster_id: str) -> None:
             True if visitor.request("GET", f"/clusters/{cluster_id}").status_code == requests.codes.not_found else None
         )
 
-    wait_for(gone, seconds=60, what="The removal")
+    wait_for(gone, seconds=60, what="The deletion")
 
 
 def nodes_of(machine: Machine) -> Iterator[psutil.Process]:
-    """The engine's nodes of this machine's region; a node's log server is its child."""
+    """Yield the engine nodes of the local region. A node's log server is its child process."""
     for process in psutil.process_iter():
         if _is_in_region(machine, process) and not _is_in_region(machine, process.parent()):
             yield process
@@ -140,32 +140,32 @@ def _is_in_region(machine: Machine, process: psutil.Process | None) -> bool:
     return False
 
 
-# --- Inside a process of ours ---
+# --- In-process measurements ---
 
 
-def _show_inside(title: str, machine: Machine, what: str, cluster_id: str) -> None:
-    argv = [sys.executable, "-m", "bench.inside", what, cluster_id, str(WAKES)]
-    done = subprocess.run(argv, env=machine.environment("system"), capture_output=True, text=True, check=True)
-    _show(title, *done.stdout.strip().splitlines())
+def _show_inside(title: str, machine: Machine, measurement: str, cluster_id: str) -> None:
+    argv = [sys.executable, "-m", "bench.inside", measurement, cluster_id, str(WAKES)]
+    result = subprocess.run(argv, env=machine.environment("system"), capture_output=True, text=True, check=True)
+    _show(title, *result.stdout.strip().splitlines())
 
 
 # --- Memory ---
 
 
 def _memory(machine: Machine, supervisor: Supervisor) -> str:
-    """Proportional set size: shared pages count once over all who share them."""
+    """Describe each process's proportional set size, which counts shared pages only once in total."""
     runner = psutil.Process(int(supervisor.pid))
-    kept = {child.pid: child for child in runner.children(recursive=True)}
+    children = {child.pid: child for child in runner.children(recursive=True)}
     parts: dict[str, float] = {"supervisor": _pss(runner)}
     for name in ("postgres", "redis", "web", "worker", "clock", "watch"):
-        top = kept[supervisor.pid_of(name)]
-        parts[name] = _pss(top) + sum(_pss(child) for child in top.children(recursive=True))
+        parent = children[supervisor.pid_of(name)]
+        parts[name] = _pss(parent) + sum(_pss(child) for child in parent.children(recursive=True))
     nodes = ", ".join(
         f"{_pss(node) + sum(_pss(child) for child in node.children(recursive=True)):.0f} MB"
         for node in nodes_of(machine)
     )
-    each = ", ".join(f"{name} {size:.0f}" for name, size in parts.items())
-    return f"control plane {sum(parts.values()):.0f} MB ({each}); one node of the size small with its log: {nodes}"
+    breakdown = ", ".join(f"{name} {size:.0f}" for name, size in parts.items())
+    return f"control plane {sum(parts.values()):.0f} MB ({breakdown}); one node of the size small with its log: {nodes}"
 
 
 def _pss(process: psutil.Process) -> float:

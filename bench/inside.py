@@ -1,4 +1,4 @@
-"""Figures that are taken inside a process of ours: what a turn costs, and how long a wake-up takes."""
+"""In-process measurements: the cost of a reconciliation and the latency of enqueueing."""
 
 from __future__ import annotations
 
@@ -25,13 +25,13 @@ NOOP_TURNS = 200
 
 
 def noop(cluster_id: UUID) -> None:
-    """Count statements and connections of a turn that finds nothing to do, and its CPU time."""
-    reached: list[str] = []
-    sys.addaudithook(lambda event, _args: reached.append(event) if event in _ACTS else None)
+    """Print the statements, connections and CPU time of a reconciliation that has nothing to do."""
+    calls: list[str] = []
+    sys.addaudithook(lambda event, _args: calls.append(event) if event in _REGION_EVENTS else None)
     _make_due(cluster_id)
     with CaptureQueriesContext(connection) as queries:
         reconciler.turn(cluster_id)
-    print(f"{len(queries)} SQL statements, {len(reached)} calls to the engine or the region (exact)")
+    print(f"{len(queries)} SQL statements, {len(calls)} calls to the engine or the region (exact)")
     used = time.process_time()
     for _ in range(NOOP_TURNS):
         _make_due(cluster_id)
@@ -39,23 +39,23 @@ def noop(cluster_id: UUID) -> None:
     print(f"{(time.process_time() - used) / NOOP_TURNS * 1000:.1f} ms CPU each (n={NOOP_TURNS})")
 
 
-# A connection, a process or a signal: whatever leaves for the region. psycopg's own connections are libpq's.
-_ACTS = frozenset({"socket.connect", "subprocess.Popen", "os.kill", "os.posix_spawn"})
+# Audit events that indicate a call to the region. psycopg connects through libpq, so it raises none.
+_REGION_EVENTS = frozenset({"socket.connect", "subprocess.Popen", "os.kill", "os.posix_spawn"})
 
 
 def wakes(cluster_id: UUID, times: int) -> None:
-    """Wake a healthy cluster again and again; from the wake's commit until the worker's turn is recorded."""
-    took = []
+    """Enqueue a healthy cluster repeatedly, and time how long it takes until the reconciliation is recorded."""
+    durations = []
     for _ in range(times):
-        woken = _now()
+        enqueued_at = _now()
         started = time.perf_counter()
         wakeups.wake(cluster_id)
-        while Cluster.objects.filter(pk=cluster_id, seen_at__gt=woken, lease_expires_at=None).count() == 0:
+        while Cluster.objects.filter(pk=cluster_id, seen_at__gt=enqueued_at, lease_expires_at=None).count() == 0:
             time.sleep(0.001)
-        took.append((time.perf_counter() - started) * 1000)
-    ordered = sorted(took)
+        durations.append((time.perf_counter() - started) * 1000)
+    ordered = sorted(durations)
     p99 = ordered[int(len(ordered) * 0.99) - 1]
-    print(f"p50 {statistics.median(ordered):.0f} ms, p99 {p99:.0f} ms (n={times}), the turn's statements included")
+    print(f"p50 {statistics.median(ordered):.0f} ms, p99 {p99:.0f} ms (n={times}), including the reconciliation")
 
 
 def _make_due(cluster_id: UUID) -> None:

@@ -1,10 +1,10 @@
-"""`make bench-k8s`: what our engine clusters cost on Kubernetes, beside Helm, a bare client and an operator on kopf.
+"""`make bench-k8s`: compare provisioning on Kubernetes with Helm, a bare client and a kopf operator.
 
     python -m bench.k8s [--figure one|healthy|burst|fleet|fair ...] [--tenants 300] [--pairs 9] [--minutes 2]
                         [--steps 10 100] [--regions 1]
 
-As root. Each figure has a testbed of its own, fresh, with simulated nodes (`healthy`: a real one), and a PostgreSQL
-that waits for the disk. Requests are counted by the API server's own log; CPU by the kernel. Prints Markdown.
+Needs root. Each figure gets a fresh testbed with simulated nodes (`healthy`: a real node) and a durable PostgreSQL.
+Requests are counted from the API server's audit log, and CPU is read from the kernel. Prints Markdown.
 """
 
 from __future__ import annotations
@@ -32,12 +32,12 @@ from testbed.simulated import SCHEDULING
 from tests.kubernetes import Kubernetes
 
 FIGURES = ("one", "healthy", "burst", "fleet", "fair")
-# Here real engines run, on the one real node.
+# This figure runs real engines on the one real node.
 REAL = "healthy"
 NODES = 5
-# A node has room for three hundred.
+# A node has capacity for three hundred.
 TENANTS_OF_A_NODE = 200
-# What a region would say of itself.
+# Typical chart values of a region.
 VALUES = {
     "image": {"pullPolicy": "IfNotPresent"},
     "networkPolicy": {
@@ -47,53 +47,53 @@ VALUES = {
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Measure each figure in a testbed of its own."""
-    given = list(sys.argv[1:] if argv is None else argv)
-    options = options_parser().parse_args(given)
+    """Measure each figure in a fresh testbed."""
+    arguments = list(sys.argv[1:] if argv is None else argv)
+    options = options_parser().parse_args(arguments)
     interruptible()
     if options.home is not None and Bed(options.home).is_inside():
-        return _inside(options, given)
+        return _inside(options, arguments)
     if "burst" in options.figure and importlib.util.find_spec("kopf") is None:
-        raise SetupError("kopf is missing: `python -m embedded.setup bench` brings it.")
+        raise SetupError("kopf is missing. Install it with `python -m embedded.setup bench`.")
     for figure in options.figure:
-        status = _in_a_testbed(figure, options, given)
+        status = _in_a_testbed(figure, options, arguments)
         if status:
             return status
     return 0
 
 
 def options_parser() -> argparse.ArgumentParser:
-    """Return what reads the options, here and in the process that measures."""
+    """Return the argument parser, which `bench.k8s_inside` also uses."""
     parser = argparse.ArgumentParser(prog="bench.k8s", description=__doc__)
-    parser.add_argument("--figure", nargs="+", choices=FIGURES, default=["one"], help="which ones (one)")
-    parser.add_argument("--tenants", type=int, default=300, help="of a burst, and of the largest fleet (300)")
-    parser.add_argument("--pairs", type=int, default=9, help="rounds of what is measured side by side (9)")
-    parser.add_argument("--block", type=int, default=30, help="tenants of a burst in each such round (30)")
-    parser.add_argument("--minutes", type=float, default=2.0, help="how long a fleet is watched at rest (2)")
+    parser.add_argument("--figure", nargs="+", choices=FIGURES, default=["one"], help="figures to measure (one)")
+    parser.add_argument("--tenants", type=int, default=300, help="tenants in a burst and in the largest fleet (300)")
+    parser.add_argument("--pairs", type=int, default=9, help="rounds of each comparison (9)")
+    parser.add_argument("--block", type=int, default=30, help="tenants per round of the burst comparison (30)")
+    parser.add_argument("--minutes", type=float, default=2.0, help="how long an idle fleet is measured (2)")
     parser.add_argument(
-        "--steps", type=int, nargs="*", default=[10, 100], help="smaller fleets that are watched before (10 100)"
+        "--steps", type=int, nargs="*", default=[10, 100], help="smaller fleets to measure first (10 100)"
     )
     parser.add_argument(
-        "--regions", type=int, choices=(1, 2), default=1, help="that a fleet is in; two: only at rest (1)"
+        "--regions", type=int, choices=(1, 2), default=1, help="regions of a fleet; 2 measures only idle cost (1)"
     )
     parser.add_argument("--workers", type=int, default=1, help="worker processes (1)")
-    parser.add_argument("--budget", type=int, help="requests a second that a process may make (the product's own)")
+    parser.add_argument("--budget", type=int, help="requests per second per process (the product's default)")
     parser.add_argument("--home", type=Path, help=argparse.SUPPRESS)
     return parser
 
 
-def _in_a_testbed(figure: str, options: argparse.Namespace, given: Sequence[str]) -> int:
+def _in_a_testbed(figure: str, options: argparse.Namespace, arguments: Sequence[str]) -> int:
     home = Path(tempfile.mkdtemp(prefix="flowplane-bench-", dir="/tmp")) / "bed"
     bed = Bed(home)
-    place = ["--home", str(home)]
+    home_option = ["--home", str(home)]
     try:
         nodes = max(NODES, math.ceil(options.tenants / options.regions / TENANTS_OF_A_NODE))
         tier = ["node"] if figure == REAL else ["simulated", "--nodes", str(nodes)]
         for name in PLANES[: options.regions]:
             up = ["up", *tier, "--name", name, "--audited", GROUP]
-            subprocess.run(ourselves([*place, *up]), check=True, stdout=subprocess.DEVNULL)
-        words = [sys.executable, "-m", "bench.k8s", *given, "--figure", figure, *place]
-        with subprocess.Popen(ourselves([*place, "run", "--", *words])) as child, passed_on(child):
+            subprocess.run(ourselves([*home_option, *up]), check=True, stdout=subprocess.DEVNULL)
+        command = [sys.executable, "-m", "bench.k8s", *arguments, "--figure", figure, *home_option]
+        with subprocess.Popen(ourselves([*home_option, "run", "--", *command])) as child, passed_on(child):
             return child.wait()
     finally:
         with uninterrupted():
@@ -101,8 +101,8 @@ def _in_a_testbed(figure: str, options: argparse.Namespace, given: Sequence[str]
             home.parent.rmdir()
 
 
-def _inside(options: argparse.Namespace, given: Sequence[str]) -> int:
-    """Bring the servers up inside the testbed, and measure in a process of the product's."""
+def _inside(options: argparse.Namespace, arguments: Sequence[str]) -> int:
+    """Start the servers inside the testbed and measure in a Django subprocess."""
     bench = Testbench()
     try:
         bench.start(durable=True)
@@ -110,24 +110,24 @@ def _inside(options: argparse.Namespace, given: Sequence[str]) -> int:
         folder, values = bench.home.root / "kubeconfigs", bench.home.root / "values"
         folder.mkdir()
         values.mkdir()
-        # Simulated pods go only where they ask to.
-        told = VALUES if options.figure == [REAL] else {**VALUES, "scheduling": SCHEDULING}
-        # The first region's last: the sides that are compared find its accounts under their own names.
+        # Pods must opt in to be scheduled on simulated nodes.
+        region_values = VALUES if options.figure == [REAL] else {**VALUES, "scheduling": SCHEDULING}
+        # The first region goes last, so that the kubeconfigs named after the sides point to it.
         for region, plane in reversed(list(zip(REGIONS, planes(options.home), strict=False))):
             make_accounts(Kubernetes(plane / "admin.kubeconfig"), folder)
             shutil.copy(folder / f"{OURS}.yaml", folder / f"{region}.yaml")
-            (values / f"{region}.yaml").write_text(yaml.safe_dump(told), encoding="utf-8")
-        return _measure(bench, folder, values, options, given)
+            (values / f"{region}.yaml").write_text(yaml.safe_dump(region_values), encoding="utf-8")
+        return _measure(bench, folder, values, options, arguments)
     finally:
         with uninterrupted():
             bench.stop()
 
 
 def _measure(
-    bench: Testbench, kubeconfigs: Path, values: Path, options: argparse.Namespace, given: Sequence[str]
+    bench: Testbench, kubeconfigs: Path, values: Path, options: argparse.Namespace, arguments: Sequence[str]
 ) -> int:
     helm = shutil.which("helm")
-    assert helm is not None, "the testbed brings helm"
+    assert helm is not None, "the testbed provides helm"
     variables = bench.environment("system")
     # No store: backups are not what is measured.
     variables = {name: value for name, value in variables.items() if not name.startswith("FLOWPLANE_BACKUP_S3_")}
@@ -141,7 +141,7 @@ def _measure(
     }
     if options.budget:
         variables["FLOWPLANE_REGION_REQUESTS_PER_SECOND"] = str(options.budget)
-    argv = [sys.executable, "-m", "bench.k8s_inside", *given]
+    argv = [sys.executable, "-m", "bench.k8s_inside", *arguments]
     child = subprocess.Popen(argv, cwd=CHECKOUT, env=variables, start_new_session=True)
     try:
         with passed_on(child):

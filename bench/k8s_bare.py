@@ -1,9 +1,9 @@
-"""The ceiling beside which a burst is measured: a client that does nothing but lay objects down.
+"""The upper bound for a burst: a client that only applies objects.
 
     python -m bench.k8s_bare KUBECONFIG TEMPLATE TENANTS [THREADS]
 
-Server-side apply, raw JSON, one pool of connections, 8 threads; a tenant's objects are the template's with another id
-in the place of its own. No state, no certificate of its own, no look at what is there. Prints what it took as JSON.
+Uses server-side apply, raw JSON, one connection pool and 8 threads. A tenant's objects are the template's with the id
+replaced. It keeps no state, issues no certificates and reads nothing. Prints its resource usage as JSON.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from provisioning.backends.kubernetes.connection import connect
 from provisioning.backends.kubernetes.kinds import NAMESPACE, kind_of
 
 THREADS = 8
-# Whose id the template's objects carry.
+# The cluster id in the template's objects.
 TEMPLATE_ID = UUID("0c0ffee0-0000-4000-8000-000000000005")
 
 
 @dataclass(frozen=True, slots=True)
-class _Piece:
-    """One request: a way and a body, both with the template's id in them."""
+class _RequestTemplate:
+    """A request whose path and body contain the template's id."""
 
     method: str
     path: str
@@ -37,53 +37,53 @@ class _Piece:
 
 
 class Bare:
-    """Lays tenants down; for any number of threads."""
+    """Applies tenants' objects. Thread-safe."""
 
     def __init__(self, kubeconfig: Path, template: Path) -> None:
         self._connection = connect(kubeconfig)
-        self._pieces = [_piece(one) for one in json.loads(template.read_text(encoding="utf-8"))]
+        self._requests = [_build_request(manifest) for manifest in json.loads(template.read_text(encoding="utf-8"))]
 
     def lay_down(self, tenant: str) -> None:
-        """Make one tenant's objects, one after the other."""
-        for piece in self._pieces:
-            path, body = (text.replace(str(TEMPLATE_ID), tenant) for text in (piece.path, piece.body))
-            headers = {**self._connection.headers(), "Content-Type": piece.content_type}
-            answer = self._connection.http.request(
-                piece.method, self._connection.host + path, body=body.encode(), headers=headers
+        """Apply one tenant's objects in sequence."""
+        for request in self._requests:
+            path, body = (text.replace(str(TEMPLATE_ID), tenant) for text in (request.path, request.body))
+            headers = {**self._connection.headers(), "Content-Type": request.content_type}
+            response = self._connection.http.request(
+                request.method, self._connection.host + path, body=body.encode(), headers=headers
             )
-            if answer.status >= 300:
-                raise RuntimeError(f"{piece.method} {path} answered {answer.status}: {answer.data[:500]!r}")
+            if response.status >= 300:
+                raise RuntimeError(f"{request.method} {path} returned {response.status}: {response.data[:500]!r}")
 
 
-def _piece(one: dict[str, object]) -> _Piece:
+def _build_request(manifest: dict[str, object]) -> _RequestTemplate:
     namespace = f"fp-{TEMPLATE_ID}"
-    kind, name = kind_of(one), str(one["metadata"]["name"])  # type: ignore[index]
+    kind, name = kind_of(manifest), str(manifest["metadata"]["name"])  # type: ignore[index]
     if kind.name == NAMESPACE.name:
-        return _Piece("POST", kind.path(), json.dumps(one), "application/json")
+        return _RequestTemplate("POST", kind.path(), json.dumps(manifest), "application/json")
     path = f"{kind.path(namespace, name)}?fieldManager=bare&force=true"
-    return _Piece("PATCH", path, json.dumps(one), "application/apply-patch+yaml")
+    return _RequestTemplate("PATCH", path, json.dumps(manifest), "application/apply-patch+yaml")
 
 
 def lay_all_down(bare: Bare, tenants: Iterable[str], threads: int = THREADS) -> None:
-    """Make all these tenants' objects, so many tenants at once."""
+    """Apply the objects of all tenants, `threads` tenants at a time."""
     with ThreadPoolExecutor(threads) as pool:
         list(pool.map(bare.lay_down, tenants))
 
 
 def main() -> None:
-    """Lay so many tenants down and say what it took."""
+    """Create the given number of tenants and print the resource usage."""
     kubeconfig, template, count, *threads = sys.argv[1:]
     bare = Bare(Path(kubeconfig), Path(template))
     tenants = [str(uuid4()) for _ in range(int(count))]
-    began, used = time.monotonic(), time.process_time()
+    started, used = time.monotonic(), time.process_time()
     lay_all_down(bare, tenants, int(threads[0]) if threads else THREADS)
-    spent = {
-        "seconds": time.monotonic() - began,
+    usage = {
+        "seconds": time.monotonic() - started,
         "cpu_seconds": time.process_time() - used,
         "peak_mb": resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024 / 1e6,
         "tenants": tenants,
     }
-    print(json.dumps(spent))
+    print(json.dumps(usage))
 
 
 if __name__ == "__main__":

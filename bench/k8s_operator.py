@@ -1,9 +1,9 @@
-"""An operator on kopf that makes a tenant's objects for each custom resource, as somebody would write one in a day.
+"""A simple kopf operator that creates a tenant's objects for each custom resource.
 
     kopf run -m bench.k8s_operator --standalone --all-namespaces
 
-It applies the same objects by the same bare calls as the ceiling, which is kinder to it than kopf's own examples. It
-posts no events and takes as many tenants at once as the bare client.
+It applies the same objects with the bare client, which is cheaper than the approach in kopf's own examples. It posts
+no events and has the same concurrency as the bare client.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from bench.k8s_peers import GROUP, PLURAL, TEMPLATE_VARIABLE, VERSION
 
 @kopf.on.startup()
 def configure(settings: kopf.OperatorSettings, memo: kopf.Memo, **_: Any) -> None:
-    """Take as many at once as the others do, and make one client for all."""
+    """Match the bare client's concurrency and create one shared client."""
     settings.execution.max_workers = THREADS
     settings.posting.enabled = False
     memo.bare = Bare(Path(os.environ["KUBECONFIG"]), Path(os.environ[TEMPLATE_VARIABLE]))
@@ -28,5 +28,5 @@ def configure(settings: kopf.OperatorSettings, memo: kopf.Memo, **_: Any) -> Non
 
 @kopf.on.create(GROUP, VERSION, PLURAL)
 def create(name: str, memo: kopf.Memo, **_: Any) -> None:
-    """Make the objects of the tenant that the resource is named after."""
+    """Create the objects of the tenant that the resource is named after."""
     memo.bare.lay_down(name)

@@ -1,4 +1,4 @@
-"""The sides that a burst and a single tenant of ours stand beside: Helm, a bare client, an operator on kopf."""
+"""The baselines of `bench.k8s`: Helm, kubectl, a bare client and a kopf operator."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ DEFINITION = {
 
 @dataclass(frozen=True, slots=True)
 class Laid:
-    """What a side took for some tenants; CPU is the client's own."""
+    """A side's cost of provisioning some tenants. CPU covers only the client."""
 
     tenants: tuple[str, ...]
     seconds: float
@@ -72,8 +72,8 @@ class Laid:
 
 
 def desired_small(cluster_id: UUID, domain: str) -> DesiredCluster:
-    """A cluster of the smallest size, as the product would wish it."""
-    size = next(one for one in PLAN_TYPES if one.slug == "small")
+    """Return the desired state of a cluster of the smallest size."""
+    size = next(entry for entry in PLAN_TYPES if entry.slug == "small")
     return DesiredCluster(
         cluster_id=cluster_id,
         spec_generation=1,
@@ -87,15 +87,15 @@ def desired_small(cluster_id: UUID, domain: str) -> DesiredCluster:
     )
 
 
-def _identity(region: KubernetesSettings, desired: DesiredCluster) -> Identity:
+def _secrets(region: KubernetesSettings, desired: DesiredCluster) -> Identity:
     authority = load_authority(region.ca_cert, region.ca_key)
     return Identity(provide_certificate(KeyPair(b"", b""), authority, names_in_certificate(desired)), JWKS)
 
 
 def write_template(region: KubernetesSettings, domain: str, path: Path) -> None:
-    """Write one tenant's objects as the product lays them down, under labels that it does not follow."""
+    """Write one tenant's objects as the product applies them, but with labels that it does not watch."""
     desired = desired_small(TEMPLATE_ID, domain)
-    rendered = Charts(region).render(Wish(desired, 1), _identity(region, desired))
+    rendered = Charts(region).render(Wish(desired, 1), _secrets(region, desired))
     text = json.dumps([namespace_for(desired, 1), *finish(rendered, Holdings(), starts=1)])
     text = text.replace(f'"{MANAGED_BY}": "{MANAGER}"', f'"{MANAGED_BY}": "bare"').replace(CLUSTER, f"{GROUP}/tenant")
     path.write_text(text, encoding="utf-8")
@@ -108,32 +108,32 @@ class HelmSide:
 
     def __init__(self, region: KubernetesSettings, domain: str, folder: Path) -> None:
         self._region, self._domain, self._folder = region, domain, folder
-        self._identity = _identity(region, desired_small(TEMPLATE_ID, domain))
+        self._secrets = _secrets(region, desired_small(TEMPLATE_ID, domain))
         self._charts = Charts(region)
 
     def lay(self, count: int) -> Laid:
-        """Install so many, one after the other."""
+        """Install `count` tenants in sequence."""
         tenants, seconds, used = [], 0.0, 0.0
         for _ in range(count):
             cluster_id = uuid4()
             argv = self._argv(cluster_id)
-            began = time.monotonic()
+            started = time.monotonic()
             pid = os.posix_spawn(argv[0], argv, os.environ, file_actions=_QUIET)
-            _, status, spent = os.wait4(pid, 0)
-            seconds += time.monotonic() - began
+            _, status, usage = os.wait4(pid, 0)
+            seconds += time.monotonic() - started
             if status:
-                raise RuntimeError(f"{' '.join(argv)} ended with {os.waitstatus_to_exitcode(status)}")
-            used += spent.ru_utime + spent.ru_stime
+                raise RuntimeError(f"{' '.join(argv)} exited with {os.waitstatus_to_exitcode(status)}")
+            used += usage.ru_utime + usage.ru_stime
             tenants.append(namespace_of(cluster_id))
-        return Laid(tuple(tenants), seconds, used, spent.ru_maxrss * 1024 / 1e6)
+        return Laid(tuple(tenants), seconds, used, usage.ru_maxrss * 1024 / 1e6)
 
     def _argv(self, cluster_id: UUID) -> list[str]:
         values = self._folder / f"{cluster_id}.values.json"
         values.write_text(json.dumps(self._values(cluster_id)), encoding="utf-8")
-        place = ["--namespace", namespace_of(cluster_id), "--create-namespace"]
-        reach = ["--kubeconfig", str(self._folder / f"{HELM}.yaml")]
+        namespace = ["--namespace", namespace_of(cluster_id), "--create-namespace"]
+        kubeconfig = ["--kubeconfig", str(self._folder / f"{HELM}.yaml")]
         chart = ["install", "engine", str(self._region.chart), "--values", str(values)]
-        return [self._region.helm, *chart, *place, *reach]
+        return [self._region.helm, *chart, *namespace, *kubeconfig]
 
     def _values(self, cluster_id: UUID) -> dict[str, Any]:
         desired = desired_small(cluster_id, self._domain)
@@ -141,7 +141,7 @@ class HelmSide:
             **self._charts.values(Wish(desired, 1)),
             "cluster": {"id": str(cluster_id), "hostName": desired.host_name, "audience": desired.audience},
             "digest": desired.digest,
-            "tls": {"certificate": self._identity.pair.chain.decode(), "key": self._identity.pair.key.decode()},
+            "tls": {"certificate": self._secrets.pair.chain.decode(), "key": self._secrets.pair.key.decode()},
             "tokenKeys": {"jwks": JWKS},
             "managedBy": "",
         }
@@ -151,7 +151,7 @@ _QUIET = [(os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0)]
 
 
 class BareSide:
-    """The bare client, a process of its own for each block."""
+    """The bare client, run as a new process for each block."""
 
     name = BARE
 
@@ -159,13 +159,13 @@ class BareSide:
         self._argv = [sys.executable, "-m", "bench.k8s_bare", str(folder / f"{BARE}.yaml"), str(template)]
 
     def lay(self, count: int) -> Laid:
-        """Lay so many down by eight threads."""
-        done = subprocess.run([*self._argv, str(count)], cwd=CHECKOUT, capture_output=True, text=True, check=False)
-        if done.returncode:
-            raise RuntimeError(done.stderr[-3000:])
-        spent = json.loads(done.stdout)
-        tenants = tuple(f"fp-{tenant}" for tenant in spent["tenants"])
-        return Laid(tenants, spent["seconds"], spent["cpu_seconds"], spent["peak_mb"])
+        """Create `count` tenants with eight threads."""
+        result = subprocess.run([*self._argv, str(count)], cwd=CHECKOUT, capture_output=True, text=True, check=False)
+        if result.returncode:
+            raise RuntimeError(result.stderr[-3000:])
+        usage = json.loads(result.stdout)
+        tenants = tuple(f"fp-{tenant}" for tenant in usage["tenants"])
+        return Laid(tenants, usage["seconds"], usage["cpu_seconds"], usage["peak_mb"])
 
 
 class KubectlSide:
@@ -176,48 +176,48 @@ class KubectlSide:
         self._kubectl = ["kubectl", "--kubeconfig", str(folder / f"{BARE}.yaml")]
 
     def start(self) -> Laid:
-        """Lay one down and wait until the region calls it ready."""
+        """Apply one tenant and wait until its StatefulSet is ready."""
         tenant = str(uuid4())
         manifests = self._folder / f"{tenant}.manifests.json"
         items = json.loads(self._template.replace(str(TEMPLATE_ID), tenant))
         manifests.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}), encoding="utf-8")
         namespace = f"fp-{tenant}"
-        began = time.monotonic()
+        started = time.monotonic()
         self._run("apply", "--filename", str(manifests))
-        # `rollout status` knows nothing of a set whose pods are replaced when they are deleted, as these are.
+        # `rollout status` does not support the OnDelete update strategy that these StatefulSets use.
         ready = "jsonpath={.status.readyReplicas}=1"
         self._run("--namespace", namespace, "wait", f"statefulset/{ENGINE}", f"--for={ready}", "--timeout=600s")
-        return Laid((namespace,), time.monotonic() - began, 0.0)
+        return Laid((namespace,), time.monotonic() - started, 0.0)
 
-    def end(self, laid: Laid) -> None:
-        """Remove what was started, and wait until it is gone."""
-        self._run("delete", "namespace", *laid.tenants)
+    def end(self, result: Laid) -> None:
+        """Delete the tenant and wait until it is gone."""
+        self._run("delete", "namespace", *result.tenants)
 
-    def _run(self, *words: str) -> None:
-        subprocess.run([*self._kubectl, *words], check=True, stdout=subprocess.DEVNULL)
+    def _run(self, *arguments: str) -> None:
+        subprocess.run([*self._kubectl, *arguments], check=True, stdout=subprocess.DEVNULL)
 
 
 class KopfSide:
-    """An operator on kopf that is there all the time; each tenant is a custom resource."""
+    """A long-running kopf operator. Each tenant is a custom resource."""
 
     name = KOPF
 
     def __init__(self, api: Api, audit: Audit, folder: Path, template: Path) -> None:
         self._api, self._audit = api, audit
         argv = [sys.executable, "-m", "kopf", "run", "-m", "bench.k8s_operator", "--standalone", "--all-namespaces"]
-        reach = {"KUBECONFIG": str(folder / f"{KOPF}.yaml"), TEMPLATE_VARIABLE: str(template)}
-        self._operator = Child([*argv, "--quiet"], folder / "kopf.log", {**os.environ, **reach})
+        variables = {"KUBECONFIG": str(folder / f"{KOPF}.yaml"), TEMPLATE_VARIABLE: str(template)}
+        self._operator = Child([*argv, "--quiet"], folder / "kopf.log", {**os.environ, **variables})
 
     def lay(self, count: int) -> Laid:
-        """Ask for so many; until the operator has laid the last one down."""
+        """Create `count` resources and wait until the operator has applied them all."""
         ids = [str(uuid4()) for _ in range(count)]
-        place, used = self._audit.place(), cpu_seconds([self._operator.pid])
-        began = time.time()
-        for one in ids:
-            self._api.create(RESOURCE, "", {**_RESOURCE, "metadata": {"name": one}})
-        applied = self._audit.applied(place, KOPF, {f"fp-{one}" for one in ids})
-        spent = cpu_seconds([self._operator.pid]) - used
-        return Laid(tuple(applied), max(applied.values()) - began, spent, peak_mb(self._operator.pid))
+        offset, used = self._audit.place(), cpu_seconds([self._operator.pid])
+        started = time.time()
+        for tenant in ids:
+            self._api.create(RESOURCE, "", {**_RESOURCE, "metadata": {"name": tenant}})
+        applied = self._audit.applied(offset, KOPF, {f"fp-{tenant}" for tenant in ids})
+        usage = cpu_seconds([self._operator.pid]) - used
+        return Laid(tuple(applied), max(applied.values()) - started, usage, peak_mb(self._operator.pid))
 
     def end(self) -> None:
         self._operator.end()

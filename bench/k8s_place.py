@@ -1,6 +1,6 @@
-"""Where `bench.k8s` measures: accounts that are told apart, the API server's own log of requests, processes' costs.
+"""Measurement tools for `bench.k8s`: a service account per side, the audit log and process usage.
 
-Nothing here knows the product: what is counted is counted by the API server and the kernel, the same way for each side.
+Nothing here depends on the product. The API server and the kernel do the counting, the same way for each side.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ from embedded.setup import CHECKOUT
 from tests.kubernetes import Kubernetes, eventually
 
 NAMESPACE = "flowplane-bench"
-# The group of all our sides' accounts: the API server logs what these ask, and nobody else.
+# The group of the sides' service accounts. The API server logs only their requests.
 GROUP = f"system:serviceaccounts:{NAMESPACE}"
-OURS, HELM, BARE, KOPF = "ours", "helm", "bare", "kopf"
+OURS, HELM, BARE, KOPF = "flowplane", "helm", "bare", "kopf"
 RIGHTS = CHECKOUT / "docs" / "region-rights.yaml"
 ROLES = {OURS: "flowplane-region", HELM: "cluster-admin", BARE: "cluster-admin", KOPF: "cluster-admin"}
 CONTROL_PLANE = ("kube-apiserver", "etcd", "kube-controller-manager", "kube-scheduler", "kwok", "folder-volumes")
-# Each is a region; what is measured side by side is in the first.
+# Each control plane is a region. Comparisons run in the first.
 PLANES = ("default", "second")
 REGIONS = ("bench", "second")
 PATIENCE_SECONDS = 900.0
@@ -36,26 +36,26 @@ OK = 300
 
 
 def make_accounts(cluster: Kubernetes, folder: Path) -> None:
-    """Make an account for each side and write how it reaches the region; ours has the rights of the guide."""
+    """Create a service account and a kubeconfig per side. Flowplane's gets only the documented permissions."""
     cluster.apply(json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}))
     cluster.apply(RIGHTS.read_text(encoding="utf-8"))
     for name, role in ROLES.items():
         cluster.apply(yaml.safe_dump_all(_account(name, role)))
         token = cluster.kubectl("-n", NAMESPACE, "create", "token", name, "--duration=24h").strip()
         content = yaml.safe_load(cluster.kubeconfig.read_text(encoding="utf-8"))
-        content["users"] = [{"name": one["name"], "user": {"token": token}} for one in content["users"]]
+        content["users"] = [{"name": user["name"], "user": {"token": token}} for user in content["users"]]
         (folder / f"{name}.yaml").write_text(yaml.safe_dump(content), encoding="utf-8")
 
 
 def _account(name: str, role: str) -> Iterator[Mapping[str, object]]:
     subject = {"kind": "ServiceAccount", "name": name, "namespace": NAMESPACE}
-    rights = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role}
+    role_ref = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role}
     yield {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name, "namespace": NAMESPACE}}
     yield {
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "ClusterRoleBinding",
         "metadata": {"name": f"bench-{name}"},
-        "roleRef": rights,
+        "roleRef": role_ref,
         "subjects": [subject],
     }
 
@@ -65,7 +65,7 @@ def _account(name: str, role: str) -> Iterator[Mapping[str, object]]:
 
 @dataclass(frozen=True, slots=True)
 class Asked:
-    """One request, as the API server saw it; times are the machine's, in seconds."""
+    """A request in the audit log. Times are Unix timestamps."""
 
     side: str
     verb: str
@@ -82,42 +82,42 @@ class Asked:
 
     @property
     def has_laid_down(self) -> bool:
-        """Whether it made the last of a tenant's objects: all sides lay the StatefulSet down last."""
+        """Whether the request wrote a tenant's last object. All sides apply the StatefulSet last."""
         return self.kind == "statefulsets" and self.verb in ("patch", "create", "update") and self.status < OK
 
 
 class Audit:
-    """The API servers' logs, read along; a place in them is how many requests there were before."""
+    """Tails the API servers' audit logs. An offset is the number of requests logged so far."""
 
     def __init__(self, *paths: Path) -> None:
         for path in paths:
             assert eventually(path.exists, seconds=60), f"{path}: start the testbed with --audited {GROUP}"
         self._read_bytes = dict.fromkeys(paths, 0)
-        self._asked: list[Asked] = []
+        self._requests: list[Asked] = []
 
     def place(self) -> int:
-        """Return where the log ends now."""
+        """Return the offset of the end of the log."""
         self._read()
-        return len(self._asked)
+        return len(self._requests)
 
     def since(self, place: int, side: str, *, until: float = float("inf")) -> list[Asked]:
-        """Return a side's requests that began before some time, from a place on."""
+        """Return a side's requests from `offset` on that started no later than `until`."""
         self._read()
-        return [one for one in self._asked[place:] if one.side == side and one.begun <= until]
+        return [request for request in self._requests[place:] if request.side == side and request.begun <= until]
 
     def applied(self, place: int, side: str, tenants: Collection[str]) -> dict[str, float]:
-        """Wait until all these namespaces have their last object; when each got it."""
-        found: dict[str, float] = {}
+        """Wait until each of these namespaces has its last object, and return when each got it."""
+        applied_at: dict[str, float] = {}
         deadline = time.monotonic() + PATIENCE_SECONDS
         while True:
-            fresh, place = self._asked[place:], len(self._asked)
-            for one in fresh:
-                if one.side == side and one.has_laid_down and one.place in tenants:
-                    found.setdefault(one.place, one.ended)
-            if len(found) == len(tenants):
-                return found
+            fresh, place = self._requests[place:], len(self._requests)
+            for request in fresh:
+                if request.side == side and request.has_laid_down and request.place in tenants:
+                    applied_at.setdefault(request.place, request.ended)
+            if len(applied_at) == len(tenants):
+                return applied_at
             if time.monotonic() > deadline:
-                raise TimeoutError(f"{len(tenants) - len(found)} of {len(tenants)} tenants have no StatefulSet")
+                raise TimeoutError(f"{len(tenants) - len(applied_at)} of {len(tenants)} tenants have no StatefulSet")
             time.sleep(LOOK_SECONDS)
             self._read()
 
@@ -125,25 +125,25 @@ class Audit:
         for path, read_bytes in self._read_bytes.items():
             with path.open("rb") as file:
                 file.seek(read_bytes)
-                whole, end, _ = file.read().rpartition(b"\n")
-            self._read_bytes[path] += len(whole) + len(end)
-            for line in whole.splitlines():
+                complete, end, _ = file.read().rpartition(b"\n")
+            self._read_bytes[path] += len(complete) + len(end)
+            for line in complete.splitlines():
                 event = json.loads(line)
-                # What lasts has two lines; a watch is counted when it begins, anything else when it is over.
+                # Long requests are logged twice. Count a watch when it starts, and other requests when they finish.
                 if (event["verb"] == "watch") == (event["stage"] == "ResponseStarted"):
-                    self._asked.append(_to_asked(event))
+                    self._requests.append(_parse_event(event))
 
 
-def _to_asked(event: Mapping[str, object]) -> Asked:
-    about: Mapping[str, str] = event.get("objectRef") or {}  # type: ignore[assignment]
+def _parse_event(event: Mapping[str, object]) -> Asked:
+    target: Mapping[str, str] = event.get("objectRef") or {}  # type: ignore[assignment]
     user: Mapping[str, str] = event["user"]  # type: ignore[assignment]
     status: Mapping[str, int] = event.get("responseStatus") or {}  # type: ignore[assignment]
-    kind, name = about.get("resource", ""), about.get("name", "")
+    kind, name = target.get("resource", ""), target.get("name", "")
     return Asked(
         user["username"].rpartition(":")[2],
         str(event["verb"]),
-        f"{kind}/{about['subresource']}" if about.get("subresource") else kind,
-        name if kind == "namespaces" else about.get("namespace", ""),
+        f"{kind}/{target['subresource']}" if target.get("subresource") else kind,
+        name if kind == "namespaces" else target.get("namespace", ""),
         name,
         int(status.get("code", 0)),
         _seconds(str(event["requestReceivedTimestamp"])),
@@ -151,15 +151,15 @@ def _to_asked(event: Mapping[str, object]) -> Asked:
     )
 
 
-def _seconds(time_of_day: str) -> float:
-    return datetime.fromisoformat(time_of_day).timestamp()
+def _seconds(timestamp: str) -> float:
+    return datetime.fromisoformat(timestamp).timestamp()
 
 
 # --- Processes ---
 
 
 def cpu_seconds(pids: Iterable[int]) -> float:
-    """What these processes have run so far: their threads to the nanosecond, children that have ended by the tick."""
+    """Return the total CPU time: threads in nanosecond precision, exited children in clock ticks."""
     nanoseconds = ticks = 0
     for pid in pids:
         with contextlib.suppress(OSError):
@@ -172,34 +172,34 @@ def cpu_seconds(pids: Iterable[int]) -> float:
 
 
 def pss_mb(pids: Iterable[int]) -> float:
-    """Memory of these processes; what several share counts once."""
+    """Return the total memory of these processes, counting shared pages once."""
     return sum(float(psutil.Process(pid).memory_full_info().pss) for pid in pids) / 1e6
 
 
 def peak_mb(pid: int) -> float:
-    """The most that a process was resident, since it started."""
+    """Return a process's peak resident memory."""
     lines = Path(f"/proc/{pid}/status").read_text(encoding="ascii").splitlines()
     return int(next(line for line in lines if line.startswith("VmHWM:")).split()[1]) * 1024 / 1e6
 
 
 def family(pid: int) -> list[int]:
-    """A process and all that it started and that still run."""
+    """Return the pids of a process and its running descendants."""
     return [pid, *(child.pid for child in psutil.Process(pid).children(recursive=True))]
 
 
 def planes(home: Path) -> list[Path]:
-    """Folders of the testbed's control planes, the first one's first; each is a region."""
+    """Return the folders of the testbed's control planes, in the order of `PLANES`."""
     return [home / "planes" / name for name in PLANES if (home / "planes" / name).exists()]
 
 
 def control_planes() -> list[int]:
-    """The processes of Kubernetes itself."""
+    """Return the pids of the Kubernetes control plane processes."""
     files = [plane / "run" / name for plane in planes(testbed_home()) for name in CONTROL_PLANE]
     return [int(file.read_text(encoding="ascii")) for file in files if file.exists()]
 
 
 def audit_logs() -> list[Path]:
-    """Where the API servers log what our sides ask."""
+    """Return the paths of the API servers' audit logs."""
     return [plane / "log" / "audit.log" for plane in planes(testbed_home())]
 
 
@@ -208,13 +208,9 @@ def testbed_home() -> Path:
 
 
 def until(is_so: Callable[[], bool], what: str, *, every: float = 0.2) -> None:
-    """Wait for something that has to come.
-
-    Raises:
-        TimeoutError: it did not.
-    """
+    """Poll until the predicate holds, or raise `TimeoutError`."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while not is_so():
         if time.monotonic() > deadline:
-            raise TimeoutError(f"{what} did not come within {PATIENCE_SECONDS:.0f} s")
+            raise TimeoutError(f"{what} timed out after {PATIENCE_SECONDS:.0f} s")
         time.sleep(every)

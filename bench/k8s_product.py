@@ -1,4 +1,4 @@
-"""The product as `bench.k8s` runs it: its worker, clock and watch, its services, and when all of it rests."""
+"""Run Flowplane's worker, clock and watch processes for `bench.k8s`, and call its services."""
 
 from __future__ import annotations
 
@@ -39,14 +39,14 @@ CELERY = [str(Path(sys.executable).with_name("celery")), "-A", "config.celery", 
 # As embedded.supervision starts it.
 POOL = ["--pool", "threads", "--concurrency", "4", "--without-gossip", "--without-mingle", "--without-heartbeat"]
 MANAGE = [sys.executable, "manage.py"]
-# Nothing of ours may move for so long before it counts as having come to rest.
+# Flowplane counts as idle after this long without activity.
 REST_SECONDS = 1.5
-# A resting row is due again in minutes; one that waits for something, within a second.
+# A converged cluster is due again in minutes, and one in progress within a second.
 SOON = "interval '5 seconds'"
 
 
 def make_regions(count: int, domain: str) -> None:
-    """The regions that there are, and a plan that allows everything."""
+    """Create the regions and a plan with very high limits."""
     Region.objects.all().delete()
     for slug in REGIONS[:count]:
         Region.objects.create(slug=slug, name=slug, backend="kubernetes", domain=domain)
@@ -55,7 +55,7 @@ def make_regions(count: int, domain: str) -> None:
 
 
 def region_settings() -> KubernetesSettings:
-    """The region as the product's processes see it, for the sides that stand beside them."""
+    """Return the region settings that the product uses, for the baselines."""
     assert settings.REGION_VALUES_DIR is not None
     return KubernetesSettings(
         region=REGION,
@@ -70,19 +70,19 @@ def region_settings() -> KubernetesSettings:
 
 
 def unlimited(kubeconfig: Path) -> Api:
-    """A client that nobody holds back: for looking, and for what people do by hand."""
+    """Return a client without rate limits, for inspection and manual changes."""
     return Api(partial(connect, kubeconfig), Gate(Budget(1e6, 1_000_000, 64)))
 
 
 def new_person() -> Person:
-    """Somebody with an organization that may have any number of clusters."""
+    """Create a user whose organization may have any number of clusters."""
     person = make_person()
     Subscription.objects.create(organization=person.organization, plan_id="bench")
     return person
 
 
 def create(person: Person, region: str = REGION) -> UUID:
-    """Wish a cluster, as a request of the web process does."""
+    """Request a cluster, as the web process does."""
     request = ClusterRequest(
         name=f"c-{uuid4().hex[:12]}", stage="dev", region=region, plan_type="small", channel="stable"
     )
@@ -91,7 +91,7 @@ def create(person: Person, region: str = REGION) -> UUID:
 
 
 def delete(person: Person, cluster_id: UUID) -> None:
-    """Wish it away, without a time to think it over."""
+    """Request a deletion without an undo window."""
     with transaction.atomic():
         services.request_deletion(actor=person.actor, cluster_id=cluster_id, purge=True)
 
@@ -107,12 +107,12 @@ class Costs:
 
     @property
     def ours(self) -> float:
-        """All that is ours, PostgreSQL and Redis with it."""
+        """Flowplane's total, including PostgreSQL and Redis."""
         return sum(spent for name, spent in self.by_name.items() if name != "kubernetes")
 
 
 class Product:
-    """The processes, and what is wished of them."""
+    """Flowplane's background processes and the tenants that they manage."""
 
     def __init__(self, audit: Audit, apis: Sequence[Api], logs: Path, workers: int) -> None:
         self.audit, self.apis, self.api = audit, apis, apis[0]
@@ -123,14 +123,13 @@ class Product:
 
     @contextmanager
     def running(self) -> Iterator[Product]:
-        """Start worker, clock and watch; end them after the block."""
+        """Start worker, clock and watch, and stop them after the block."""
         with ExitStack() as stack:
             stack.callback(self.stop)
             self.start()
             yield self
 
     def start(self) -> None:
-        """Start what does not run."""
         for number in range(self._workers):
             node = ["--hostname", f"worker{number}@bench"]
             self._children[f"worker{number}"] = Child([*CELERY, *POOL, *node], self._logs / f"worker{number}.log")
@@ -138,85 +137,84 @@ class Product:
             self._children[name] = Child([*MANAGE, name], self._logs / f"{name}.log")
 
     def stop(self) -> None:
-        """End all of them."""
         for child in self._children.values():
             child.end()
         self._children = {}
 
     @contextmanager
     def held(self, *names: str) -> Iterator[None]:
-        """Have these processes (all, when none is named) stand still for the length of the block."""
+        """Pause the named processes (default: all) for the duration of the block."""
         with ExitStack() as stack:
             for name, child in self._children.items():
                 if not names or name in names:
                     stack.enter_context(child.held())
             yield
 
-    # --- wishes ---
+    # --- provisioning ---
 
     def lay(self, count: int) -> Laid:
-        """Wish so many tenants, one after the other; until the last one's objects are there."""
-        place, before = self.audit.place(), self.costs()
-        began, own = time.time(), time.process_time()
+        """Request `count` tenants in sequence and wait until all their objects are applied."""
+        offset, before = self.audit.place(), self.costs()
+        started, own_cpu = time.time(), time.process_time()
         regions = cycle(REGIONS[: len(self.apis)])
-        fresh = [(person, create(person, next(regions))) for person in self._next_people(count)]
-        accepted, own = time.time() - began, time.process_time() - own
-        self.tenants += fresh
-        names = {namespace_of(cluster_id) for _, cluster_id in fresh}
-        applied = self.audit.applied(place, OURS, names)
-        ended, spent = max(applied.values()), self.costs() - before
+        created = [(person, create(person, next(regions))) for person in self._next_people(count)]
+        accepted, own_cpu = time.time() - started, time.process_time() - own_cpu
+        self.tenants += created
+        names = {namespace_of(cluster_id) for _, cluster_id in created}
+        applied = self.audit.applied(offset, OURS, names)
+        finished, spent = max(applied.values()), self.costs() - before
         peaks = {f"peak of {name}": peak_mb(child.pid) for name, child in self._children.items()}
-        asked = self.audit.since(place, OURS, until=ended)
+        requests = self.audit.since(offset, OURS, until=finished)
         details = {
             "accepted": accepted,
-            "requests": float(len(asked)),
+            "requests": float(len(requests)),
             "kubernetes": spent.by_name["kubernetes"],
-            "place": float(place),
+            "offset": float(offset),
             **{f"CPU of {name}": seconds for name, seconds in spent.by_name.items()},
-            "CPU of the calls": own,
+            "CPU of the calls": own_cpu,
             **peaks,
         }
         worker = sum(peak_mb(child.pid) for name, child in self._children.items() if name.startswith("worker"))
-        return Laid(tuple(names), ended - began, spent.ours + own, worker, details)
+        return Laid(tuple(names), finished - started, spent.ours + own_cpu, worker, details)
 
     def bring_up(self) -> tuple[Laid, Person]:
-        """Wish one tenant; until its creation has succeeded, which is when its owner reads that it is healthy."""
+        """Request one tenant and wait until its creation succeeds, which is when the owner sees it as healthy."""
         person = new_person()
-        began = time.monotonic()
+        started = time.monotonic()
         cluster_id = create(person)
-        made = Operation.objects.filter(cluster_id=cluster_id)
-        until(lambda: not made.filter(state__in=OPEN_STATES).exists(), "The creation's end", every=0.02)
-        seconds = time.monotonic() - began
-        assert made.get().state == OperationState.SUCCEEDED, made.get().error_message
+        operations = Operation.objects.filter(cluster_id=cluster_id)
+        until(lambda: not operations.filter(state__in=OPEN_STATES).exists(), "Creation", every=0.02)
+        seconds = time.monotonic() - started
+        assert operations.get().state == OperationState.SUCCEEDED, operations.get().error_message
         return Laid((str(cluster_id),), seconds, 0.0), person
 
     def _next_people(self, count: int) -> Sequence[Person]:
         start = len(self.tenants)
         return [self.people[(start + number) % ORGANIZATIONS] for number in range(count)]
 
-    # --- rest ---
+    # --- idleness ---
 
     def rest(self) -> None:
-        """Wait until every operation has ended, every pod is ready, and no row is due soon."""
+        """Wait until every operation has finished, every pod is ready, and no row is due soon."""
         quiet_since = time.monotonic()
 
         def is_quiet() -> bool:
             nonlocal quiet_since
-            if self._moves() or not self._pods_run():
+            if self._is_busy() or not self._pods_run():
                 quiet_since = time.monotonic()
             return time.monotonic() - quiet_since >= REST_SECONDS
 
-        until(is_quiet, "Rest")
+        until(is_quiet, "Waiting for idle")
 
     def postpone(self) -> None:
-        """Have nothing become due by itself for a day, so that a round serves only what it asks for."""
+        """Postpone all clusters by a day, so that a round processes only its own requests."""
         with connection.cursor() as cursor:
             cursor.execute(
                 "UPDATE provisioning_cluster SET due_at = statement_timestamp() + interval '1 day'"
                 " WHERE deleted_at IS NULL"
             )
 
-    def _moves(self) -> bool:
+    def _is_busy(self) -> bool:
         with connection.cursor() as cursor:
             cursor.execute(
                 "SELECT EXISTS (SELECT FROM provisioning_operation WHERE state IN ('pending', 'running')) OR EXISTS"
@@ -231,14 +229,14 @@ class Product:
     # --- costs ---
 
     def costs(self) -> Costs:
-        """CPU seconds of each process so far."""
+        """Return the CPU seconds of each process so far."""
         spent = {name: cpu_seconds(family(child.pid)) for name, child in self._children.items()}
         spent["postgres"] = cpu_seconds(family(self._postgres))
         spent["redis"] = cpu_seconds([self._redis])
         return Costs({**spent, "kubernetes": cpu_seconds(control_planes())})
 
     def memory(self) -> dict[str, float]:
-        """PSS of each process of ours, in MB."""
+        """Return the PSS of each Flowplane process, in MB."""
         return {name: pss_mb(family(child.pid)) for name, child in self._children.items()}
 
     @cached_property
@@ -246,9 +244,9 @@ class Product:
         with connection.cursor() as cursor:
             cursor.execute("SELECT pg_backend_pid()")
             (backend,) = cursor.fetchone()
-        top = psutil.Process(backend).parent()
-        assert top is not None
-        return top.pid
+        postmaster = psutil.Process(backend).parent()
+        assert postmaster is not None
+        return postmaster.pid
 
     @cached_property
     def _redis(self) -> int:
@@ -264,6 +262,6 @@ def _pods_run(api: Api) -> bool:
 
 
 def kubeconfigs() -> Path:
-    """Where the accounts' files lie; ours is there under the region's name as well."""
+    """Return the kubeconfig folder. Flowplane's kubeconfig is also stored under the region's name."""
     assert settings.KUBECONFIG_DIR is not None
     return Path(settings.KUBECONFIG_DIR)

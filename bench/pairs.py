@@ -1,4 +1,4 @@
-"""Figures from interleaved pairs: the median ratio with its interval, and what disturbed a pair."""
+"""Statistics for interleaved measurements: median ratios, confidence intervals and CPU contention."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TypeVar
 
 RESAMPLES = 10_000
-# A pair is repeated when somebody waited for a processor for more than this share of its time, but not for ever.
+# A round is retried, up to `MAX_TRIES` times in all, if tasks waited for a CPU for more than this share of its time.
 MAX_STALLED = 0.25
 MAX_TRIES = 3
 
@@ -21,7 +21,7 @@ _Figure = TypeVar("_Figure")
 
 @dataclass(frozen=True)
 class Ratio:
-    """How many times as much one side took as the other: median over pairs, and the bootstrap's 95 % interval."""
+    """The median ratio of two sides over all pairs, with its 95 % bootstrap interval."""
 
     median: float
     low: float
@@ -31,28 +31,28 @@ class Ratio:
         return f"{self.median:.2f}x ({self.low:.2f} to {self.high:.2f})"
 
 
-def ratio_of(ours: Sequence[float], theirs: Sequence[float]) -> Ratio:
-    """The ratio of two sides that were measured in pairs."""
-    each = [mine / other for mine, other in zip(ours, theirs, strict=True)]
-    chance = random.Random(1)  # the same figures give the same interval
-    medians = sorted(statistics.median(chance.choices(each, k=len(each))) for _ in range(RESAMPLES))
-    return Ratio(statistics.median(each), percentile(medians, 0.025), percentile(medians, 0.975))
+def ratio_of(measured: Sequence[float], baseline: Sequence[float]) -> Ratio:
+    """Return the ratio of two sides that were measured in pairs."""
+    ratios = [value / other for value, other in zip(measured, baseline, strict=True)]
+    rng = random.Random(1)  # the same figures give the same interval
+    medians = sorted(statistics.median(rng.choices(ratios, k=len(ratios))) for _ in range(RESAMPLES))
+    return Ratio(statistics.median(ratios), percentile(medians, 0.025), percentile(medians, 0.975))
 
 
 def percentile(values: Sequence[float], share: float) -> float:
-    """The value below which so large a share of the values lies."""
+    """Return the value below which `share` of the values fall."""
     ordered = sorted(values)
     return ordered[min(len(ordered) - 1, int(len(ordered) * share))]
 
 
 def spread(values: Sequence[float], unit: str = "") -> str:
-    """Median, smallest and largest."""
+    """Format the median, minimum and maximum."""
     return f"{statistics.median(values):.2f}{unit} ({min(values):.2f} to {max(values):.2f})"
 
 
 @dataclass
 class Stalls:
-    """How many pairs were thrown away because others kept the processors busy, and how many kept all the same."""
+    """The numbers of rounds with CPU contention that were discarded and that were kept."""
 
     thrown_away: int = 0
     kept: int = 0
@@ -66,17 +66,17 @@ class Stalls:
 def interleaved(
     sides: Mapping[str, Callable[[], _Figure]], rounds: int, stalls: Stalls | None = None
 ) -> dict[str, list[_Figure]]:
-    """Measure every side once a round, forwards and backwards in turn.
+    """Measure every side once per round, reversing the order each round.
 
-    With `stalls` a round is repeated when foreign processes disturbed it: only for sides that keep one processor busy
-    at most, or they would disturb themselves.
+    With `stalls`, a round is repeated if other processes disturbed it. Use this only for sides that need at most one
+    CPU; others would disturb themselves.
     """
-    found: dict[str, list[_Figure]] = {name: [] for name in sides}
+    results: dict[str, list[_Figure]] = {name: [] for name in sides}
     for number in range(rounds):
         order = list(sides) if number % 2 == 0 else list(sides)[::-1]
         for name, figure in _round(sides, order, stalls).items():
-            found[name].append(figure)
-    return found
+            results[name].append(figure)
+    return results
 
 
 def _round(
@@ -96,11 +96,11 @@ def _round(
 
 @contextmanager
 def stalled() -> Iterator[list[float]]:
-    """The share of the time in which somebody waited for a processor, once it is over."""
+    """Yield a list that, after the block, holds the share of time in which some task waited for a CPU."""
     share: list[float] = []
-    waited, began = _waited_seconds(), time.monotonic()
+    waited, started = _waited_seconds(), time.monotonic()
     yield share
-    share.append((_waited_seconds() - waited) / (time.monotonic() - began))
+    share.append((_waited_seconds() - waited) / (time.monotonic() - started))
 
 
 def _waited_seconds() -> float:

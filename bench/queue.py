@@ -1,9 +1,9 @@
-"""`python -m bench.queue`: how soon and how fast our operations are served, beside Celery alone and procrastinate.
+"""`python -m bench.queue`: compare the work queue's latency and throughput with bare Celery and procrastinate.
 
     .venv/bin/python -m bench.queue [--rounds 9] [--probes 200] [--backlog 1000] [--only latency|throughput|fairness]
 
-A PostgreSQL of its own that waits for the disk, and a Redis, as the product brings them; the workers run side by side
-and only one of them has work at a time. Prints tables in Markdown.
+Runs a dedicated, durable PostgreSQL and a Redis, both as bundled with the product. All workers run at once, but only
+one has work at a time. Prints Markdown tables.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from embedded.testbench import Testbench
 
 
 def main() -> int:
-    """Bring the servers up, measure inside a process of the product's, and remove everything."""
+    """Start the servers, measure in a Django subprocess and clean up."""
     bench = Testbench()
     try:
         bench.start(durable=True)
@@ -36,14 +36,14 @@ def _owner(bench: Testbench) -> str:
     return f"host={bench.home.postgres} user=flowplane_owner"
 
 
-def _measure(bench: Testbench, words: list[str]) -> int:
+def _measure(bench: Testbench, arguments: list[str]) -> int:
     variables = {
         **bench.environment("system"),
         BROKER_VARIABLE: f"redis+socket://{bench.home.broker_socket}",
         DATABASE_VARIABLE: f"{_owner(bench)} dbname=procrastinate",
         LOGS_VARIABLE: str(bench.home.logs),
     }
-    argv = [sys.executable, "-m", "bench.queue_inside", *words]
+    argv = [sys.executable, "-m", "bench.queue_inside", *arguments]
     child = subprocess.Popen(argv, cwd=CHECKOUT, env=variables, start_new_session=True)
     try:
         return child.wait()

@@ -1,4 +1,4 @@
-"""What `bench.queue` does inside a process of the product's: wish, and see how soon and how fast workers serve it."""
+"""The in-process part of `bench.queue`: request changes and measure the workers' latency and throughput."""
 
 from __future__ import annotations
 
@@ -49,12 +49,12 @@ QUIET = ["--without-gossip", "--without-mingle", "--without-heartbeat"]
 
 PATIENCE_SECONDS = 120.0
 LOOK_SECONDS = 0.01
-# Between two probes everything has come to rest: the worker waits for its broker.
+# The pause between probes, so that the worker is idle and waiting on its broker.
 REST_SECONDS = 0.05
 
 # Organizations that share the clusters of the throughput rounds.
 ORGANIZATIONS = 20
-# So many a round, for rounds of two to five seconds each.
+# Items per round, chosen for rounds of two to five seconds.
 OPERATIONS, TURNS, MESSAGES, JOBS = 300, 600, 2000, 600
 FIFO_PROBES = 3
 
@@ -77,7 +77,7 @@ class Worker(Child):
 
 @dataclass
 class Workers:
-    """The three that stand side by side, and the database server beneath two of them."""
+    """The three workers being compared."""
 
     product: Worker
     celery: Worker
@@ -89,8 +89,8 @@ class Workers:
         with ExitStack() as stack:
             folder = Path(os.environ[queue_peers.LOGS_VARIABLE])
 
-            def start(word: str, argv: Sequence[str]) -> Worker:
-                worker = Worker(argv, folder / f"{word}.log")
+            def start(name: str, argv: Sequence[str]) -> Worker:
+                worker = Worker(argv, folder / f"{name}.log")
                 stack.callback(worker.end)
                 return worker
 
@@ -104,31 +104,31 @@ class Workers:
 
 
 class Server:
-    """PostgreSQL's processes: sessions stay open, so that nobody's time is lost on the way."""
+    """PostgreSQL's processes. Sessions stay open, so that no CPU time goes uncounted."""
 
     def __init__(self) -> None:
         with connection.cursor() as cursor:
             cursor.execute("SELECT pg_backend_pid()")
             (backend,) = cursor.fetchone()
-        self._top = psutil.Process(backend).parent()
+        self._postmaster = psutil.Process(backend).parent()
 
     @property
     def cpu_seconds(self) -> float:
-        assert self._top is not None
-        ended = self._top.cpu_times()
-        total = ended.children_user + ended.children_system  # of those that are gone, or time would run backwards
-        for process in (self._top, *self._top.children()):
+        assert self._postmaster is not None
+        times = self._postmaster.cpu_times()
+        total = times.children_user + times.children_system  # include exited children, or the total could decrease
+        for process in (self._postmaster, *self._postmaster.children()):
             with contextlib.suppress(psutil.NoSuchProcess):
                 used = process.cpu_times()
                 total += used.user + used.system
         return total
 
 
-def _until(is_over: Callable[[], bool], what: str) -> None:
+def _until(predicate: Callable[[], bool], what: str) -> None:
     deadline = time.monotonic() + PATIENCE_SECONDS
-    while not is_over():
+    while not predicate():
         if time.monotonic() > deadline:
-            raise TimeoutError(f"{what} did not come within {PATIENCE_SECONDS:.0f} s")
+            raise TimeoutError(f"{what} timed out after {PATIENCE_SECONDS:.0f} s")
         time.sleep(LOOK_SECONDS)
 
 
@@ -152,11 +152,11 @@ def _create(person: Person, region: str) -> UUID:
     request = ClusterRequest(
         name=f"c-{uuid4().hex[:12]}", stage="dev", region=region, plan_type="small", channel="stable"
     )
-    with transaction.atomic():  # as every request of the web process
+    with transaction.atomic():  # like every web request
         return services.create_cluster(actor=person.actor, request=request).cluster_id
 
 
-def _wish(person: Person, cluster_id: UUID) -> None:
+def _request_change(person: Person, cluster_id: UUID) -> None:
     with transaction.atomic():
         services.revoke_access(actor=person.actor, cluster_id=cluster_id)
 
@@ -176,20 +176,20 @@ def _is_due() -> bool:
         return bool(cursor.fetchone()[0])
 
 
-def _know_clusters() -> None:
-    """Tell the planner what the product's tables hold while nothing waits, as autovacuum does of one at rest."""
+def _analyze_tables() -> None:
+    """Update the query planner's statistics while no work is queued, as autovacuum does on an idle system."""
     owner = os.environ[queue_peers.DATABASE_VARIABLE]
     with psycopg.connect(owner, dbname=str(connection.settings_dict["NAME"]), autocommit=True) as session:
         session.execute("VACUUM ANALYZE")
 
 
-def _rest() -> None:
-    """Have nothing become due by itself for a day, so that a round serves only what it asks for."""
+def _postpone_all() -> None:
+    """Postpone all clusters by a day, so that a round processes only its own requests."""
     with connection.cursor() as cursor:
         cursor.execute("UPDATE provisioning_cluster SET due_at = statement_timestamp() + interval '1 day'")
 
 
-# --- G16: enqueue to start ---
+# --- Enqueue to start ---
 
 
 @dataclass
@@ -203,59 +203,59 @@ class Latencies:
 
 
 def latency(probes: int) -> None:
-    """Idle: from the wish, and from its commit, to the turn's first call to the region; beside a bare Celery task."""
-    person, told, took = _person(), redis_client(), Latencies()
+    """Time an idle worker from a change, and from its commit, to the first region call. Compare with bare Celery."""
+    person, redis, latencies = _person(), redis_client(), Latencies()
     cluster_id = _create(person, TELLING)
-    _until(lambda: not _is_open(), "The first operation's end")
+    _until(lambda: not _is_open(), "The first operation")
 
-    def ours() -> None:
-        _until(lambda: not _is_open() and not _is_due(), "The operation's end")
-        told.delete(started_key(cluster_id))
+    def flowplane() -> None:
+        _until(lambda: not _is_open() and not _is_due(), "The operation")
+        redis.delete(started_key(cluster_id))
         time.sleep(REST_SECONDS)
         committed: list[float] = []
         called = time.time()
         with transaction.atomic():
             transaction.on_commit(lambda: committed.append(time.time()))  # the first hook: the message comes after it
             services.revoke_access(actor=person.actor, cluster_id=cluster_id)
-        started = _answer(told, started_key(cluster_id))
-        took.from_call.append((started - called) * 1000)
-        took.from_commit.append((started - committed[0]) * 1000)
+        started = _await_value(redis, started_key(cluster_id))
+        latencies.from_call.append((started - called) * 1000)
+        latencies.from_commit.append((started - committed[0]) * 1000)
 
     def bare() -> None:
         key = f"bench.ping.{uuid4()}"
         time.sleep(REST_SECONDS)
         called = time.time()
         queue_peers.ping.delay(key)
-        started = _answer(told, key)
-        took.bare_trip.append((time.time() - called) * 1000)
-        took.bare_start.append((started - called) * 1000)
+        started = _await_value(redis, key)
+        latencies.bare_trip.append((time.time() - called) * 1000)
+        latencies.bare_start.append((started - called) * 1000)
 
-    for probe in (ours, bare):  # makes connections and plans
+    for probe in (flowplane, bare):  # warm up connections and query plans
         probe()
-    took = Latencies()
+    latencies = Latencies()
     for number in range(probes):
-        for probe in (ours, bare) if number % 2 else (bare, ours):
+        for probe in (flowplane, bare) if number % 2 else (bare, flowplane):
             probe()
-    print("### Enqueue to start, idle (G16)\n")
-    print("| from … to the turn's (task's) first line | |\n|---|---|")
-    print(f"| the wish's commit (goal: p50 ≤ 20, p99 ≤ 100) | {tail(took.from_commit, 'ms')} |")
-    print(f"| the call that writes the wish, its transaction included | {tail(took.from_call, 'ms')} |")
-    print(f"| bare Celery: `delay()` | {tail(took.bare_start, 'ms')} |")
-    print(f"| bare Celery: `delay()`, and back by a Redis list | {tail(took.bare_trip, 'ms')} |\n", flush=True)
+    print("### Enqueue to start, idle\n")
+    print("| from … to the reconciliation's (task's) first line | |\n|---|---|")
+    print(f"| the change's commit (goal: p50 ≤ 20, p99 ≤ 100) | {tail(latencies.from_commit, 'ms')} |")
+    print(f"| the call that writes the change, its transaction included | {tail(latencies.from_call, 'ms')} |")
+    print(f"| bare Celery: `delay()` | {tail(latencies.bare_start, 'ms')} |")
+    print(f"| bare Celery: `delay()`, and back by a Redis list | {tail(latencies.bare_trip, 'ms')} |\n", flush=True)
 
 
-def _answer(told: Any, key: str) -> float:
-    found = told.brpop([key], timeout=int(PATIENCE_SECONDS))
+def _await_value(redis: Any, key: str) -> float:
+    found = redis.brpop([key], timeout=int(PATIENCE_SECONDS))
     if found is None:
-        raise TimeoutError(f"{key} was not told")
+        raise TimeoutError(f"{key} was not reported")
     return float(found[1])
 
 
-# --- G17: throughput ---
+# --- Throughput ---
 
 
 class Side(ABC):
-    """Something that is asked for many times and served by a worker."""
+    """A kind of work item that is submitted many times and processed by a worker."""
 
     name: str
     size: int
@@ -265,20 +265,20 @@ class Side(ABC):
 
     @abstractmethod
     def ask(self) -> None:
-        """Ask so many times, each in a call and a transaction of its own."""
+        """Submit `size` items, each in its own call and transaction."""
 
     @abstractmethod
     def wait(self) -> None:
-        """Return when all is done and recorded."""
+        """Wait until all items are processed and recorded."""
 
-    def ring(self) -> None:  # noqa: B027 - most need nothing more than to be asked
-        """What somebody else would do about a backlog."""
+    def ring(self) -> None:  # noqa: B027 - optional hook
+        """Do what background processes would do for a backlog."""
 
 
 class Operations(Side):
-    """Accepted changes: operation with steps, audit event, and the cluster's row; their end is recorded in them."""
+    """Accepted changes. Each writes an operation with steps, an audit event and the cluster row, then the result."""
 
-    name, size = "operation (wish → succeeded)", OPERATIONS
+    name, size = "operation (change → succeeded)", OPERATIONS
 
     def __init__(self, worker: Worker, owned: Sequence[tuple[Person, UUID]]) -> None:
         super().__init__(worker)
@@ -286,28 +286,28 @@ class Operations(Side):
 
     def ask(self) -> None:
         for person, cluster_id in self._owned[: self.size]:
-            _wish(person, cluster_id)
+            _request_change(person, cluster_id)
 
     def wait(self) -> None:
-        _until(lambda: not _is_open(), "The operations' end")
+        _until(lambda: not _is_open(), "The operations")
 
     def ring(self) -> None:
-        # The clock sees due rows at every tick.
+        # The clock process sends these notifications for due rows at every tick.
         for _ in range(MAX_RINGS):
             wakeups.send(self._owned[0][1])
 
 
 class Turns(Operations):
-    """Rows made due, each its own durable message; claimed under a lease, and what the turn found is recorded."""
+    """Enqueued clusters. Each row is a durable queue entry, which is claimed under a lease and records the result."""
 
-    name, size = "turn (row due → result recorded)", TURNS
+    name, size = "reconciliation (row due → result recorded)", TURNS
 
     def ask(self) -> None:
         for _, cluster_id in self._owned[: self.size]:
             wakeups.wake(cluster_id)
 
     def wait(self) -> None:
-        _until(lambda: not _is_due(), "The turns' end")
+        _until(lambda: not _is_due(), "The reconciliations")
 
 
 class Messages(Side):
@@ -317,19 +317,19 @@ class Messages(Side):
 
     def __init__(self, worker: Worker) -> None:
         super().__init__(worker)
-        self._told, self._asked = redis_client(), 0
+        self._redis, self._submitted = redis_client(), 0
 
     def ask(self) -> None:
-        self._asked += self.size
+        self._submitted += self.size
         for _ in range(self.size):
-            queue_peers.noop.delay(self._asked)
+            queue_peers.noop.delay(self._submitted)
 
     def wait(self) -> None:
-        _answer(self._told, queue_peers.DONE)
+        _await_value(self._redis, queue_peers.DONE)
 
 
 class Jobs(Side):
-    """procrastinate: the row is the message, its end is recorded in it."""
+    """procrastinate: the row is the queue entry and records the result."""
 
     name, size = "procrastinate, no-op", JOBS
 
@@ -343,10 +343,10 @@ class Jobs(Side):
             self._task.defer(number=number)
 
     def wait(self) -> None:
-        _until(lambda: not self._is_open(), "The jobs' end")
+        _until(lambda: not self._is_open(), "The jobs")
 
     def ring(self) -> None:
-        # Its plans are never worse than a backlog deserves: what autovacuum last saw does not slow it down.
+        # Refresh the statistics, so that stale query plans do not slow procrastinate down.
         self._session.execute("ANALYZE procrastinate_jobs")
 
     def _is_open(self) -> bool:
@@ -358,7 +358,7 @@ class Jobs(Side):
 
 @dataclass
 class Figures:
-    """One side's rounds, each as many per second."""
+    """One side's results per round: rates per second, and CPU milliseconds per item."""
 
     whole: list[float] = field(default_factory=list)
     asked: list[float] = field(default_factory=list)
@@ -367,31 +367,31 @@ class Figures:
     server_ms: list[float] = field(default_factory=list)
 
     def whole_round(self, side: Side) -> None:
-        """Ask while the worker serves."""
-        _rest()
-        began = time.monotonic()
+        """Submit items while the worker processes them."""
+        _postpone_all()
+        started = time.monotonic()
         side.ask()
         side.wait()
-        self.whole.append(side.size / (time.monotonic() - began))
+        self.whole.append(side.size / (time.monotonic() - started))
 
     def drain_round(self, side: Side, server: Server) -> None:
-        """Ask while the worker stands still, then let it go."""
-        _rest()
+        """Submit items while the worker is paused, then let it drain the queue."""
+        _postpone_all()
         with side.worker.held():
-            began = time.monotonic()
+            started = time.monotonic()
             side.ask()
-            self.asked.append(side.size / (time.monotonic() - began))
+            self.asked.append(side.size / (time.monotonic() - started))
             side.ring()
-            worker, beneath = side.worker.cpu_seconds, server.cpu_seconds
-            began = time.monotonic()
+            worker, database = side.worker.cpu_seconds, server.cpu_seconds
+            started = time.monotonic()
         side.wait()
-        self.drained.append(side.size / (time.monotonic() - began))
+        self.drained.append(side.size / (time.monotonic() - started))
         self.worker_ms.append((side.worker.cpu_seconds - worker) / side.size * 1000)
-        self.server_ms.append((server.cpu_seconds - beneath) / side.size * 1000)
+        self.server_ms.append((server.cpu_seconds - database) / side.size * 1000)
 
 
 def throughput(workers: Workers, app: App, rounds: int, scale: float) -> None:
-    """Interleaved rounds of all sides; the ratios are of the same round's neighbours."""
+    """Run interleaved rounds of all sides. Ratios compare results from the same round."""
     people = [_person() for _ in range(ORGANIZATIONS)]
     owned = [(people[number % ORGANIZATIONS], number) for number in range(int(max(OPERATIONS, TURNS) * scale))]
     clusters = [(person, _create(person, STILL)) for person, _ in owned]
@@ -404,8 +404,8 @@ def throughput(workers: Workers, app: App, rounds: int, scale: float) -> None:
     ]
     for side in sides:
         side.size = int(side.size * scale)
-    _rest()
-    _know_clusters()
+    _postpone_all()
+    _analyze_tables()
     server = Server()
     figures = {side.name: Figures() for side in sides}
     for number in range(-1, rounds):  # the first one warms up
@@ -418,21 +418,21 @@ def throughput(workers: Workers, app: App, rounds: int, scale: float) -> None:
 
 
 def _show_throughput(figures: dict[str, Figures]) -> None:
-    print("### Durable throughput (G17), per second\n")
-    print("| side | asked and served at once | asked for alone | served alone | CPU ms each: worker + PostgreSQL |")
+    print("### Durable throughput, per second\n")
+    print("| side | concurrent | submit only | drain only | CPU ms each: worker + PostgreSQL |")
     print("|---|---|---|---|---|")
-    for name, one in figures.items():
-        cpu = f"{middle(one.worker_ms, digits=2)} + {middle(one.server_ms, digits=2)}"
-        print(f"| {name} | {middle(one.whole)} | {middle(one.asked)} | {middle(one.drained)} | {cpu} |")
-    operation, turn, bare, job = figures.values()
-    print("\n| ratio | asked and served at once | served alone |\n|---|---|---|")
-    for title, mine, other in (
-        ("turn : bare Celery (goal ≥ 0.6x)", turn, bare),
-        ("turn : procrastinate (goal ≥ 1x)", turn, job),
+    for name, result in figures.items():
+        cpu = f"{middle(result.worker_ms, digits=2)} + {middle(result.server_ms, digits=2)}"
+        print(f"| {name} | {middle(result.whole)} | {middle(result.asked)} | {middle(result.drained)} | {cpu} |")
+    operation, reconciliation, bare, job = figures.values()
+    print("\n| ratio | concurrent | drain only |\n|---|---|---|")
+    for title, measured, other in (
+        ("reconciliation : bare Celery (goal ≥ 0.6x)", reconciliation, bare),
+        ("reconciliation : procrastinate (goal ≥ 1x)", reconciliation, job),
         ("operation : bare Celery", operation, bare),
         ("operation : procrastinate", operation, job),
     ):
-        print(f"| {title} | {ratio_of(mine.whole, other.whole)} | {ratio_of(mine.drained, other.drained)} |")
+        print(f"| {title} | {ratio_of(measured.whole, other.whole)} | {ratio_of(measured.drained, other.drained)} |")
     print(flush=True)
 
 
@@ -460,33 +460,33 @@ class CountingConnector(PsycopgConnector):
 
 
 def counts(workers: Workers, app: App) -> None:
-    """Statements, exact: everything but BEGIN and COMMIT."""
+    """Print exact statement counts, without BEGIN and COMMIT."""
     person = _person()
     cluster_id = _create(person, STILL)
-    _until(lambda: not _is_open() and not _is_due(), "The first operation's end")
+    _until(lambda: not _is_open() and not _is_due(), "The first operation")
     with workers.product.held():
-        wished = _statements(lambda: _wish(person, cluster_id))
-        served = _statements(lambda: reconciler.turn(cluster_id))
-        woken = _statements(lambda: wakeups.wake(cluster_id))
-        looked = _statements(lambda: reconciler.turn(cluster_id))
+        requested = _statements(lambda: _request_change(person, cluster_id))
+        processed = _statements(lambda: reconciler.turn(cluster_id))
+        enqueued = _statements(lambda: wakeups.wake(cluster_id))
+        reconciled = _statements(lambda: reconciler.turn(cluster_id))
     with workers.procrastinate.held():
         few, many = (asyncio.run(_statements_of_jobs(app, number)) for number in (10, 30))
     print("### Statements (exact, without BEGIN and COMMIT)\n")
-    print("| | to ask | to serve and record |\n|---|---|---|")
-    print(f"| operation | {wished} | {served} |\n| turn | {woken} | {looked} |")
-    print(f"| procrastinate's job (its triggers write three events more) | 1 | {(many - few) / 20:g} |")
+    print("| | to submit | to process and record |\n|---|---|---|")
+    print(f"| operation | {requested} | {processed} |\n| reconciliation | {enqueued} | {reconciled} |")
+    print(f"| procrastinate's job (its triggers write three more events) | 1 | {(many - few) / 20:g} |")
     print("| bare Celery | 0 | 0 |\n", flush=True)
 
 
 def _statements(act: Callable[[], object]) -> int:
-    with CaptureQueriesContext(connection) as seen:
+    with CaptureQueriesContext(connection) as captured:
         act()
-    return sum(query["sql"] not in ("BEGIN", "COMMIT") for query in seen.captured_queries)
+    return sum(query["sql"] not in ("BEGIN", "COMMIT") for query in captured.captured_queries)
 
 
 async def _statements_of_jobs(app: App, number: int) -> int:
-    for place in range(number):
-        await asyncio.to_thread(app.tasks["bare.noop"].defer, number=place)
+    for index in range(number):
+        await asyncio.to_thread(app.tasks["bare.noop"].defer, number=index)
     connector = CountingConnector(conninfo=os.environ[queue_peers.DATABASE_VARIABLE])
     with queue_peers.jobs.replace_connector(connector) as counted:
         async with counted.open_async():
@@ -495,26 +495,26 @@ async def _statements_of_jobs(app: App, number: int) -> int:
     return connector.statements
 
 
-# --- G5: fairness ---
+# --- Fairness ---
 
 
 def fairness(workers: Workers, backlog: int, probes: int) -> None:
-    """One organization has a thousand operations waiting; another one's create, again and again."""
-    crowd, guest, told = _person(), _person(), redis_client()
-    _know_clusters()
+    """Time one organization's creations while another has a large backlog."""
+    busy, other, redis = _person(), _person(), redis_client()
+    _analyze_tables()
     with workers.product.held():
-        clusters = [_create(crowd, SLOW) for _ in range(backlog + backlog // 5)]
-    took: list[float] = []
+        clusters = [_create(busy, SLOW) for _ in range(backlog + backlog // 5)]
+    latencies: list[float] = []
     waiting: list[int] = []
-    while len(took) < probes:
-        if (ahead := _open_of(crowd)) < backlog:
-            _fill_up(workers, crowd, clusters)
+    while len(latencies) < probes:
+        if (ahead := _count_open(busy)) < backlog:
+            _refill_backlog(workers, busy, clusters)
             continue
         waiting.append(ahead)
         called = time.time()
-        took.append(_answer(told, started_key(_create(guest, TELLING))) - called)
+        latencies.append(_await_value(redis, started_key(_create(other, TELLING))) - called)
         time.sleep(REST_SECONDS)
-    _until(lambda: not _is_open(), "The backlog's end")
+    _until(lambda: not _is_open(), "The backlog")
     first_in_first_out = []
     for _ in range(FIFO_PROBES):
         key = f"bench.ping.{uuid4()}"
@@ -522,24 +522,24 @@ def fairness(workers: Workers, backlog: int, probes: int) -> None:
             queue_peers.nap.delay(NAP_SECONDS)
         called = time.time()
         queue_peers.ping.delay(key)
-        first_in_first_out.append(_answer(told, key) - called)
-    p99 = percentile(took, 0.99)
-    print("### Another organization's create behind a backlog (G5)\n")
+        first_in_first_out.append(_await_value(redis, key) - called)
+    p99 = percentile(latencies, 0.99)
+    print("### Another organization's create behind a backlog\n")
     print(f"| at least {min(waiting):,} operations of one organization wait, {NAP_SECONDS * 1000:.0f} ms each | |")
     print("|---|---|")
     print(
-        f"| call → the turn's first line (goal: p99 ≤ 2 s) | p50 {percentile(took, 0.5):.3f}, p99 {p99:.3f}, most "
-        f"{max(took):.3f} s (n={len(took)}) |"
+        f"| call → the reconciliation's first line (goal: p99 ≤ 2 s) | p50 {percentile(latencies, 0.5):.3f}, "
+        f"p99 {p99:.3f}, max {max(latencies):.3f} s (n={len(latencies)}) |"
     )
     print(f"| bare Celery, the same backlog in one queue | {middle(first_in_first_out, ' s', 1)} |\n", flush=True)
 
 
-def _open_of(person: Person) -> int:
+def _count_open(person: Person) -> int:
     return Operation.objects.filter(organization=person.organization, state__in=OPEN_STATES).count()
 
 
-def _fill_up(workers: Workers, person: Person, clusters: Sequence[UUID]) -> None:
-    """Wish anew for whatever has been done."""
+def _refill_backlog(workers: Workers, person: Person, clusters: Sequence[UUID]) -> None:
+    """Request a new change for every cluster that has no open operation."""
     with workers.product.held():
         busy = set(
             Operation.objects.filter(organization=person.organization, state__in=OPEN_STATES).values_list(
@@ -548,16 +548,16 @@ def _fill_up(workers: Workers, person: Person, clusters: Sequence[UUID]) -> None
         )
         for cluster_id in clusters:
             if cluster_id not in busy:
-                _wish(person, cluster_id)
+                _request_change(person, cluster_id)
 
 
-# --- All of it ---
+# --- Main ---
 
 
 def main() -> int:
-    """Start the workers, measure what was asked for, print, and end them."""
-    told = _arguments()
-    logging.getLogger("procrastinate").setLevel(logging.WARNING)  # or every job would write a line as it is asked for
+    """Start the workers, run the selected measurements, print the results and stop the workers."""
+    options = _arguments()
+    logging.getLogger("procrastinate").setLevel(logging.WARNING)  # otherwise every submitted job logs a line
     _make_regions()
     database = SyncPsycopgConnector(conninfo=os.environ[queue_peers.DATABASE_VARIABLE])
     with queue_peers.jobs.replace_connector(database) as app, app.open():
@@ -565,23 +565,23 @@ def main() -> int:
         with Workers.running() as workers:
             _show_conditions()
             _warm_up(app)
-            if told.only in ("", "latency"):
-                latency(told.probes)
-            if told.only in ("", "throughput"):
+            if options.only in ("", "latency"):
+                latency(options.probes)
+            if options.only in ("", "throughput"):
                 counts(workers, app)
-                throughput(workers, app, told.rounds, told.scale)
-            if told.only in ("", "fairness"):
-                fairness(workers, told.backlog, told.fairness_probes)
+                throughput(workers, app, options.rounds, options.scale)
+            if options.only in ("", "fairness"):
+                fairness(workers, options.backlog, options.fairness_probes)
     return 0
 
 
 def _warm_up(app: App) -> None:
-    """Return when every worker has done something."""
+    """Wait until every worker has processed one item."""
     _create(_person(), STILL)
     queue_peers.ping.delay("bench.warm")
     job = app.tasks["bare.noop"].defer(number=0)
     _until(lambda: not _is_open(), "The product's worker")
-    _answer(redis_client(), "bench.warm")
+    _await_value(redis_client(), "bench.warm")
     _until(lambda: app.job_manager.get_job_status(job) == Status.SUCCEEDED, "The procrastinate worker")
 
 
@@ -597,8 +597,8 @@ def _show_conditions() -> None:
 def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m bench.queue")
     parser.add_argument("--rounds", type=int, default=9)
-    parser.add_argument("--scale", type=float, default=1.0, help="of a round; below 1 only to see that it works")
-    parser.add_argument("--probes", type=int, default=200, help="for enqueue to start")
+    parser.add_argument("--scale", type=float, default=1.0, help="round size factor; below 1 only for smoke tests")
+    parser.add_argument("--probes", type=int, default=200, help="number of latency probes")
     parser.add_argument("--backlog", type=int, default=1000)
     parser.add_argument("--fairness-probes", type=int, default=40)
     parser.add_argument("--only", choices=["", "latency", "throughput", "fairness"], default="")

@@ -1,8 +1,8 @@
-"""The product's own Celery application, with regions on offer in which there is nothing to do.
+"""The product's Celery application, with fake regions in which there is nothing to do.
 
     celery -A bench.queue_region worker ...
 
-Every wish is found fulfilled, so that what is measured is ours alone: claim, lease, plan and record.
+Every cluster is observed as converged, so only the reconciler is measured: claim, lease, plan and record.
 """
 
 from __future__ import annotations
@@ -23,36 +23,36 @@ from provisioning.spec import DesiredCluster, Endpoint, ObservedBroker, Observed
 __all__ = ["app"]
 
 BACKEND = "bench"
-STILL, TELLING, SLOW = "bench-still", "bench-telling", "bench-slow"
-# What a look takes in the slow region: more than the product's own turn, less than an engine's start.
+STILL, TELLING, SLOW = "bench-idle", "bench-reporting", "bench-slow"
+# The duration of `observe` in the slow region: longer than a reconciliation, shorter than an engine start.
 NAP_SECONDS = 0.05
-# Old enough that the loop takes it for a watch's sight, and does not come back within half a minute.
+# With this age the reconciler assumes that a watch is running, and does not recheck within half a minute.
 SIGHT_SECONDS = 0.1
 
 
 def started_key(cluster_id: UUID) -> str:
-    """Under which the moment is told at which a turn first called its region."""
+    """Return the Redis key for the time of a reconciliation's first call to its region."""
     return f"bench.started.{cluster_id}"
 
 
 def redis_client() -> Redis:
-    """A connection to the broker's own server, for what is told beside the messages."""
+    """Return a client of the broker's Redis, which reports results to the benchmark."""
     return Redis(unix_socket_path=settings.CELERY_BROKER_URL.removeprefix("redis+socket://"))
 
 
 class StillRegion:
-    """Engines that are always as they are wished."""
+    """A backend whose clusters are always in their desired state."""
 
     def __init__(self, slug: str) -> None:
-        self._nap_seconds = NAP_SECONDS if slug == SLOW else 0.0
-        self._told = redis_client() if slug == TELLING else None
+        self._delay_seconds = NAP_SECONDS if slug == SLOW else 0.0
+        self._redis = redis_client() if slug == TELLING else None
 
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
-        if self._told is not None:
-            self._told.lpush(started_key(desired.cluster_id), time.time())
-        if self._nap_seconds:
-            time.sleep(self._nap_seconds)
-        brokers = tuple(
+        if self._redis is not None:
+            self._redis.lpush(started_key(desired.cluster_id), time.time())
+        if self._delay_seconds:
+            time.sleep(self._delay_seconds)
+        nodes = tuple(
             ObservedBroker(
                 node=node,
                 running=True,
@@ -65,7 +65,7 @@ class StillRegion:
         )
         return ObservedCluster(
             exists=True,
-            brokers=brokers,
+            brokers=nodes,
             available=True,
             healthy_partitions=desired.size.partitions,
             members=tuple(desired.nodes),
@@ -87,5 +87,5 @@ class StillRegion:
         return iter(())
 
 
-# The rest of the interface is never asked for: there is nothing to do.
+# The other backend methods are never called, because there is nothing to do.
 executor.BACKENDS[BACKEND] = lambda slug: cast(ClusterBackend, StillRegion(slug))

@@ -1,4 +1,4 @@
-"""How figures are told in a table, and on what they were taken."""
+"""Format benchmark results and describe the machine."""
 
 from __future__ import annotations
 
@@ -12,22 +12,22 @@ from bench.pairs import percentile
 
 
 def middle(values: Sequence[float], unit: str = "", digits: int = 0) -> str:
-    """The median with the range and how many there are."""
+    """Format the median, range and sample count."""
     median, low, high = (f"{value:.{digits}f}" for value in (statistics.median(values), min(values), max(values)))
     return f"{median}{unit} ({low} to {high}, n={len(values)})"
 
 
 def tail(values: Sequence[float], unit: str, digits: int = 1) -> str:
-    """What half and what all but one in a hundred stay below, and the largest."""
-    told = (percentile(values, 0.5), percentile(values, 0.99), max(values))
-    p50, p99, most = (f"{value:.{digits}f}" for value in told)
-    return f"p50 {p50}, p99 {p99}, most {most} {unit} (n={len(values)})"
+    """Format p50, p99 and the maximum."""
+    points = (percentile(values, 0.5), percentile(values, 0.99), max(values))
+    p50, p99, maximum = (f"{value:.{digits}f}" for value in points)
+    return f"p50 {p50}, p99 {p99}, max {maximum} {unit} (n={len(values)})"
 
 
 def machine() -> str:
-    """What the figures were taken on, and how busy that was when they began."""
+    """Describe the machine and its current load."""
     memory_gib = int(Path("/proc/meminfo").read_text(encoding="ascii").split()[1]) / 2**20
     return (
         f"{os.cpu_count()} cores, {memory_gib:.0f} GiB, Linux {platform.release()}, Python "
-        f"{platform.python_version()}, load at the beginning {os.getloadavg()[0]:.1f}"
+        f"{platform.python_version()}, initial load {os.getloadavg()[0]:.1f}"
     )

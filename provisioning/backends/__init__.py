@@ -1,1 +1,1 @@
-"""Homes for engine clusters, behind one narrow interface (`base.ClusterBackend`)."""
+"""Backends that run engine clusters. Each implements `base.ClusterBackend`."""

@@ -1,4 +1,4 @@
-"""The one interface to a place where engine clusters run. Every implementation passes the same contract suite."""
+"""The interface to a region. Every implementation passes the same contract tests."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Observe
 
 @dataclass(frozen=True, slots=True)
 class Find:
-    """Something of a cluster that is in a region, whether or not anybody wishes it there.
+    """A cluster's resources found in a region, whether or not the database knows the cluster.
 
     Attributes:
-        card: our own card of the cluster as it lies beside the engine, {} when there is none.
-        parts: what there is, in words of ours: processes, folders with sizes, ports.
-        since: when the oldest part of it was made, None when that cannot be told.
-        epoch: the highest fencing number that was seen for it.
+        manifest: the cluster manifest stored next to the engine, or {} if there is none.
+        parts: descriptions of the resources: processes, folders with their sizes, ports.
+        since: when the oldest resource was created, or None if unknown.
+        fencing_token: the highest fencing token seen for the cluster.
     """
 
     cluster_id: UUID
@@ -31,12 +31,13 @@ class Find:
 
 
 class ClusterBackend(Protocol):
-    """A region's engines.
+    """Runs the engines of one region.
 
-    Every method is quick: it begins something and returns before it is so, and the next `observe` tells how far it
-    is. All may run twice. `epoch` is the reconcile lease's fencing number: a call with an older epoch than one the
-    backend has already seen for that cluster raises `Fenced` and does nothing.
-    Raises `Temporary` (worth another turn) or `Permanent` (a person must act), both with a public sentence.
+    Every method is idempotent and returns quickly. It only starts a change, and the next `observe` reports the
+    progress. A call with a `fencing_token` older than one already seen for that cluster raises `Fenced` and does
+    nothing.
+
+    Methods raise `Temporary` (retry later) or `Permanent` (a person must act). Both carry a message for customers.
     """
 
     @property
@@ -44,77 +45,80 @@ class ClusterBackend(Protocol):
         """The region's former engines."""
 
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
-        """The whole state of one cluster, with its age: the watch's last look may answer while it is fresh.
+        """Return a cluster's observed state with its age. Fresh data from the watch process may be used.
 
-        No answer raises `Temporary`; it never reads as absent, and nothing is deleted or recreated on an aged answer.
+        An unreachable region raises `Temporary`; the cluster is never reported as absent. Nothing is deleted or
+        recreated based on cached state.
         """
 
     def prepare(self, release: DesiredRelease) -> None:
-        """Begin to make a release runnable in this region (fetch, verify, unpack); `observe` reports its progress."""
+        """Start to fetch, verify and unpack a release in this region. `observe` reports the progress."""
 
     def check_move(self, desired: DesiredCluster) -> None:
-        """Raise what `start` is known to raise once the cluster's former engine is stopped. Changes nothing."""
+        """Raise any error that `start` is known to raise after the former engine has stopped. Changes nothing."""
 
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
-        """Lay down the configuration of these brokers and start those that do not run, all or none.
+        """Write the configuration of these nodes and start those that are not running, all or none.
 
-        A broker whose data is of another epoch than wished gets the restored one in its place; one whose data was
-        last written by another release keeps a copy of it, for going back: until `let_go`, a start with the former
-        release or the former epoch finds the former data.
-        Raises `NoCapacity` or `PortTaken` before anything was started.
+        A node on another timeline than the desired one switches to the restored data. A node whose data was last
+        written by another release keeps a copy for rollback. Until `discard_previous`, a start with the previous
+        release or timeline uses the previous data.
+
+        Raises `NoCapacity` or `PortTaken` before starting anything.
         """
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
-        """Ask these brokers to stop, keeping their data; after a grace period a repeated call ends them by force.
+        """Stop these nodes gracefully and keep their data. A repeated call after the grace period kills them.
 
-        With the last broker the clients' entrance closes, too.
+        The proxy stops with the last node.
         """
 
     def rescale(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """Have the engine spread its partitions over the wished brokers, all of which run, and no others."""
+        """Redistribute the partitions over exactly the desired nodes, which must all be running."""
 
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
-        """End brokers that the engine has let go, and remove all that is theirs. Raises `Temporary` for any other."""
+        """Stop nodes that have left the cluster and delete their resources. Raises `Temporary` for other nodes."""
 
     def rebalance(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """Have the engine spread its leaders; until a broker is started again, the region counts it as balanced."""
+        """Rebalance the partition leaders. The cluster then counts as balanced until a node restarts."""
 
     def back_up(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """Have the engine begin the wished backup, unless it was begun before."""
+        """Start the desired backup, unless it has already been started."""
 
     def restore(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """Begin to fetch the wished data out of its backup, beside what the engine works on, for every wished broker.
+        """Start fetching the desired backup for every desired node, without touching the live data.
 
-        One that failed is begun anew.
+        A failed fetch is retried.
         """
 
     def let_go(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """Remove what was kept for going back."""
+        """Delete the rollback data."""
 
     def delete(self, cluster_id: UUID, *, epoch: int) -> bool:
-        """Begin complete removal, data included; True when nothing is left, or was there. Its backups stay."""
+        """Start deleting a cluster with its data, but not its backups. Return True if nothing is left."""
 
     def belongings(self, cluster_id: UUID) -> Sequence[str]:
-        """All of one cluster that `delete` removes, in words for its customer: kinds and names; () when nothing is."""
+        """Return the kinds and names of all resources that `delete` removes, worded for the customer."""
 
     def drop_backup(self, backup: BackupRef) -> bool:
-        """Remove some of a backup from the region's store, without the engine; True when nothing of it is left."""
+        """Delete part of a backup from the store, without using the engine. Return True if nothing is left."""
 
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
-        """Replace the region's mirror of the public token keys; engines read the mirror, never the control plane."""
+        """Replace the region's copy of the public token keys. Engines read this copy, never the control plane."""
 
     def write_register(self, register: Mapping[str, Any]) -> None:
-        """Replace what the region remembers of the account database, for the day that is restored from a copy."""
+        """Replace the region record, which is used to detect that the database was restored from an older copy."""
 
     def read_register(self) -> Mapping[str, Any]:
-        """What was last written, {} when nothing was."""
+        """Return the region record, or {} if none has been written."""
 
     def inventory(self) -> Iterator[Find]:
-        """Everything of any cluster that is in the region; may take a while."""
+        """Yield every cluster that has resources in the region. May be slow."""
 
     def changes(self, hears: Callable[[float], None]) -> Iterator[UUID]:
-        """Yield ids worth a look, for ever: first of every cluster there is, then of each that changes.
+        """Yield the id of every existing cluster, then of each cluster that changes. Never returns.
 
-        A hint: it may repeat, and it may miss some. `hears` is told every few seconds how many seconds ago all of the
-        region was heard, and infinity when nobody may count on hints: it was never reached, or has fallen silent.
+        The ids are hints: they may repeat, and changes may be missed. `report_age` is called every few seconds with the
+        seconds since the whole region last responded. It gets infinity when hints are unreliable, because the region
+        was never reached or has become unreachable.
         """

@@ -1,4 +1,4 @@
-"""The interface to what a region has of engines that Flowplane ran in the past (releases 8.x)."""
+"""The interface to a region's former engines (releases 8.x)."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from uuid import UUID
 
 @dataclass(frozen=True, slots=True)
 class FormerEngine:
-    """What is there of a cluster's former engine.
+    """The observed state of a cluster's former engine.
 
     Attributes:
-        is_running: a process or pod of it is alive.
-        places: the folders or volumes that hold its data, in words for its owner; () when there are none.
+        is_running: at least one of its processes or pods is running.
+        locations: the folders or volumes that hold its data, worded for the customer.
         has_successor: the new engine has been started for this cluster.
     """
 
@@ -23,20 +23,20 @@ class FormerEngine:
 
 
 class FormerEngines(Protocol):
-    """A region's former engines. Only `look` is ever called without the owner's request.
+    """A region's former engines. Only `observe` is called without a request from the owner.
 
-    The methods are quick, may run twice, and take `epoch` and raise as those of `ClusterBackend` do. None of them
-    touches the new engine of the same cluster.
+    As in `ClusterBackend`, methods are quick, idempotent and fenced, and they raise the same errors. They never touch
+    the cluster's new engine.
     """
 
     def look(self, cluster_id: UUID) -> FormerEngine:
-        """Return what is there. This writes nothing, and asks nothing of the engine."""
+        """Return the observed state. Writes nothing and sends no request to the engine."""
 
     def stop(self, cluster_id: UUID, *, epoch: int) -> bool:
-        """Begin to stop it for good, keeping its data; True once nothing of it runs.
+        """Stop the former engine permanently and keep its data. Return True once it has fully stopped.
 
-        From then on `ClusterBackend.start` can start the new engine: empty, and at the same endpoint.
+        After that, `ClusterBackend.start` can start the new engine, with no data and at the same endpoint.
         """
 
     def delete_data(self, cluster_id: UUID, *, epoch: int) -> bool:
-        """Begin to delete the data of one that is stopped; True when nothing is left. Its backups stay."""
+        """Start deleting a stopped former engine's data, but not its backups. Return True if nothing is left."""

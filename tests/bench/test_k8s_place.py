@@ -1,4 +1,4 @@
-"""What `bench.k8s` counts with: the API server's log read along, and what processes have used."""
+"""Tests for the measurements of `bench.k8s`: the API server's audit log and process usage."""
 
 from __future__ import annotations
 
@@ -13,12 +13,14 @@ import pytest
 from bench.k8s_place import BARE, NAMESPACE, OURS, Audit, cpu_seconds, peak_mb
 
 
-def line(side: str, verb: str, resource: str, place: str, *, stage: str = "ResponseComplete", code: int = 200) -> str:
+def line(
+    side: str, verb: str, resource: str, namespace: str, *, stage: str = "ResponseComplete", code: int = 200
+) -> str:
     event = {
         "stage": stage,
         "verb": verb,
         "user": {"username": f"system:serviceaccount:{NAMESPACE}:{side}"},
-        "objectRef": {"resource": resource, "name": "broker", "namespace": place},
+        "objectRef": {"resource": resource, "name": "broker", "namespace": namespace},
         "responseStatus": {"code": code},
         "requestReceivedTimestamp": "2026-11-28T10:00:00.250000Z",
         "stageTimestamp": "2026-11-28T10:00:01.500000Z",
@@ -40,32 +42,32 @@ def add(log: Path, *lines: str) -> None:
 
 def test_each_request_is_counted_once_and_for_its_side(log: Path) -> None:
     audit = Audit(log)
-    place = audit.place()
+    offset = audit.place()
     add(log, line(BARE, "list", "pods", "fp-2"), line(OURS, "watch", "pods", "", stage="ResponseStarted"))
     add(log, line(OURS, "watch", "pods", ""), line(OURS, "patch", "secrets", "fp-1")[:50])
-    assert [one.verb for one in audit.since(place, OURS)] == ["watch"]
+    assert [request.verb for request in audit.since(offset, OURS)] == ["watch"]
     add(log, line(OURS, "patch", "secrets", "fp-1")[50:])
-    assert [one.verb for one in audit.since(place, OURS)] == ["watch", "patch"]
-    assert [one.is_write for one in audit.since(place, OURS)] == [False, True]
+    assert [request.verb for request in audit.since(offset, OURS)] == ["watch", "patch"]
+    assert [request.is_write for request in audit.since(offset, OURS)] == [False, True]
 
 
 def test_a_tenant_is_applied_when_its_last_object_was_accepted(log: Path) -> None:
     audit = Audit(log)
-    place = audit.place()
+    offset = audit.place()
 
     def apply() -> None:
         add(log, line(OURS, "patch", "statefulsets", "fp-1", code=409), line(BARE, "patch", "statefulsets", "fp-1"))
         add(log, line(OURS, "patch", "statefulsets", "fp-1", code=201))
 
     threading.Timer(0.1, apply).start()
-    applied = audit.applied(place, OURS, {"fp-1"})
+    applied = audit.applied(offset, OURS, {"fp-1"})
     assert list(applied) == ["fp-1"]
-    one = audit.since(place, OURS)[-1]
-    assert one.status == 201
-    assert one.ended - one.begun == 1.25
+    request = audit.since(offset, OURS)[-1]
+    assert request.status == 201
+    assert request.ended - request.begun == 1.25
 
 
-def test_what_a_process_used_rises() -> None:
+def test_cpu_and_memory_usage_are_measured() -> None:
     before, until = cpu_seconds([os.getpid()]), time.process_time() + 0.05
     while time.process_time() < until:
         pass

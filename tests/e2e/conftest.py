@@ -1,4 +1,4 @@
-"""The whole product as its own processes, on real servers and real engines, in a home of its own."""
+"""Fixtures that run the whole product with real servers and engines in a temporary state directory."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.e2e.stack import Stack, machine_of_its_own
 
 @contextlib.contextmanager
 def later_releases(machine):
-    """Install the same engine as 1.0.1, and as 1.0.2 a program that ends at once."""
+    """Install the same engine as 1.0.1, and as 1.0.2 a program that exits immediately."""
     with temporary_folder() as folder, pytest.MonkeyPatch.context() as patch:
         broken = folder / "1.0.2"
         broken.mkdir()
@@ -27,7 +27,7 @@ def later_releases(machine):
 
 @pytest.fixture(scope="package")
 def stack() -> Iterator[Stack]:
-    """PostgreSQL, Redis, web, worker, clock and watch under their process runner; stopped afterwards, engines too."""
+    """Run PostgreSQL, Redis, web, worker, clock and watch under the supervisor. Teardown also stops the engines."""
     with (
         machine_of_its_own() as machine,
         later_releases(machine),

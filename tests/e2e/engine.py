@@ -1,4 +1,4 @@
-"""What tests ask of an engine as a client would: a process of one step, and calls that are asked again."""
+"""Engine client helpers: a one-step process, retries and token checks."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ PATIENCE_SECONDS = 60.0
 
 
 def insist(call: Callable[[], object]) -> None:
-    """Repeat a call until it succeeds: an engine may have come up only just now."""
+    """Retry a call until it succeeds, because the engine may have only just started."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while True:
         try:
@@ -46,12 +46,12 @@ def refused(variables: dict[str, str], token: str) -> bool:
 
 
 def accepted(variables: dict[str, str], token: str) -> bool:
-    """Whether the engine answers the token's bearer; an engine that does not answer at all does not."""
+    """Return whether the engine accepts the token. False if the engine does not respond."""
     with contextlib.suppress(grpc.RpcError):
         return bool(topology(variables, token).partitionsCount)
     return False
 
 
 def until_accepted(variables: dict[str, str], token: str) -> None:
-    """Wait until the engine answers: for a moment the row may tell how the engine before it was."""
-    wait_for(lambda: accepted(variables, token) or None, seconds=120, what="The engine's answer")
+    """Wait until the engine accepts the token. The row may briefly show the previous process's state."""
+    wait_for(lambda: accepted(variables, token) or None, seconds=120, what="The engine's response")

@@ -1,4 +1,4 @@
-"""A worker that stands still in the middle of its turn, as on a machine that was suspended."""
+"""Freeze a worker in the middle of a reconciliation, as if its machine had been suspended."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ SLOW_SECONDS = 0.5
 
 @contextlib.contextmanager
 def worker_frozen_in_its_turn(stack: Stack, cluster_id: str) -> Iterator[None]:
-    """Stop the worker's process while it holds the cluster's lease, outside any transaction and any call to the engine.
+    """Freeze the worker while it holds the cluster's lease, outside any transaction or backend call.
 
-    In such a call it would hold the engine itself, and everybody off until it wakes up. Its claim takes half a second
-    inside the database meanwhile, so that it can be stopped while it waits for it, with all of its turn still to come.
+    Inside a backend call it would hold the fence and block all other workers. A trigger delays its claim by half a
+    second, so that it can be frozen with the whole reconciliation still ahead.
     """
     worker = stack.supervisor.pid_of("worker")
     fence = RegionFolder(stack.home.region / "local").cluster(UUID(cluster_id)).fence
@@ -39,14 +39,16 @@ def worker_frozen_in_its_turn(stack: Stack, cluster_id: str) -> Iterator[None]:
                 ).fetchone()
             )
 
-        def is_at_it(how: str) -> bool:
+        def has_session(condition: str) -> bool:
             return bool(
-                admin.execute(f"SELECT 1 FROM pg_stat_activity WHERE usename = 'flowplane_system' AND {how}").fetchone()
+                admin.execute(
+                    f"SELECT 1 FROM pg_stat_activity WHERE usename = 'flowplane_system' AND {condition}"
+                ).fetchone()
             )
 
-        def caught() -> bool | None:
-            if not is_at_it("wait_event = 'PgSleep'"):
-                # An engine starts within a few turns. When all of them were missed, the cluster rests for minutes.
+        def try_freeze() -> bool | None:
+            if not has_session("wait_event = 'PgSleep'"):
+                # A start takes only a few reconciliations. If all were missed, the next one is minutes away.
                 admin.execute(
                     "UPDATE provisioning_cluster SET due_at = now() "
                     "WHERE id = %s AND due_at > now() + interval '1 min'",
@@ -55,13 +57,13 @@ def worker_frozen_in_its_turn(stack: Stack, cluster_id: str) -> Iterator[None]:
                 return None
             os.kill(worker, signal.SIGSTOP)
             time.sleep(2 * SLOW_SECONDS)
-            # Not so when it was stopped too late, or when the clock has claimed it.
-            if is_leased() and not is_at_it("state <> 'idle'") and not find_all_holders([fence]):
+            # False if the worker was frozen too late, or if the clock process claimed the cluster.
+            if is_leased() and not has_session("state <> 'idle'") and not find_all_holders([fence]):
                 return True
             os.kill(worker, signal.SIGCONT)
             return None
 
-        soon(caught)
+        soon(try_freeze)
     try:
         yield
     finally:
@@ -85,10 +87,10 @@ def _slow_claims(admin: psycopg.Connection, cluster_id: str) -> Iterator[None]:
         admin.execute("DROP FUNCTION slow_claim() CASCADE")
 
 
-def soon(look: Callable[[], Found | None]) -> Found:
-    """The first answer, asked for often: what is looked for is short."""
+def soon(check: Callable[[], Found | None]) -> Found:
+    """Return the first result that is not None. Polls often, because the awaited state is brief."""
     deadline = time.monotonic() + 60
-    while (found := look()) is None:
-        assert time.monotonic() < deadline, "it did not come"
+    while (result := check()) is None:
+        assert time.monotonic() < deadline, "timed out"
         time.sleep(SLOW_SECONDS / 50)
-    return found
+    return result

@@ -1,4 +1,4 @@
-"""What an end-to-end test may do with the running product: go through its doors, and look at its processes."""
+"""Helpers for end-to-end tests: call the running product's API and console, and inspect its processes."""
 
 from __future__ import annotations
 
@@ -27,21 +27,21 @@ from embedded.scratch import engine_ports, free_ports, temporary_home
 from embedded.setup import CHECKOUT
 from embedded.supervision import Supervisor
 
-# Far longer than anything takes, on a machine that does other work as well.
+# Generous even on a busy machine.
 PATIENCE_SECONDS = 300.0
 
 
 class Customer(Visitor):
-    """A signed-up person with an organization, at the REST door."""
+    """A signed-up user with an organization, who calls the REST API."""
 
     def at(self, url: str) -> Customer:
-        """The same person, signed in as before, in front of another web process."""
-        same = Customer(url)
-        same._session.cookies.update(self._session.cookies)
-        return same
+        """Return the same signed-in user, connected to another web process."""
+        copy = Customer(url)
+        copy._session.cookies.update(self._session.cookies)
+        return copy
 
     def head(self, method: str, path: str, length: int) -> bytes:
-        """A request's head in bytes, for who sends the body by hand, after `100 Continue`."""
+        """Return a raw request head, for tests that send the body themselves after `100 Continue`."""
         cookies = "; ".join(f"{cookie.name}={cookie.value}" for cookie in self._session.cookies)
         lines = (
             f"{method} /api/v1{path} HTTP/1.1",
@@ -56,16 +56,16 @@ class Customer(Visitor):
         return "\r\n".join([*lines, "", ""]).encode()
 
     def press(self, path: str, **fields: str) -> str:
-        """Press a button that is a form of its own; the page that one comes to."""
-        answer = self._session.post(
+        """Submit a button's form and return the resulting page."""
+        response = self._session.post(
             f"{self.public_url}{path}", data={"csrfmiddlewaretoken": self._csrf_token, **fields}, timeout=60
         )
-        assert answer.ok, answer.text
-        return answer.text
+        assert response.ok, response.text
+        return response.text
 
     def create_cluster(self, **overrides: str) -> dict[str, Any]:
-        """Ask for a small cluster; the answer holds the cluster and its operation."""
-        wish = {
+        """Request a small cluster. The response contains the cluster and its operation."""
+        body = {
             "name": f"cluster-{uuid4().hex[:6]}",
             "stage": "dev",
             "region": "local",
@@ -73,35 +73,35 @@ class Customer(Visitor):
             "channel": "stable",
             **overrides,
         }
-        answer: dict[str, Any] = self.api("POST", "/clusters", wish)
-        return answer
+        response: dict[str, Any] = self.api("POST", "/clusters", body)
+        return response
 
     def until(self, cluster_id: str, phase: str, *, seconds: float = PATIENCE_SECONDS) -> dict[str, Any]:
         """Wait for a cluster's phase and return the cluster."""
 
-        def look() -> dict[str, Any] | None:
+        def check() -> dict[str, Any] | None:
             cluster: dict[str, Any] = self.api("GET", f"/clusters/{cluster_id}")
             return cluster if cluster["phase"] == phase else None
 
-        return wait_for(look, seconds=seconds, what=f"The phase {phase}")
+        return wait_for(check, seconds=seconds, what=f"The phase {phase}")
 
     def finished(self, operation: Mapping[str, Any], *, seconds: float = PATIENCE_SECONDS) -> dict[str, Any]:
-        """Wait for an operation's end and return it."""
-        seen: dict[str, Any] = {}
+        """Wait for an operation to finish and return it."""
+        latest: dict[str, Any] = {}
 
-        def look() -> dict[str, Any] | None:
-            seen.update(self.api("GET", f"/operations/{operation['id']}"))
-            return seen if seen["state"] not in ("pending", "running") else None
+        def check() -> dict[str, Any] | None:
+            latest.update(self.api("GET", f"/operations/{operation['id']}"))
+            return latest if latest["state"] not in ("pending", "running") else None
 
         try:
-            return wait_for(look, seconds=seconds, what="The operation's end")
+            return wait_for(check, seconds=seconds, what="The operation's end")
         except SetupError as error:
-            raise SetupError(f"{error} It waits for: {seen['waits_for']} {seen['error'] or ''}") from error
+            raise SetupError(f"{error} It waits for: {latest['waits_for']} {latest['error'] or ''}") from error
 
     def credential(self, cluster_id: str) -> dict[str, str]:
-        """Make a credential and return its env file's variables."""
-        made = self.api("POST", f"/clusters/{cluster_id}/credentials", {"name": f"app-{uuid4().hex[:6]}"})
-        variables: dict[str, str] = made["env"]
+        """Create a credential and return its env file's variables."""
+        created = self.api("POST", f"/clusters/{cluster_id}/credentials", {"name": f"app-{uuid4().hex[:6]}"})
+        variables: dict[str, str] = created["env"]
         return variables
 
 
@@ -116,7 +116,7 @@ class Stack:
         self.api_url = machine.ports.api_url
 
     def customer(self) -> Customer:
-        """A new person with a new organization, signed up through the console's forms."""
+        """Sign up a new user through the console's forms and create an organization."""
         visitor = Customer(self.public_url)
         email, password = f"{uuid4().hex[:10]}@example.com", f"pw-{uuid4().hex}"
         assert visitor.submit("/accounts/signup/", email=email, password1=password)
@@ -143,7 +143,7 @@ class Stack:
         )
 
     def token(self, variables: Mapping[str, str]) -> requests.Response:
-        """Ask the token endpoint, as a stock client would."""
+        """Call the token endpoint, as a stock client would."""
         return requests.post(
             variables["ZEEBE_AUTHORIZATION_SERVER_URL"],
             data={"grant_type": "client_credentials", "audience": variables["ZEEBE_TOKEN_AUDIENCE"]},
@@ -153,15 +153,15 @@ class Stack:
         )
 
     def access_token(self, variables: Mapping[str, str]) -> str:
-        """An access token for the env file's engine."""
-        answer = self.token(variables)
-        assert answer.status_code == 200, answer.text
-        token: str = answer.json()["access_token"]
+        """Return an access token for the env file's engine."""
+        response = self.token(variables)
+        assert response.status_code == 200, response.text
+        token: str = response.json()["access_token"]
         return token
 
     @contextlib.contextmanager
     def without(self, *programs: str) -> Iterator[None]:
-        """Stop some of our processes, in this order, for the length of the block."""
+        """Stop these programs, in order, for the duration of the block."""
         self.supervisor.stop(programs)
         try:
             yield
@@ -171,30 +171,30 @@ class Stack:
             wait_for_web(self.machine.ports)
 
     def is_complete(self) -> bool:
-        """Whether all our processes run."""
+        """Return whether all supervised processes are running."""
         return set(self.supervisor.states().values()) == {"RUNNING"}
 
     def engines(self, cluster_id: str) -> list[int]:
-        """Process numbers of the engines that run for a cluster; one, when all is well."""
-        found = []
+        """Return the pids of a cluster's running engines, normally one."""
+        pids = []
         for entry in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
-                words = (entry / "cmdline").read_bytes()
+                cmdline = (entry / "cmdline").read_bytes()
                 folder = str((entry / "cwd").readlink())
-                if b"flowplane_engine" in words and folder.startswith(str(self.home.region)) and cluster_id in folder:
-                    found.append(int(entry.name))
-        return found
+                if b"flowplane_engine" in cmdline and folder.startswith(str(self.home.region)) and cluster_id in folder:
+                    pids.append(int(entry.name))
+        return pids
 
     def until_running(self, cluster_id: str) -> list[int]:
-        """Wait for a cluster's engine, of which the row may tell how it was before; its process numbers."""
+        """Wait for a cluster's engine process and return the pids. The row may still show an earlier state."""
         return wait_for(lambda: self.engines(cluster_id) or None, seconds=120, what="The engine's process")
 
     def database_address(self, database: str = "flowplane") -> str:
-        """Where the administrator of the database's server enters it."""
+        """Return the superuser's connection string."""
         return superuser_address(self.home).replace("dbname=postgres", f"dbname={database}")
 
     def superuser(self, database: str = "flowplane") -> psycopg.Connection:
-        """A session of that administrator, which commits by itself."""
+        """Return an autocommit superuser connection."""
         return psycopg.connect(self.database_address(database), autocommit=True)
 
     def manage(self, role: str, *arguments: str) -> str:
@@ -204,12 +204,12 @@ class Stack:
 
 @contextlib.contextmanager
 def restarted_by_hand(stack: Stack, engine: int) -> Iterator[int]:
-    """End an engine and run it again exactly as it ran, for the length of the block."""
-    before = Process(engine)
-    command, variables, folder = before.command[:-1], before.environment, before.working_directory
+    """Stop an engine and rerun it with the same command and environment for the duration of the block."""
+    original = Process(engine)
+    command, variables, folder = original.command[:-1], original.environment, original.working_directory
     os.kill(engine, signal.SIGTERM)
-    wait_for(lambda: None if is_alive(engine) else True, seconds=120, what="The engine's end")
-    again = subprocess.Popen(
+    wait_for(lambda: None if is_alive(engine) else True, seconds=120, what="The engine's exit")
+    process = subprocess.Popen(
         command,
         env=variables,
         cwd=folder,
@@ -221,22 +221,22 @@ def restarted_by_hand(stack: Stack, engine: int) -> Iterator[int]:
         **identity(stack.home.account),
     )
     try:
-        yield again.pid
+        yield process.pid
     finally:
-        again.terminate()
-        again.wait(120)
+        process.terminate()
+        process.wait(120)
 
 
 @contextlib.contextmanager
 def machine_of_its_own() -> Iterator[Machine]:
-    """A home that is gone afterwards; whoever starts something in it stops it again."""
+    """Yield a machine with a temporary state directory. The caller must stop whatever it starts."""
     with temporary_home() as home, pytest.MonkeyPatch.context() as patch:
         patch.setenv("FLOWPLANE_ENGINE_PORTS", engine_ports())
         yield furnish(home, free_ports())
 
 
 def topology(variables: Mapping[str, str], token: str, *, seconds: float = 15.0) -> Any:
-    """Ask the engine for its topology over TLS with a token; raises `grpc.RpcError` when refused."""
+    """Request the engine's topology over TLS. Raises `grpc.RpcError` if the token is refused."""
     roots = Path(variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"]).read_bytes()
     with grpc.secure_channel(variables["ZEEBE_ADDRESS"], grpc.ssl_channel_credentials(roots)) as channel:
         stub = gateway_pb2_grpc.GatewayStub(channel)
@@ -245,7 +245,7 @@ def topology(variables: Mapping[str, str], token: str, *, seconds: float = 15.0)
 
 
 def is_alive(pid: int) -> bool:
-    """Whether a process runs; a zombie does not."""
+    """Return whether a process is running and not a zombie."""
     try:
         return Path(f"/proc/{pid}/stat").read_text(encoding="ascii").rpartition(")")[2].split()[0] != "Z"
     except OSError:

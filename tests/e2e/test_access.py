@@ -1,4 +1,4 @@
-"""Who gets into a running engine: a stock client with its env file, while keys and issuers change."""
+"""Access to a running engine with stock clients and env files, while keys and issuers change."""
 
 import html
 import json
@@ -26,21 +26,21 @@ def customer(stack):
 
 @pytest.fixture(scope="module")
 def variables(stack, customer):
-    made = customer.create_cluster()
-    cluster_id = made["cluster"]["id"]
-    assert customer.finished(made["operation"])["state"] == "succeeded"
+    created = customer.create_cluster()
+    cluster_id = created["cluster"]["id"]
+    assert customer.finished(created["operation"])["state"] == "succeeded"
     nodes = stack.engines(cluster_id)
     yield customer.credential(cluster_id)
     assert stack.engines(cluster_id) == nodes, "nothing here may restart an engine"
     customer.finished(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
 
 
-def test_zbctl_needs_nothing_but_the_env_file_either(variables, tmp_path):
+def test_zbctl_needs_only_the_env_file(variables, tmp_path):
     zbctl = build_go_tool(CHECKOUT / "engine/tests/clients/zbctl")
 
-    def status(**changed):
+    def status(**overrides):
         # zbctl keeps its token in the home folder.
-        environment = {**variables, "HOME": str(tmp_path / uuid4().hex), **changed}
+        environment = {**variables, "HOME": str(tmp_path / uuid4().hex), **overrides}
         return subprocess.run([zbctl, "status"], env=environment, capture_output=True, check=False)
 
     assert b"Partition 1 : Leader, Healthy" in status().stdout
@@ -48,30 +48,32 @@ def test_zbctl_needs_nothing_but_the_env_file_either(variables, tmp_path):
 
 
 def run_script(script, folder, **variables):
-    machine = {"PATH": f"{VENV}/bin:{os.defpath}", "HOME": folder, **variables}
-    done = subprocess.run(["sh", "-euc", script], cwd=folder, env=machine, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
-    return done.stdout
+    environment = {"PATH": f"{VENV}/bin:{os.defpath}", "HOME": folder, **variables}
+    result = subprocess.run(
+        ["sh", "-euc", script], cwd=folder, env=environment, capture_output=True, text=True, check=False
+    )
+    assert result.returncode == 0, result.stderr
+    return result.stdout
 
 
 def test_the_shell_file_needs_no_file_of_the_installation(stack, customer, variables, tmp_path):
-    made = customer.api("POST", f"/clusters/{variables['CAMUNDA_CLUSTER_ID']}/credentials", {"name": "shell"})
-    script, zbctl = made["env_files"]["shell"], build_go_tool(CHECKOUT / "engine/tests/clients/zbctl")
+    created = customer.api("POST", f"/clusters/{variables['CAMUNDA_CLUSTER_ID']}/credentials", {"name": "shell"})
+    script, zbctl = created["env_files"]["shell"], build_go_tool(CHECKOUT / "engine/tests/clients/zbctl")
     assert str(stack.home.root) not in script
     assert "Leader, Healthy" in run_script(script + '"$ZBCTL" status', tmp_path, ZBCTL=zbctl)
 
 
 def test_the_api_examples_of_console_and_manual_run(customer, tmp_path):
     page = customer.press("/api-credentials", name="script", scopes="clusters:read")
-    shown = html.unescape(re.search(r'id="api-sample"[^>]*>(.*?)</pre>', page, re.DOTALL)[1])
-    assert json.loads(run_script(shown, tmp_path))["permissions"] == ["clusters:read"]
+    sample = html.unescape(re.search(r'id="api-sample"[^>]*>(.*?)</pre>', page, re.DOTALL)[1])
+    assert json.loads(run_script(sample, tmp_path))["permissions"] == ["clusters:read"]
 
     (tmp_path / "credential.env").write_text(unquote(re.search(r'octet-stream,([^"]*)"', page)[1]))
     manual = re.search(r"```sh\n(.*?)```", (CHECKOUT / "docs/api.md").read_text(), re.DOTALL)[1]
     assert json.loads(run_script(manual, tmp_path, CURL_CA_BUNDLE="flowplane-ca-bundle.pem"))["items"] == []
 
 
-def test_a_rotated_key_keeps_its_tokens_and_a_withdrawn_one_loses_them(stack, variables):
+def test_tokens_survive_key_rotation_but_not_withdrawal(stack, variables):
     old = stack.access_token(variables)
     (keys,) = stack.home.region.glob("*/keys/**/certs")
     before = keys.read_bytes()
@@ -85,7 +87,7 @@ def test_a_rotated_key_keeps_its_tokens_and_a_withdrawn_one_loses_them(stack, va
     assert refused(variables, old)
 
 
-def test_tokens_of_a_former_api_address_are_accepted_while_it_is_named(stack, variables):
+def test_tokens_from_a_previous_api_url_are_accepted_while_it_is_listed(stack, variables):
     token = stack.access_token(variables)
     moved = stack.machine.environment("system") | {"FLOWPLANE_API_URL": "https://moved.localhost"}
     publish = [VENV / "bin/python", "manage.py", "bootstrap"]

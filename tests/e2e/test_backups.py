@@ -1,4 +1,4 @@
-"""Backups, restores, drills and upgrades of real engines, through the REST interface."""
+"""Backups, restores, restore tests and upgrades of real engines, through the REST API."""
 
 import os
 import shutil
@@ -31,20 +31,20 @@ class Cluster:
         self._client.await_answer()
         return self._client
 
-    def begin(self, change, **body):
+    def request(self, change, **body):
         return self.customer.api("POST", f"{self.path}/{change}", body)
 
     def change(self, change, **body):
-        operation = self.customer.finished(self.begin(change, **body))
+        operation = self.customer.finished(self.request(change, **body))
         assert operation["state"] == "succeeded", operation
         return operation
 
     def fail(self, change, **body):
-        error = self.customer.finished(self.begin(change, **body))["error"]
+        error = self.customer.finished(self.request(change, **body))["error"]
         return f"{error['code']}: {error['message']}"
 
     def healthy(self):
-        """Wait for the end of what followed a failure, and return the cluster."""
+        """Wait for the operations that follow a failure, and return the healthy cluster."""
         for operation in self.customer.api("GET", f"{self.path}/operations")["items"]:
             self.customer.finished(operation)
         return self.customer.until(self.id, "healthy")
@@ -58,11 +58,11 @@ class Cluster:
 
 
 @contextmanager
-def living(stack, customer, **wish):
-    made = customer.create_cluster(channel="next", **wish)
-    cluster_id = made["cluster"]["id"]
+def running_cluster(stack, customer, **overrides):
+    created = customer.create_cluster(channel="next", **overrides)
+    cluster_id = created["cluster"]["id"]
     try:
-        assert customer.finished(made["operation"])["state"] == "succeeded"
+        assert customer.finished(created["operation"])["state"] == "succeeded"
         variables = customer.credential(cluster_id)
         roots = Path(variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"])
         with EngineClient(variables["ZEEBE_ADDRESS"], roots, stack.access_token(variables)) as client:
@@ -73,19 +73,19 @@ def living(stack, customer, **wish):
 
 @pytest.fixture(scope="module")
 def customer(stack):
-    offer = (
+    script = (
         "from provisioning.models import Channel\n"
         "for version in ('1.0.1', '1.0.2'):\n"
         "    Channel.objects.get(pk='next').releases.create(version=version, upgrades_from=['1.0.0'])"
     )
-    stack.manage("owner", "shell", "-c", offer)
+    stack.manage("owner", "shell", "-c", script)
     return stack.customer()
 
 
 @pytest.fixture
 def cluster(stack, customer):
-    """Two instances wait in it."""
-    with living(stack, customer) as cluster:
+    """A cluster with two waiting instances."""
+    with running_cluster(stack, customer) as cluster:
         cluster.client.deploy()
         cluster.client.create(1, 2)
         yield cluster
@@ -95,22 +95,22 @@ def steps_of(operation):
     return [step["kind"] for step in operation["steps"]]
 
 
-def test_a_backup_starts_a_new_cluster_passes_a_drill_and_is_restored_in_place(stack, customer, cluster):
+def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cluster):
     backup = cluster.back_up()
     cluster.client.create(3)
 
-    with living(stack, customer, from_backup=backup) as copy:
+    with running_cluster(stack, customer, from_backup=backup) as copy:
         assert copy.client.complete_waiting() == {1, 2}
     assert cluster.client.list_waiting() == {1, 2, 3}
 
     drill = customer.finished(customer.api("POST", f"/backups/{backup}/drill"))
-    proven = customer.api("GET", f"/backups/{backup}")
-    assert proven["verified_at"] is not None
-    assert min(proven["recovery_seconds"], proven["loss_seconds"]) > 0
-    wait_for(lambda: None if stack.engines(drill["cluster_id"]) else True, seconds=120, what="The copy's end")
+    tested = customer.api("GET", f"/backups/{backup}")
+    assert tested["verified_at"] is not None
+    assert min(tested["recovery_seconds"], tested["loss_seconds"]) > 0
+    wait_for(lambda: None if stack.engines(drill["cluster_id"]) else True, seconds=120, what="The copy's deletion")
 
-    foreseen = cluster.begin("restore-backup?dry_run=true", backup=backup)
-    assert steps_of(cluster.change("restore-backup", backup=backup)) == steps_of(foreseen)
+    preview = cluster.request("restore-backup?dry_run=true", backup=backup)
+    assert steps_of(cluster.change("restore-backup", backup=backup)) == steps_of(preview)
     assert not (cluster.data / "previous").exists()
     cluster.client.create(4)
     cluster.change("suspend")
@@ -118,25 +118,25 @@ def test_a_backup_starts_a_new_cluster_passes_a_drill_and_is_restored_in_place(s
     assert cluster.client.complete_waiting() == {1, 2, 4}
 
 
-def test_an_upgrade_that_fails_goes_back_and_one_that_works_leaves_a_backup_from_before(stack, customer, cluster):
+def test_a_failed_upgrade_rolls_back_and_a_successful_one_leaves_a_backup(stack, customer, cluster):
     assert "goes back to 1.0.0" in cluster.fail("upgrade", release="1.0.2", without_backup=True)
     assert cluster.healthy()["release"] == "1.0.0"
     assert cluster.client.list_waiting() == {1, 2}
 
-    foreseen = cluster.begin("upgrade?dry_run=true", release="1.0.1")
-    assert steps_of(cluster.change("upgrade", release="1.0.1")) == steps_of(foreseen)
+    preview = cluster.request("upgrade?dry_run=true", release="1.0.1")
+    assert steps_of(cluster.change("upgrade", release="1.0.1")) == steps_of(preview)
     assert '"1.0.1"' in (cluster.data / "origin.json").read_text()
     assert cluster.client.complete_waiting() == {1, 2}
 
     (before,) = cluster.backups()
     assert (before["reason"], before["state"], before["release"]) == ("before_upgrade", "completed", "1.0.0")
-    with living(stack, customer, from_backup=before["id"], release="1.0.0") as copy:
+    with running_cluster(stack, customer, from_backup=before["id"], release="1.0.0") as copy:
         assert copy.client.complete_waiting() == {1, 2}
     cluster.change("restore-backup", backup=before["id"])
     assert cluster.client.complete_waiting() == {1, 2}
 
 
-def test_damaged_files_are_mended_by_a_restore_and_a_damaged_backup_changes_nothing(stack, customer, cluster):
+def test_a_restore_repairs_damaged_data_and_a_damaged_backup_changes_nothing(stack, customer, cluster):
     backup = cluster.back_up()
     cluster.change("suspend")
     (cluster.data / "format").write_text("?")
@@ -158,14 +158,14 @@ def test_damaged_files_are_mended_by_a_restore_and_a_damaged_backup_changes_noth
     assert customer.api("GET", f"/backups/{backup}")["verified_at"] is None
 
 
-def test_a_restore_outlasts_a_silent_store_and_the_death_of_its_engine(stack, cluster):
+def test_a_restore_survives_a_hanging_store_and_an_engine_crash(stack, cluster):
     backup = cluster.back_up()
     (engine,) = stack.engines(cluster.id)
     (store,) = (psutil.Process(process.pid) for process in processes_inside(stack.home.store))
     store.suspend()
     try:
-        restore = cluster.begin("restore-backup", backup=backup)
-        wait_for(lambda: stack.engines(cluster.id)[1:] or None, seconds=120, what="The process that fetches")
+        restore = cluster.request("restore-backup", backup=backup)
+        wait_for(lambda: stack.engines(cluster.id)[1:] or None, seconds=120, what="The fetch process")
         cluster.client.create(3)
         os.kill(engine, signal.SIGKILL)
     finally:
@@ -176,15 +176,15 @@ def test_a_restore_outlasts_a_silent_store_and_the_death_of_its_engine(stack, cl
 
 
 def test_a_schedule_takes_backups_and_the_store_keeps_only_the_newest(stack, customer, cluster):
-    def await_stored(holds):
-        def look():
+    def await_stored(predicate):
+        def check():
             found = {file.parent for file in cluster.stored.glob("1/*/manifest.json")}
-            return found if holds(found) else None
+            return found if predicate(found) else None
 
-        # A clock that starts does all of its duties at once.
+        # The clock process runs all periodic tasks at startup.
         stack.supervisor.stop(("clock",))
         stack.supervisor.start(("clock",))
-        return wait_for(look, seconds=120, what="The backups in the store")
+        return wait_for(check, seconds=120, what="The backups in the store")
 
     customer.api("PATCH", cluster.path, {"backup_every_hours": 24, "backups_kept": 1})
     (first,) = await_stored(bool)
@@ -196,7 +196,7 @@ def test_a_schedule_takes_backups_and_the_store_keeps_only_the_newest(stack, cus
     assert [backup["reason"] for backup in cluster.backups() if backup["state"] == "completed"] == ["scheduled"]
 
 
-def test_lost_data_is_reported_and_only_a_backup_takes_its_place(customer, cluster):
+def test_lost_data_is_reported_and_only_replaced_by_a_backup(customer, cluster):
     backup = cluster.back_up()
     cluster.data.rename(cluster.data.with_name("lost"))
     assert "data is missing" in str(customer.until(cluster.id, "unhealthy"))
@@ -205,7 +205,7 @@ def test_lost_data_is_reported_and_only_a_backup_takes_its_place(customer, clust
     hidden = cluster.stored.rename(cluster.stored.with_suffix(".hidden"))
     assert cluster.fail("restore-backup", backup=backup).startswith("restore_failed")
     cluster.change("suspend")
-    (cluster.data / "snapshots").mkdir(exist_ok=True)  # as a node does that has outlived its files
+    (cluster.data / "snapshots").mkdir(exist_ok=True)  # like a node that kept running after its files were deleted
     shutil.chown(cluster.data / "snapshots", cluster.data.stat().st_uid)
     assert cluster.fail("resume").startswith("data_damaged")
 

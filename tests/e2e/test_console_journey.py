@@ -1,4 +1,4 @@
-"""A newcomer's whole way through the console, by hand, in a real browser."""
+"""A new user's path through the console, in a real browser."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from tests.e2e.stack import Stack
 pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
 
 
-def require_fit(newcomer: Newcomer) -> None:
-    """The page on screen fits a phone and a desk."""
+def assert_fits(newcomer: Newcomer) -> None:
+    """Assert that the page fits both a phone and a desktop screen."""
     for size in (PHONE, DESKTOP):
         assert newcomer.overflow(size) <= 0, f"{newcomer.page.url} is wider than {size[0]} pixels"
 
@@ -24,38 +24,38 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
     with browser() as context:
         ada = Newcomer(context.pages[0], stack.public_url)
         ada.sign_up()
-        require_fit(ada)
+        assert_fits(ada)
         ada.read_mail()
-        require_fit(ada)
+        assert_fits(ada)
         ada.confirm()
-        require_fit(ada)
+        assert_fits(ada)
         ada.create_organization("Harbour Coffee")
-        require_fit(ada)
+        assert_fits(ada)
         ada.plan_cluster("orders")
-        require_fit(ada)
+        assert_fits(ada)
         cluster_id = ada.create_cluster()
-        require_fit(ada)
-        # The operation's own page keeps its steps, the cluster's shows them until it is over.
+        assert_fits(ada)
+        # The operation's page keeps its steps. The cluster's page shows them only while it is in progress.
         ada.open("/operations")
         ada.page.locator("a[href^='/operations/']").first.click()
         expect(ada.page.locator("#live")).to_contain_text("Start the engine")
-        require_fit(ada)
+        assert_fits(ada)
         ada.open(f"/clusters/{cluster_id}")
         ada.watch_until("healthy")
         expect(ada.page.locator("#endpoint-grpc")).to_be_visible()
-        require_fit(ada)
-        require_selection_survives_refresh(ada)
+        assert_fits(ada)
+        assert_selection_survives_refresh(ada)
         env_file = ada.create_credential("order workers")
-        require_fit(ada)
+        assert_fits(ada)
         assert re.search(r"^export ZEEBE_ADDRESS='\S+:\d+'$", env_file, re.MULTILINE)
         assert f"export ZEEBE_TOKEN_AUDIENCE='{cluster_id}'" in env_file
         assert re.search(r"^export ZEEBE_CLIENT_SECRET='fps_\w+'$", env_file, re.MULTILINE)
-        walk_the_other_pages(ada, cluster_id)
+        visit_other_pages(ada, cluster_id)
         assert ada.complaints == []
-        require_error_clears_on_typing(ada)
+        assert_error_clears_on_typing(ada)
 
 
-def require_selection_survives_refresh(newcomer: Newcomer) -> None:
+def assert_selection_survives_refresh(newcomer: Newcomer) -> None:
     page, endpoint = newcomer.page, newcomer.page.locator("#endpoint-grpc")
     page.evaluate("getSelection().selectAllChildren(document.getElementById('endpoint-grpc'))")
     page.evaluate("htmx.ajax('GET', `${location.pathname}/live`, {target: '#live', swap: 'outerHTML'})")
@@ -63,7 +63,7 @@ def require_selection_survives_refresh(newcomer: Newcomer) -> None:
     expect(page.get_by_role("button", name="Copy the endpoint")).to_be_visible()
 
 
-def require_error_clears_on_typing(newcomer: Newcomer) -> None:
+def assert_error_clears_on_typing(newcomer: Newcomer) -> None:
     newcomer.open("/clusters/new")
     page, errors = newcomer.page, newcomer.page.locator(".invalid-feedback, .is-invalid")
     page.get_by_role("button", name="Create the cluster").click()
@@ -73,8 +73,8 @@ def require_error_clears_on_typing(newcomer: Newcomer) -> None:
     expect(errors).to_have_count(0)
 
 
-def walk_the_other_pages(newcomer: Newcomer, cluster_id: str) -> None:
-    """Every other page a newcomer can click on shows itself, and fits."""
+def visit_other_pages(newcomer: Newcomer, cluster_id: str) -> None:
+    """Assert that every other page a new user can reach renders and fits the screen."""
     cluster = f"/clusters/{cluster_id}"
     for path in (
         "/clusters",
@@ -101,4 +101,4 @@ def walk_the_other_pages(newcomer: Newcomer, cluster_id: str) -> None:
     ):
         newcomer.open(path)
         expect(newcomer.page.get_by_role("heading", level=1)).to_be_visible()
-        require_fit(newcomer)
+        assert_fits(newcomer)

@@ -1,4 +1,4 @@
-"""A cluster whose files are damaged: its owner is told, and an operator brings it back as the runbook says."""
+"""A cluster with damaged files reports the damage, and an operator salvages it by following the runbook."""
 
 import json
 import shutil
@@ -10,11 +10,11 @@ from embedded.processes import run
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
 
-def test_an_engine_whose_log_is_lost_says_so_and_is_salvaged(stack):
+def test_a_lost_engine_log_is_reported_and_salvaged(stack):
     customer = stack.customer()
-    made = customer.create_cluster()
-    cluster_id = made["cluster"]["id"]
-    customer.finished(made["operation"])
+    created = customer.create_cluster()
+    cluster_id = created["cluster"]["id"]
+    customer.finished(created["operation"])
     variables = customer.credential(cluster_id)
     for command in ("deploy", "leave-waiting"):
         assert stack.run_example(variables, command).returncode == 0

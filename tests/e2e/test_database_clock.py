@@ -1,4 +1,4 @@
-"""The database's own clock, by which leases, due times and time limits are judged, leaps."""
+"""Jumps of the database clock, which governs leases, due times and deadlines."""
 
 from __future__ import annotations
 
@@ -27,28 +27,28 @@ pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
 
 class DatabaseClock:
-    """PostgreSQL's clock, moved by libfaketime while it runs; its monotonic one goes on, as a real one does."""
+    """PostgreSQL's wall clock, shifted at run time by libfaketime. As in a real jump, monotonic time is unaffected."""
 
     def __init__(self, home: Home) -> None:
         self._home = home
         self._file = home.root / "database-clock"
         self._file.write_text("+0", encoding="ascii")
 
-    def around(self, command: Sequence[str]) -> list[str]:
-        """The same command, on this clock."""
+    def wrap(self, command: Sequence[str]) -> list[str]:
+        """Return the command wrapped to run on this clock."""
         (library,) = Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
-        told = {
+        variables = {
             "LD_PRELOAD": library,
             "FAKETIME_TIMESTAMP_FILE": self._file,
             "FAKETIME_CACHE_DURATION": 1,
             "FAKETIME_DONT_FAKE_MONOTONIC": 1,
         }
-        return ["/usr/bin/env", *(f"{name}={value}" for name, value in told.items()), *command]
+        return ["/usr/bin/env", *(f"{name}={value}" for name, value in variables.items()), *command]
 
-    def leap_to(self, hours: int) -> None:
-        """Set it so many hours off, and return when every new statement goes by it."""
+    def jump_to(self, hours: int) -> None:
+        """Offset the clock by `hours` and wait until new statements see the change."""
         self._file.write_text(f"{hours:+d}h" if hours else "+0", encoding="ascii")
-        wait_for(lambda: abs(self._offset() - hours * 3600) < 60 or None, seconds=30, what="The leap")
+        wait_for(lambda: abs(self._offset() - hours * 3600) < 60 or None, seconds=30, what="The clock jump")
 
     def _offset(self) -> float:
         with psycopg.connect(superuser_address(self._home)) as admin:
@@ -59,31 +59,31 @@ class DatabaseClock:
 
 @pytest.fixture
 def clock_and_stack(monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[DatabaseClock, Stack]]:
-    """A product of its own, whose database goes by a clock of its own."""
+    """A separate stack whose database clock can be shifted."""
     with machine_of_its_own() as machine:
-        clock, right = DatabaseClock(machine.home), database.server_command
+        clock, original_command = DatabaseClock(machine.home), database.server_command
 
-        def on_its_clock(home: Home, parts: Parts) -> list[str]:
-            return clock.around(right(home, parts))
+        def wrapped_command(home: Home, parts: Parts) -> list[str]:
+            return clock.wrap(original_command(home, parts))
 
         def without_idle_timeout(home: Home, parts: Parts) -> None:
             # libfaketime shows the true time to a signal handler that interrupts epoll_wait. With the clock an hour
-            # behind, any alarm would then take this timeout for expired and end a transaction that has just begun.
+            # behind, any alarm would then treat this timeout as expired and abort a transaction that just started.
             provide_roles(home, parts)
             with psycopg.connect(superuser_address(home)) as admin:
                 for role in ("flowplane_app", "flowplane_system"):
                     admin.execute(f"ALTER ROLE {role} RESET idle_in_transaction_session_timeout")
 
-        monkeypatch.setattr(database, "server_command", on_its_clock)
+        monkeypatch.setattr(database, "server_command", wrapped_command)
         monkeypatch.setattr(database, "provide_roles", without_idle_timeout)
         with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
             yield clock, Stack(machine, supervisor)
 
 
-def test_a_database_whose_clock_leaps_does_what_is_wished_and_nothing_else(
+def test_clock_jumps_do_not_disrupt_operations_or_other_clusters(
     clock_and_stack: tuple[DatabaseClock, Stack],
 ) -> None:
-    """In the middle of a turn each time: forwards its lease is over at once, backwards not for two more hours."""
+    """Both jumps hit a reconciliation. The forward one expires its lease; the backward one adds two hours to it."""
     clock, stack = clock_and_stack
     customer = stack.customer()
     steady, changed = (_healthy(customer) for _ in range(2))
@@ -96,12 +96,12 @@ def test_a_database_whose_clock_leaps_does_what_is_wished_and_nothing_else(
             assert stack.engines(changed["id"]) == []
             resumption = customer.api("POST", f"/clusters/{changed['id']}/resume")
             with worker_frozen_in_its_turn(stack, changed["id"]):
-                clock.leap_to(hours)
+                clock.jump_to(hours)
                 if is_killed:
                     os.kill(stack.supervisor.pid_of("worker"), signal.SIGKILL)
             assert customer.finished(resumption)["state"] == "succeeded"
             assert len(stack.engines(changed["id"])) == 1
-            stack.access_token(variables)  # though every key's activation may be ahead
+            stack.access_token(variables)  # works even if every key's activation time is in the future
     assert traffic.counts.failed == []
     assert stack.engines(steady["id"]) == before
     for cluster in (steady, changed):
@@ -110,6 +110,6 @@ def test_a_database_whose_clock_leaps_does_what_is_wished_and_nothing_else(
 
 
 def _healthy(customer: Customer) -> dict[str, Any]:
-    made = customer.create_cluster()
-    assert customer.finished(made["operation"])["state"] == "succeeded"
-    return customer.until(made["cluster"]["id"], "healthy")
+    created = customer.create_cluster()
+    assert customer.finished(created["operation"])["state"] == "succeeded"
+    return customer.until(created["cluster"]["id"], "healthy")

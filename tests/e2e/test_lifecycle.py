@@ -1,4 +1,4 @@
-"""A cluster's life through the doors, on a real engine; and what it survives on the way."""
+"""A cluster's lifecycle through the API with a real engine, and the failures that it survives."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ def customer(stack: Stack) -> Customer:
 
 @pytest.fixture(scope="module")
 def cluster(customer: Customer) -> dict[str, Any]:
-    made = customer.create_cluster()
-    assert customer.finished(made["operation"])["state"] == "succeeded"
-    return customer.until(made["cluster"]["id"], "healthy")
+    created = customer.create_cluster()
+    assert customer.finished(created["operation"])["state"] == "succeeded"
+    return customer.until(created["cluster"]["id"], "healthy")
 
 
 @pytest.fixture(scope="module")
@@ -45,14 +45,14 @@ def events(lines: str) -> list[dict[str, Any]]:
     return [json.loads(line) for line in lines.splitlines()]
 
 
-def test_orders_are_fulfilled_with_nothing_but_the_env_file(stack: Stack, variables: dict[str, str]) -> None:
-    done = stack.run_example(variables, "run", "--count", "5")
-    assert done.returncode == 0, done.stdout + done.stderr
-    summary = events(done.stdout)[-1]
+def test_the_order_example_runs_with_only_the_env_file(stack: Stack, variables: dict[str, str]) -> None:
+    result = stack.run_example(variables, "run", "--count", "5")
+    assert result.returncode == 0, result.stdout + result.stderr
+    summary = events(result.stdout)[-1]
     assert (summary["fulfilled"], summary["refused"], summary["payment_retried"]) == (4, 1, 1)
 
 
-def test_another_clusters_token_is_refused_though_its_worker_died_in_the_making(
+def test_creation_survives_a_worker_crash_and_foreign_tokens_are_refused(
     stack: Stack, customer: Customer, variables: dict[str, str]
 ) -> None:
     assert not refused(variables, stack.access_token(variables))
@@ -60,7 +60,7 @@ def test_another_clusters_token_is_refused_though_its_worker_died_in_the_making(
     assert refused(variables, "no token at all")
     assert refused(variables, stack.access_token(variables)[:-4] + "AAAA")
     other = customer.create_cluster()["cluster"]
-    # The worker dies in the middle of making it: whoever comes next goes on, and nothing is made twice.
+    # Kill the worker during creation. The next worker must continue without creating anything twice.
     os.kill(stack.supervisor.pid_of("worker"), signal.SIGKILL)
     customer.until(other["id"], "healthy")
     assert len(stack.engines(other["id"])) == 1
@@ -80,14 +80,14 @@ def test_suspension_keeps_the_data(
     customer.until(cluster["id"], "suspended")
     assert stack.engines(cluster["id"]) == []
     customer.finished(customer.api("POST", f"/clusters/{cluster['id']}/resume"))
-    back = customer.until(cluster["id"], "healthy")
-    assert back["endpoint"] == cluster["endpoint"]
+    resumed = customer.until(cluster["id"], "healthy")
+    assert resumed["endpoint"] == cluster["endpoint"]
     shipped = stack.run_example(variables, "ship")
     assert shipped.returncode == 0, shipped.stdout + shipped.stderr
     assert events(shipped.stdout)[-1]["fulfilled"] == 1
 
 
-def test_revoking_access_makes_old_tokens_worthless_and_env_files_stay(
+def test_revoking_access_invalidates_tokens_but_not_env_files(
     stack: Stack, customer: Customer, cluster: dict[str, Any], variables: dict[str, str]
 ) -> None:
     old = stack.access_token(variables)
@@ -98,7 +98,7 @@ def test_revoking_access_makes_old_tokens_worthless_and_env_files_stay(
     assert refused(variables, old)
 
 
-def test_a_killed_engine_comes_back(
+def test_a_killed_engine_is_restarted(
     stack: Stack, customer: Customer, cluster: dict[str, Any], variables: dict[str, str]
 ) -> None:
     (engine,) = stack.engines(cluster["id"])
@@ -113,7 +113,7 @@ def test_a_killed_engine_comes_back(
     until_accepted(variables, stack.access_token(variables))
 
 
-def test_engines_outlive_every_process_of_ours_and_are_adopted(
+def test_engines_outlive_the_control_plane_and_are_not_restarted(
     stack: Stack, customer: Customer, cluster: dict[str, Any], variables: dict[str, str]
 ) -> None:
     (engine,) = stack.engines(cluster["id"])
@@ -123,12 +123,12 @@ def test_engines_outlive_every_process_of_ours_and_are_adopted(
         os.kill(pid, signal.SIGKILL)
     assert not refused(variables, token)
 
-    def are_others() -> bool | None:
+    def are_restarted() -> bool | None:
         with contextlib.suppress(SetupError):
             return all(stack.supervisor.pid_of(program) != pid for program, pid in killed.items()) or None
         return None
 
-    wait_for(are_others, seconds=60, what="The process runner's new processes")
+    wait_for(are_restarted, seconds=60, what="The restart of all processes")
     with stack.without("web", "worker", "clock", "watch", "redis", "postgres"):
         assert not refused(variables, token)
         assert is_alive(engine)
@@ -137,16 +137,16 @@ def test_engines_outlive_every_process_of_ours_and_are_adopted(
     assert stack.engines(cluster["id"]) == [engine]
 
 
-def test_an_engine_that_is_restarted_while_flowplane_is_off_accepts_the_tokens_it_did_before(
+def test_an_engine_restarted_while_flowplane_is_down_accepts_existing_tokens(
     stack: Stack, customer: Customer, cluster: dict[str, Any], variables: dict[str, str]
 ) -> None:
     (engine,) = stack.engines(cluster["id"])
     token = stack.access_token(variables)
     with stack.without("web", "worker", "clock", "watch", "redis", "postgres"):
-        with restarted_by_hand(stack, engine) as by_hand:
+        with restarted_by_hand(stack, engine) as manual_pid:
             until_accepted(variables, token)
             assert refused(variables, token[:-4] + "AAAA")
-            assert stack.engines(cluster["id"]) == [by_hand]
+            assert stack.engines(cluster["id"]) == [manual_pid]
         assert stack.engines(cluster["id"]) == []
 
     assert len(stack.until_running(cluster["id"])) == 1
@@ -154,19 +154,19 @@ def test_an_engine_that_is_restarted_while_flowplane_is_off_accepts_the_tokens_i
     until_accepted(variables, token)
 
 
-def test_nothing_of_ours_listens_beyond_loopback(stack: Stack, customer: Customer, cluster: dict[str, Any]) -> None:
+def test_all_processes_listen_only_on_loopback(stack: Stack, customer: Customer, cluster: dict[str, Any]) -> None:
     customer.until(cluster["id"], "healthy")
     runners = [psutil.Process(pid) for pid in (stack.supervisor.pid, *stack.engines(cluster["id"]))]
     pids = {child.pid for runner in runners for child in (runner, *runner.children(recursive=True))}
-    listening = [one for pid in pids for one in listeners(pid)]
+    listening = [listener for pid in pids for listener in listeners(pid)]
 
     expected = {stack.machine.ports.plain, stack.machine.ports.tls, int(cluster["endpoint"]["grpc"].rpartition(":")[2])}
-    assert expected <= {one.port for one in listening}
-    assert [one for one in listening if not one.is_loopback] == []
+    assert expected <= {listener.port for listener in listening}
+    assert [listener for listener in listening if not listener.is_loopback] == []
 
 
 class Listener(NamedTuple):
-    """A socket that takes what comes in."""
+    """A listening socket."""
 
     pid: int
     is_tcp: bool
@@ -180,18 +180,18 @@ class Listener(NamedTuple):
 
 
 def listeners(pid: int) -> Iterator[Listener]:
-    """What one process listens on; none when it has ended meanwhile."""
+    """Yield a process's listening sockets, or nothing if it has exited."""
     with contextlib.suppress(psutil.NoSuchProcess):
-        for one in psutil.Process(pid).net_connections(kind="inet"):
-            is_tcp = one.type == socket.SOCK_STREAM
-            if one.laddr and (one.status == psutil.CONN_LISTEN if is_tcp else not one.raddr):
-                yield Listener(pid, is_tcp, one.laddr.ip, one.laddr.port)
+        for connection in psutil.Process(pid).net_connections(kind="inet"):
+            is_tcp = connection.type == socket.SOCK_STREAM
+            if connection.laddr and (connection.status == psutil.CONN_LISTEN if is_tcp else not connection.raddr):
+                yield Listener(pid, is_tcp, connection.laddr.ip, connection.laddr.port)
 
 
-def test_a_change_is_accepted_and_done_without_redis(stack: Stack, customer: Customer, cluster: dict[str, Any]) -> None:
+def test_a_change_completes_without_redis(stack: Stack, customer: Customer, cluster: dict[str, Any]) -> None:
     with stack.without("redis"):
-        answer = customer.request("POST", f"/clusters/{cluster['id']}/suspend")
-        assert answer.status_code == 202
+        response = customer.request("POST", f"/clusters/{cluster['id']}/suspend")
+        assert response.status_code == 202
         customer.until(cluster["id"], "suspended")
     customer.finished(customer.api("POST", f"/clusters/{cluster['id']}/resume"))
 
@@ -201,11 +201,11 @@ def test_deletion_leaves_nothing(stack: Stack, customer: Customer, cluster: dict
     assert customer.finished(operation)["state"] == "succeeded"
     assert customer.request("GET", f"/clusters/{cluster['id']}").status_code == 404
     assert stack.engines(cluster["id"]) == []
-    # By `os.walk`, which passes over what others remove meanwhile.
+    # `os.walk` tolerates concurrent deletions.
     left = {
         Path(folder).name
         for folder, folders, files in os.walk(stack.home.region)
         if any(cluster["id"] in name for name in (*folders, *files))
     }
-    # The fence outlives the cluster, or a worker that overslept could bring it back. It holds a number, no data.
+    # The fence file outlives the cluster, so that a stale worker cannot recreate it. It holds only a number.
     assert left <= {"guards"}

@@ -1,4 +1,4 @@
-"""No workflow state, provably: what an engine works on is found in the engine's folder and nowhere in ours."""
+"""Workflow data is stored by the engine and never by the control plane."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ CANARIES = (
 
 
 def marked_process(canaries: Mapping[str, str]) -> bytes:
-    """The example's process with our strings for its id, its job and its message."""
+    """Return the example process with canaries as its id, job type and message name."""
     text = PROCESS.read_text(encoding="utf-8")
     text = text.replace('process id="order-fulfilment"', f'process id="{canaries["process id"]}"')
     text = text.replace(f'type="{FIRST_JOB}"', f'type="{canaries["job type"]}"')
@@ -50,19 +50,19 @@ def marked_process(canaries: Mapping[str, str]) -> bytes:
 
 @contextmanager
 def engine(variables: Mapping[str, str], token: str) -> Iterator[tuple[Any, dict[str, Any]]]:
-    """The engine's own interface, and what every call to it needs."""
+    """Yield a gateway stub and the options that every call needs."""
     roots = Path(variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"]).read_bytes()
     with grpc.secure_channel(variables["ZEEBE_ADDRESS"], grpc.ssl_channel_credentials(roots)) as channel:
         call = {"metadata": (("authorization", f"Bearer {token}"),), "timeout": 30.0}
         yield gateway_pb2_grpc.GatewayStub(channel), call
 
 
-def work(variables: Mapping[str, str], token: str, canaries: Mapping[str, str]) -> None:
-    """Deploy the marked process, start an instance by message, take its first job, and fail it for good."""
+def run_workflow(variables: Mapping[str, str], token: str, canaries: Mapping[str, str]) -> None:
+    """Deploy the marked process, start an instance by message, and fail its first job with no retries."""
     order = {"id": canaries["correlation key"], "customer": canaries["variable"], "items": [], "total": 1}
     with engine(variables, token) as (stub, call):
         resource = messages.Resource(name=f"{canaries['resource name']}.bpmn", content=marked_process(canaries))
-        # The engine has only just come up.
+        # The engine has only just started.
         insist(lambda: stub.DeployResource(messages.DeployResourceRequest(resources=[resource]), **call))
         stub.PublishMessage(
             messages.PublishMessageRequest(
@@ -86,24 +86,24 @@ def first_job(stub: Any, call: dict[str, Any], canaries: Mapping[str, str]) -> A
         requestTimeout=20_000,
     )
 
-    def look() -> Any:
-        return next((job for answer in stub.ActivateJobs(request, **call) for job in answer.jobs), None)
+    def check() -> Any:
+        return next((job for response in stub.ActivateJobs(request, **call) for job in response.jobs), None)
 
-    return wait_for(look, seconds=120, what="The first job")
+    return wait_for(check, seconds=120, what="The first job")
 
 
-def test_what_an_engine_works_on_is_nowhere_but_in_the_engine(stack: Stack) -> None:
+def test_workflow_data_is_stored_only_in_the_engine(stack: Stack) -> None:
     canaries = {name: f"canary-{uuid4().hex}" for name in CANARIES}
     customer = stack.customer()
-    with listening(stack.home) as tap:
-        made = customer.create_cluster(name="watched")
-        cluster_id = made["cluster"]["id"]
-        assert customer.finished(made["operation"])["state"] == "succeeded"
+    with listening(stack.home) as monitor:
+        created = customer.create_cluster(name="watched")
+        cluster_id = created["cluster"]["id"]
+        assert customer.finished(created["operation"])["state"] == "succeeded"
         variables = customer.credential(cluster_id)
         token = stack.access_token(variables)
-        work(variables, token, canaries)
-        # Whatever looks at a cluster looks once more, now that there is something to see: a stop and a start,
-        # a backup and its restore, and every door that tells of it.
+        run_workflow(variables, token, canaries)
+        # Now that the engine has data, run everything that observes a cluster: stop, start, backup, restore and the
+        # read endpoints.
         for change in ("suspend", "resume", "backups"):
             operation = customer.api("POST", f"/clusters/{cluster_id}/{change}", {})
             assert customer.finished(operation)["state"] == "succeeded"
@@ -116,23 +116,23 @@ def test_what_an_engine_works_on_is_nowhere_but_in_the_engine(stack: Stack) -> N
 
     assert set(hits(canaries, files(stack.home.region))), "the engine has never seen the canaries"
     assert set(hits(canaries, files(stack.home.store))), "the backup does not hold the canaries"
-    # Each search finds what is really there, so its silence means something.
-    ours = {"our own cluster's id": cluster_id}
-    for name, pieces in {
+    # Positive control: each search must find a string that is known to be there.
+    control = {"cluster id": cluster_id}
+    for name, chunks in {
         "dump": postgres_dump(stack),
         "files": postgres_files(stack.home),
-        "tasks": tap.pieces(),
+        "tasks": monitor.pieces(),
         "logs": files(stack.home.logs),
     }.items():
-        assert hits(ours, pieces), f"the search of {name} is blind"
+        assert hits(control, chunks), f"the search of {name} finds nothing"
 
-    # Nor is what opens an engine's door: a credential's secret is shown once, a token is not kept.
+    # Secrets and access tokens must not be stored either.
     canaries |= {"client secret": variables["ZEEBE_CLIENT_SECRET"], "access token": token}
     found = [
         *hits(canaries, postgres_dump(stack)),
         *hits(canaries, postgres_files(stack.home)),
         *hits(canaries, redis_keys(stack.home)),
-        *hits(canaries, tap.pieces()),
+        *hits(canaries, monitor.pieces()),
         *hits(canaries, our_files(stack.home)),
     ]
     assert found == []

@@ -1,4 +1,4 @@
-"""A backup of Flowplane itself is restored while engines run that it knows nothing of, or knows otherwise."""
+"""Restore a Flowplane backup after clusters have been created or changed, so that the database is stale."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ from tests.e2e.traffic import Traffic
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
-LEDGER = "/operator/provisioning/leftover/"
+ORPHANS = "/operator/provisioning/leftover/"
 
 
 @pytest.fixture
 def stack() -> Iterator[Stack]:
-    """A product of its own, held as a demo holds it: its database is replaced."""
+    """A separate stack, because its database is replaced. Its state directory is locked as in the demo."""
     with (
         machine_of_its_own() as machine,
         held(machine.home),
@@ -37,87 +37,85 @@ def stack() -> Iterator[Stack]:
 
 
 def make_operator(stack: Stack) -> None:
-    """Let everybody who has signed up so far into the operator site."""
+    """Make all existing users operators."""
     with stack.superuser() as admin:
         admin.execute("UPDATE tenants_user SET is_staff = true, is_superuser = true")
 
 
-def command(stack: Stack, *words: str | Path) -> str:
-    """`python -m embedded ...`, as make runs it: a process of its own, which may fork beside our gRPC threads."""
-    done = subprocess.run(
-        [sys.executable, "-m", "embedded", *map(str, words)],
+def command(stack: Stack, *arguments: str | Path) -> str:
+    """Run `python -m embedded ...` as make does. A subprocess can fork safely despite this test's gRPC threads."""
+    result = subprocess.run(
+        [sys.executable, "-m", "embedded", *map(str, arguments)],
         cwd=CHECKOUT,
         env={**base_environment(), **chosen_settings(stack.home, stack.machine.ports, {})},
         capture_output=True,
         text=True,
         check=False,
     )
-    assert done.returncode == 0, done.stderr
-    return done.stdout
+    assert result.returncode == 0, result.stderr
+    return result.stdout
 
 
 def healthy_cluster(customer: Customer) -> dict[str, Any]:
-    made = customer.create_cluster()
-    assert customer.finished(made["operation"])["state"] == "succeeded"
-    return customer.until(made["cluster"]["id"], "healthy")
+    created = customer.create_cluster()
+    assert customer.finished(created["operation"])["state"] == "succeeded"
+    return customer.until(created["cluster"]["id"], "healthy")
 
 
-def knows_all(stack: Stack, given: Iterable[Mapping[str, str]]) -> bool | None:
-    """Whether the region remembers everybody who was given access, which it is told every ten seconds."""
+def are_recorded(stack: Stack, credentials: Iterable[Mapping[str, str]]) -> bool | None:
+    """Return True if the region record, which is written every ten seconds, lists all these credentials."""
     text = RegionFolder(stack.home.region / "local").register.read_text(encoding="utf-8")
-    return all(one["ZEEBE_CLIENT_ID"] in text for one in given) or None
+    return all(env["ZEEBE_CLIENT_ID"] in text for env in credentials) or None
 
 
-def entry_of(customer: Customer, cluster_id: str) -> str | None:
-    """The ledger's entry of what was found of a cluster, if there is one."""
-    entries: list[str] = re.findall(rf"{LEDGER}([0-9a-f-]{{36}})/change/", customer.page(LEDGER))
-    return next((entry for entry in entries if cluster_id in customer.page(f"{LEDGER}{entry}/change/")), None)
+def find_orphan(customer: Customer, cluster_id: str) -> str | None:
+    """Return the id of the cluster's entry in the orphan list, or None."""
+    entries: list[str] = re.findall(rf"{ORPHANS}([0-9a-f-]{{36}})/change/", customer.page(ORPHANS))
+    return next((entry for entry in entries if cluster_id in customer.page(f"{ORPHANS}{entry}/change/")), None)
 
 
-def test_an_older_database_ends_no_engine_and_tells_what_it_does_not_know(stack: Stack, tmp_path: Path) -> None:
+def test_a_stale_database_stops_no_engine_and_reports_the_differences(stack: Stack, tmp_path: Path) -> None:
     customer, neighbour = stack.customer(), stack.customer()
     make_operator(stack)
-    same, other = healthy_cluster(customer), healthy_cluster(customer)
-    archive = tmp_path / "older.age"
-    command(stack, "backup", "--to", archive)
+    unchanged, suspended = healthy_cluster(customer), healthy_cluster(customer)
+    backup_file = tmp_path / "older.age"
+    command(stack, "backup", "--to", backup_file)
 
-    younger = healthy_cluster(neighbour)
-    customer.finished(customer.api("POST", f"/clusters/{other['id']}/suspend"))
-    variables = {same["id"]: customer.credential(same["id"]), younger["id"]: neighbour.credential(younger["id"])}
-    tokens = {cluster_id: stack.access_token(one) for cluster_id, one in variables.items()}
-    engines = {cluster["id"]: stack.engines(cluster["id"]) for cluster in (same, younger)}
+    newer = healthy_cluster(neighbour)
+    customer.finished(customer.api("POST", f"/clusters/{suspended['id']}/suspend"))
+    variables = {unchanged["id"]: customer.credential(unchanged["id"]), newer["id"]: neighbour.credential(newer["id"])}
+    tokens = {cluster_id: stack.access_token(env) for cluster_id, env in variables.items()}
+    engines = {cluster["id"]: stack.engines(cluster["id"]) for cluster in (unchanged, newer)}
 
     with (
-        Traffic(variables[same["id"]], tokens[same["id"]]) as of_same,
-        Traffic(variables[younger["id"]], tokens[younger["id"]]) as of_younger,
+        Traffic(variables[unchanged["id"]], tokens[unchanged["id"]]) as unchanged_traffic,
+        Traffic(variables[newer["id"]], tokens[newer["id"]]) as newer_traffic,
     ):
-        wait_for(
-            lambda: knows_all(stack, variables.values()), seconds=120, what="The region's knowledge of who has access"
-        )
-        said = command(stack, "restore", "--from", archive)
-        entry = wait_for(lambda: entry_of(customer, younger["id"]), seconds=150, what="The ledger's entry")
-    assert "nothing is removed in any region" in said
-    assert of_same.counts.failed == of_younger.counts.failed == []
+        wait_for(lambda: are_recorded(stack, variables.values()), seconds=120, what="The region record's update")
+        output = command(stack, "restore", "--from", backup_file)
+        entry = wait_for(lambda: find_orphan(customer, newer["id"]), seconds=150, what="The orphan entry")
+    assert "nothing is removed in any region" in output
+    assert unchanged_traffic.counts.failed == newer_traffic.counts.failed == []
     assert {cluster_id: stack.engines(cluster_id) for cluster_id in engines} == engines
 
-    # What is there as it is wished goes on; what differs waits, and nobody starts it again.
-    assert customer.until(same["id"], "healthy")["id"] == same["id"]
-    assert stack.engines(other["id"]) == []
+    # A cluster that matches its desired state keeps running. One that differs is paused and not restarted.
+    assert customer.until(unchanged["id"], "healthy")["id"] == unchanged["id"]
+    assert stack.engines(suspended["id"]) == []
     report = customer.page("/operator/provisioning/installation/1/change/")
     assert "Set back" in report
     for lost in variables.values():
         assert lost["ZEEBE_CLIENT_ID"] in report
 
     customer.press("/operator/provisioning/installation/acknowledge/")
-    customer.press(f"{LEDGER}{entry}/adopt/")
-    neighbour.until(younger["id"], "healthy")
-    assert stack.engines(younger["id"]) == engines[younger["id"]], "adopting does not touch the engine"
-    assert stack.engines(other["id"]) == []
-    customer.press(f"/operator/provisioning/cluster/{other['id']}/release/")
-    customer.until(other["id"], "healthy")
-    assert len(stack.engines(other["id"])) == 1
+    customer.press(f"{ORPHANS}{entry}/adopt/")
+    neighbour.until(newer["id"], "healthy")
+    assert stack.engines(newer["id"]) == engines[newer["id"]], "adopting does not touch the engine"
+    assert stack.engines(suspended["id"]) == []
+    customer.press(f"/operator/provisioning/cluster/{suspended['id']}/release/")
+    customer.until(suspended["id"], "healthy")
+    assert len(stack.engines(suspended["id"])) == 1
 
-    # It is a cluster like any other again.
-    for owner, cluster in ((customer, same), (neighbour, younger), (customer, other)):
+    # All clusters are reconciled normally again.
+    for owner, cluster in ((customer, unchanged), (neighbour, newer), (customer, suspended)):
         owner.finished(owner.api("POST", f"/clusters/{cluster['id']}/suspend"))
         assert stack.engines(cluster["id"]) == []

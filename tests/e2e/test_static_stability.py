@@ -1,4 +1,4 @@
-"""With everything of ours switched off, the database included, engines serve; one may even be restarted by hand."""
+"""Engines keep serving and can be restarted manually while the control plane and its database are down."""
 
 from __future__ import annotations
 
@@ -14,24 +14,24 @@ from tests.e2e.traffic import Traffic
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(3600)]
 
 
-def test_no_call_fails_while_everything_of_ours_is_off(stack: Stack, request: pytest.FixtureRequest) -> None:
+def test_no_call_fails_while_the_control_plane_is_down(stack: Stack, request: pytest.FixtureRequest) -> None:
     seconds = request.config.getoption("off_seconds")
     customer = stack.customer()
-    made = customer.create_cluster()
-    assert customer.finished(made["operation"])["state"] == "succeeded"
-    cluster_id = made["cluster"]["id"]
+    created = customer.create_cluster()
+    assert customer.finished(created["operation"])["state"] == "succeeded"
+    cluster_id = created["cluster"]["id"]
     variables = customer.credential(cluster_id)
     token = stack.access_token(variables)
     (engine,) = stack.engines(cluster_id)
-    with stack.without(*PRODUCT, *reversed(STORES)), contextlib.ExitStack() as until_we_are_back:
-        off_at = time.monotonic()
+    with stack.without(*PRODUCT, *reversed(STORES)), contextlib.ExitStack() as outage:
+        stopped_at = time.monotonic()
         with Traffic(variables, token) as traffic:
             time.sleep(seconds / 2)
-            by_hand = until_we_are_back.enter_context(restarted_by_hand(stack, engine))
-            time.sleep(max(0.0, seconds - (time.monotonic() - off_at)))
-            assert stack.engines(cluster_id) == [by_hand]
+            manual_pid = outage.enter_context(restarted_by_hand(stack, engine))
+            time.sleep(max(0.0, seconds - (time.monotonic() - stopped_at)))
+            assert stack.engines(cluster_id) == [manual_pid]
     counts = traffic.counts
-    print(f"{counts.calls} calls in {seconds} s, {counts.retries} asked again, worst {counts.worst_seconds:.1f} s")
+    print(f"{counts.calls} calls in {seconds} s, {counts.retries} retries, worst {counts.worst_seconds:.1f} s")
     assert counts.failed == []
     assert counts.calls > seconds / 5
     stack.until_running(cluster_id)

@@ -1,4 +1,4 @@
-"""A client at work: it asks an engine for something again and again, as patiently as our example does, and counts."""
+"""A background client that calls an engine continuously, retries like the example, and counts the results."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ PAUSE_SECONDS = 0.05
 
 @dataclass
 class Counts:
-    """What became of the calls: `worst_seconds` is the longest that a caller waited for an answer."""
+    """Call statistics. `worst_seconds` is the longest wait for a response."""
 
     calls: int = 0
     retries: int = 0
@@ -30,7 +30,7 @@ class Counts:
 
 
 class Traffic:
-    """Runs for the length of a `with` block, on one connection and one token."""
+    """Runs for the duration of a `with` block, on one connection and one token."""
 
     def __init__(self, variables: Mapping[str, str], token: str) -> None:
         roots = Path(variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"]).read_bytes()
@@ -55,15 +55,15 @@ class Traffic:
 
     def _run(self) -> None:
         while not self._stop.wait(PAUSE_SECONDS):
-            began = time.monotonic()
-            failure = self._ask(began + COMMAND_PATIENCE_SECONDS)
+            started = time.monotonic()
+            failure = self._run_instance(started + COMMAND_PATIENCE_SECONDS)
             self.counts.calls += 1
-            self.counts.worst_seconds = max(self.counts.worst_seconds, time.monotonic() - began)
+            self.counts.worst_seconds = max(self.counts.worst_seconds, time.monotonic() - started)
             if failure:
                 self.counts.failed.append(failure)
 
-    def _ask(self, deadline: float) -> str:
-        """Have an instance run to its end; "" when it did, else why not."""
+    def _run_instance(self, deadline: float) -> str:
+        """Run one instance to completion. Return the error, or "" on success."""
         request = gateway_pb2.CreateProcessInstanceWithResultRequest(
             request=gateway_pb2.CreateProcessInstanceRequest(bpmnProcessId=PROCESS_ID, version=-1, variables="{}"),
             requestTimeout=int(CALL_SECONDS * 1000),

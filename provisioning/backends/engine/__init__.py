@@ -1,4 +1,4 @@
-"""What every backend does with an engine: what its node is asked, its certificate, and its backups in the store.
+"""Code shared by all backends: requests to nodes, engine certificates and the backup store.
 
-The way to a node's management interface is a `Door`: a socket on this machine, or the API server's proxy.
+A `NodeClient` reaches a node's management interface, through a local socket or the Kubernetes API server's proxy.
 """

@@ -1,4 +1,4 @@
-"""The way to a node's management interface; what it leads through is the backend's matter."""
+"""The client protocol for a node's management interface. Each backend provides the transport."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Any, Protocol
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """How long one question may take, in seconds."""
+    """Timeouts for one request, in seconds."""
 
     connect: float
     read: float
@@ -17,14 +17,14 @@ class Limits:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What came back."""
+    """A node's HTTP response."""
 
     status: int
     body: bytes = b""
 
     @property
     def content(self) -> Any:
-        """The body as JSON, None when it is something else."""
+        """The body parsed as JSON, or None if it is not JSON."""
         try:
             return json.loads(self.body)
         except ValueError:
@@ -32,7 +32,7 @@ class Answer:
 
 
 class Door(Protocol):
-    """Leads to one node."""
+    """Sends requests to one node."""
 
     def ask(self, method: str, path: str, *, limits: Limits) -> Answer | None:
-        """Ask the node at `path` (below its root, without a slash at the beginning); None when nobody answers."""
+        """Send a request to `path`, given without a leading slash. Return None if the node does not respond."""

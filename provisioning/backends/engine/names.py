@@ -6,7 +6,7 @@ from uuid import UUID
 
 
 def parse_id(name: str) -> UUID | None:
-    """Return the id that something is named after, None for something of another kind."""
+    """Return the name as a UUID, or None if it is not one."""
     try:
         return UUID(name)
     except ValueError:

@@ -1,6 +1,6 @@
-"""The region's backup store: what lies in it, by cluster and number. Engines write into it by themselves.
+"""List and delete backups in the region's store. Engines write their backups to it directly.
 
-An engine lays a partition's part of a backup below `<cluster id>/<partition>/<number>/`.
+Each partition's part of a backup is stored under `<cluster id>/<partition>/<number>/`.
 """
 
 from __future__ import annotations
@@ -22,29 +22,29 @@ from common.errors import Temporary
 from provisioning.backends.engine.names import parse_id
 from provisioning.spec import BackupRef
 
-# Most processes never ask the store, and its library is slow to load: it is imported where it is used.
+# minio is slow to load and most processes never need it, so it is imported lazily.
 # ruff: noqa: PLC0415
 if TYPE_CHECKING:
     from minio import Minio
     from minio.datatypes import Object
 
 TIMEOUT = urllib3.Timeout(connect=2.0, read=10.0)
-# A store that hangs must not outlast a turn's lease of 20 s.
+# A request to a hanging store must not outlast the 20 s reconcile lease.
 TURN_TIMEOUT = urllib3.Timeout(connect=1.0, read=4.0)
-# One call of the backend is to be quick.
+# Keeps each backend call short.
 MAX_REMOVALS = 500
-# Of servers that do not put their refusal into S3's words.
+# For servers that do not use the S3 error format.
 STATUS = re.compile(r"Response code: (\d+)")
 NOT_THERE = frozenset({"NoSuchBucket", "NoSuchKey"})
 
 
 @dataclass(frozen=True, slots=True)
 class BackupStore:
-    """Where backups go: an S3 interface. Each cluster's lie below its id.
+    """Settings of an S3-compatible backup store.
 
     Attributes:
         endpoint: address such as "https://s3.example:9000", without a path.
-        path_style: True when the bucket is named in the path and not in the host name.
+        path_style: True if the bucket is named in the path instead of the host name.
     """
 
     endpoint: str
@@ -60,38 +60,38 @@ class BackupStore:
 
 
 class Store:
-    """One S3 bucket. Every method raises `Temporary`, with a sentence, when the store does not do its part."""
+    """A client for one S3 bucket. Every method raises `Temporary` if the store fails."""
 
     def __init__(self, settings: BackupStore, timeout: urllib3.Timeout = TIMEOUT) -> None:
         self._settings = settings
         self._timeout = timeout
 
     def provide_bucket(self) -> None:
-        """Make the bucket if it is missing. One request, two the first time."""
-        with _answering():
+        """Create the bucket if it is missing. Takes one request, or two the first time."""
+        with _translate_errors():
             if not self._client.bucket_exists(self._settings.bucket):
                 self._client.make_bucket(self._settings.bucket, location=self._settings.region)
 
     def cluster_ids(self) -> set[UUID]:
-        """Return the clusters of which there are backups. One request for each thousand."""
-        with _answering():
-            names = (found.object_name or "" for found in self._list("", is_deep=False))
-            return {found for name in names if (found := parse_id(name.rstrip("/"))) is not None}
+        """Return the ids of the clusters that have backups. Takes one request per thousand clusters."""
+        with _translate_errors():
+            names = (entry.object_name or "" for entry in self._list("", recursive=False))
+            return {cluster_id for name in names if (cluster_id := parse_id(name.rstrip("/"))) is not None}
 
     def remove(self, backup: BackupRef) -> bool:
-        """Remove up to `MAX_REMOVALS` objects of a backup; True when none is left."""
+        """Delete up to `MAX_REMOVALS` objects of a backup. Return True if none is left."""
         from minio.deleteobjects import DeleteObject
 
-        with _answering():
-            doomed = list(islice(self._objects(backup), MAX_REMOVALS + 1))
-            batch = [DeleteObject(found.object_name or "") for found in doomed[:MAX_REMOVALS]]
-            refused = list(self._client.remove_objects(self._settings.bucket, batch)) if batch else []
-        if refused:
+        with _translate_errors():
+            objects = list(islice(self._objects(backup), MAX_REMOVALS + 1))
+            batch = [DeleteObject(entry.object_name or "") for entry in objects[:MAX_REMOVALS]]
+            errors = list(self._client.remove_objects(self._settings.bucket, batch)) if batch else []
+        if errors:
             raise Temporary(
-                "The backup store refuses to remove a backup. Check that its key may delete objects.",
-                internal=str(refused[0]),
+                "The backup store refused to delete a backup. Check that its key may delete objects.",
+                internal=str(errors[0]),
             )
-        return len(doomed) <= MAX_REMOVALS
+        return len(objects) <= MAX_REMOVALS
 
     @cached_property
     def _client(self) -> Minio:
@@ -111,21 +111,21 @@ class Store:
         return client
 
     def _objects(self, backup: BackupRef) -> Iterator[Object]:
-        """Yield the objects of this very backup: partition by partition, because the number comes after it.
+        """Yield a backup's objects. Each partition is listed separately, because keys start with the partition.
 
-        With the slash at its end no prefix is another's beginning.
+        The trailing slash keeps backup 12 from matching backup 123.
         """
-        partitions = (found.object_name or "" for found in self._list(f"{backup.cluster_id}/", is_deep=False))
+        partitions = (entry.object_name or "" for entry in self._list(f"{backup.cluster_id}/", recursive=False))
         folders = (f"{name}{backup.number}/" for name in partitions if name.endswith("/"))
-        return chain.from_iterable(self._list(folder, is_deep=True) for folder in folders)
+        return chain.from_iterable(self._list(folder, recursive=True) for folder in folders)
 
-    def _list(self, prefix: str, *, is_deep: bool) -> Iterable[Object]:
-        found: Iterable[Object] = self._client.list_objects(self._settings.bucket, prefix=prefix, recursive=is_deep)
-        return found
+    def _list(self, prefix: str, *, recursive: bool) -> Iterable[Object]:
+        objects: Iterable[Object] = self._client.list_objects(self._settings.bucket, prefix=prefix, recursive=recursive)
+        return objects
 
 
 @contextmanager
-def _answering() -> Iterator[None]:
+def _translate_errors() -> Iterator[None]:
     from minio.error import MinioException
 
     try:
@@ -142,18 +142,18 @@ def _explain(error: Exception) -> str:
             "TLS with the backup store failed. Check FLOWPLANE_BACKUP_S3_ENDPOINT, and that SSL_CERT_FILE or the "
             "system trusts the store's certificate authority."
         )
-    status = found[1] if (found := STATUS.search(str(error))) else ""
+    status = match[1] if (match := STATUS.search(str(error))) else ""
     if isinstance(error, S3Error):
         status = str(error.response.status)
     if isinstance(error, ServerError):
         status = str(error.status_code)
     if status.startswith("5") or status in ("408", "429"):
-        return f"The backup store is overloaded or failing (HTTP {status}). Flowplane tries again."
+        return f"The backup store is overloaded or failing (HTTP {status}). Flowplane will retry."
     if status == "404" or (isinstance(error, S3Error) and error.code in NOT_THERE):
-        return "The backup store has no such bucket. Check FLOWPLANE_BACKUP_S3_BUCKET, or make the bucket."
+        return "The backup store has no such bucket. Check FLOWPLANE_BACKUP_S3_BUCKET, or create the bucket."
     if status.startswith("4") or isinstance(error, S3Error):
         return (
-            "The backup store refuses us. Check FLOWPLANE_BACKUP_S3_ACCESS_KEY and FLOWPLANE_BACKUP_S3_SECRET_KEY, and "
-            "that its clock and ours agree."
+            "The backup store denied access. Check FLOWPLANE_BACKUP_S3_ACCESS_KEY and "
+            "FLOWPLANE_BACKUP_S3_SECRET_KEY, and that the clocks of the store and Flowplane agree."
         )
-    return "The backup store does not answer. Check that it runs, and FLOWPLANE_BACKUP_S3_ENDPOINT."
+    return "The backup store is not responding. Check FLOWPLANE_BACKUP_S3_ENDPOINT and that the store is running."

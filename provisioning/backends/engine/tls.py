@@ -1,4 +1,4 @@
-"""An engine's certificate, signed by the installation's authority."""
+"""Engine certificates, signed by the installation's certificate authority."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from common.errors import Permanent
 
-# The longest life that clients accept of a server certificate.
+# The longest lifetime that clients accept for a server certificate.
 LIFETIME = timedelta(days=397)
 RENEW_BELOW = LIFETIME / 3
 CLOCK_SKEW = timedelta(minutes=5)
@@ -30,7 +30,7 @@ CLOCK_SKEW = timedelta(minutes=5)
 
 @dataclass(frozen=True, slots=True)
 class Authority:
-    """Who signs: the authority's certificate and its private key."""
+    """A certificate authority's certificate and private key."""
 
     certificate: x509.Certificate
     key: CertificateIssuerPrivateKeyTypes
@@ -45,18 +45,18 @@ class KeyPair:
 
 
 def load_authority(certificate_file: Path, key_file: Path) -> Authority:
-    """Read the installation's authority.
+    """Read the installation's certificate authority.
 
     Raises:
-        Permanent: a file is missing or holds something else.
+        Permanent: a file is missing or invalid.
     """
     try:
         certificate = x509.load_pem_x509_certificate(certificate_file.read_bytes())
         key = load_pem_private_key(key_file.read_bytes(), password=None)
     except (OSError, ValueError, TypeError) as error:
         raise Permanent(
-            "The installation's certificate authority cannot be read, so no engine can be given a certificate. "
-            "Check the files that FLOWPLANE_CA_CERT_FILE and FLOWPLANE_CA_KEY_FILE name.",
+            "The installation's certificate authority cannot be read, so engine certificates cannot be issued. Check "
+            "FLOWPLANE_CA_CERT_FILE and FLOWPLANE_CA_KEY_FILE.",
             internal=repr(error),
         ) from error
     # The loader's type also covers keys that cannot sign; a certificate never belongs to one of those.
@@ -64,11 +64,11 @@ def load_authority(certificate_file: Path, key_file: Path) -> Authority:
 
 
 def provide_certificate(found: KeyPair, authority: Authority, names: list[str]) -> KeyPair:
-    """Return what was found while it is good, else a new pair; takes effect when the engine starts."""
+    """Return the current pair if it is reusable, otherwise a new one. The engine loads it at startup."""
     if is_good(found, authority, names):
         return found
     now = datetime.now(UTC)
-    # An RSA key takes 56 ms of CPU to make, a third of all that a creation costs us; this one takes none to speak of.
+    # Generating an RSA key takes 56 ms of CPU, a third of the cost of creating a cluster. An EC key is almost free.
     key = ec.generate_private_key(ec.SECP256R1())
     chain = (issue(key, names, authority, now), authority.certificate)
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
@@ -76,7 +76,7 @@ def provide_certificate(found: KeyPair, authority: Authority, names: list[str]) 
 
 
 def issue(key: ec.EllipticCurvePrivateKey, names: list[str], authority: Authority, now: datetime) -> x509.Certificate:
-    """Return a server certificate for `names`; loopback's address is always among them."""
+    """Return a server certificate for `names` and the loopback address."""
     expires = min(now + LIFETIME, authority.certificate.not_valid_after_utc)
     issuer_id = x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key())
     return (
@@ -101,13 +101,13 @@ def _alternative_names(names: list[str]) -> list[x509.GeneralName]:
 
 
 def is_good(found: KeyPair, authority: Authority, names: list[str]) -> bool:
-    """Tell whether certificate and key belong together, are this authority's, name the engine and last a while yet."""
+    """Return whether the certificate matches the key, the authority and the names, and is not due for renewal."""
     try:
         certificate = x509.load_pem_x509_certificate(found.chain)
         key = load_pem_private_key(found.key, password=None)
         certificate.verify_directly_issued_by(authority.certificate)
-        named = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        actual_names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound):
         return False
-    lasts = certificate.not_valid_after_utc - datetime.now(UTC) > RENEW_BELOW
-    return lasts and list(named) == _alternative_names(names) and key.public_key() == certificate.public_key()
+    is_fresh = certificate.not_valid_after_utc - datetime.now(UTC) > RENEW_BELOW
+    return is_fresh and list(actual_names) == _alternative_names(names) and key.public_key() == certificate.public_key()

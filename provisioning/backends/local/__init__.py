@@ -1,25 +1,25 @@
-"""Engine clusters as processes of this machine.
+"""Run engine clusters as processes on this machine.
 
-The default backend in development, and good for one machine in production. What lies where below the region's home:
+This is the default backend in development, and it suits single-machine production. Layout of a region's folder:
 
-    engines/<cluster id>/     all of one cluster
-      data/, log/             the engine user's
+    engines/<cluster id>/     one cluster
+      data/, log/             owned by the engine user
       tls/                    certificate and key
-      card.json               who this is, for the day on which its row is lost
-      engine.json             what was launched last
+      card.json               cluster manifest, used if the database row is lost
+      engine.json             the last launched process
       ports.json, status.json, stopping.json
-    engines/<cluster id>.v1/  the same, for a cluster whose former engine has the first name
-    guards/<cluster id>.*     the fence (highest epoch seen) and the engine's lock. Both outlive the cluster, or a
-                              worker that overslept its deletion could bring it back.
+    engines/<cluster id>.v1/  the same, if a former engine occupies the folder without the suffix
+    guards/<cluster id>.*     fence file (highest fencing token seen) and engine lock. Both outlive the cluster, so
+                              that a stale worker cannot recreate it after deletion.
     keys/                     public token keys that the engines read (docs/adr/0003)
-    register.json             what the region remembers of the account database
-    trash/                    folders on their way out
+    register.json             region record, used to detect a stale database
+    trash/                    folders being deleted
 
-A former engine is left as it is (`record.is_left_alone`) until its owner stops it; its ports stay reserved, and so do
-its memory and disk while it runs.
+A former engine is not touched (`record.is_unmanaged`) until its owner stops it. Its ports stay reserved, and so do its
+memory and disk while it runs.
 
 Reading order: `settings`, `layout`, `backend`; then `starting` with `launch`, `process` and `record` (docs/adr/0004),
-`admission`, `ending`; `status`, `observing`, `watch`; `inventory`; `former`.
+`capacity`, `stopping`; `status`, `observing`, `watch`; `inventory`; `former`.
 """
 
 from provisioning.backends.local.backend import LocalBackend

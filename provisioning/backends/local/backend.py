@@ -1,4 +1,4 @@
-"""The local backend: one region whose engines are processes of this machine, one for each cluster."""
+"""The local backend: a region that runs one engine process per cluster on this machine."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Observe
 
 
 class LocalBackend:
-    """A `ClusterBackend`. Keeps nothing in memory: any number of processes may have one of the same region."""
+    """A stateless `ClusterBackend`. Any number of processes may use the same region."""
 
     def __init__(self, settings: LocalSettings) -> None:
         self._settings = settings
@@ -36,7 +36,7 @@ class LocalBackend:
 
     @on_disk()
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
-        """See `ClusterBackend`. Reads three small files, and asks the node only when no watch runs.
+        """See `ClusterBackend`. Reads three small files, and queries the node only if no watch process runs.
 
         Raises:
             RegionUnreachable: the region's folder is missing or cannot be read.
@@ -52,10 +52,10 @@ class LocalBackend:
         )
 
     def prepare(self, release: DesiredRelease) -> None:
-        """See `ClusterBackend`. There is nothing to prepare: set-up installs the engine's releases.
+        """See `ClusterBackend`. There is nothing to prepare: setup installs the engine releases.
 
         Raises:
-            ReleaseUnavailable: it has not installed this one.
+            ReleaseUnavailable: the release is not installed.
         """
         if missing := self._explain_missing(release):
             raise ReleaseUnavailable(missing)
@@ -69,17 +69,17 @@ class LocalBackend:
 
     @on_disk()
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
-        """See `ClusterBackend`. A running engine is left alone, whatever it was started with.
+        """See `ClusterBackend`. A running engine is not touched, whatever its configuration.
 
         Raises:
             NoCapacity, PortTaken: nothing was started, and a first start left nothing behind.
-            Fenced: a newer turn has taken over.
-            Permanent: something that only a person can mend.
+            Fenced: a newer reconciliation has taken over.
+            Permanent: the problem needs a manual fix.
         """
         self._require_region()
         self.prepare(desired.release)
         if desired.size.brokers > 1 or desired.size.partitions > 1:
-            _refuse()
+            _reject_multi_node()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.held(cluster, epoch):
             if nodes and running(cluster) is None:
@@ -87,7 +87,7 @@ class LocalBackend:
 
     @on_disk()
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
-        """See `ClusterBackend`. By force from `STOP_GRACE_SECONDS` after the first call on."""
+        """See `ClusterBackend`. The grace period is `STOP_GRACE_SECONDS` from the first call."""
         self._require_region()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.held(cluster, epoch):
@@ -98,15 +98,15 @@ class LocalBackend:
 
     def rescale(self, desired: DesiredCluster, *, epoch: int) -> None:
         """See `ClusterBackend`."""
-        _refuse()
+        _reject_multi_node()
 
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
         """See `ClusterBackend`."""
-        _refuse()
+        _reject_multi_node()
 
     def rebalance(self, desired: DesiredCluster, *, epoch: int) -> None:
         """See `ClusterBackend`."""
-        _refuse()
+        _reject_multi_node()
 
     @on_disk()
     def back_up(self, desired: DesiredCluster, *, epoch: int) -> None:
@@ -114,7 +114,7 @@ class LocalBackend:
 
         Raises:
             Permanent: the region has no store.
-            Temporary: the store or the engine does not answer.
+            Temporary: the store or the engine does not respond.
         """
         assert desired.backup is not None
         self._require_region()
@@ -125,7 +125,7 @@ class LocalBackend:
 
     @on_disk()
     def restore(self, desired: DesiredCluster, *, epoch: int) -> None:
-        """See `ClusterBackend`. A node that does not run is started, and fetches the data first. Raises as `start`."""
+        """See `ClusterBackend`. A stopped node is started and fetches the data first. Raises like `start`."""
         self._require_region()
         self._require_store()
         cluster = self._region.cluster(desired.cluster_id)
@@ -145,10 +145,10 @@ class LocalBackend:
 
     @on_disk()
     def delete(self, cluster_id: UUID, *, epoch: int) -> bool:
-        """See `ClusterBackend`. The process is ended by force: the data goes too.
+        """See `ClusterBackend`. Kills the process, since its data is deleted anyway.
 
         Raises:
-            RegionUnreachable: it would not end; nothing was removed.
+            RegionUnreachable: the process did not exit, and nothing was deleted.
         """
         self._require_region()
         cluster = self._region.cluster(cluster_id)
@@ -170,7 +170,7 @@ class LocalBackend:
 
         Raises:
             Permanent: the region has no store.
-            Temporary: the store does not answer, or refuses.
+            Temporary: the store does not respond or denies access.
         """
         return Store(self._require_store()).remove(backup)
 
@@ -184,7 +184,7 @@ class LocalBackend:
 
     @on_disk()
     def write_register(self, register: Mapping[str, Any]) -> None:
-        """See `ClusterBackend`. Waits for the disk."""
+        """See `ClusterBackend`. Flushes the record to disk."""
         self._require_region()
         write_json(self._region.register, register, is_durable=True)
 
@@ -195,29 +195,29 @@ class LocalBackend:
         return read_json(self._region.register)
 
     def inventory(self) -> Iterator[Find]:
-        """See `ClusterBackend`. Reads every process's table of files, and asks the store once."""
+        """See `ClusterBackend`. Scans the open files of every process, and queries the store once."""
         self._require_region()
         with on_disk():
             yield from take_inventory(self._region, Store(self._settings.store) if self._settings.store else None)
 
     def changes(self, hears: Callable[[float], None]) -> Generator[UUID, None, None]:
-        """See `ClusterBackend`. May be closed. One process per region is enough."""
+        """See `ClusterBackend`. The generator may be closed. One process per region is enough."""
         self._require_region()
         return Watch(self._region, hears).run()
 
     def _explain_missing(self, release: DesiredRelease) -> str:
-        """Return a sentence about a release that is not installed, "" when it is."""
+        """Return an error message if the release is not installed, otherwise an empty string."""
         program = self._settings.releases.get(release.version)
         if program is not None and program.exists():
             return ""
         return (
             f"The engine release {release.version} is not installed on this machine. "
-            "An operator installs it with `make engine-release`, and names its folder in FLOWPLANE_ENGINE_RELEASES."
+            "An operator must run `make engine-release` and add the release's folder to FLOWPLANE_ENGINE_RELEASES."
         )
 
     def _require_store(self) -> BackupStore:
         if self._settings.store is None:
-            raise Permanent("The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and what belongs to it.")
+            raise Permanent("The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and related settings.")
         return self._settings.store
 
     def _require_region(self) -> None:
@@ -228,5 +228,5 @@ class LocalBackend:
             )
 
 
-def _refuse() -> NoReturn:
+def _reject_multi_node() -> NoReturn:
     raise Permanent("Engines on this machine have one node and one partition each.")

@@ -1,4 +1,4 @@
-"""The way to the management interface of a node on this machine: a Unix socket in its data folder."""
+"""A client for a local node's management interface, which is a Unix socket in its data folder."""
 
 from __future__ import annotations
 
@@ -18,24 +18,24 @@ MAX_ANSWER_BYTES = 64 * 1024
 
 def node_of(cluster: ClusterFolder) -> Node:
     """Return a cluster's node, whether it runs or not."""
-    return Node(_SocketDoor(cluster.management_socket))
+    return Node(_SocketClient(cluster.management_socket))
 
 
 @dataclass(frozen=True, slots=True)
-class _SocketDoor:
+class _SocketClient:
     path: Path
 
     def ask(self, method: str, path: str, *, limits: Limits) -> Answer | None:
         try:
-            with closing(_Connection(self.path, limits.read)) as connection:
+            with closing(_UnixConnection(self.path, limits.read)) as connection:
                 connection.request(method, f"/{path}")
-                answer = connection.getresponse()
-                return Answer(answer.status, answer.read(MAX_ANSWER_BYTES))
+                response = connection.getresponse()
+                return Answer(response.status, response.read(MAX_ANSWER_BYTES))
         except (OSError, HTTPException):
             return None
 
 
-class _Connection(HTTPConnection):
+class _UnixConnection(HTTPConnection):
     """HTTP over a Unix socket."""
 
     def __init__(self, path: Path, seconds: float) -> None:
@@ -43,7 +43,7 @@ class _Connection(HTTPConnection):
         self._path = path
 
     def connect(self) -> None:
-        """Reach the socket through its open folder: its own path may have more than the 107 bytes allowed."""
+        """Connect through a descriptor of the folder, because the full path may exceed the 107-byte limit."""
         folder = os.open(self._path.parent, os.O_PATH | os.O_DIRECTORY)
         try:
             self.sock = socket.socket(socket.AF_UNIX)

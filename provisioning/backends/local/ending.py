@@ -1,4 +1,4 @@
-"""End the processes of a cluster, and remove what is theirs."""
+"""Stop a cluster's processes and delete its files."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from provisioning.spec import STOP_GRACE_SECONDS
 
 # A killed process is gone within milliseconds unless the disk hangs.
 KILL_WAIT_SECONDS = 5.0
-# Killing one holder of a lock may leave another that it had begun.
+# Killing a lock holder may leave behind a child that inherited the lock.
 MAX_KILLS = 5
 
 
 def ask_to_stop(cluster: ClusterFolder) -> None:
-    """Ask a cluster's engine to stop; by force from `STOP_GRACE_SECONDS` after the first call on."""
+    """Send SIGTERM to a cluster's engine, or SIGKILL once `STOP_GRACE_SECONDS` have passed since the first call."""
     record = running(cluster)
     if record is None:
         return
@@ -35,10 +35,10 @@ def ask_to_stop(cluster: ClusterFolder) -> None:
 
 
 def end_by_force(cluster: ClusterFolder) -> None:
-    """End all processes of a cluster, known from its record or not: deleting must work in any state.
+    """Kill all processes of a cluster, including unrecorded ones: deletion must work in any state.
 
     Raises:
-        RegionUnreachable: one would not end.
+        RegionUnreachable: a process did not exit.
     """
     with suppress(RegionUnreachable):
         record = EngineRecord.read(cluster)
@@ -49,7 +49,7 @@ def end_by_force(cluster: ClusterFolder) -> None:
 
 
 def free_lock(lock: Path) -> None:
-    """Kill whoever holds a lock, until nobody does."""
+    """Kill the processes that hold a lock until it is free."""
     with open_lock(lock) as descriptor:
         for _ in range(MAX_KILLS):
             try:
@@ -59,22 +59,22 @@ def free_lock(lock: Path) -> None:
                     _kill(holder)
             else:
                 return
-    raise RegionUnreachable("The engine's processes do not end although they were killed.", internal=str(lock))
+    raise RegionUnreachable("The engine's processes did not exit after being killed.", internal=str(lock))
 
 
 def _kill(process: Identity) -> None:
     process.signal(signal.SIGKILL)
     if not process.wait(KILL_WAIT_SECONDS):
-        raise RegionUnreachable("The engine does not end although it was killed.", internal=f"pid {process.pid}")
+        raise RegionUnreachable("The engine did not exit after being killed.", internal=f"pid {process.pid}")
 
 
 def remove_cluster(cluster: ClusterFolder, region: RegionFolder) -> None:
-    """Remove all of a cluster, whose processes have ended; the fence and the lock stay (docs/adr/0004).
+    """Delete the files of a cluster whose processes have exited, except the fence and the lock (docs/adr/0004).
 
-    Gone at once for everybody else, however long the removal takes. One that was cut off is finished by the next call,
-    for until then the cluster is observed to exist.
+    The folder is moved to the trash first, so it disappears atomically. After an interruption the cluster is still
+    observed to exist, so the next call finishes the deletion.
     """
     if cluster.path.exists() or cluster.path.is_symlink():
         cluster.path.rename(region.trash / f"{cluster.cluster_id}.{time.monotonic_ns()}")
-    for left in region.trash_of(cluster.cluster_id):
-        remove(left)
+    for path in region.trash_of(cluster.cluster_id):
+        remove(path)

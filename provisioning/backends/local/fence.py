@@ -1,4 +1,4 @@
-"""Let only the newest turn act on a cluster."""
+"""Fencing: only the newest reconciliation may act on a cluster."""
 
 from __future__ import annotations
 
@@ -15,28 +15,29 @@ EPOCH_DIGITS = 20
 
 @contextmanager
 def held(folder: ClusterFolder, epoch: int) -> Iterator[None]:
-    """Hold the cluster for one call of the turn with this epoch.
+    """Lock the cluster for one backend call and record the fencing token.
 
-    The fence is not in the cluster's folder: after a deletion it must still refuse the turns before it.
+    The fence file is outside the cluster's folder, so it still rejects older tokens after a deletion.
 
     Raises:
-        Fenced: a newer turn has been here.
-        RegionUnreachable: another call holds the cluster.
+        Fenced: a newer token has been seen.
+        RegionUnreachable: another call holds the lock.
     """
     with exclusive(folder.fence) as descriptor:
         highest = int(os.pread(descriptor, EPOCH_DIGITS, 0) or 0)
         if epoch < highest:
             raise Fenced(
-                "A newer turn has taken over this cluster.", internal=f"{folder.cluster_id}: epoch {epoch} < {highest}"
+                "A newer reconciliation has taken over this cluster.",
+                internal=f"{folder.cluster_id}: token {epoch} < {highest}",
             )
         if epoch > highest:
-            # In place and at full width: the lock stays with the file, and the launcher's look never finds it empty.
+            # Written in place at fixed width, so the file keeps its lock and the launcher never reads it empty.
             os.pwrite(descriptor, f"{epoch:0{EPOCH_DIGITS}d}".encode(), 0)
         yield
 
 
 def highest(folder: ClusterFolder) -> int:
-    """Return the highest epoch that was seen for a cluster, 0 before the first."""
+    """Return the highest fencing token seen for a cluster, or 0 if there is none."""
     try:
         return int(folder.fence.read_bytes() or 0)
     except FileNotFoundError:

@@ -1,4 +1,4 @@
-"""Whole files or none, and locks that die with their holder."""
+"""Atomic file writes, and file locks that are released when their holder exits."""
 
 from __future__ import annotations
 
@@ -16,35 +16,31 @@ from typing import Any, cast
 
 from provisioning.errors import RegionUnreachable
 
-# A lock is held for the time of a start at the most; whoever waits longer comes back in another turn.
+# A lock is held for one engine start at most. A caller that times out retries in a later reconciliation.
 LOCK_WAIT_SECONDS = 3.0
 LOCK_POLL_SECONDS = 0.05
 LOG_PART_BYTES = 65536
-# What a full, read-only or broken disk answers.
+# Errors from a full, read-only or broken disk.
 DISK_ERRORS = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO})
 
 
 @contextmanager
 def on_disk() -> Iterator[None]:
-    """Around each call of the backend: whatever the system refuses there is for another turn, with a sentence.
-
-    Raises:
-        RegionUnreachable: in place of any `OSError`.
-    """
+    """Convert any `OSError` in a backend call to `RegionUnreachable`, so that the call is retried."""
     try:
         yield
     except OSError as error:
-        what = "The region's disk cannot be used" if error.errno in DISK_ERRORS else "The region's machine refuses"
+        problem = "The region's disk cannot be used" if error.errno in DISK_ERRORS else "System error in the region"
         raise RegionUnreachable(
-            f"{what}: {error.strerror or 'no reason given'}. Mend that; until then this is tried again and again.",
+            f"{problem}: {error.strerror or 'no reason given'}. Flowplane keeps retrying until this is fixed.",
             internal=repr(error),
         ) from error
 
 
 def write_whole(path: Path, content: bytes, *, mode: int = 0o600, owner: tuple[int, int] | None = None) -> None:
-    """Replace a file at once: a reader sees the old content or the new one, never a part.
+    """Replace a file so that readers see either the old or the new content.
 
-    After a power cut a new file may be empty, as we do not wait for the disk; whoever reads takes that for none.
+    There is no fsync, so a new file may be empty after a power failure. Readers treat an empty file as missing.
     """
     descriptor, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
     try:
@@ -60,7 +56,7 @@ def write_whole(path: Path, content: bytes, *, mode: int = 0o600, owner: tuple[i
 
 
 def write_json(path: Path, content: Mapping[str, Any], *, is_durable: bool = False) -> None:
-    """Replace a note of ours; with `is_durable` it survives a power cut, at the price of waiting for the disk."""
+    """Replace a JSON file atomically. With `is_durable`, also fsync it so that it survives a power failure."""
     write_whole(path, json.dumps(content).encode())
     if is_durable:
         for written in (path, path.parent):
@@ -68,7 +64,7 @@ def write_json(path: Path, content: Mapping[str, Any], *, is_durable: bool = Fal
 
 
 def tail(path: Path) -> bytes:
-    """Return a log's last part, b"" without one; never through a link, for the folder may be the engine user's."""
+    """Return the end of a log, or b"" if it is missing. Follows no symlink: the engine user may own the folder."""
     with suppress(OSError):
         descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW)
         with os.fdopen(descriptor, "rb") as file:
@@ -78,7 +74,7 @@ def tail(path: Path) -> bytes:
 
 
 def remove(path: Path) -> None:
-    """Remove a folder or file, if it is there; of a link, only the link. A removal that was cut off is repeated."""
+    """Delete a folder or file if it exists, without following symlinks. Safe to repeat after an interruption."""
     if path.is_symlink() or path.is_file():
         path.unlink()
     elif path.exists():
@@ -94,10 +90,10 @@ def _flush(path: Path) -> None:
 
 
 def read_json(path: Path) -> dict[str, Any]:
-    """Return the object in a file, {} when there is no such file or nothing in it.
+    """Return a file's JSON object, or {} if the file is missing or empty.
 
     Raises:
-        RegionUnreachable: the file is there and cannot be read, which says nothing about the cluster.
+        RegionUnreachable: the file exists but cannot be read, so the cluster's state is unknown.
     """
     try:
         content = json.loads(path.read_bytes() or b"{}")
@@ -105,17 +101,17 @@ def read_json(path: Path) -> dict[str, Any]:
         return {}
     except (OSError, ValueError) as error:
         raise RegionUnreachable(
-            "The region's notes about an engine cannot be read.", internal=f"{path}: {error!r}"
+            "An engine's state file in the region cannot be read.", internal=f"{path}: {error!r}"
         ) from error
     return cast("dict[str, Any]", content)
 
 
 @contextmanager
 def exclusive(path: Path, *, wait_seconds: float = LOCK_WAIT_SECONDS) -> Iterator[int]:
-    """Hold a file's lock and yield its descriptor; the kernel lets go of the lock when the holder dies.
+    """Lock a file and yield its descriptor. The kernel releases the lock if the process exits.
 
     Raises:
-        RegionUnreachable: somebody else held it all the while.
+        RegionUnreachable: the lock was not released within `wait_seconds`.
     """
     with open_lock(path) as descriptor:
         _acquire(descriptor, path, time.monotonic() + wait_seconds)

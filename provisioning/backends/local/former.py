@@ -1,10 +1,10 @@
 """Former engines on this machine. Nothing here writes into their folders.
 
-An earlier Flowplane left this below `engines/<cluster id>/`:
+Earlier Flowplane releases used this layout in `engines/<cluster id>/`:
 
-    engine.json, ports.json, data/    the first broker
-    broker-N/                         the same for each further one
-    entrance/                         the proxy in front of several brokers, which has the clients' port
+    engine.json, ports.json, data/    the first node
+    broker-N/                         the same for each additional node
+    entrance/                         the proxy in front of several nodes, which listens on the client port
 
 Each process holds a lock `guards/<cluster id>*.lock`; so does a restore program, which has no record.
 """
@@ -31,7 +31,7 @@ from provisioning.spec import STOP_GRACE_SECONDS
 
 @dataclass(frozen=True, slots=True)
 class LocalFormerEngines:
-    """A `FormerEngines`. `require_region` raises when the region's disk is missing."""
+    """Implements `FormerEngines`. `require_region` raises if the region's disk is missing."""
 
     region: RegionFolder
     require_region: Callable[[], None]
@@ -50,11 +50,11 @@ class LocalFormerEngines:
 
     @on_disk()
     def stop(self, cluster_id: UUID, *, epoch: int) -> bool:
-        """See `FormerEngines`. By force from `STOP_GRACE_SECONDS` after the first call on."""
+        """See `FormerEngines`. Kills the processes once `STOP_GRACE_SECONDS` have passed since the first call."""
         self.require_region()
         folder = self.region.original(cluster_id)
         with fence.held(folder, epoch):
-            if _is_of_own_engine(folder):
+            if _has_managed_engine(folder):
                 return True
             if processes := self._find_processes(folder):
                 is_overdue = _stopping_seconds(folder) >= STOP_GRACE_SECONDS
@@ -62,7 +62,7 @@ class LocalFormerEngines:
                     process.signal(signal.SIGKILL if is_overdue else signal.SIGTERM)
                 return False
             self._hand_over_port(folder)
-            _stopping_note(folder).unlink(missing_ok=True)
+            _stopping_file(folder).unlink(missing_ok=True)
         return True
 
     @on_disk()
@@ -71,7 +71,7 @@ class LocalFormerEngines:
         self.require_region()
         folder = self.region.original(cluster_id)
         with fence.held(folder, epoch):
-            if _is_of_own_engine(folder):
+            if _has_managed_engine(folder):
                 return True
             if self._find_processes(folder):
                 return False
@@ -79,21 +79,21 @@ class LocalFormerEngines:
         return True
 
     def end_helpers(self, cluster_id: UUID) -> None:
-        """Kill further brokers, proxy and restore program. The caller deletes the cluster, under its fence."""
+        """Kill additional nodes, the proxy and the restore program. The caller holds the fence for a deletion."""
         folder = self.region.original(cluster_id)
         for lock in self._locks(cluster_id):
             if lock != folder.lock:
                 ending.free_lock(lock)
                 lock.unlink()
-        _stopping_note(folder).unlink(missing_ok=True)
+        _stopping_file(folder).unlink(missing_ok=True)
 
     def _hand_over_port(self, folder: ClusterFolder) -> None:
-        """Make the new engine's folder, and reserve in it the port that clients know."""
+        """Create the new engine's folder and reserve the existing client port for it."""
         successor = self.region.successor(folder.cluster_id)
         if successor.lock.exists() or read_ports(successor.ports) is not None:
             return
         successor.path.mkdir(mode=0o750, exist_ok=True)
-        # A cluster that was resized to one broker no longer used its proxy.
+        # A cluster that was resized to one node no longer used its proxy.
         proxy = read_ports(folder.path / "entrance" / folder.ports.name) if any(folder.path.glob("broker-*")) else None
         if (ports := proxy or read_ports(folder.ports)) is not None:
             write_json(successor.ports, {"first": ports.first}, is_durable=True)
@@ -102,24 +102,24 @@ class LocalFormerEngines:
         return _read_processes(folder)[0] | self._find_lock_holders(folder.cluster_id)
 
     def _find_lock_holders(self, cluster_id: UUID) -> set[Identity]:
-        """This looks at every process of the machine."""
+        """Return the holders of the former engine's locks. Scans every process on the machine."""
         return {holder for holders in find_all_holders(self._locks(cluster_id)).values() for holder in holders}
 
     def _locks(self, cluster_id: UUID) -> set[Path]:
         return set(self.region.guards.glob(f"{cluster_id}*.lock")) - {self.region.successor(cluster_id).lock}
 
 
-def _is_of_own_engine(folder: ClusterFolder) -> bool:
+def _has_managed_engine(folder: ClusterFolder) -> bool:
     return folder.path.exists() and not is_left_alone(folder)
 
 
 def _read_processes(folder: ClusterFolder) -> tuple[set[Identity], bool]:
-    """Return the living processes on record, and whether every record could be read."""
-    homes = (folder.path, folder.path / "entrance", *folder.path.glob("broker-*"))
+    """Return the recorded processes that are running, and whether every record could be read."""
+    directories = (folder.path, folder.path / "entrance", *folder.path.glob("broker-*"))
     processes, is_complete = set(), True
-    for home in homes:
+    for directory in directories:
         try:
-            process = Identity.from_record(read_json(home / folder.record.name))
+            process = Identity.from_record(read_json(directory / folder.record.name))
         except RegionUnreachable:
             is_complete = False
             continue
@@ -128,14 +128,14 @@ def _read_processes(folder: ClusterFolder) -> tuple[set[Identity], bool]:
     return processes, is_complete
 
 
-def _stopping_note(folder: ClusterFolder) -> Path:
+def _stopping_file(folder: ClusterFolder) -> Path:
     return folder.guards / f"{folder.cluster_id}.stopping"
 
 
 def _stopping_seconds(folder: ClusterFolder) -> float:
-    """Return how long ago the first call asked it to stop."""
-    since = read_json(_stopping_note(folder)).get("at")
+    """Return the seconds since the first stop request. The first call records the time."""
+    since = read_json(_stopping_file(folder)).get("at")
     if since is None:
-        write_json(_stopping_note(folder), {"at": time.monotonic()})
+        write_json(_stopping_file(folder), {"at": time.monotonic()})
         return 0.0
     return time.monotonic() - float(since)

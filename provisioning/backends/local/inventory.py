@@ -1,4 +1,4 @@
-"""Everything of any cluster that is in a region, whoever wished it there and whether or not its notes are left."""
+"""Find all cluster resources in a region, even if their database rows or state files are gone."""
 
 from __future__ import annotations
 
@@ -28,33 +28,33 @@ logger = logging.getLogger(__name__)
 
 
 @dataclass(slots=True)
-class _Parts:
-    """What was found of one cluster."""
+class _FoundResources:
+    """The resources found for one cluster."""
 
-    words: list[str] = field(default_factory=list)
+    descriptions: list[str] = field(default_factory=list)
     since: float | None = None
 
-    def add(self, words: str, since: float | None = None) -> None:
-        self.words.append(words)
+    def add(self, description: str, since: float | None = None) -> None:
+        self.descriptions.append(description)
         if since is not None:
             self.since = since if self.since is None else min(self.since, since)
 
 
 def take_inventory(region: RegionFolder, store: Store | None) -> Iterator[Find]:
-    """Yield a find for each cluster of which anything is there. Looks at every process that we may look at."""
-    found: defaultdict[UUID, _Parts] = defaultdict(_Parts)
+    """Yield each cluster that has resources in the region. Scans every accessible process."""
+    found: defaultdict[UUID, _FoundResources] = defaultdict(_FoundResources)
     _find_folders(region, found)
     _find_processes(region, found)
     _find_backups(store, found)
     for cluster_id, parts in sorted(found.items()):
         cluster = region.cluster(cluster_id)
         since = datetime.fromtimestamp(parts.since, UTC) if parts.since is not None else None
-        card = read_card(cluster) or read_card(region.original(cluster_id))
-        yield Find(cluster_id, card, tuple(parts.words), since, fence.highest(cluster))
+        manifest = read_card(cluster) or read_card(region.original(cluster_id))
+        yield Find(cluster_id, manifest, tuple(parts.descriptions), since, fence.highest(cluster))
 
 
 def list_belongings(region: RegionFolder, cluster_id: UUID) -> Iterator[str]:
-    """Yield what there is of one cluster, as its customer may read it. Looks at every process that we may look at."""
+    """Yield a customer-facing description of each resource of a cluster. Scans every accessible process."""
     cluster = region.cluster(cluster_id)
     for folder in region.folders(cluster_id):
         if folder.path.is_dir():
@@ -71,7 +71,7 @@ def _ports_of(cluster: ClusterFolder) -> range | None:
     return None
 
 
-def _find_folders(region: RegionFolder, found: defaultdict[UUID, _Parts]) -> None:
+def _find_folders(region: RegionFolder, found: defaultdict[UUID, _FoundResources]) -> None:
     for cluster in region.clusters():
         for folder in region.folders(cluster.cluster_id):
             if os.path.lexists(folder.path):
@@ -81,15 +81,15 @@ def _find_folders(region: RegionFolder, found: defaultdict[UUID, _Parts]) -> Non
     for path in region.trash.iterdir():
         cluster_id = parse_id(path.name.split(".")[0])
         if cluster_id is not None:
-            _describe_folder(path, "A folder on its way out,", found[cluster_id])
+            _describe_folder(path, "A folder being deleted,", found[cluster_id])
 
 
-def _describe_folder(path: Path, what: str, parts: _Parts) -> None:
-    parts.add(f"{what} {path}, {used_mib(path)} MiB.", _oldest(path))
+def _describe_folder(path: Path, label: str, parts: _FoundResources) -> None:
+    parts.add(f"{label} {path}, {used_mib(path)} MiB.", _oldest(path))
 
 
 def _oldest(folder: Path) -> float | None:
-    """Return when the oldest file below a folder was written: a folder's own time moves with every change in it."""
+    """Return the oldest modification time of a folder's files. The folder's own time changes with its content."""
     times = []
     for parent, _, names in islice(os.walk(folder), MAX_COUNTED_FILES):
         for name in names:
@@ -98,16 +98,16 @@ def _oldest(folder: Path) -> float | None:
     return min(times, default=None)
 
 
-def _find_processes(region: RegionFolder, found: defaultdict[UUID, _Parts]) -> None:
-    for cluster_id, living in _pids(region).items():
-        for pid in sorted(living):
+def _find_processes(region: RegionFolder, found: defaultdict[UUID, _FoundResources]) -> None:
+    for cluster_id, pids in _pids(region).items():
+        for pid in sorted(pids):
             found[cluster_id].add(f"The process {pid}, {_name_of(pid)}.", _started_at(pid))
 
 
 def _pids(region: RegionFolder) -> defaultdict[UUID, set[int]]:
-    """Find them by where they work and by the locks they hold: their records may be gone, or their folders."""
+    """Find each cluster's processes by working directory and held locks, since records or folders may be gone."""
     pids: defaultdict[UUID, set[int]] = defaultdict(set)
-    for pid, cluster_id in _working(region):
+    for pid, cluster_id in _pids_by_cwd(region):
         pids[cluster_id].add(pid)
     for lock, holders in find_all_holders(region.guards.glob("*.lock")).items():
         owner = parse_id(lock.name.split(".")[0])
@@ -116,16 +116,16 @@ def _pids(region: RegionFolder) -> defaultdict[UUID, set[int]]:
     return pids
 
 
-def _working(region: RegionFolder) -> Iterator[tuple[int, UUID]]:
-    """Yield processes that work in a cluster's folder, also in one that was removed below them."""
+def _pids_by_cwd(region: RegionFolder) -> Iterator[tuple[int, UUID]]:
+    """Yield the processes whose working directory is in a cluster's folder, even a deleted one."""
     for entry in Path("/proc").iterdir():
         if not entry.name.isdigit():
             continue
         with suppress(OSError, ValueError):
-            where = (entry / "cwd").readlink()
-            for home in (region.engines.resolve(), region.trash.resolve()):
-                if where.is_relative_to(home) and where != home:
-                    cluster_id = parse_id(where.relative_to(home).parts[0].split(".")[0].split(" ")[0])
+            cwd = (entry / "cwd").readlink()
+            for root in (region.engines.resolve(), region.trash.resolve()):
+                if cwd.is_relative_to(root) and cwd != root:
+                    cluster_id = parse_id(cwd.relative_to(root).parts[0].split(".")[0].split(" ")[0])
                     if cluster_id is not None:
                         yield int(entry.name), cluster_id
 
@@ -134,23 +134,23 @@ def _name_of(pid: int) -> str:
     try:
         return Path(f"/proc/{pid}/comm").read_text().strip()
     except OSError:
-        return "which has just ended"
+        return "already exited"
 
 
 def _started_at(pid: int) -> float | None:
-    """Return when a process began: its entry's own time."""
+    """Return a process's start time, taken from its /proc entry."""
     try:
         return Path(f"/proc/{pid}").stat().st_mtime
     except OSError:
         return None
 
 
-def _find_backups(store: Store | None, found: defaultdict[UUID, _Parts]) -> None:
-    """Ask the store; its silence must not hide all the rest."""
+def _find_backups(store: Store | None, found: defaultdict[UUID, _FoundResources]) -> None:
+    """Add the clusters that have backups. An unreachable store must not fail the rest of the inventory."""
     if store is None:
         return
     try:
         for cluster_id in store.cluster_ids():
             found[cluster_id].add("Backups in the region's store.")
     except Temporary as error:
-        logger.warning("the inventory lacks backups: %s (%s)", error.message, error.internal)
+        logger.warning("cannot list backups for the inventory: %s (%s)", error.message, error.internal)

@@ -1,11 +1,11 @@
-"""Become an engine: take its lock, leave the caller's process tree, write down who we are, drop privileges, exec.
+"""Launch an engine: take its lock, detach from the caller, record the process id, drop privileges and exec.
 
-Run as `python -I -S launch.py` with the order (JSON) on its standard input; standard library only, so that nothing of
-ours is in the process that turns into the engine. Answers one JSON object: `{"outcome": "started"}`, "locked" (the
-engine already runs), "fenced" (a newer turn took over), or "failed" with a `reason`.
+Run as `python -I -S launch.py` with the launch spec (JSON) on stdin. Only the standard library is imported, so no
+control plane code is in the process that becomes the engine. Prints a JSON object whose `outcome` is "started",
+"locked" (the engine is already running), "fenced" (a newer reconciliation took over), or "failed" with a `reason`.
 
-The lock belongs to the open file, and the engine inherits that file: the lock is free exactly when the engine process
-has ended. The record is written before exec, so there is no moment in which an engine runs that nobody knows of.
+The engine inherits the open lock file, so the lock is free exactly when the engine process has exited. The record is
+written before exec, so an engine never runs unrecorded.
 """
 
 from __future__ import annotations
@@ -25,30 +25,30 @@ FAILURE_BYTES = 4096
 
 
 def main() -> int:
-    order = json.load(sys.stdin)
-    lock = os.open(order["lock"], os.O_RDWR | os.O_CREAT, 0o600)
+    spec = json.load(sys.stdin)
+    lock = os.open(spec["lock"], os.O_RDWR | os.O_CREAT, 0o600)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        answer = {"outcome": "locked"}
+        result = {"outcome": "locked"}
     else:
         os.set_inheritable(lock, True)
-        answer = launch(order)
-    sys.stdout.write(json.dumps(answer))
+        result = launch(spec)
+    sys.stdout.write(json.dumps(result))
     return 0
 
 
-def launch(order: dict[str, Any]) -> dict[str, Any]:
-    """Start the engine in a process that is nobody's child, and return how that went.
+def launch(spec: dict[str, Any]) -> dict[str, Any]:
+    """Start the engine as a detached process and return the outcome.
 
-    The pipe closes by itself on a successful exec; a failure is written into it first.
+    A successful exec closes the pipe. A failure is written to the pipe first.
     """
     reader, writer = os.pipe()
     if os.fork() == 0:
         os.setsid()
         if os.fork() == 0:
             os.close(reader)
-            _report_and_end(writer, _become_engine(order))
+            _report_and_exit(writer, _exec_engine(spec))
         os._exit(0)
     os.close(writer)
     os.wait()
@@ -57,26 +57,26 @@ def launch(order: dict[str, Any]) -> dict[str, Any]:
     return dict(json.loads(failure)) if failure else {"outcome": "started"}
 
 
-def _report_and_end(writer: int, answer: dict[str, Any]) -> None:
+def _report_and_exit(writer: int, result: dict[str, Any]) -> None:
     with contextlib.suppress(OSError):
-        os.write(writer, json.dumps(answer).encode()[:FAILURE_BYTES])
+        os.write(writer, json.dumps(result).encode()[:FAILURE_BYTES])
     os._exit(1)
 
 
-def _become_engine(order: dict[str, Any]) -> dict[str, Any]:
-    """Never returns when all goes well."""
+def _exec_engine(spec: dict[str, Any]) -> dict[str, Any]:
+    """Replace this process with the engine. Returns only on failure."""
     try:
-        # The last check, under the engine's own lock: whoever was suspended on the way here is out of date now.
-        if int(Path(order["fence"]).read_text()) > order["record"]["epoch"]:
+        # Check the fence again under the engine's lock: this process may have been suspended since the first check.
+        if int(Path(spec["fence"]).read_text()) > spec["record"]["epoch"]:
             return {"outcome": "fenced"}
         os.umask(0o077)
-        _write(Path(order["record_file"]), {**order["record"], **_identity()})
-        _drop_privileges(order["user"])
-        _redirect(order["console"])
-        os.chdir(order["folder"])
+        _write(Path(spec["record_file"]), {**spec["record"], **_process_id()})
+        _drop_privileges(spec["user"])
+        _redirect(spec["console"])
+        os.chdir(spec["folder"])
         # A worker's threads block signals, and a blocked SIGTERM would survive exec.
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
-        os.execve(order["argv"][0], order["argv"], order["env"])  # noqa: S606 - becoming the engine is the point
+        os.execve(spec["argv"][0], spec["argv"], spec["env"])  # noqa: S606 - the launcher exists to exec
     except (OSError, ValueError, KeyError) as error:
         return {"outcome": "failed", "reason": str(error), "errno": getattr(error, "errno", None)}
 
@@ -88,7 +88,7 @@ def _write(path: Path, content: dict[str, Any]) -> None:
     Path(name).replace(path)
 
 
-def _identity() -> dict[str, Any]:
+def _process_id() -> dict[str, Any]:
     stat = Path("/proc/self/stat").read_text().rpartition(")")[2].split()
     boot_id = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
     return {"pid": os.getpid(), "start_time": int(stat[19]), "boot_id": boot_id}
@@ -104,10 +104,10 @@ def _drop_privileges(user: str | None) -> None:
 
 
 def _redirect(console: str) -> None:
-    """Give the engine its own console. Opened after privileges are dropped, and never through a link."""
-    nothing = os.open(os.devnull, os.O_RDONLY)
+    """Redirect output to the console log. Runs after privileges are dropped, and follows no symlink."""
+    devnull = os.open(os.devnull, os.O_RDONLY)
     output = os.open(console, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW, 0o600)
-    os.dup2(nothing, 0)
+    os.dup2(devnull, 0)
     os.dup2(output, 1)
     os.dup2(output, 2)
 

@@ -1,4 +1,4 @@
-"""Names and places: which file of the local backend lies where."""
+"""File paths and port blocks of the local backend."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ from pathlib import Path
 
 from provisioning.backends.engine.names import parse_id
 
-# A node uses one. Clusters of engine releases 8.x hold blocks of this size in the same range.
+# A node needs one port, but former engines hold blocks of this size in the same range.
 PORTS_PER_ENGINE = 5
-# Ends the name of a cluster's folder where the plain name is its former engine's.
+# Appended to a cluster's folder name if its former engine occupies the folder without the suffix.
 SUCCESSOR_SUFFIX = ".v1"
 
 
 @dataclass(frozen=True, slots=True)
 class Ports:
-    """One cluster's ports, a block without gaps. Clients use the first; the others are reserved."""
+    """A cluster's consecutive ports. Clients use the first; the others are reserved."""
 
     first: int
 
@@ -44,7 +44,7 @@ class ClusterFolder:
 
     @property
     def data_marker(self) -> Path:
-        """Written before the first launch. It tells the data's folder from an empty one, such as a bare mount point."""
+        """Written before the first launch, to distinguish the data folder from an empty one such as a mount point."""
         return self.data / "cluster.json"
 
     @property
@@ -53,12 +53,12 @@ class ClusterFolder:
 
     @property
     def keeps_previous(self) -> bool:
-        """Whether the node keeps data from before a restore or an upgrade, or a backup that nobody wants any more."""
+        """Whether the node keeps rollback data from a restore or an upgrade, or an unused fetched backup."""
         return (self.data / "previous").exists() or (self.data / "fetched").exists()
 
     @property
     def status(self) -> Path:
-        """What the node last answered to the watch."""
+        """The node's last status, saved by the watch process."""
         return self.path / "status.json"
 
     @property
@@ -75,7 +75,7 @@ class ClusterFolder:
 
     @property
     def card(self) -> Path:
-        """Who this is, for the day on which its row is lost."""
+        """The cluster manifest, used if the database row is lost."""
         return self.path / "card.json"
 
     @property
@@ -93,7 +93,7 @@ class ClusterFolder:
 
     @property
     def lock(self) -> Path:
-        """Held by the engine while it lives. It outlives the cluster, as the fence does."""
+        """Held by the running engine. Like the fence file, it outlives the cluster."""
         return self.guards / f"{self.path.name}.lock"
 
     @property
@@ -121,17 +121,17 @@ class RegionFolder:
 
     @property
     def register(self) -> Path:
-        """What the region remembers of the account database."""
+        """The region record, used to detect a stale database."""
         return self.path / "register.json"
 
     @property
     def issuer(self) -> Path:
-        """What engines of releases 8.x take for the token issuer's base address."""
+        """The path that former engines use as the token issuer's base address."""
         return self.path / "keys"
 
     @property
     def keys(self) -> Path:
-        """Engines of releases 8.x ask for this very path, so one file serves them and ours."""
+        """The public token keys. Former engines require this exact path, so current engines use it too."""
         return self.issuer / "protocol" / "openid-connect" / "certs"
 
     @property
@@ -139,42 +139,45 @@ class RegionFolder:
         return self.guards / "admission.lock"
 
     def cluster(self, cluster_id: uuid.UUID) -> ClusterFolder:
-        """The folder in use. The successor's lock outlives its folder, so nothing falls back to a former engine's."""
+        """Return the folder in use.
+
+        The successor's lock outlives its folder, so a cluster never falls back to its former engine's folder.
+        """
         successor = self.successor(cluster_id)
         return successor if successor.path.exists() or successor.lock.exists() else self.original(cluster_id)
 
     def original(self, cluster_id: uuid.UUID) -> ClusterFolder:
-        """The folder that a cluster was created in."""
+        """Return the folder that a cluster was created in."""
         return ClusterFolder(cluster_id, self.engines / str(cluster_id), self.guards)
 
     def successor(self, cluster_id: uuid.UUID) -> ClusterFolder:
-        """The folder of a cluster whose former engine was stopped."""
+        """Return the folder that a cluster uses after its former engine has stopped."""
         return ClusterFolder(cluster_id, self.engines / f"{cluster_id}{SUCCESSOR_SUFFIX}", self.guards)
 
     def folders(self, cluster_id: uuid.UUID) -> list[ClusterFolder]:
-        """Both folders that a cluster may have, whether or not they exist."""
+        """Return both folders that a cluster may have, whether or not they exist."""
         return [self.original(cluster_id), self.successor(cluster_id)]
 
     def clusters(self) -> Iterator[ClusterFolder]:
-        """Every cluster of which a folder is left, managed or not."""
+        """Return every cluster that has a folder, managed or not."""
         ids = {parse_id(path.name.removesuffix(SUCCESSOR_SUFFIX)) for path in self.engines.iterdir()}
         return map(self.cluster, sorted(cluster_id for cluster_id in ids if cluster_id is not None))
 
     def notes(self, name: str) -> Iterator[Path]:
-        """Every process's note of this name. Clusters of earlier releases have several, in folders of their own."""
+        """Yield every state file with this name. Former engines have one per process, in subfolders."""
         for pattern in (f"*/{name}", f"*/*/{name}"):
             yield from sorted(self.engines.glob(pattern))
 
     def trash_of(self, cluster_id: uuid.UUID) -> list[Path]:
-        """What of a cluster is on its way out."""
+        """Return the cluster's folders that are being deleted."""
         return list(self.trash.glob(f"{cluster_id}.*"))
 
 
 def create_region(region_home: Path) -> None:
-    """Make the folders of a region; may run twice.
+    """Create a region's folders. Idempotent.
 
-    Separate from the backend on purpose: a backend that made a missing home itself would take an unmounted disk for a
-    region without clusters, and start empty engines.
+    The backend never does this itself. It would mistake an unmounted disk for a region without clusters, and start
+    empty engines.
     """
     region = RegionFolder(region_home)
     # Engines run as another user and must pass through to their own folder, whose mode keeps others out.

@@ -1,4 +1,4 @@
-"""How much memory new engines can have on this machine."""
+"""The memory available to new engines on this machine."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from provisioning.backends.local.process import BYTES_PER_MIB
 
 
 def read_available_mib(root: Path = Path("/")) -> int:
-    """Return the least that the machine and the control groups around this process have left."""
-    found = re.search(r"^MemAvailable:\s+(\d+) kB", (root / "proc/meminfo").read_text(), re.MULTILINE)
-    assert found is not None
-    return min([int(found[1]) // 1024, *_read_group_limits(root)])
+    """Return the available memory, limited by both the machine and this process's cgroups."""
+    match = re.search(r"^MemAvailable:\s+(\d+) kB", (root / "proc/meminfo").read_text(), re.MULTILINE)
+    assert match is not None
+    return min([int(match[1]) // 1024, *_read_group_limits(root)])
 
 
 def _read_group_limits(root: Path) -> Iterator[int]:
-    """Yield what is left of each limit: a systemd unit's, its slices', a container's. File cache counts as free."""
-    own = PurePath()
+    """Yield the free MiB under each cgroup limit (systemd unit, slices, container). File cache counts as free."""
+    own_group = PurePath()
     with suppress(OSError):
-        if found := re.search(r"^0::/(.*)", (root / "proc/self/cgroup").read_text(), re.MULTILINE):
-            own = PurePath(found[1])
-    for name in (own, *own.parents):
+        if match := re.search(r"^0::/(.*)", (root / "proc/self/cgroup").read_text(), re.MULTILINE):
+            own_group = PurePath(match[1])
+    for name in (own_group, *own_group.parents):
         group = root / "sys/fs/cgroup" / name
         # A group without a limit has no such file, or says "max".
         with suppress(OSError, ValueError):

@@ -12,13 +12,14 @@ from provisioning.backends.local.status import find_status
 from provisioning.spec import DesiredCluster, Endpoint, ObservedBroker, ObservedCluster, Work
 
 DATA_MISSING = (
-    "The folder with this cluster's data is missing, and no engine is started on an empty one. An operator can mount "
-    "its disk again or put the folder back. Otherwise restore a backup into this cluster, or delete it."
+    "The folder with this cluster's data is missing, and Flowplane does not start an engine on an empty one. An "
+    "operator can mount its disk again or put the folder back. Otherwise restore a backup into this cluster, or "
+    "delete it."
 )
 
 
 def observe_node(desired: DesiredCluster, cluster: ClusterFolder, address: str) -> ObservedCluster:
-    """Return what the node tells about its cluster. Clients reach this machine under `address`.
+    """Return the cluster's observed state. Clients reach this machine at `address`.
 
     Raises:
         RegionUnreachable: the node's record is damaged.
@@ -29,26 +30,26 @@ def observe_node(desired: DesiredCluster, cluster: ClusterFolder, address: str) 
     node = ObservedBroker(
         0, digest=record.digest, release=record.release, has_wished_data=record.has_data(desired.data)
     )
-    known = ObservedCluster(
+    observed = ObservedCluster(
         brokers=(node,),
         endpoint=Endpoint(f"{address}:{record.ports.grpc}"),
         restarts=record.starts,
         keeps_former=cluster.keeps_previous,
     )
     if not record.is_running():
-        return _add_end(known, desired, cluster, record)
-    return _add_transfers(_add_status(known, cluster, record), desired, cluster)
+        return _add_exit(observed, desired, cluster, record)
+    return _add_transfers(_add_status(observed, cluster, record), desired, cluster)
 
 
-def _add_end(
-    known: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder, record: EngineRecord
+def _add_exit(
+    observed: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder, record: EngineRecord
 ) -> ObservedCluster:
-    # What it found wrong with other data, or as another release, says nothing about the next start.
+    # A failure with other data or another release does not predict the next start.
     is_current = record.has_data(desired.data) and record.release == desired.release.version
     status = read_exit_status(cluster) if is_current else 0
     failure = explain_failed_restore(status)
     return replace(
-        known,
+        observed,
         last_exit=record.explain_end(cluster),
         damage=DAMAGE if status == DAMAGED_EXIT else "",
         data=Work.FAILED if failure else Work.DONE,
@@ -56,28 +57,28 @@ def _add_end(
     )
 
 
-def _add_transfers(known: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder) -> ObservedCluster:
-    """Ask the node how far a restore or a backup is, if one is wished."""
-    if known.broker(0).stopping:
-        return known
-    if not known.broker(0).has_wished_data:
-        work, detail = node_of(cluster).restore_state(desired.data, is_serving=known.broker(0).answers)
-        return replace(known, data=work, data_detail=detail)
+def _add_transfers(observed: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder) -> ObservedCluster:
+    """Add the progress of the desired restore or backup, if there is one."""
+    if observed.broker(0).stopping:
+        return observed
+    if not observed.broker(0).has_wished_data:
+        state, detail = node_of(cluster).restore_state(desired.data, is_serving=observed.broker(0).answers)
+        return replace(observed, data=state, data_detail=detail)
     if desired.backup is not None:
-        work, detail = node_of(cluster).backup_state(desired.backup)
-        return replace(known, backup=work, backup_detail=detail)
-    return known
+        state, detail = node_of(cluster).backup_state(desired.backup)
+        return replace(observed, backup=state, backup_detail=detail)
+    return observed
 
 
-def _add_status(known: ObservedCluster, cluster: ClusterFolder, record: EngineRecord) -> ObservedCluster:
+def _add_status(observed: ObservedCluster, cluster: ClusterFolder, record: EngineRecord) -> ObservedCluster:
     stopping_seconds = record.stopping_seconds(cluster)
     is_stopping = stopping_seconds is not None
     status, age_seconds = (NodeStatus.STOPPING, 0.0) if is_stopping else find_status(cluster, record.identity)
-    # A node goes on writing to files that were deleted under it.
+    # A node keeps writing to its open files after they have been deleted.
     is_lost = not is_stopping and not cluster.data_marker.exists()
     is_healthy = status is NodeStatus.SERVING and not is_lost
     node = replace(
-        known.broker(0),
+        observed.broker(0),
         running=True,
         stopping=is_stopping,
         stopping_seconds=stopping_seconds or 0.0,
@@ -85,7 +86,7 @@ def _add_status(known: ObservedCluster, cluster: ClusterFolder, record: EngineRe
         healthy=is_healthy,
     )
     return replace(
-        known,
+        observed,
         brokers=(node,),
         available=is_healthy,
         healthy_partitions=int(is_healthy),

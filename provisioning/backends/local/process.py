@@ -1,4 +1,4 @@
-"""Who a process is, beyond its number: pids come round again, also after a reboot."""
+"""Identify processes reliably. A pid is not enough, because pids are reused, also across reboots."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ BYTES_PER_MIB = 1024 * 1024
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """One process and no other: its pid, when it started (clock ticks after boot) and which boot that was."""
+    """Identifies a process by pid, start time (clock ticks since boot) and boot id."""
 
     pid: int
     start_time: int
@@ -28,7 +28,7 @@ class Identity:
 
     @classmethod
     def from_record(cls, record: Mapping[str, Any]) -> Identity | None:
-        """Read the identity out of a note of ours, None when it holds none."""
+        """Return the process id in a state file's content, or None if there is none."""
         try:
             return cls(int(record["pid"]), int(record["start_time"]), str(record["boot_id"]))
         except (KeyError, TypeError, ValueError):
@@ -38,9 +38,9 @@ class Identity:
         return {"pid": self.pid, "start_time": self.start_time, "boot_id": self.boot_id}
 
     def is_alive(self) -> bool:
-        """Tell whether this very process runs. A zombie has ended: it holds no lock, port or memory any more.
+        """Return whether this process is running. A zombie has exited: it holds no lock, port or memory.
 
-        Of a process with several threads the first may be gone while others still hold all that.
+        A process whose main thread is a zombie still holds these while other threads run.
         """
         stat = _stat_of(self.pid)
         return (
@@ -52,10 +52,9 @@ class Identity:
 
     @contextmanager
     def handle(self) -> Iterator[int | None]:
-        """Yield a descriptor of this very process, None when it has ended.
+        """Yield a pidfd for this process, or None if it has exited.
 
-        The identity is checked after the descriptor was opened, so whatever is done through the descriptor can never
-        hit a later process with the same pid.
+        The id is checked after the pidfd is opened, so the pidfd never refers to a later process with the same pid.
         """
         descriptor = self.open()
         try:
@@ -76,7 +75,7 @@ class Identity:
         return None
 
     def signal(self, number: signal.Signals) -> bool:
-        """Send a signal to this very process; False when it has ended already."""
+        """Send a signal to this process. Return False if it has already exited."""
         with self.handle() as descriptor:
             if descriptor is None:
                 return False
@@ -85,16 +84,16 @@ class Identity:
             return True
 
     def wait(self, seconds: float) -> bool:
-        """Wait for the end; True when it has ended."""
+        """Wait up to `seconds` and return whether the process has exited."""
         with self.handle() as descriptor:
             if descriptor is None:
                 return True
-            watched = poll()
-            watched.register(descriptor, POLLIN)
-            return bool(watched.poll(seconds * 1000))
+            poller = poll()
+            poller.register(descriptor, POLLIN)
+            return bool(poller.poll(seconds * 1000))
 
     def resident_mib(self) -> int:
-        """Return the memory it occupies now, 0 when it has ended."""
+        """Return the resident memory, or 0 if the process has exited."""
         try:
             pages = int(Path(f"/proc/{self.pid}/statm").read_text().split()[1])
         except (OSError, IndexError):
@@ -108,32 +107,33 @@ def identity_of(pid: int) -> Identity | None:
 
 
 def find_holders(path: Path) -> list[Identity]:
-    """Return the other processes that hold a file's lock; looks at every process that we may look at."""
+    """Return the other processes that hold a file's lock. Scans every accessible process."""
     return find_all_holders([path]).get(path, [])
 
 
 def find_all_holders(paths: Iterable[Path]) -> dict[Path, list[Identity]]:
-    """Return who holds which of these files' locks, in one look at all processes.
+    """Return the lock holders of each file, in one scan of all processes.
 
-    Having the file open is not holding it. Nor does `/proc/locks` help: it names the launcher, which took the lock.
+    A process that only has the file open does not count. `/proc/locks` cannot be used: it names the launcher, which
+    took the lock.
     """
-    wanted = {(found.st_dev, found.st_ino): path for path in paths if (found := _stat(path)) is not None}
+    paths_by_inode = {(stat.st_dev, stat.st_ino): path for path in paths if (stat := _stat(path)) is not None}
     holders: dict[Path, list[Identity]] = {}
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit() and int(entry.name) != os.getpid():
-            held = _held(entry, wanted)
-            identity = identity_of(int(entry.name)) if held else None
-            for path in held if identity is not None else ():
-                holders.setdefault(path, []).append(cast("Identity", identity))
+            held = _held_locks(entry, paths_by_inode)
+            holder = identity_of(int(entry.name)) if held else None
+            for path in held if holder is not None else ():
+                holders.setdefault(path, []).append(cast("Identity", holder))
     return holders
 
 
-def _held(process: Path, wanted: Mapping[tuple[int, int], Path]) -> set[Path]:
+def _held_locks(process: Path, paths_by_inode: Mapping[tuple[int, int], Path]) -> set[Path]:
     held = set()
     with suppress(OSError):
         for descriptor in (process / "fd").iterdir():
-            found = _stat(descriptor)
-            path = wanted.get((found.st_dev, found.st_ino)) if found is not None else None
+            stat = _stat(descriptor)
+            path = paths_by_inode.get((stat.st_dev, stat.st_ino)) if stat is not None else None
             with suppress(OSError):
                 if path is not None and _is_locked(process / "fdinfo" / descriptor.name):
                     held.add(path)
@@ -147,9 +147,9 @@ def _stat(path: Path) -> os.stat_result | None:
         return None
 
 
-def _is_locked(description: Path) -> bool:
-    """Tell whether the lock belongs to this very open file, which its heirs share."""
-    lines = description.read_text().splitlines()
+def _is_locked(fdinfo: Path) -> bool:
+    """Return whether this open file description holds the lock. Child processes share the description."""
+    lines = fdinfo.read_text().splitlines()
     return any(line.startswith("lock:") and " FLOCK " in line for line in lines)
 
 

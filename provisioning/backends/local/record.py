@@ -1,4 +1,4 @@
-"""What was launched for a cluster, as its launcher wrote it down; and how an earlier engine of it came to its end."""
+"""The launcher's record of a cluster's engine process, and the reason for its last exit."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from provisioning.spec import DesiredData, is_managed
 
 @dataclass(frozen=True, slots=True)
 class EngineRecord:
-    """The process that was last launched for a cluster: who it is, and what it was started with."""
+    """The id and configuration of the process that was last launched for a cluster."""
 
     identity: Identity
     digest: str
@@ -30,18 +30,18 @@ class EngineRecord:
 
     @classmethod
     def read(cls, cluster: ClusterFolder) -> EngineRecord | None:
-        """Return the record, None before the first start.
+        """Return the record, or None before the first start.
 
         Raises:
-            RegionUnreachable: it is damaged; whether an engine runs cannot be told from it.
+            RegionUnreachable: the record is damaged, so it is unknown whether an engine is running.
         """
         record = read_json(cluster.record)
-        identity = Identity.from_record(record)
-        if identity is None:
+        process = Identity.from_record(record)
+        if process is None:
             return None
         try:
             return cls(
-                identity,
+                process,
                 str(record["digest"]),
                 str(record["release"]),
                 Ports(int(record["ports"])),
@@ -61,48 +61,48 @@ class EngineRecord:
         return self.identity.is_alive()
 
     def stopping_seconds(self, cluster: ClusterFolder) -> float | None:
-        """Return how long ago this process was told to stop, None when it was not."""
-        note = read_json(cluster.stopping)
-        if Identity.from_record(note) != self.identity:
+        """Return the seconds since a stop was requested for this process, or None if none was."""
+        state = read_json(cluster.stopping)
+        if Identity.from_record(state) != self.identity:
             return None
-        return max(0.0, time.monotonic() - float(note["at"]))
+        return max(0.0, time.monotonic() - float(state["at"]))
 
     def note_stopping(self, cluster: ClusterFolder) -> None:
         write_json(cluster.stopping, {**self.identity.to_record(), "at": time.monotonic()})
 
     def explain_end(self, cluster: ClusterFolder) -> str:
-        """Return why this process, which runs no more, ended; the reason before it when it was told to stop."""
+        """Return why this process exited. After a requested stop, return the previous exit reason."""
         if self.stopping_seconds(cluster) is not None:
             return self.last_exit
         if self.identity.boot_id != read_boot_id():
-            return "The engine ended because the machine was restarted."
-        other = (
-            "it ran out of memory" if b"MemoryError" in tail(cluster.console) else "its process was killed, or gave up"
+            return "The engine exited because the machine was restarted."
+        fallback = (
+            "it ran out of memory" if b"MemoryError" in tail(cluster.console) else "its process was killed or crashed"
         )
-        return f"The engine ended without being told to: {explain_exit(read_exit_status(cluster)) or other}."
+        return f"The engine exited unexpectedly: {explain_exit(read_exit_status(cluster)) or fallback}."
 
     def has_data(self, data: DesiredData) -> bool:
-        """Whether it was started on this data."""
+        """Return whether the process was started on this data."""
         return (self.data_epoch, self.restore_from) == (data.epoch, restore_from(data))
 
 
 def read_exit_status(cluster: ClusterFolder) -> int:
-    """Return why a node could not run, 0 when it does not say. We are not its parent, so only its last line tells.
+    """Return a node's exit status from its last log line, or 0 if unknown. The node is not a child process.
 
-    Nothing else of its output is ever repeated: it may hold workflow data.
+    No other output is passed on, because it may contain workflow data.
     """
-    words = tail(cluster.console)
-    return next((status for status, (code, _) in EXITS.items() if f"[{code}]".encode() in words), 0)
+    output = tail(cluster.console)
+    return next((status for status, (code, _) in EXITS.items() if f"[{code}]".encode() in output), 0)
 
 
 def running(cluster: ClusterFolder) -> EngineRecord | None:
-    """Return what runs of a cluster, None when nothing does. Raises as `EngineRecord.read`."""
+    """Return the record of the cluster's running engine, or None. Raises like `EngineRecord.read`."""
     record = EngineRecord.read(cluster)
     return record if record is not None and record.is_running() else None
 
 
 def read_card(cluster: ClusterFolder) -> dict[str, Any]:
-    """Return what lies beside the engine about whose it is, {} when that cannot be read."""
+    """Return the cluster manifest, or {} if it cannot be read."""
     try:
         return read_json(cluster.card)
     except RegionUnreachable:
@@ -110,11 +110,11 @@ def read_card(cluster: ClusterFolder) -> dict[str, Any]:
 
 
 def is_left_alone(cluster: ClusterFolder) -> bool:
-    """Whether what lies here is of a release that Flowplane does not manage: nothing is done to what runs of it.
+    """Return whether the folder belongs to a release that Flowplane does not manage and must not touch.
 
-    So it is with a folder that says nothing of its release.
+    A folder that names no release also counts as unmanaged.
     """
-    notes = [read_card(cluster)]
+    states = [read_card(cluster)]
     with suppress(RegionUnreachable):
-        notes.append(read_json(cluster.record))
-    return cluster.path.exists() and not any(is_managed(str(note.get("release", ""))) for note in notes)
+        states.append(read_json(cluster.record))
+    return cluster.path.exists() and not any(is_managed(str(state.get("release", ""))) for state in states)

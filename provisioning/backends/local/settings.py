@@ -1,4 +1,4 @@
-"""What the local backend must be told about its machine."""
+"""Settings of the local backend."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ class LocalSettings:
     """One region on this machine.
 
     Attributes:
-        region_home: holds all state of the region's engines; made by `create_region`.
+        region_home: holds all state of the region's engines; created by `create_region`.
         ca_cert, ca_key: the installation's certificate authority (PEM), which signs the certificates.
         ports: engines listen on ports of this range only; each takes a block of `layout.PORTS_PER_ENGINE`.
         releases: the engine releases that are installed, and the program that runs a node of each.
         engine_user: the account engines run as; needs root. None runs them as the invoking user.
-        memory_budget_mib: what all engines together may reserve; None means what the machine has available.
-        address: the name under which clients of this machine reach the engines.
-        store: where backups lie; None when the region has no place for them.
+        memory_budget_mib: the total that engines may reserve. None uses the machine's available memory.
+        address: the host name at which clients reach the engines.
+        store: the backup store, or None if the region has none.
     """
 
     region_home: Path

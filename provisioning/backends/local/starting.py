@@ -1,4 +1,4 @@
-"""Lay down what an engine needs, and have the launcher start it."""
+"""Prepare an engine's files and start it with the launcher."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.spec import DesiredCluster
 
 LAUNCHER = Path(__file__).with_name("launch.py")
-# A process that ends lets go of its files some milliseconds later.
+# An exiting process releases its locks a few milliseconds later.
 ENDING_SECONDS = 1.0
 
 
 @dataclass(frozen=True, slots=True)
 class Start:
-    """One start of a cluster's engine. For whoever holds the cluster's fence."""
+    """Starts a cluster's engine once. The caller must hold the cluster's fence."""
 
     desired: DesiredCluster
     cluster: ClusterFolder
@@ -45,36 +45,36 @@ class Start:
         """Start the engine, or raise before anything was started.
 
         Raises:
-            NoCapacity, PortTaken: there is no room; a first start leaves nothing behind.
-            Permanent: something that only a person can mend.
-            RegionUnreachable: the data is missing, or an engine runs that is not on record.
+            NoCapacity, PortTaken: the engine does not fit. A first start leaves nothing behind.
+            Permanent: the problem needs a manual fix.
+            RegionUnreachable: the data is missing, or an unrecorded engine is running.
         """
         _require_account(self.settings.engine_user)
         self._refuse_lost_data()
-        # What is admitted must be running before the next one asks, or two would get the same room.
+        # The engine must be running before the next capacity check, or two engines could get the same resources.
         with exclusive(self.region.admission_lock):
-            with self._unlocked():
+            with self._holding_engine_lock():
                 ports = admission.admit(self.desired, self.cluster, self.region, self.settings)
-                self._lay_down(ports)
+                self._prepare_files(ports)
             self._launch(ports)
 
     def _refuse_lost_data(self) -> None:
-        """Never start an engine on nothing in place of its data. The lock's file tells that one was launched before."""
+        """Refuse to start an empty engine if data is missing. The lock file shows that one was launched before."""
         if self.cluster.lock.exists() and not self.cluster.data_marker.exists() and not self._is_restore():
             raise RegionUnreachable(DATA_MISSING, internal=str(self.cluster.data))
 
     def _is_restore(self) -> bool:
-        """Whether this start loads a backup that the owner has just chosen, so that it needs no data from before."""
+        """Return whether this start loads a newly chosen backup and therefore needs no existing data."""
         if self.desired.requires_data or self.desired.data.source is None:
             return False
         record = EngineRecord.read(self.cluster)
         return record is None or not record.has_data(self.desired.data)
 
     @contextmanager
-    def _unlocked(self) -> Iterator[None]:
-        """Be sure for the length of the block that no engine works on the data, known or not.
+    def _holding_engine_lock(self) -> Iterator[None]:
+        """Ensure that no engine, recorded or not, uses the data during the block.
 
-        The lock's file is not made here: it tells that an engine was launched.
+        The lock file is not created here, because its existence shows that an engine was launched.
         """
         if not self.cluster.lock.exists():
             yield
@@ -83,28 +83,28 @@ class Start:
             with exclusive(self.cluster.lock, wait_seconds=ENDING_SECONDS):
                 yield
         except RegionUnreachable as error:
-            raise _runs_unrecorded() from error
+            raise _unrecorded_engine_error() from error
 
-    def _lay_down(self, ports: Ports) -> None:
-        """Make folders, card and certificate; may run twice.
+    def _prepare_files(self, ports: Ports) -> None:
+        """Create the folders, manifest and certificate. Idempotent.
 
         Raises:
-            Permanent: the installation's authority cannot be read.
+            Permanent: the installation's certificate authority cannot be read.
         """
         authority = load_authority(self.settings.ca_cert, self.settings.ca_key)
-        own = _account_of(self.settings.engine_user)
-        # The engine user passes through these folders; what we rely on in them stays ours.
-        passage = os.geteuid(), own[1]
-        _make_folder(self.cluster.path, 0o750, passage)
+        engine_owner = _account_of(self.settings.engine_user)
+        # The engine user may traverse these folders, but cannot change the state files in them.
+        shared_owner = os.geteuid(), engine_owner[1]
+        _make_folder(self.cluster.path, 0o750, shared_owner)
         write_card(self.desired, self.cluster)
-        _make_folder(self.cluster.tls, 0o750, passage)
+        _make_folder(self.cluster.tls, 0o750, shared_owner)
         names = list(dict.fromkeys(["localhost", self.settings.address, self.desired.host_name]))
-        ensure_certificate(KeyPairFiles(self.cluster.tls), authority, names, owner=own)
-        note = {"first": ports.first, "disk_mib": self.desired.size.disk_mib}
-        if read_json(self.cluster.ports) != note:
-            write_json(self.cluster.ports, note, is_durable=True)
+        ensure_certificate(KeyPairFiles(self.cluster.tls), authority, names, owner=engine_owner)
+        reservation = {"first": ports.first, "disk_mib": self.desired.size.disk_mib}
+        if read_json(self.cluster.ports) != reservation:
+            write_json(self.cluster.ports, reservation, is_durable=True)
         for folder in (self.cluster.data, self.cluster.log):
-            _make_folder(folder, 0o700, own)
+            _make_folder(folder, 0o700, engine_owner)
         if not self.cluster.data_marker.exists():
             write_json(self.cluster.data_marker, {"id": str(self.cluster.cluster_id)}, is_durable=True)
 
@@ -124,7 +124,7 @@ class Start:
         )
 
     def _environment(self, ports: Ports) -> dict[str, str]:
-        """Return the node's whole environment: it inherits nothing, and so no secret of ours but the store's key."""
+        """Return the node's whole environment. Nothing is inherited, so its only secret is the store's key."""
         files = KeyPairFiles(self.cluster.tls)
         settings = {
             "DATA": self.cluster.data,
@@ -153,8 +153,8 @@ class Start:
         return {"LANG": "C.UTF-8", **{f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in settings.items()}}
 
     def _record(self, ports: Ports) -> dict[str, Any]:
-        """Return what `EngineRecord` reads back; the launcher adds who the engine is."""
-        before = EngineRecord.read(self.cluster)
+        """Return the fields of the `EngineRecord`. The launcher adds the process id."""
+        previous = EngineRecord.read(self.cluster)
         return {
             "digest": self.desired.digest,
             "release": self.desired.release.version,
@@ -163,32 +163,32 @@ class Start:
             "epoch": self.epoch,
             "ports": ports.first,
             "memory_mib": self.desired.size.memory_mib,
-            "starts": before.starts + 1 if before else 1,
-            "last_exit": before.explain_end(self.cluster) if before else "",
+            "starts": previous.starts + 1 if previous else 1,
+            "last_exit": previous.explain_end(self.cluster) if previous else "",
         }
 
 
 def write_card(desired: DesiredCluster, cluster: ClusterFolder) -> None:
-    """Write beside the engine whose it is, and how it is wished."""
-    card = {
+    """Write the cluster manifest, with the cluster's owner and desired state, next to the engine."""
+    manifest = {
         **desired.card,
         "release": desired.release.version,
         "spec_generation": desired.spec_generation,
         "audience": desired.audience,
     }
-    write_json(cluster.card, card, is_durable=True)
+    write_json(cluster.card, manifest, is_durable=True)
 
 
 def run_launcher(order: Mapping[str, Any]) -> None:
-    """Have the launcher become what the order says.
+    """Run the launcher with a launch spec.
 
     Raises:
-        Fenced: a newer turn came while we were on the way.
-        Permanent: the engine user lacks access to something.
-        RegionUnreachable: the launcher itself failed, or met a living engine that is not on record.
+        Fenced: a newer reconciliation took over in the meantime.
+        Permanent: the engine user lacks a permission.
+        RegionUnreachable: the launcher itself failed, or found an unrecorded engine running.
         OSError: the disk is full, read-only or broken.
     """
-    ran = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-I", "-S", str(LAUNCHER)],
         input=json.dumps(order),
         capture_output=True,
@@ -196,44 +196,44 @@ def run_launcher(order: Mapping[str, Any]) -> None:
         env={},
         check=False,
     )
-    if ran.returncode != 0:
-        raise RegionUnreachable("The engine's launcher did not come to its end.", internal=ran.stderr[-500:])
-    _judge(json.loads(ran.stdout))
+    if result.returncode != 0:
+        raise RegionUnreachable("The engine's launcher failed.", internal=result.stderr[-500:])
+    _raise_for_outcome(json.loads(result.stdout))
 
 
-def _judge(answer: Mapping[str, Any]) -> None:
-    if answer["outcome"] == "locked":
-        raise _runs_unrecorded()
-    if answer["outcome"] == "fenced":
-        raise Fenced("A newer turn has taken over this cluster.")
-    if answer.get("errno") in DISK_ERRORS:
-        raise OSError(answer["errno"], os.strerror(answer["errno"]))
-    if answer["outcome"] == "failed":
+def _raise_for_outcome(result: Mapping[str, Any]) -> None:
+    if result["outcome"] == "locked":
+        raise _unrecorded_engine_error()
+    if result["outcome"] == "fenced":
+        raise Fenced("A newer reconciliation has taken over this cluster.")
+    if result.get("errno") in DISK_ERRORS:
+        raise OSError(result["errno"], os.strerror(result["errno"]))
+    if result["outcome"] == "failed":
         raise Permanent(
             "The engine's process could not be started. The engine user must be able to read the engine's program and "
             "the folder of the cluster.",
-            internal=answer["reason"],
+            internal=result["reason"],
         )
 
 
-def _runs_unrecorded() -> RegionUnreachable:
-    return RegionUnreachable("An engine of this cluster runs already, and its record is not there (yet).")
+def _unrecorded_engine_error() -> RegionUnreachable:
+    return RegionUnreachable("An engine is already running for this cluster, but it has no record (yet).")
 
 
 def _require_account(engine_user: str | None) -> None:
-    """Raise `Permanent` for what no other turn will change."""
+    """Raise `Permanent` if engines cannot run as this user. A retry would not help."""
     if engine_user is None:
         return
     try:
         uid = pwd.getpwnam(engine_user).pw_uid
     except KeyError:
-        raise Permanent(f"There is no user {engine_user}, whom FLOWPLANE_ENGINE_USER names. Create it.") from None
+        raise Permanent(f"The user {engine_user} in FLOWPLANE_ENGINE_USER does not exist. Create it.") from None
     if os.geteuid() not in {0, uid}:
         raise Permanent(f"Only root can run engines as {engine_user}. Unset FLOWPLANE_ENGINE_USER, or run as root.")
 
 
 def _account_of(engine_user: str | None) -> tuple[int, int]:
-    """Return the ids of whoever engines run as."""
+    """Return the uid and gid that engines run as."""
     if engine_user is None:
         return os.geteuid(), os.getegid()
     entry = pwd.getpwnam(engine_user)

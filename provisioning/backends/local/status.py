@@ -1,4 +1,4 @@
-"""A node's status: the watch saves it, so that observers need not ask."""
+"""A cache of each node's status. The watch process writes it, so observers need not query the node."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from provisioning.backends.local.layout import ClusterFolder
 from provisioning.backends.local.process import Identity
 from provisioning.errors import RegionUnreachable
 
-# For so long the status that the watch has saved stands in for a request.
+# How long a saved status is used instead of a request.
 FRESH_SECONDS = 5.0
 
 
 def save_status(cluster: ClusterFolder, process: Identity, status: NodeStatus) -> None:
-    """Keep what a process has just answered."""
-    # The cluster may be deleted, or its disk full. Observers then ask the node themselves.
+    """Save the status that a process has just reported."""
+    # The cluster may be deleted, or its disk full. Observers then query the node themselves.
     try:
         write_json(cluster.status, {**process.to_record(), "status": status, "at": time.monotonic()})
     except OSError:

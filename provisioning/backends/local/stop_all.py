@@ -1,7 +1,7 @@
 """Stop every engine of a region without a database: `python -m provisioning.backends.local.stop_all REGION_HOME`.
 
-For taking a whole installation down. Data and configuration stay, and the next turn of each cluster starts its engine
-again. Engines of releases that Flowplane does not manage run on: nothing of ours could start them again.
+Used to shut down a whole installation. Data and configuration are kept, and each cluster's next reconciliation
+restarts its engine. Engines of unmanaged releases keep running, because Flowplane could not restart them.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ KILL_WAIT_SECONDS = 5.0
 
 
 def stop_all(region_home: Path, *, grace_seconds: float = STOP_GRACE_SECONDS) -> int:
-    """Stop all engines at the same time, by force after the grace period; return how many ran. May run twice.
+    """Stop all engines in parallel, kill them after the grace period, and return how many were running. Idempotent.
 
     Nothing may start engines meanwhile: stop the control plane first.
     """
     region = RegionFolder(region_home)
     if not region.engines.is_dir():
         return 0
-    processes = list(_ask_to_stop(region))
+    processes = list(_request_stops(region))
     deadline = time.monotonic() + grace_seconds
     for process in processes:
         if not process.wait(max(0.0, deadline - time.monotonic())):
@@ -39,20 +39,20 @@ def stop_all(region_home: Path, *, grace_seconds: float = STOP_GRACE_SECONDS) ->
     return len(processes)
 
 
-def _ask_to_stop(region: RegionFolder) -> Iterator[Identity]:
+def _request_stops(region: RegionFolder) -> Iterator[Identity]:
     for cluster in region.clusters():
         # One damaged record must not keep the others running.
         with suppress(RegionUnreachable):
             record = None if is_left_alone(cluster) else running(cluster)
             if record is not None:
-                # Else its end would later read as a crash.
+                # Otherwise the exit would later be reported as a crash.
                 record.note_stopping(cluster)
                 record.identity.signal(signal.SIGTERM)
                 yield record.identity
 
 
 def main() -> None:
-    """Stop the region that the one argument names."""
+    """Stop the engines of the region given as the only argument."""
     if len(sys.argv) != 2:
         sys.exit("usage: python -m provisioning.backends.local.stop_all REGION_HOME")
     count = stop_all(Path(sys.argv[1]))

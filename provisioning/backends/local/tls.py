@@ -1,4 +1,4 @@
-"""Where an engine's certificate lies on this machine."""
+"""An engine's certificate files on this machine."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from provisioning.backends.local.files import write_whole
 
 @dataclass(frozen=True, slots=True)
 class KeyPairFiles:
-    """Where an engine's certificate chain and private key lie."""
+    """The paths of an engine's certificate chain and private key."""
 
     folder: Path
 
@@ -24,20 +24,20 @@ class KeyPairFiles:
         return self.folder / "key.pem"
 
     def read(self) -> KeyPair:
-        """Return what is there, empty where it is not or cannot be read."""
+        """Return the pair. A missing or unreadable file reads as empty."""
         return KeyPair(_read(self.chain), _read(self.key))
 
 
 def ensure_certificate(
     files: KeyPairFiles, authority: Authority, names: list[str], *, owner: tuple[int, int] | None = None
 ) -> None:
-    """Write chain and key unless good ones are there; takes effect when the engine starts.
+    """Write a new chain and key unless the current ones are reusable. The engine loads them at startup.
 
-    `owner` (uid, gid) gets the key, which nobody else may read.
+    Only `owner` (uid, gid) can read the key.
     """
-    found = files.read()
-    pair = provide_certificate(found, authority, names)
-    if pair != found:
+    current = files.read()
+    pair = provide_certificate(current, authority, names)
+    if pair != current:
         write_whole(files.key, pair.key, mode=0o400, owner=owner)
         write_whole(files.chain, pair.chain, mode=0o444)
 

@@ -1,4 +1,4 @@
-"""The region's watch: sees an engine's end at once and a change of its health soon, and saves its status."""
+"""Watch a local region: detect engine exits immediately, poll engine health and save the status."""
 
 from __future__ import annotations
 
@@ -21,45 +21,45 @@ from provisioning.errors import RegionUnreachable
 SCAN_SECONDS = 1.0
 # Two requests fit into `FRESH_SECONDS`, so that observers need none of their own.
 ASK_SECONDS = 2.0
-# A customer waits for a node that has just been launched.
+# Newly launched nodes are polled faster, because a customer is waiting.
 ASK_NEW_SECONDS = 0.1
 NEW_FOR_SECONDS = 10.0
 
 
 @dataclass(slots=True)
-class _Node:
-    """A running node. Its `descriptor` can be read once it has ended."""
+class _WatchedNode:
+    """A running node. Its `descriptor` becomes readable when it exits."""
 
     cluster: ClusterFolder
     process: Identity
     descriptor: int
     found_at: float = field(default_factory=time.monotonic)
     status: NodeStatus | None = None
-    ask_at: float = 0.0
+    poll_at: float = 0.0
 
     def refresh_status(self) -> bool:
-        """Ask the node, and return whether its status has changed."""
-        before, self.status = self.status, node_of(self.cluster).status()
+        """Poll the node and return whether its status has changed."""
+        previous, self.status = self.status, node_of(self.cluster).status()
         save_status(self.cluster, self.process, self.status)
         now = time.monotonic()
-        is_awaited = self.status is not NodeStatus.SERVING and now - self.found_at < NEW_FOR_SECONDS
-        self.ask_at = now + (ASK_NEW_SECONDS if is_awaited else ASK_SECONDS)
-        return self.status is not before
+        is_starting = self.status is not NodeStatus.SERVING and now - self.found_at < NEW_FOR_SECONDS
+        self.poll_at = now + (ASK_NEW_SECONDS if is_starting else ASK_SECONDS)
+        return self.status is not previous
 
 
 @dataclass(slots=True)
 class Watch:
-    """Follows the managed clusters of one region; not for several threads."""
+    """Watches the managed clusters of one region. Not thread-safe."""
 
     region: RegionFolder
     hears: Callable[[float], None]
-    _nodes: dict[UUID, _Node] = field(default_factory=dict)
+    _nodes: dict[UUID, _WatchedNode] = field(default_factory=dict)
     _scan_at: float = 0.0
 
     def run(self) -> Generator[UUID, None, None]:
-        """Yield the ids of clusters that changed, for ever.
+        """Yield the ids of clusters that change. Never returns.
 
-        Every cluster comes first, because any of them may have changed while no watch ran.
+        All clusters are yielded first, because any of them may have changed while no watch ran.
         """
         try:
             yield from (cluster.cluster_id for cluster in self.region.clusters() if not is_left_alone(cluster))
@@ -68,9 +68,9 @@ class Watch:
                     self.hears(0.0)
                     self._find_new_nodes()
                 for cluster_id, node in self._nodes.items():
-                    if node.ask_at <= time.monotonic() and node.refresh_status():
+                    if node.poll_at <= time.monotonic() and node.refresh_status():
                         yield cluster_id
-                yield from self._await_ends()
+                yield from self._await_exits()
         finally:
             for node in self._nodes.values():
                 os.close(node.descriptor)
@@ -83,16 +83,16 @@ class Watch:
             with suppress(RegionUnreachable):
                 record = EngineRecord.read(cluster)
                 if record is not None and (descriptor := record.identity.open()) is not None:
-                    self._nodes[cluster.cluster_id] = _Node(cluster, record.identity, descriptor)
+                    self._nodes[cluster.cluster_id] = _WatchedNode(cluster, record.identity, descriptor)
         self._scan_at = time.monotonic() + SCAN_SECONDS
 
-    def _await_ends(self) -> Iterator[UUID]:
-        """Sleep until something is due or a node ends, and yield the clusters whose nodes have ended."""
-        watched = poll()
+    def _await_exits(self) -> Iterator[UUID]:
+        """Sleep until a poll or scan is due or a node exits. Yield the clusters whose nodes have exited."""
+        poller = poll()
         for node in self._nodes.values():
-            watched.register(node.descriptor, POLLIN)
-        due_at = min([self._scan_at, *(node.ask_at for node in self._nodes.values())])
-        ended = {descriptor for descriptor, _ in watched.poll(max(0.0, due_at - time.monotonic()) * 1000)}
-        for cluster_id in [key for key, node in self._nodes.items() if node.descriptor in ended]:
+            poller.register(node.descriptor, POLLIN)
+        due_at = min([self._scan_at, *(node.poll_at for node in self._nodes.values())])
+        exited = {descriptor for descriptor, _ in poller.poll(max(0.0, due_at - time.monotonic()) * 1000)}
+        for cluster_id in [key for key, node in self._nodes.items() if node.descriptor in exited]:
             os.close(self._nodes.pop(cluster_id).descriptor)
             yield cluster_id

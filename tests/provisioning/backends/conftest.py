@@ -1,4 +1,4 @@
-"""A region of the local backend for tests, in which a sleeping program stands in for the engine; needs no database."""
+"""A local region for tests, with a sleeping program as the engine. Needs no database."""
 
 from __future__ import annotations
 
@@ -35,18 +35,18 @@ from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifec
 
 SMALL = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
 TRIO = DesiredSize(brokers=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=256)
-# What a machine with nothing else to do shows within a second.
+# For conditions that take under a second on an idle machine.
 PATIENCE_SECONDS = 120.0
-# Sleeps whatever it is told.
+# Ignores its arguments and sleeps.
 SLEEPER = "#!/bin/sh\nexec /bin/sleep 300\n"
 
 
 @dataclass
 class LocalStage:
-    """A region on this machine and what tests need around it."""
+    """A local region with test helpers."""
 
     settings: LocalSettings
-    _epochs: Iterator[int] = field(default_factory=lambda: count(1))
+    _tokens: Iterator[int] = field(default_factory=lambda: count(1))
 
     def __post_init__(self):
         self.backend = LocalBackend(self.settings)
@@ -60,7 +60,7 @@ class LocalStage:
 
     def desired(self, **overrides) -> DesiredCluster:
         cluster_id = uuid4()
-        wish = DesiredCluster(
+        desired = DesiredCluster(
             cluster_id=cluster_id,
             spec_generation=1,
             lifecycle=Lifecycle.RUNNING,
@@ -69,13 +69,13 @@ class LocalStage:
             audience=f"{cluster_id}/1",
             host_name=f"{cluster_id}.local.flowplane.localhost",
         )
-        return replace(wish, **overrides)
+        return replace(desired, **overrides)
 
     def next_epoch(self) -> int:
-        return next(self._epochs)
+        return next(self._tokens)
 
     def start(self, desired: DesiredCluster) -> EngineRecord:
-        """Start a cluster and return what runs."""
+        """Start a cluster and return its engine record."""
         self.backend.start(desired, desired.nodes, epoch=self.next_epoch())
         return self.record(desired)
 
@@ -111,7 +111,7 @@ def make_authority(folder: Path) -> None:
 
 @pytest.fixture(scope="session")
 def open_folder() -> Iterator[Path]:
-    """A folder that the engine user may pass through, unlike pytest's own."""
+    """A folder that the engine user may traverse, unlike pytest's own."""
     with temporary_folder() as folder:
         yield folder
 
@@ -130,7 +130,7 @@ def backup_store(open_folder: Path) -> Iterator[BackupStore]:
 
 @contextmanager
 def served_store(folder: Path, address: str = "127.0.0.1") -> Iterator[BackupStore]:
-    """A store of the tests' own, which rclone serves out of a folder."""
+    """Run an S3 store that rclone serves from a folder."""
     port = free_port()
     program = shutil.which("rclone", path=str(Path(sys.executable).parent))
     assert program is not None
@@ -151,23 +151,22 @@ def served_store(folder: Path, address: str = "127.0.0.1") -> Iterator[BackupSto
     server.wait()
 
 
-def wait_until(is_so: Callable[[], bool]) -> None:
-    """Look again and again until it is so."""
+def wait_until(predicate: Callable[[], bool]) -> None:
     deadline = time.monotonic() + PATIENCE_SECONDS
-    while not is_so():
+    while not predicate():
         assert time.monotonic() < deadline
         time.sleep(0.02)
 
 
 def ignores_termination(process: Identity) -> bool:
-    """Whether a process has set its trap: before, the kernel ends it at the first request."""
+    """Return whether a process has installed its trap. Until then, SIGTERM terminates it."""
     return has_termination_in("SigIgn", process.pid)
 
 
 def has_termination_in(mask: str, pid: int) -> bool:
-    """Whether SIGTERM is in one of a process's masks of signals, by the kernel's name for it."""
-    words = Path(f"/proc/{pid}/status").read_text().split()
-    return bool(int(words[words.index(f"{mask}:") + 1], 16) >> (signal.SIGTERM - 1) & 1)
+    """Return whether SIGTERM is in a process's signal mask, named as in /proc/<pid>/status."""
+    fields = Path(f"/proc/{pid}/status").read_text().split()
+    return bool(int(fields[fields.index(f"{mask}:") + 1], 16) >> (signal.SIGTERM - 1) & 1)
 
 
 def can_connect(port: int, address: str = "127.0.0.1") -> bool:
@@ -177,14 +176,14 @@ def can_connect(port: int, address: str = "127.0.0.1") -> bool:
 
 @pytest.fixture
 def stage(open_folder: Path, region_ports: range) -> Iterator[LocalStage]:
-    """A region of this test's own."""
+    """A new region for each test."""
     with local_region(open_folder, region_ports) as settings:
         yield LocalStage(settings)
 
 
 @contextmanager
 def local_region(open_folder: Path, region_ports: range) -> Iterator[LocalSettings]:
-    """A new region, whose engines are stopped afterwards."""
+    """Yield a new region, and stop its engines afterwards."""
     if not (open_folder / "ca.pem").exists():
         make_authority(open_folder)
     home = Path(tempfile.mkdtemp(prefix="region-", dir=open_folder))

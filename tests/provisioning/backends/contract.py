@@ -1,4 +1,4 @@
-"""What tests of several backends have in common."""
+"""Test helpers shared by all backends."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from provisioning.executor import execute
 from provisioning.planner import plan
 from provisioning.spec import DesiredCluster, ObservedCluster
 
-# What a region with nothing else to do shows within seconds.
+# For conditions that take a few seconds in an idle region.
 PATIENCE_SECONDS = 180.0
 
 P = ParamSpec("P")
@@ -24,7 +24,7 @@ T = TypeVar("T")
 
 
 def persist(call: Callable[P, T], *arguments: P.args, **named: P.kwargs) -> T:
-    """Make a call of a backend, again while it is `Temporary`, as the loop does."""
+    """Call a backend and retry on `Temporary`, as the reconciler does."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while True:
         try:
@@ -38,15 +38,15 @@ def persist(call: Callable[P, T], *arguments: P.args, **named: P.kwargs) -> T:
 def await_sight(
     backend: ClusterBackend, desired: DesiredCluster, is_so: Callable[[ObservedCluster], bool]
 ) -> ObservedCluster:
-    """Observe until it is so, and return that sight."""
+    """Observe until the predicate holds, and return that observed state."""
 
-    def look() -> ObservedCluster:
-        sight = backend.observe(desired)
-        if not is_so(sight):
-            raise Temporary(f"still {sight}")
-        return sight
+    def check() -> ObservedCluster:
+        observed = backend.observe(desired)
+        if not is_so(observed):
+            raise Temporary(f"still {observed}")
+        return observed
 
-    return persist(look)
+    return persist(check)
 
 
 def converge(
@@ -55,7 +55,7 @@ def converge(
     next_epoch: Callable[[], int],
     is_so: Callable[[ObservedCluster], bool] | None = None,
 ) -> ObservedCluster:
-    """Do what the planner says until it is so; by default, until nothing is left to do."""
+    """Execute the planner's actions until the predicate holds or, by default, until no action is left."""
 
     def step(observed: ObservedCluster) -> bool:
         action = plan(desired, observed)
@@ -69,49 +69,49 @@ def converge(
 
 
 def is_well(desired: DesiredCluster) -> Callable[[ObservedCluster], bool]:
-    """Whether every wished broker is healthy, and every partition led."""
-    return lambda sight: sight.available and all(sight.broker(node).healthy for node in desired.nodes)
+    """Return a predicate: every desired node is healthy and every partition has a leader."""
+    return lambda observed: observed.available and all(observed.broker(node).healthy for node in desired.nodes)
 
 
 @contextmanager
 def follow(
     backend: ClusterBackend, cluster_id: UUID | None = None, when_quiet: Callable[[], object] = lambda: None
 ) -> Iterator[Iterator[UUID]]:
-    """A backend's changes, ended with the block, and by failure when our patience ends.
+    """Yield a backend's change stream. It closes after the block and fails on timeout.
 
-    `when_quiet` is called once, as soon as all of the region is heard and nothing is left to tell of this cluster:
-    what is told of it after that is the call's doing.
+    `when_quiet` is called once, when the whole region is being watched and this cluster has no pending changes. Any
+    later change of the cluster is therefore caused by that call.
     """
     deadline = time.monotonic() + PATIENCE_SECONDS
-    told: list[UUID] = []
-    was_heard = is_quiet = False
+    reported: list[UUID] = []
+    was_synced = is_quiet = False
 
-    def hears(age_seconds: float) -> None:
-        """Called every few seconds, however silent the region is."""
-        nonlocal was_heard, is_quiet
-        is_heard = age_seconds < math.inf
-        assert time.monotonic() < deadline, "what was waited for is not told"
-        if was_heard and is_heard and not is_quiet and cluster_id not in told:
+    def report_age(age_seconds: float) -> None:
+        """Handle the report that arrives every few seconds, even from an idle region."""
+        nonlocal was_synced, is_quiet
+        is_synced = age_seconds < math.inf
+        assert time.monotonic() < deadline, "timed out waiting for a change"
+        if was_synced and is_synced and not is_quiet and cluster_id not in reported:
             is_quiet = True
             when_quiet()
-        was_heard = is_heard
-        told.clear()
+        was_synced = is_synced
+        reported.clear()
 
-    def noted() -> Iterator[UUID]:
+    def recorded() -> Iterator[UUID]:
         for changed in changes:
-            told.append(changed)
+            reported.append(changed)
             yield changed
 
-    changes = backend.changes(hears)
-    yield noted()
+    changes = backend.changes(report_age)
+    yield recorded()
     if isinstance(changes, Generator):
         changes.close()
 
 
 def await_change(changes: Iterator[UUID], cluster_id: UUID, is_so: Callable[[], bool]) -> float:
-    """Follow the changes until one of this cluster comes with which it is so; when it came, by the monotonic clock."""
+    """Wait for a change of this cluster after which the predicate holds. Return its monotonic arrival time."""
     for changed in changes:
-        told_at = time.monotonic()
+        reported_at = time.monotonic()
         if changed == cluster_id and is_so():
-            return told_at
-    raise AssertionError("the changes have ended")
+            return reported_at
+    raise AssertionError("the change stream ended")

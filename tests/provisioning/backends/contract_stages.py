@@ -1,4 +1,4 @@
-"""Regions with real engines, one of each kind, and what tests do in either."""
+"""Local and Kubernetes regions with real engines, and test helpers that work in both."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from tests.provisioning.backends.contract import converge, persist
 from tests.provisioning.backends.kubernetes_stage import KubernetesStage
 from tests.provisioning.backends.tokens import EngineClient, Issuer
 
-# It never comes up: its program ends at once, and it has no image.
+# This release never starts: its program exits immediately, and it has no image.
 BROKEN = DesiredRelease("1.0.2")
 
 
 @dataclass
 class LocalEngines(LocalStage):
-    """A region on this machine with what `KubernetesStage` has."""
+    """A local region with the same interface as `KubernetesStage`."""
 
     issuer: Issuer = field(default_factory=Issuer)
 
@@ -53,7 +53,7 @@ def install_releases(folder: Path) -> dict[str, Path]:
 
 @contextmanager
 def new_cluster(stage: Stage, **overrides: object) -> Iterator[DesiredCluster]:
-    """A cluster that is not started yet, and is removed afterwards."""
+    """Yield a cluster that is not started yet, and delete it afterwards."""
     desired = stage.desired(**overrides)
     try:
         yield desired
@@ -62,7 +62,7 @@ def new_cluster(stage: Stage, **overrides: object) -> Iterator[DesiredCluster]:
 
 
 def settle(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
-    """Do what the planner says until nothing is left to do."""
+    """Execute the planner's actions until none is left."""
     return converge(stage.backend, desired, stage.next_epoch)
 
 
@@ -72,15 +72,17 @@ def suspend(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
 
 def back_up(stage: Stage, desired: DesiredCluster, number: int) -> BackupRef:
     backup = BackupRef(desired.cluster_id, number)
-    wish = replace(desired, backup=backup)
-    observed = converge(stage.backend, wish, stage.next_epoch, lambda seen: seen.backup in {Work.DONE, Work.FAILED})
+    with_backup = replace(desired, backup=backup)
+    observed = converge(
+        stage.backend, with_backup, stage.next_epoch, lambda state: state.backup in {Work.DONE, Work.FAILED}
+    )
     assert observed.backup is Work.DONE, observed.backup_detail
     return backup
 
 
 @contextmanager
 def client(stage: Stage, desired: DesiredCluster) -> Iterator[EngineClient]:
-    """A client with a good token at the cluster's endpoint, once the way there is open."""
+    """Yield a client with a valid token, once the cluster's endpoint is reachable."""
     endpoint = persist(stage.backend.observe, desired).endpoint
     assert endpoint is not None
     with EngineClient(endpoint.grpc, stage.settings.ca_cert, stage.issuer.token(desired.audience)) as engine:
@@ -90,9 +92,9 @@ def client(stage: Stage, desired: DesiredCluster) -> Iterator[EngineClient]:
 
 def find_nodes(desired: DesiredCluster) -> list[psutil.Process]:
     """Return the processes of a cluster's nodes, without their children."""
-    found = {
-        one.pid: one
-        for one in psutil.process_iter(["environ", "ppid"])
-        if (one.info["environ"] or {}).get("FLOWPLANE_ENGINE_AUDIENCE") == desired.audience
+    processes = {
+        process.pid: process
+        for process in psutil.process_iter(["environ", "ppid"])
+        if (process.info["environ"] or {}).get("FLOWPLANE_ENGINE_AUDIENCE") == desired.audience
     }
-    return [one for one in found.values() if one.info["ppid"] not in found]
+    return [process for process in processes.values() if process.info["ppid"] not in processes]

@@ -1,4 +1,4 @@
-"""What every backend must do, with real engines and a stock client. Each test runs in both kinds of region."""
+"""The backend contract, tested with real engines and a stock client in both kinds of region."""
 
 from __future__ import annotations
 
@@ -41,8 +41,8 @@ pytestmark = [pytest.mark.engine, pytest.mark.timeout(600)]
 
 START_AND_DIE = """
 import os, pickle, signal, sys
-backend, settings, desired, epoch = pickle.load(sys.stdin.buffer)
-backend(settings).start(desired, desired.nodes, epoch=epoch)
+backend, settings, desired, token = pickle.load(sys.stdin.buffer)
+backend(settings).start(desired, desired.nodes, epoch=token)
 os.kill(os.getpid(), signal.SIGKILL)
 """
 
@@ -61,7 +61,7 @@ def stage(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
 
 @pytest.fixture(scope="module")
 def shared(stage: Stage) -> Iterator[DesiredCluster]:
-    """A healthy cluster in which instances 1 and 2 wait. Each test leaves it so."""
+    """A healthy cluster in which instances 1 and 2 wait. Each test must leave it in this state."""
     with new_cluster(stage) as desired:
         fill(stage, desired)
         yield desired
@@ -87,8 +87,8 @@ def waiting(stage: Stage, desired: DesiredCluster) -> set[int]:
         return engine.list_waiting()
 
 
-def reach(stage: Stage, desired: DesiredCluster, is_so: Callable[[ObservedCluster], bool]) -> ObservedCluster:
-    return converge(stage.backend, desired, stage.next_epoch, is_so)
+def reach(stage: Stage, desired: DesiredCluster, predicate: Callable[[ObservedCluster], bool]) -> ObservedCluster:
+    return converge(stage.backend, desired, stage.next_epoch, predicate)
 
 
 def roll_out(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
@@ -98,13 +98,13 @@ def roll_out(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
 
 def find(stage: Stage, desired: DesiredCluster) -> Find | None:
     found = persist(lambda: list(stage.backend.inventory()))
-    return next((one for one in found if one.cluster_id == desired.cluster_id), None)
+    return next((cluster for cluster in found if cluster.cluster_id == desired.cluster_id), None)
 
 
 # --- life cycle ---
 
 
-def test_stopping_or_deleting_what_is_not_there_is_success(stage: Stage) -> None:
+def test_stopping_or_deleting_a_missing_cluster_succeeds(stage: Stage) -> None:
     desired = stage.desired()
     for _ in range(2):
         observed = persist(stage.backend.observe, desired)
@@ -114,30 +114,34 @@ def test_stopping_or_deleting_what_is_not_there_is_success(stage: Stage) -> None
         assert persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
 
 
-def test_several_nodes_are_refused_before_anything_is_made(stage: Stage) -> None:
+def test_several_nodes_are_rejected_before_anything_is_created(stage: Stage) -> None:
     desired = stage.desired(size=TRIO)
     with pytest.raises(Permanent, match="one node and one partition"):
         persist(stage.backend.start, desired, desired.nodes, epoch=stage.next_epoch())
     assert not persist(stage.backend.observe, desired).exists
 
 
-def test_an_engine_outlives_its_starter_is_listed_and_leaves_nothing(stage: Stage, cluster: DesiredCluster) -> None:
-    card = {"name": "orders", "organization": "acorn", "release": cluster.release.version}
-    order = pickle.dumps((type(stage.backend), stage.settings, replace(cluster, card=card), stage.next_epoch()))
-    assert subprocess.run([sys.executable, "-c", START_AND_DIE], input=order, check=False).returncode == -signal.SIGKILL
+def test_an_engine_outlives_its_starter_is_listed_and_is_fully_deleted(stage: Stage, cluster: DesiredCluster) -> None:
+    manifest = {"name": "orders", "organization": "acorn", "release": cluster.release.version}
+    payload = pickle.dumps((type(stage.backend), stage.settings, replace(cluster, card=manifest), stage.next_epoch()))
+    assert (
+        subprocess.run([sys.executable, "-c", START_AND_DIE], input=payload, check=False).returncode == -signal.SIGKILL
+    )
 
     observed = await_sight(stage.backend, cluster, lambda observed: observed.available)
     assert (observed.waits_for, observed.last_exit, observed.restarts, observed.healthy_partitions) == ("", "", 1, 1)
     assert observed.broker(0).digest == cluster.digest
     found = find(stage, cluster)
     assert found is not None
-    assert {**card, "audience": cluster.audience}.items() <= found.card.items()
+    assert {**manifest, "audience": cluster.audience}.items() <= found.card.items()
     assert int(found.card["spec_generation"]) == cluster.spec_generation
     assert found.epoch > 0
     assert found.since is not None
     assert found.since.tzinfo is not None
     assert all(part.endswith(".") for part in found.parts)
-    assert any(str(cluster.cluster_id) in one for one in persist(stage.backend.belongings, cluster.cluster_id))
+    assert any(
+        str(cluster.cluster_id) in resource for resource in persist(stage.backend.belongings, cluster.cluster_id)
+    )
 
     persist(stage.backend.delete, cluster.cluster_id, epoch=stage.next_epoch())
     gone = await_sight(stage.backend, cluster, lambda observed: not observed.exists)
@@ -146,13 +150,13 @@ def test_an_engine_outlives_its_starter_is_listed_and_leaves_nothing(stage: Stag
 
 
 @pytest.mark.smoke
-def test_only_the_clusters_own_tokens_are_taken(stage: Stage, shared: DesiredCluster) -> None:
+def test_only_the_clusters_own_tokens_are_accepted(stage: Stage, shared: DesiredCluster) -> None:
     with client(stage, shared) as engine:
-        answers = {name: engine.ask(token) for name, token in stage.issuer.bad_tokens(shared.audience).items()}
-    assert answers == dict.fromkeys(answers, "UNAUTHENTICATED")
+        statuses = {name: engine.ask(token) for name, token in stage.issuer.bad_tokens(shared.audience).items()}
+    assert statuses == dict.fromkeys(statuses, "UNAUTHENTICATED")
 
 
-def test_a_running_engine_takes_a_published_key_beside_the_old_one(stage: Stage, shared: DesiredCluster) -> None:
+def test_a_running_engine_accepts_both_new_and_old_keys(stage: Stage, shared: DesiredCluster) -> None:
     with client(stage, shared) as engine:
         stage.issuer.keys.append(make_key("second"))
         token = stage.issuer.token(shared.audience)
@@ -162,13 +166,13 @@ def test_a_running_engine_takes_a_published_key_beside_the_old_one(stage: Stage,
         assert engine.list_waiting() == {1, 2}
 
 
-def test_a_restart_keeps_data_and_address_and_a_new_audience_ends_old_tokens(
+def test_a_restart_keeps_data_and_address_and_a_new_audience_invalidates_tokens(
     stage: Stage, cluster: DesiredCluster
 ) -> None:
     before = fill(stage, cluster)
     stopped = suspend(stage, cluster)
     assert (stopped.exists, stopped.last_exit, find_nodes(cluster)) == (True, "", [])
-    # A watch that begins tells of everything there is.
+    # A new watch reports every existing cluster.
     with follow(stage.another_backend()) as changes:
         await_change(changes, cluster.cluster_id, lambda: True)
 
@@ -181,19 +185,19 @@ def test_a_restart_keeps_data_and_address_and_a_new_audience_ends_old_tokens(
         assert engine.complete_waiting() == {1, 2}
 
 
-def test_a_killed_engine_is_noticed_and_comes_back_with_its_instances(stage: Stage, shared: DesiredCluster) -> None:
+def test_a_killed_engine_is_detected_and_restarted_with_its_instances(stage: Stage, shared: DesiredCluster) -> None:
     before = persist(stage.backend.observe, shared)
     (node,) = find_nodes(shared)
     with follow(stage.backend, shared.cluster_id, node.kill) as changes:
         await_change(changes, shared.cluster_id, lambda: bool(persist(stage.backend.observe, shared).last_exit))
-    again = settle(stage, shared)
+    after = settle(stage, shared)
 
-    assert again.restarts == before.restarts + 1
-    assert again.last_exit.startswith("The engine ended without being told to: its process was killed")
+    assert after.restarts == before.restarts + 1
+    assert after.last_exit.startswith("The engine exited unexpectedly: its process was killed")
     assert waiting(stage, shared) == {1, 2}
 
 
-def test_the_register_is_what_was_written_last(stage: Stage) -> None:
+def test_the_last_written_region_record_is_read_back(stage: Stage) -> None:
     for content in ({"written": 1}, {"written": 2, "clusters": ["a", "b"]}):
         persist(stage.backend.write_register, content)
         assert persist(stage.another_backend().read_register) == content
@@ -202,7 +206,7 @@ def test_the_register_is_what_was_written_last(stage: Stage) -> None:
 # --- fences ---
 
 
-def test_a_second_start_changes_nothing_and_an_older_worker_is_refused(stage: Stage, shared: DesiredCluster) -> None:
+def test_start_is_idempotent_and_a_stale_worker_is_fenced(stage: Stage, shared: DesiredCluster) -> None:
     nodes, before = find_nodes(shared), persist(stage.backend.observe, shared)
     old, other, backup = stage.next_epoch(), stage.another_backend(), BackupRef(shared.cluster_id, 99)
     persist(stage.another_backend().start, shared, shared.nodes, epoch=stage.next_epoch())
@@ -221,13 +225,13 @@ def test_a_second_start_changes_nothing_and_an_older_worker_is_refused(stage: St
     assert find_nodes(shared) == nodes != []
 
 
-def test_a_worker_that_overslept_a_deletion_cannot_bring_the_cluster_back(stage: Stage) -> None:
+def test_a_stale_worker_cannot_recreate_a_deleted_cluster(stage: Stage) -> None:
     desired, old = stage.desired(), stage.next_epoch()
     persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
 
     with pytest.raises(Fenced):
         persist(stage.another_backend().start, desired, desired.nodes, epoch=old)
-    # It has to take back what it had begun: nothing reconciles the cluster any more.
+    # The worker must undo its partial start, because the cluster is no longer reconciled.
     await_sight(stage.backend, desired, lambda observed: not observed.exists)
     assert find_nodes(desired) == []
 
@@ -237,20 +241,20 @@ def test_a_worker_that_overslept_a_deletion_cannot_bring_the_cluster_back(stage:
 
 def back_up_under_load(stage: Stage, desired: DesiredCluster) -> BackupRef:
     """Take a backup while instances 3, 4, 5 and so on are created."""
-    is_over = threading.Event()
-    with client(stage, desired) as engine, ThreadPoolExecutor(1) as beside:
+    finished = threading.Event()
+    with client(stage, desired) as engine, ThreadPoolExecutor(1) as pool:
 
         def create() -> None:
             for number in range(3, 500):
                 engine.create(number)
-                if is_over.wait(0.01):
+                if finished.wait(0.01):
                     return
 
-        load = beside.submit(create)
+        load = pool.submit(create)
         try:
             return back_up(stage, desired, 1)
         finally:
-            is_over.set()
+            finished.set()
             load.result()
 
 
@@ -268,7 +272,7 @@ def test_a_backup_is_restored_in_place_and_rolled_back(stage: Stage, cluster: De
     assert roll_out(stage, restored).endpoint == before.endpoint
     with client(stage, restored) as engine:
         numbers = engine.complete_waiting()
-    assert {1, 2} <= numbers == set(range(1, len(numbers) + 1)), "one moment of the cluster, without gaps"
+    assert {1, 2} <= numbers == set(range(1, len(numbers) + 1)), "a consistent snapshot has no gaps"
 
     assert not settle(stage, cluster).keeps_former
     assert waiting(stage, cluster) == latest
@@ -286,7 +290,7 @@ def test_a_failed_restore_leaves_the_engine_serving(stage: Stage, shared: Desire
 
 
 @pytest.mark.smoke
-def test_a_new_cluster_begins_with_a_backup_and_never_empty(stage: Stage, shared: DesiredCluster) -> None:
+def test_a_clone_starts_from_its_backup_and_never_empty(stage: Stage, shared: DesiredCluster) -> None:
     with new_cluster(stage, data=DesiredData(1, BackupRef(shared.cluster_id, 1))) as clone:
         failed = reach(stage, clone, lambda observed: observed.data is Work.FAILED)
         assert "the backup is missing" in failed.data_detail
@@ -300,7 +304,7 @@ def test_a_new_cluster_begins_with_a_backup_and_never_empty(stage: Stage, shared
     assert waiting(stage, shared) == {1, 2}
 
 
-def test_lost_data_is_not_replaced_by_the_backup_that_it_began_with(stage: Stage, shared: DesiredCluster) -> None:
+def test_lost_data_is_not_replaced_by_the_source_backup(stage: Stage, shared: DesiredCluster) -> None:
     with new_cluster(stage, data=DesiredData(1, back_up(stage, shared, 3))) as clone:
         settle(stage, clone)
         suspend(stage, clone)
@@ -314,13 +318,13 @@ def test_lost_data_is_not_replaced_by_the_backup_that_it_began_with(stage: Stage
                 stage.backend.start(clone, clone.nodes, epoch=stage.next_epoch())
 
 
-def test_a_dropped_backup_is_gone_and_another_one_stays(stage: Stage, shared: DesiredCluster) -> None:
+def test_deleting_a_backup_keeps_the_others(stage: Stage, shared: DesiredCluster) -> None:
     dropped, kept = back_up(stage, shared, 2), back_up(stage, shared, 20)
-    # A worker that has not heard of a backup's completion asks again.
+    # A worker that missed the backup's completion repeats the request.
     persist(stage.backend.back_up, replace(shared, backup=kept), epoch=stage.next_epoch())
     assert (
         await_sight(
-            stage.backend, replace(shared, backup=kept), lambda one: one.backup in {Work.DONE, Work.FAILED}
+            stage.backend, replace(shared, backup=kept), lambda observed: observed.backup in {Work.DONE, Work.FAILED}
         ).backup
         is Work.DONE
     )
@@ -349,7 +353,7 @@ def test_damaged_data_is_reported_and_replaced_by_a_backup(stage: Stage, cluster
 # --- upgrades ---
 
 
-def test_instances_survive_an_upgrade_and_the_way_back(stage: Stage, cluster: DesiredCluster) -> None:
+def test_instances_survive_an_upgrade_and_a_rollback(stage: Stage, cluster: DesiredCluster) -> None:
     fill(stage, cluster)
     upgraded = replace(cluster, release=NEXT)
     assert roll_out(stage, upgraded).broker(0).release == "1.0.1"
@@ -365,7 +369,7 @@ def test_instances_survive_an_upgrade_and_the_way_back(stage: Stage, cluster: De
         assert engine.complete_waiting() == {1, 2, 3}
 
 
-def test_a_release_that_never_comes_up_is_rolled_back(stage: Stage, cluster: DesiredCluster) -> None:
+def test_a_release_that_never_starts_is_rolled_back(stage: Stage, cluster: DesiredCluster) -> None:
     fill(stage, cluster)
     broken = replace(cluster, release=BROKEN)
     failed = reach(stage, broken, lambda observed: bool(observed.last_exit) or "its image" in observed.waits_for)

@@ -1,4 +1,4 @@
-"""The local backend: what processes, files, ports and locks of one machine can get wrong."""
+"""The local backend's handling of processes, files, ports and locks."""
 
 from __future__ import annotations
 
@@ -36,15 +36,15 @@ from tests.provisioning.backends.contract import await_change, await_sight, foll
 STARTER = """
 import os, pickle, signal, sys
 from provisioning.backends.local import LocalBackend
-settings, desired, epoch = pickle.load(sys.stdin.buffer)
-LocalBackend(settings).start(desired, desired.nodes, epoch=epoch)
+settings, desired, token = pickle.load(sys.stdin.buffer)
+LocalBackend(settings).start(desired, desired.nodes, epoch=token)
 os.kill(os.getpid(), signal.SIGKILL)
 """
 
 
-def order_for(folder, argv, *, epoch=5):
-    """An order to the launcher, for a program in place of an engine."""
-    record = {"digest": "d", "release": "1.0.0", "epoch": epoch, "ports": 1, "memory_mib": 1, "starts": 1}
+def launch_spec(folder, argv, *, fencing_token=5):
+    """Return a launch spec that runs a program instead of an engine."""
+    record = {"digest": "d", "release": "1.0.0", "epoch": fencing_token, "ports": 1, "memory_mib": 1, "starts": 1}
     return {
         "lock": str(folder.lock),
         "fence": str(folder.fence),
@@ -58,15 +58,15 @@ def order_for(folder, argv, *, epoch=5):
     }
 
 
-def launch(order):
-    ran = subprocess.run(
+def launch(spec):
+    result = subprocess.run(
         [sys.executable, "-I", "-S", str(starting.LAUNCHER)],
-        input=json.dumps(order),
+        input=json.dumps(spec),
         capture_output=True,
         text=True,
         check=True,
     )
-    return json.loads(ran.stdout)
+    return json.loads(result.stdout)
 
 
 @pytest.fixture
@@ -76,7 +76,7 @@ def cluster(stage):
 
 @pytest.fixture
 def folder(stage, cluster):
-    """A laid-down cluster whose fence stands at 5."""
+    """A prepared cluster folder whose fencing token is 5."""
     folder = stage.folder(cluster)
     folder.log.mkdir(parents=True)
     folder.data.mkdir()
@@ -89,17 +89,17 @@ def folder(stage, cluster):
 @pytest.fixture
 def sleeper(folder):
     """A sleeping process that was launched in place of an engine."""
-    assert launch(order_for(folder, ["/bin/sleep", "60"])) == {"outcome": "started"}
+    assert launch(launch_spec(folder, ["/bin/sleep", "60"])) == {"outcome": "started"}
     record = EngineRecord.read(folder)
     yield record
     record.identity.signal(signal.SIGKILL)
     record.identity.wait(5)
 
 
-# --- one engine per identity ------------------------------------------------------------------------------------------
+# --- one engine per cluster ---
 
 
-def test_the_launched_process_is_the_one_on_record_and_nobodys_child(folder, sleeper):
+def test_the_launched_process_is_recorded_and_detached(folder, sleeper):
     status = Path(f"/proc/{sleeper.identity.pid}/status").read_text()
 
     assert sleeper.is_running()
@@ -109,42 +109,42 @@ def test_the_launched_process_is_the_one_on_record_and_nobodys_child(folder, sle
     assert Path(f"/proc/{sleeper.identity.pid}/environ").read_bytes() == b""
 
 
-def test_while_the_engine_lives_a_second_launch_ends_at_its_lock(folder, sleeper):
-    assert launch(order_for(folder, ["/bin/sleep", "60"])) == {"outcome": "locked"}
+def test_a_second_launch_is_blocked_by_the_engine_lock(folder, sleeper):
+    assert launch(launch_spec(folder, ["/bin/sleep", "60"])) == {"outcome": "locked"}
     assert EngineRecord.read(folder) == sleeper
 
 
-def test_twenty_launches_at_once_leave_one_process(folder):
-    answers = []
-    order = order_for(folder, ["/bin/sleep", "60"])
-    threads = [threading.Thread(target=lambda: answers.append(launch(order)["outcome"])) for _ in range(20)]
+def test_concurrent_launches_start_one_process(folder):
+    outcomes = []
+    spec = launch_spec(folder, ["/bin/sleep", "60"])
+    threads = [threading.Thread(target=lambda: outcomes.append(launch(spec)["outcome"])) for _ in range(20)]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
 
-    assert sorted(answers) == ["locked"] * 19 + ["started"]
+    assert sorted(outcomes) == ["locked"] * 19 + ["started"]
 
 
-def test_a_launch_that_was_overtaken_on_its_way_is_fenced_at_the_lock(folder):
-    assert launch(order_for(folder, ["/bin/sleep", "60"], epoch=4)) == {"outcome": "fenced"}
+def test_a_stale_launch_is_fenced(folder):
+    assert launch(launch_spec(folder, ["/bin/sleep", "60"], fencing_token=4)) == {"outcome": "fenced"}
     assert not folder.record.exists()
 
 
 def test_a_launcher_that_fails_between_lock_and_exec_leaves_the_lock_free(folder):
-    failed = launch(order_for(folder, ["/nowhere/engine"]))
+    failed = launch(launch_spec(folder, ["/nowhere/engine"]))
     record = EngineRecord.read(folder)
 
     assert failed["outcome"] == "failed"
     assert "No such file" in failed["reason"]
     assert not record.is_running()
-    assert launch(order_for(folder, ["/bin/true"])) == {"outcome": "started"}
+    assert launch(launch_spec(folder, ["/bin/true"])) == {"outcome": "started"}
 
 
-def test_a_launcher_that_was_killed_while_it_held_the_lock_leaves_it_free(stage, cluster, folder):
-    # The console is a pipe without a reader, so the launcher stops there: record written, not yet an engine.
+def test_a_killed_launcher_releases_the_lock(stage, cluster, folder):
+    # The console is a pipe without a reader, so the launcher blocks after writing the record and before exec.
     os.mkfifo(folder.console)
-    stuck = threading.Thread(target=launch, args=[order_for(folder, ["/bin/sleep", "60"])])
+    stuck = threading.Thread(target=launch, args=[launch_spec(folder, ["/bin/sleep", "60"])])
     stuck.start()
     wait_until(lambda: EngineRecord.read(folder) is not None)
     observed = stage.backend.observe(cluster)
@@ -153,19 +153,22 @@ def test_a_launcher_that_was_killed_while_it_held_the_lock_leaves_it_free(stage,
     folder.console.unlink()
 
     assert observed.running
-    assert launch(order_for(folder, ["/bin/true"])) == {"outcome": "started"}
+    assert launch(launch_spec(folder, ["/bin/true"])) == {"outcome": "started"}
 
 
-def test_a_reused_pid_reads_as_ended_and_is_never_signalled(sleeper):
-    now = sleeper.identity
-    for stranger in (Identity(now.pid, now.start_time - 1, now.boot_id), Identity(now.pid, now.start_time, "another")):
-        assert not stranger.is_alive()
-        assert not stranger.signal(signal.SIGKILL)
-        assert stranger.wait(0)
-    assert now.is_alive()
+def test_a_reused_pid_counts_as_exited_and_is_never_signalled(sleeper):
+    current = sleeper.identity
+    for reused in (
+        Identity(current.pid, current.start_time - 1, current.boot_id),
+        Identity(current.pid, current.start_time, "another"),
+    ):
+        assert not reused.is_alive()
+        assert not reused.signal(signal.SIGKILL)
+        assert reused.wait(0)
+    assert current.is_alive()
 
 
-def test_a_zombie_has_ended():
+def test_a_zombie_counts_as_exited():
     child = subprocess.Popen(["/bin/sleep", "60"])
     identity = identity_of(child.pid)
     assert identity.is_alive()
@@ -176,16 +179,16 @@ def test_a_zombie_has_ended():
     child.wait()
 
 
-# --- starting and stopping --------------------------------------------------------------------------------------------
+# --- starting and stopping ---
 
 
-def test_an_engine_is_started_once_seen_stopped_and_started_again_at_its_address(stage, cluster):
+def test_an_engine_starts_once_stops_and_restarts_at_the_same_address(stage, cluster):
     before = stage.backend.observe(cluster)
     first = stage.start(cluster)
     again = stage.start(cluster)
     running = stage.backend.observe(cluster)
     stage.backend.stop(cluster, cluster.nodes, epoch=stage.next_epoch())
-    stopped = await_sight(stage.backend, cluster, lambda sight: not sight.running)
+    stopped = await_sight(stage.backend, cluster, lambda observed: not observed.running)
     second = stage.start(cluster)
 
     assert not before.exists
@@ -200,14 +203,14 @@ def test_an_engine_is_started_once_seen_stopped_and_started_again_at_its_address
 
 
 def test_an_engine_outlives_the_process_that_started_it(stage, cluster):
-    order = pickle.dumps((stage.settings, cluster, stage.next_epoch()))
-    starter = subprocess.run([sys.executable, "-c", STARTER], input=order, check=False)
+    payload = pickle.dumps((stage.settings, cluster, stage.next_epoch()))
+    starter = subprocess.run([sys.executable, "-c", STARTER], input=payload, check=False)
 
     assert starter.returncode == -signal.SIGKILL
     assert stage.backend.observe(cluster).running
 
 
-def test_an_older_turn_is_refused_and_cannot_bring_a_deleted_cluster_back(stage, cluster):
+def test_an_older_fencing_token_is_rejected_even_after_deletion(stage, cluster):
     old, new = stage.next_epoch(), stage.next_epoch()
     stage.backend.start(cluster, cluster.nodes, epoch=new)
     for call in (stage.backend.stop, stage.backend.start):
@@ -220,83 +223,81 @@ def test_an_older_turn_is_refused_and_cannot_bring_a_deleted_cluster_back(stage,
     assert not stage.backend.observe(cluster).exists
 
 
-def test_without_a_program_nothing_is_started_and_the_sentence_says_why(stage, cluster):
+def test_a_missing_release_is_reported_and_nothing_starts(stage, cluster):
     backend = stage.with_settings(releases={})
 
-    sight = backend.observe(cluster)
+    observed = backend.observe(cluster)
     with pytest.raises(ReleaseUnavailable, match="is not installed on this machine"):
         backend.start(cluster, cluster.nodes, epoch=1)
 
-    assert sight.release is ReleaseState.FAILED
-    assert "FLOWPLANE_ENGINE_RELEASES" in sight.release_detail
+    assert observed.release is ReleaseState.FAILED
+    assert "FLOWPLANE_ENGINE_RELEASES" in observed.release_detail
     assert not stage.folder(cluster).path.exists()
 
 
-def test_what_this_machine_cannot_do_is_refused_with_a_sentence(stage, cluster):
+def test_multi_node_requests_are_rejected(stage, cluster):
     three = replace(cluster, size=TRIO)
     with pytest.raises(Permanent, match="one node and one partition each"):
         stage.backend.start(three, three.nodes, epoch=1)
-    for ask in (stage.backend.rescale, stage.backend.rebalance):
+    for call in (stage.backend.rescale, stage.backend.rebalance):
         with pytest.raises(Permanent, match="one node"):
-            ask(cluster, epoch=1)
+            call(cluster, epoch=1)
 
 
-def test_an_engine_that_ignores_the_request_is_ended_by_force_after_the_grace_period(stage, cluster, folder):
-    launch(order_for(folder, ["/bin/sh", "-c", "trap '' TERM; while :; do /bin/sleep 1; done"]))
+def test_an_engine_that_ignores_sigterm_is_killed_after_the_grace_period(stage, cluster, folder):
+    launch(launch_spec(folder, ["/bin/sh", "-c", "trap '' TERM; while :; do /bin/sleep 1; done"]))
     wait_until(lambda: ignores_termination(stage.record(cluster).identity))
 
     stage.backend.stop(cluster, cluster.nodes, epoch=6)
-    asked = stage.backend.observe(cluster)
+    after_first = stage.backend.observe(cluster)
     stage.backend.stop(cluster, cluster.nodes, epoch=7)
-    asked_again = stage.backend.observe(cluster)
-    note = json.loads(folder.stopping.read_text())
-    folder.stopping.write_text(json.dumps({**note, "at": note["at"] - 31}))
+    after_second = stage.backend.observe(cluster)
+    state = json.loads(folder.stopping.read_text())
+    folder.stopping.write_text(json.dumps({**state, "at": state["at"] - 31}))
     stage.backend.stop(cluster, cluster.nodes, epoch=8)
-    ended = await_sight(stage.backend, cluster, lambda sight: not sight.running)
+    killed = await_sight(stage.backend, cluster, lambda observed: not observed.running)
 
-    assert asked.broker(0).stopping
-    assert asked_again.running
-    assert ended.exists
-    assert ended.last_exit == ""
+    assert after_first.broker(0).stopping
+    assert after_second.running
+    assert killed.exists
+    assert killed.last_exit == ""
 
 
 @pytest.mark.parametrize(
-    ("words", "sentence"),
+    ("output", "message"),
     [
         ("flowplane-engine: No room. [disk_full]", "the disk was full."),
         ("flowplane-engine: In use. [address_not_available]", "its port was taken."),
-        ("order 4711 of Alice", "its process was killed, or gave up."),
+        ("order 4711 of Alice", "its process was killed or crashed."),
     ],
 )
-def test_an_unexpected_end_is_explained_in_fixed_words_and_never_in_the_engines(
-    stage, cluster, folder, words, sentence
-):
-    assert launch(order_for(folder, ["/bin/echo", words])) == {"outcome": "started"}
+def test_exit_reasons_never_quote_engine_output(stage, cluster, folder, output, message):
+    assert launch(launch_spec(folder, ["/bin/echo", output])) == {"outcome": "started"}
 
-    sight = await_sight(stage.backend, cluster, lambda sight: not sight.running)
+    observed = await_sight(stage.backend, cluster, lambda observed: not observed.running)
 
-    assert sight.last_exit == f"The engine ended without being told to: {sentence}"
+    assert observed.last_exit == f"The engine exited unexpectedly: {message}"
 
 
-def test_an_engine_that_lost_its_record_is_not_doubled_and_can_be_deleted(stage, cluster):
+def test_an_unrecorded_engine_is_not_duplicated_and_can_be_deleted(stage, cluster):
     record = stage.start(cluster)
     stage.folder(cluster).record.unlink()
 
-    with pytest.raises(RegionUnreachable, match="runs already"):
+    with pytest.raises(RegionUnreachable, match="already running"):
         stage.start(cluster)
     assert len(find_holders(stage.folder(cluster).lock)) == 1
     stage.backend.delete(cluster.cluster_id, epoch=stage.next_epoch())
     assert not record.is_running()
 
 
-def test_an_engine_whose_folder_is_missing_is_not_started_on_an_empty_one(stage, cluster):
+def test_an_engine_does_not_start_if_its_folder_is_missing(stage, cluster):
     stage.folder(cluster).lock.touch()
     with pytest.raises(RegionUnreachable, match="put the folder back"):
         stage.start(cluster)
     assert not stage.folder(cluster).path.exists()
 
 
-def test_an_engine_whose_folder_was_emptied_is_not_started_on_nothing(stage, cluster):
+def test_an_engine_does_not_start_if_its_folder_was_emptied(stage, cluster):
     stage.start(cluster)
     stop_all(stage.region.path)
     shutil.rmtree(stage.folder(cluster).data)
@@ -306,7 +307,7 @@ def test_an_engine_whose_folder_was_emptied_is_not_started_on_nothing(stage, clu
         stage.start(cluster)
 
 
-def test_an_engines_end_and_start_are_told_at_once(stage, cluster):
+def test_the_watch_reports_exits_and_starts(stage, cluster):
     record = stage.start(cluster)
     with follow(stage.backend, cluster.cluster_id, lambda: record.identity.signal(signal.SIGKILL)) as changes:
         await_change(changes, cluster.cluster_id, lambda: not record.is_running())
@@ -314,10 +315,10 @@ def test_an_engines_end_and_start_are_told_at_once(stage, cluster):
         await_change(changes, cluster.cluster_id, lambda: stage.backend.observe(cluster).running)
 
 
-# --- deletion in any state --------------------------------------------------------------------------------------------
+# --- deletion in any state ---
 
 
-def test_deletion_works_with_a_damaged_record_and_a_living_engine(stage, cluster, folder, sleeper):
+def test_deletion_works_with_a_damaged_record_and_a_running_engine(stage, cluster, folder, sleeper):
     folder.record.write_text("{damaged")
 
     with pytest.raises(RegionUnreachable):
@@ -328,7 +329,7 @@ def test_deletion_works_with_a_damaged_record_and_a_living_engine(stage, cluster
     assert not folder.path.exists()
 
 
-def test_deletion_spares_who_merely_has_the_lock_file_open(stage, folder, sleeper):
+def test_deletion_spares_processes_that_only_have_the_lock_file_open(stage, folder, sleeper):
     folder.record.unlink()
     with folder.lock.open() as file, subprocess.Popen(["/bin/sleep", "60"], stdin=file) as reader:
         holders = find_holders(folder.lock)
@@ -342,8 +343,8 @@ def test_deletion_spares_who_merely_has_the_lock_file_open(stage, folder, sleepe
 
 
 def test_stopping_and_deleting_leave_a_reused_pid_alone(stage, cluster, folder):
-    stranger = {**identity_of(os.getpid()).to_record(), "start_time": 1}
-    folder.record.write_text(json.dumps({**order_for(folder, [])["record"], **stranger}))
+    reused = {**identity_of(os.getpid()).to_record(), "start_time": 1}
+    folder.record.write_text(json.dumps({**launch_spec(folder, [])["record"], **reused}))
 
     stage.backend.stop(cluster, cluster.nodes, epoch=6)
     stage.backend.delete(cluster.cluster_id, epoch=7)
@@ -365,7 +366,7 @@ def test_deletion_never_follows_a_link_out_of_the_region(stage, folder, tmp_path
     assert not list(stage.region.trash.iterdir())
 
 
-def test_a_deletion_that_was_cut_off_still_exists_and_is_finished_by_the_next(stage, cluster, folder):
+def test_an_interrupted_deletion_is_finished_by_the_next_call(stage, cluster, folder):
     folder.path.rename(stage.region.trash / f"{folder.cluster_id}.1")
     before = stage.backend.observe(cluster)
 
@@ -375,10 +376,10 @@ def test_a_deletion_that_was_cut_off_still_exists_and_is_finished_by_the_next(st
     assert not stage.backend.observe(cluster).exists
 
 
-# --- admission --------------------------------------------------------------------------------------------------------
+# --- capacity ---
 
 
-def test_what_running_engines_were_promised_counts_before_they_use_it(stage):
+def test_reserved_memory_counts_before_it_is_used(stage):
     first, second = stage.desired(), stage.desired()
     backend = stage.with_settings(memory_budget_mib=2 * SMALL.memory_mib - 1)
     backend.start(first, first.nodes, epoch=1)
@@ -392,26 +393,26 @@ def test_what_running_engines_were_promised_counts_before_they_use_it(stage):
     assert backend.observe(second).running
 
 
-def test_without_a_budget_the_machines_memory_decides(stage):
+def test_available_memory_is_the_default_budget(stage):
     cluster = stage.desired(size=replace(SMALL, memory_mib=10**9))
-    with pytest.raises(NoCapacity, match="Memory is short: this engine needs 1000000000 MiB"):
+    with pytest.raises(NoCapacity, match="Not enough memory: this engine needs 1000000000 MiB"):
         stage.with_settings(memory_budget_mib=None).start(cluster, cluster.nodes, epoch=1)
 
 
-def test_an_engine_is_not_started_below_the_disk_it_needs_and_the_watermark(stage, monkeypatch):
+def test_a_start_requires_the_engines_disk_plus_the_watermark(stage, monkeypatch):
     usage = shutil.disk_usage(stage.region.engines)
     cluster = stage.desired(size=replace(SMALL, disk_mib=usage.free // 2**20 - DISK_WATERMARK_MIB // 2))
 
-    # Others write and remove meanwhile.
+    # Other processes change the free space during the test.
     monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
-    with pytest.raises(NoCapacity, match="Disk is short") as caught:
+    with pytest.raises(NoCapacity, match="Not enough disk space") as caught:
         stage.start(cluster)
 
     assert caught.value.details["resource"] == "disk"
     assert not stage.backend.observe(cluster).exists
 
 
-def test_disk_that_other_clusters_were_promised_and_do_not_use_yet_is_not_promised_again(stage, folder):
+def test_reserved_disk_is_not_reserved_twice(stage, folder):
     damaged = stage.folder(stage.desired())
     damaged.path.mkdir()
     damaged.ports.write_text("{damaged")
@@ -422,7 +423,7 @@ def test_disk_that_other_clusters_were_promised_and_do_not_use_yet_is_not_promis
     own.path.mkdir()
     own.ports.write_text(json.dumps({"first": stage.settings.ports.start}))
 
-    with pytest.raises(NoCapacity, match="999999997 MiB are promised to the region's other engines") as caught:
+    with pytest.raises(NoCapacity, match="999999997 MiB are reserved for other engines") as caught:
         stage.start(cluster)
     folder.ports.write_text(json.dumps({"first": 1, "disk_mib": 3}))
     stage.start(cluster)
@@ -430,10 +431,10 @@ def test_disk_that_other_clusters_were_promised_and_do_not_use_yet_is_not_promis
     assert caught.value.details["needed_mib"] == 1 + DISK_WATERMARK_MIB
 
 
-def test_a_new_cluster_gets_ports_that_nobody_uses_and_a_full_range_is_refused(stage, cluster):
+def test_a_new_cluster_gets_free_ports_and_a_full_range_is_rejected(stage, cluster):
     first = stage.settings.ports.start
     with listener(first + 2):
-        with pytest.raises(NoCapacity, match="Ports are short") as caught:
+        with pytest.raises(NoCapacity, match="Not enough ports") as caught:
             stage.with_settings(ports=range(first, first + 9)).start(cluster, [0], epoch=1)
         taken = stage.start(cluster)
     other = stage.start(stage.desired())
@@ -443,7 +444,7 @@ def test_a_new_cluster_gets_ports_that_nobody_uses_and_a_full_range_is_refused(s
     assert other.ports.first == first
 
 
-def test_a_port_of_the_clusters_own_that_another_program_took_is_named(stage, cluster):
+def test_a_port_taken_by_another_program_is_reported(stage, cluster):
     record = stage.start(cluster)
     record.identity.signal(signal.SIGKILL)
     assert record.identity.wait(5)
@@ -457,23 +458,23 @@ def listener(port):
     return closing(socket.create_server(("127.0.0.1", port)))
 
 
-# --- what an engine is given ------------------------------------------------------------------------------------------
+# --- environment, certificates and keys ---
 
 
-def test_an_engine_gets_nothing_of_our_environment_and_a_folder_that_others_cannot_read(stage, cluster, monkeypatch):
+def test_an_engine_inherits_no_environment_and_has_a_private_folder(stage, cluster, monkeypatch):
     monkeypatch.setenv("FLOWPLANE_SECRET_KEY", "do-not-leak")
     record, folder = stage.start(cluster), stage.folder(cluster)
     path = Path(f"/proc/{record.identity.pid}/environ")
     wait_until(lambda: path.with_name("comm").read_text() == "sleep\n" and bool(path.read_bytes()))
     names = {entry.partition("=")[0] for entry in path.read_text().rstrip("\0").split("\0")}
 
-    # The last three are the shell's.
+    # The shell sets the last three.
     assert {name for name in names if not name.startswith("FLOWPLANE_ENGINE_")} <= {"LANG", "PWD", "SHLVL", "_"}
     assert KeyPairFiles(folder.tls).key.stat().st_mode & 0o777 == 0o400
     assert folder.path.stat().st_mode & 0o007 == 0
 
 
-def test_a_certificate_is_kept_while_it_lasts_and_renewed_in_its_last_third(stage, cluster):
+def test_a_certificate_is_renewed_in_the_last_third_of_its_lifetime(stage, cluster):
     def restarted():
         record = stage.start(cluster)
         record.identity.signal(signal.SIGKILL)
@@ -492,7 +493,7 @@ def test_a_certificate_is_kept_while_it_lasts_and_renewed_in_its_last_third(stag
     assert third != first
 
 
-def test_keys_are_replaced_only_when_they_differ_and_everybody_may_read_them(stage):
+def test_keys_are_world_readable_and_rewritten_only_when_changed(stage):
     keys = stage.region.keys
     stage.backend.publish_keys({"keys": [1]})
     before = keys.stat()
@@ -506,10 +507,10 @@ def test_keys_are_replaced_only_when_they_differ_and_everybody_may_read_them(sta
     assert json.loads(keys.read_text()) == {"keys": []}
 
 
-# --- what is in the region --------------------------------------------------------------------------------------------
+# --- inventory and region state ---
 
 
-def test_the_inventory_finds_processes_without_notes_and_folders_without_processes(stage):
+def test_the_inventory_finds_processes_without_files_and_folders_without_processes(stage):
     lost, running, removed = stage.desired(), stage.desired(card={"name": "orders"}), stage.desired()
     record, _, other = (stage.start(cluster) for cluster in (lost, running, removed))
     shutil.rmtree(stage.folder(lost).path)
@@ -519,8 +520,8 @@ def test_the_inventory_finds_processes_without_notes_and_folders_without_process
     gone = stage.folder(stage.desired())
     gone.lock.touch()
 
-    found = {one.cluster_id: one for one in stage.backend.inventory()}
-    belongings = stage.backend.belongings(running.cluster_id)
+    found = {entry.cluster_id: entry for entry in stage.backend.inventory()}
+    resources = stage.backend.belongings(running.cluster_id)
 
     assert found.keys() == {lost.cluster_id, running.cluster_id, removed.cluster_id}
     assert any(f"The process {record.identity.pid}, " in part for part in found[lost.cluster_id].parts)
@@ -529,23 +530,23 @@ def test_the_inventory_finds_processes_without_notes_and_folders_without_process
         "name": "orders", "release": "1.0.0", "spec_generation": 1, "audience": running.audience,
     }  # fmt: skip
     assert found[running.cluster_id].epoch > 0
-    assert any("on its way out" in part for part in found[removed.cluster_id].parts)
-    assert [words.split()[0] for words in belongings] == ["Folder", "Ports", "Process"]
+    assert any("being deleted" in part for part in found[removed.cluster_id].parts)
+    assert [resource.split()[0] for resource in resources] == ["Folder", "Ports", "Process"]
 
 
-def test_a_damaged_note_does_not_hide_the_rest(stage):
+def test_the_inventory_tolerates_damaged_state_files(stage):
     damaged, other = stage.desired(), stage.desired()
     for cluster in (damaged, other):
         stage.start(cluster)
     for path in (stage.folder(damaged).card, stage.folder(damaged).ports):
         path.write_text("{damaged")
 
-    found = {one.cluster_id: one for one in stage.backend.inventory()}
+    found = {entry.cluster_id: entry for entry in stage.backend.inventory()}
     assert found.keys() == {damaged.cluster_id, other.cluster_id}
     assert found[damaged.cluster_id].card == {}
 
 
-def test_the_register_is_for_nobody_else_to_read(stage):
+def test_the_region_record_is_private(stage):
     assert stage.backend.read_register() == {}
     stage.backend.write_register({"clusters": 3})
     assert stage.region.register.stat().st_mode & 0o777 == 0o600
@@ -559,27 +560,27 @@ def test_a_region_without_its_folder_is_unreachable_and_not_empty(stage, cluster
 
 
 @pytest.mark.parametrize(
-    ("number", "sentence"),
+    ("number", "message"),
     [
         (errno.ENOSPC, "The region's disk cannot be used: No space left on device"),
-        (errno.ENOMEM, "The region's machine refuses: Cannot allocate memory"),
+        (errno.ENOMEM, "System error in the region: Cannot allocate memory"),
     ],
 )
-def test_what_the_system_refuses_is_for_another_turn_with_a_sentence(number, sentence):
-    with pytest.raises(RegionUnreachable, match=sentence), on_disk():
+def test_os_errors_become_retryable_errors(number, message):
+    with pytest.raises(RegionUnreachable, match=message), on_disk():
         raise OSError(number, os.strerror(number))
 
 
-def test_a_damaged_record_is_no_answer_and_names_its_file(stage, cluster, folder):
+def test_the_error_for_a_damaged_record_names_the_file(stage, cluster, folder):
     folder.record.write_text(json.dumps(identity_of(os.getpid()).to_record()))
     with pytest.raises(RegionUnreachable, match=r"engine\.json"):
         stage.backend.observe(cluster)
 
 
-# --- taking a region down, and what is left alone ---------------------------------------------------------------------
+# --- stopping a whole region, and unmanaged engines ---
 
 
-def test_a_region_is_stopped_without_a_database_and_its_engines_do_not_read_as_crashed(stage):
+def test_stop_all_needs_no_database_and_reports_no_crashes(stage):
     clusters = [stage.desired(), stage.desired()]
     for cluster in clusters:
         stage.start(cluster)
@@ -587,18 +588,18 @@ def test_a_region_is_stopped_without_a_database_and_its_engines_do_not_read_as_c
 
     assert [stop_all(home), stop_all(home), stop_all(home / "nowhere")] == [2, 0, 0]
     for cluster in clusters:
-        sight = stage.backend.observe(cluster)
-        assert not sight.running
-        assert sight.last_exit == ""
+        observed = stage.backend.observe(cluster)
+        assert not observed.running
+        assert observed.last_exit == ""
 
 
-def test_an_engine_of_a_release_that_is_not_managed_runs_on_and_keeps_its_room(stage, folder):
-    """As a cluster of an earlier Flowplane left it, whose notes said less."""
-    order = order_for(folder, ["/bin/sleep", "60"])
-    order["record"] = {**order["record"], "release": "8.5.8", "memory_mib": 9_500}
+def test_an_unmanaged_engine_keeps_running_and_keeps_its_reservations(stage, folder):
+    """The state files are those of an earlier Flowplane release, which have fewer fields."""
+    spec = launch_spec(folder, ["/bin/sleep", "60"])
+    spec["record"] = {**spec["record"], "release": "8.5.8", "memory_mib": 9_500}
     folder.card.write_text(json.dumps({"name": "old", "release": "8.5.8"}))
     folder.ports.write_text(json.dumps({"first": stage.settings.ports.start}))
-    launch(order)
+    launch(spec)
     record = EngineRecord.read(folder)
     cluster = stage.desired()
 
@@ -607,11 +608,11 @@ def test_an_engine_of_a_release_that_is_not_managed_runs_on_and_keeps_its_room(s
     stage.with_settings(memory_budget_mib=20_000).start(cluster, cluster.nodes, epoch=stage.next_epoch())
     new = stage.record(cluster)
     with follow(stage.backend) as changes:
-        told = {next(changes) for _ in range(2)}
+        reported = {next(changes) for _ in range(2)}
     stopped = stop_all(stage.settings.region_home)
 
     assert new.ports.first > stage.settings.ports.start
-    assert told == {cluster.cluster_id}
+    assert reported == {cluster.cluster_id}
     assert stopped == 1
     assert record.is_running()
     record.identity.signal(signal.SIGKILL)

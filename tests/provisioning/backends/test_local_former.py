@@ -26,17 +26,19 @@ def desired(stage):
     return stage.desired()
 
 
-@pytest.fixture(params=[1, 3], ids=["one broker", "three brokers"])
+@pytest.fixture(params=[1, 3], ids=["one node", "three nodes"])
 def old(request, stage, desired):
-    with former_cluster(stage.region.path, desired.cluster_id, stage.settings.ports[5], brokers=request.param) as one:
-        yield one
+    with former_cluster(
+        stage.region.path, desired.cluster_id, stage.settings.ports[5], brokers=request.param
+    ) as engine:
+        yield engine
 
 
 def stop(stage, desired):
     return stage.backend.former.stop(desired.cluster_id, epoch=stage.next_epoch())
 
 
-def test_the_new_engine_gets_the_port_and_a_folder_of_its_own(stage, desired, old):
+def test_the_new_engine_inherits_the_port_and_gets_a_separate_folder(stage, desired, old):
     before, engines = old.files(), stage.backend.former
     stop_all(stage.region.path)
     assert engines.look(desired.cluster_id) == FormerEngine(True, (f"Folder {old.folder}",))
@@ -56,10 +58,10 @@ def test_the_new_engine_gets_the_port_and_a_folder_of_its_own(stage, desired, ol
     assert engines.delete_data(desired.cluster_id, epoch=stage.next_epoch())
     assert engines.look(desired.cluster_id) == FormerEngine(has_successor=True)
     assert new.is_running()
-    assert [find.cluster_id for find in stage.backend.inventory()] == [desired.cluster_id]
+    assert [found.cluster_id for found in stage.backend.inventory()] == [desired.cluster_id]
 
 
-def test_processes_with_damaged_records_are_found_and_ended_by_force(stage, desired, old, monkeypatch):
+def test_processes_with_damaged_records_are_found_and_killed(stage, desired, old, monkeypatch):
     for record in old.folder.rglob("engine.json"):
         record.write_text("{")
     assert stage.backend.former.look(desired.cluster_id).is_running
@@ -68,7 +70,7 @@ def test_processes_with_damaged_records_are_found_and_ended_by_force(stage, desi
     assert {process.wait() for process in old.processes} == {-signal.SIGKILL}
 
 
-def test_data_under_a_running_engine_stays_and_an_overtaken_turn_stops_nothing(stage, desired, old):
+def test_a_running_engines_data_is_kept_and_a_stale_stop_is_fenced(stage, desired, old):
     assert not stage.backend.former.delete_data(desired.cluster_id, epoch=5)
     with pytest.raises(Fenced):
         stage.backend.former.stop(desired.cluster_id, epoch=4)
@@ -76,13 +78,13 @@ def test_data_under_a_running_engine_stays_and_an_overtaken_turn_stops_nothing(s
     assert old.files()
 
 
-def test_deleting_the_cluster_ends_everything(stage, desired, old):
+def test_deleting_the_cluster_kills_all_processes(stage, desired, old):
     stage.backend.delete(desired.cluster_id, epoch=1)
     assert {process.wait() for process in old.processes} == {-signal.SIGKILL}
     assert not stage.backend.belongings(desired.cluster_id)
 
 
-def test_a_lost_new_folder_never_leads_into_the_old_one(stage, desired, old):
+def test_a_lost_new_folder_never_falls_back_to_the_old_one(stage, desired, old):
     before = old.files()
     old.end()
     stop(stage, desired)
@@ -94,7 +96,7 @@ def test_a_lost_new_folder_never_leads_into_the_old_one(stage, desired, old):
     assert old.files() == before
 
 
-def test_no_disk_is_reserved_for_a_former_engine_that_has_ended(stage, old):
+def test_no_disk_is_reserved_for_a_stopped_former_engine(stage, old):
     (old.folder / "ports.json").write_text(json.dumps({"first": old.port, "disk_mib": 2**40}))
     with pytest.raises(NoCapacity):
         stage.start(stage.desired())
@@ -102,17 +104,17 @@ def test_no_disk_is_reserved_for_a_former_engine_that_has_ended(stage, old):
     stage.start(stage.desired())
 
 
-def test_a_cluster_that_was_created_on_our_engine_has_no_former_one(stage, desired):
-    ours = stage.start(desired)
+def test_a_new_cluster_has_no_former_engine(stage, desired):
+    record = stage.start(desired)
     assert stage.backend.former.look(desired.cluster_id) == FormerEngine()
     assert stop(stage, desired)
     assert stage.backend.former.delete_data(desired.cluster_id, epoch=stage.next_epoch())
-    assert stage.record(desired) == ours
-    assert ours.is_running()
+    assert stage.record(desired) == record
+    assert record.is_running()
     assert stage.folder(desired).path.name == str(desired.cluster_id)
 
 
-def test_room_is_checked_before_the_stop_and_counts_what_that_frees(stage, desired, old):
+def test_the_capacity_check_counts_what_the_stop_will_free(stage, desired, old):
     stage.with_settings(memory_budget_mib=desired.size.memory_mib).check_move(desired)
     with pytest.raises(NoCapacity):
         stage.with_settings(memory_budget_mib=desired.size.memory_mib - 1).check_move(desired)

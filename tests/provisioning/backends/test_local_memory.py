@@ -1,4 +1,4 @@
-"""Memory for local engines, read from files laid out as Linux has them."""
+"""Available memory, read from fake /proc and cgroup files."""
 
 import pytest
 
@@ -16,7 +16,7 @@ MIB = 1024 * 1024
         ({"a.slice/worker.service": 600 * MIB, "a.slice": 300 * MIB}, 210),
     ],
 )
-def test_the_tightest_limit_around_the_process_counts(tmp_path, limits, expected):
+def test_the_tightest_cgroup_limit_applies(tmp_path, limits, expected):
     files = {"proc/meminfo": "MemAvailable:  4096000 kB\n", "proc/self/cgroup": "0::/a.slice/worker.service\n"}
     for group, limit in limits.items():
         memory = {"max": limit, "current": 100 * MIB, "stat": f"anon 1\ninactive_file {10 * MIB}\n"}

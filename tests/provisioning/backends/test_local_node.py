@@ -1,4 +1,4 @@
-"""The local backend with real nodes: what it observes of them, and how soon."""
+"""How the local backend observes real nodes."""
 
 import signal
 from dataclasses import replace
@@ -29,7 +29,7 @@ def cluster(stage):
     return stage.desired()
 
 
-def test_the_watch_tells_when_a_node_serves_hangs_and_serves_again(stage, cluster):
+def test_the_watch_reports_when_a_node_serves_hangs_and_recovers(stage, cluster):
     def is_available():
         return stage.backend.observe(cluster).available
 
@@ -38,12 +38,12 @@ def test_the_watch_tells_when_a_node_serves_hangs_and_serves_again(stage, cluste
         await_change(changes, cluster.cluster_id, lambda: stage.folder(cluster).status.exists() and is_available())
         node.signal(signal.SIGSTOP)
         await_change(changes, cluster.cluster_id, lambda: not is_available())
-        assert "does not answer" in stage.backend.observe(cluster).waits_for
+        assert "is not responding" in stage.backend.observe(cluster).waits_for
         node.signal(signal.SIGCONT)
         await_change(changes, cluster.cluster_id, is_available)
 
 
-def test_observing_beside_a_running_watch_asks_the_engine_nothing(stage, cluster, monkeypatch):
+def test_observe_uses_the_status_saved_by_the_watch(stage, cluster, monkeypatch):
     monkeypatch.setattr(status, "FRESH_SECONDS", 600)
     stage.start(cluster)
     folder = stage.folder(cluster)
@@ -54,14 +54,14 @@ def test_observing_beside_a_running_watch_asks_the_engine_nothing(stage, cluster
     folder.management_socket.unlink()
 
     assert stage.backend.observe(cluster).available
-    # One lost answer does not get it stopped for a backup that nobody has checked.
+    # One missed response must not get the node stopped for an unverified backup.
     restored = replace(cluster, data=DesiredData(1, BackupRef(cluster.cluster_id, 1)))
     assert stage.backend.observe(restored).data is Work.RUNNING
     monkeypatch.setattr(status, "FRESH_SECONDS", 0)
     assert not stage.backend.observe(cluster).available
 
 
-def test_a_node_that_is_short_of_disk_is_described_in_our_words(stage, cluster):
+def test_low_disk_space_is_reported(stage, cluster):
     program = stage.region.path / "with-large-reserve"
     program.write_text(f'#!/bin/sh\nexec "{settings.ENGINE_RELEASES["1.0.0"]}" --disk-reserve {2**40}\n')
     program.chmod(0o755)
@@ -73,7 +73,7 @@ def test_a_node_that_is_short_of_disk_is_described_in_our_words(stage, cluster):
     assert observed.waits_for.startswith("The engine's disk is nearly full.")
 
 
-def test_a_node_keeps_to_the_memory_of_its_size(stage, cluster):
+def test_a_node_enforces_the_memory_limit_of_its_size(stage, cluster):
     tiny = replace(cluster, size=replace(cluster.size, memory_mib=10))
     stage.start(tiny)
 
@@ -86,7 +86,7 @@ def test_a_node_keeps_to_the_memory_of_its_size(stage, cluster):
     ("content", "cause", "is_damaged"),
     [("2", "a later release wrote its data.", False), ("?", "its data is damaged.", True)],
 )
-def test_a_node_that_refuses_its_data_is_described_in_our_words(stage, cluster, content, cause, is_damaged):
+def test_unreadable_data_is_reported(stage, cluster, content, cause, is_damaged):
     data = stage.folder(cluster).data
     data.mkdir(parents=True)
     (data / "format").write_text(content)
@@ -98,20 +98,20 @@ def test_a_node_that_refuses_its_data_is_described_in_our_words(stage, cluster, 
     assert bool(observed.damage) is is_damaged
 
 
-def test_deleting_ends_a_running_engine_and_leaves_nothing(stage, cluster):
+def test_deleting_kills_a_running_engine_and_leaves_nothing(stage, cluster):
     record = stage.start(cluster)
     await_sight(stage.backend, cluster, lambda observed: observed.available)
     (log_server,) = psutil.Process(record.identity.pid).children()
 
     stage.backend.delete(cluster.cluster_id, epoch=stage.next_epoch())
 
-    # It must have ended before the folder was removed, or it may have written there again.
+    # The log server must exit before the folder is deleted, or it could recreate files there.
     assert not is_alive(log_server.pid)
     assert not stage.backend.observe(cluster).exists
     assert list(stage.backend.inventory()) == []
 
 
-def test_deleting_or_stopping_what_is_not_there_is_success(stage, cluster):
+def test_deleting_or_stopping_a_missing_cluster_succeeds(stage, cluster):
     stage.backend.stop(cluster, cluster.nodes, epoch=1)
 
     assert stage.backend.delete(cluster.cluster_id, epoch=2)

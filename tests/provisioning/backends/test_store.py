@@ -1,4 +1,4 @@
-"""The regions' backup store: a real S3 server out of a wheel."""
+"""The backup store client, tested against a real S3 server installed from a wheel."""
 
 from __future__ import annotations
 
@@ -36,42 +36,42 @@ def put(settings: BackupStore, name: str) -> None:
 
 
 def names_in(settings: BackupStore) -> set[str]:
-    return {one.object_name or "" for one in client_of(settings).list_objects(settings.bucket, recursive=True)}
+    return {entry.object_name or "" for entry in client_of(settings).list_objects(settings.bucket, recursive=True)}
 
 
-def test_dropping_takes_a_bounded_number_at_a_time_and_nothing_of_any_other_backup(
+def test_a_backup_is_deleted_in_batches_without_touching_others(
     backend: LocalBackend, backup_store: BackupStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(store, "MAX_REMOVALS", 3)
-    mine, other = BackupRef(uuid4(), 12), BackupRef(uuid4(), 12)
-    doomed = {
-        f"{mine.cluster_id}/{partition}/12/0/{name}"
+    backup, other = BackupRef(uuid4(), 12), BackupRef(uuid4(), 12)
+    deleted = {
+        f"{backup.cluster_id}/{partition}/12/0/{name}"
         for partition in (1, 2, 12)
         for name in ("manifest.json", "segments/a.log", "snapshot/b.sst")
     }
     kept = {
-        f"{mine.cluster_id}/1/123/0/manifest.json",
-        f"{mine.cluster_id}/12/1/0/manifest.json",
-        f"{mine.cluster_id}/1/1/12/manifest.json",
+        f"{backup.cluster_id}/1/123/0/manifest.json",
+        f"{backup.cluster_id}/12/1/0/manifest.json",
+        f"{backup.cluster_id}/1/1/12/manifest.json",
         f"{other.cluster_id}/1/12/0/manifest.json",
     }
-    for name in doomed | kept:
+    for name in deleted | kept:
         put(backup_store, name)
     before = names_in(backup_store)
 
-    assert [backend.drop_backup(mine) for _ in range(4)] == [False, False, True, True]
-    assert before - names_in(backup_store) == doomed
+    assert [backend.drop_backup(backup) for _ in range(4)] == [False, False, True, True]
+    assert before - names_in(backup_store) == deleted
 
 
-def test_a_store_that_refuses_or_is_silent_or_not_there_is_told_apart(
+def test_each_store_failure_has_its_own_message(
     stage: LocalStage, backend: LocalBackend, backup_store: BackupStore
 ) -> None:
     def drop(**overrides: str) -> bool:
         return stage.with_settings(store=replace(backup_store, **overrides)).drop_backup(BackupRef(uuid4(), 1))
 
-    with pytest.raises(Temporary, match=r"refuses us\. Check FLOWPLANE_BACKUP_S3_ACCESS_KEY"):
+    with pytest.raises(Temporary, match=r"denied access\. Check FLOWPLANE_BACKUP_S3_ACCESS_KEY"):
         drop(secret_key="another-secret")
-    with pytest.raises(Temporary, match=r"does not answer\. Check that it runs"):
+    with pytest.raises(Temporary, match=r"is not responding\. Check FLOWPLANE_BACKUP_S3_ENDPOINT"):
         drop(endpoint=f"http://127.0.0.1:{free_port()}")
     with pytest.raises(Temporary, match="TLS with the backup store failed"):
         drop(endpoint=backup_store.endpoint.replace("http:", "https:"))
@@ -83,33 +83,33 @@ def test_a_store_that_refuses_or_is_silent_or_not_there_is_told_apart(
     assert drop(bucket="not-made-yet")
 
 
-def test_backups_of_which_nothing_else_is_left_are_in_the_inventory_and_a_silent_store_hides_nothing(
+def test_the_inventory_lists_backups_and_tolerates_an_unreachable_store(
     stage: LocalStage, backend: LocalBackend, backup_store: BackupStore
 ) -> None:
     ref, cluster = BackupRef(uuid4(), 1), stage.desired()
     put(backup_store, f"{ref.cluster_id}/1/1/0/manifest.json")
     put(backup_store, "not-a-cluster/1/1/0/manifest.json")
     stage.start(cluster)
-    silent = replace(backup_store, endpoint=f"http://127.0.0.1:{free_port()}")
+    unreachable = replace(backup_store, endpoint=f"http://127.0.0.1:{free_port()}")
 
-    found = {one.cluster_id: one for one in backend.inventory()}
-    without = {one.cluster_id for one in stage.with_settings(store=silent).inventory()}
+    found = {entry.cluster_id: entry for entry in backend.inventory()}
+    without_store = {entry.cluster_id for entry in stage.with_settings(store=unreachable).inventory()}
 
     assert found[ref.cluster_id].parts == ("Backups in the region's store.",)
     assert found[ref.cluster_id].since is None
-    assert without == {cluster.cluster_id}
+    assert without_store == {cluster.cluster_id}
 
 
 @pytest.mark.parametrize(
     ("status", "body"),
     [(503, "<Error><Code>SlowDown</Code></Error>"), (500, "<Error><Code>InternalError</Code></Error>"), (502, "")],
 )
-def test_a_busy_store_is_not_blamed_on_our_keys(status, body):
-    def answer(_environ, start):
+def test_a_busy_store_is_not_reported_as_an_access_error(status, body):
+    def respond(_environ, start):
         start(f"{status} Busy", [("Content-Type", "application/xml")])
         return [body.encode()]
 
-    with make_server("127.0.0.1", 0, answer) as server:
+    with make_server("127.0.0.1", 0, respond) as server:
         threading.Thread(target=server.handle_request, daemon=True).start()
         busy = BackupStore(f"http://127.0.0.1:{server.server_port}", "here", "backups", "key", "secret")
         with pytest.raises(Temporary, match=f"overloaded or failing .HTTP {status}"):
@@ -120,6 +120,6 @@ def test_engines_get_the_stores_address_without_a_path(backup_store: BackupStore
     assert replace(backup_store, endpoint="https://s3.example:9000/backups/").endpoint == "https://s3.example:9000"
 
 
-def test_the_stores_keys_are_in_no_representation(stage: LocalStage, backup_store: BackupStore) -> None:
+def test_the_stores_secret_key_is_not_in_repr(stage: LocalStage, backup_store: BackupStore) -> None:
     settings = replace(stage.settings, store=backup_store)
     assert backup_store.secret_key not in repr(settings)

@@ -1,4 +1,4 @@
-"""An issuer of tokens for tests, and a gRPC client that presents them; nothing of the product signs here."""
+"""A token issuer and a gRPC client for tests. Tokens are signed without product code."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pyzeebe.proto import gateway_pb2, gateway_pb2_grpc
 
 from tests.provisioning.backends.contract import PATIENCE_SECONDS
 
-# An instance waits at its one task, so it shows what it has lived through.
+# Instances wait at the only task, so tests can see which of them survived.
 PROCESS = b"""<?xml version="1.0" encoding="UTF-8"?>
 <definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" xmlns:zeebe="http://camunda.org/schema/zeebe/1.0">
   <process id="waiting" isExecutable="true">
@@ -27,22 +27,21 @@ PROCESS = b"""<?xml version="1.0" encoding="UTF-8"?>
 
 
 def make_key(kid: str) -> ECKey:
-    """A signing key with that id."""
     return ECKey.generate_key("P-256", {"kid": kid, "use": "sig", "alg": "ES256"})
 
 
 @dataclass
 class Issuer:
-    """Signing keys, of which the last signs."""
+    """A set of signing keys. The last one signs."""
 
     keys: list[ECKey] = field(default_factory=lambda: [make_key("first")])
 
     def jwks(self) -> dict[str, Any]:
-        """The public halves, as a backend publishes them."""
+        """Return the public keys, as a backend publishes them."""
         return {"keys": [key.as_dict(private=False) for key in self.keys]}
 
     def token(self, audience: str, *, key: ECKey | None = None, lives_seconds: int = 600, **claims: Any) -> str:
-        """A token for an audience, by the newest key unless told otherwise."""
+        """Return a token for an audience, signed by the newest key by default."""
         signer = key or self.keys[-1]
         now = int(time.time())
         content = {"iss": "https://issuer", "sub": "client", "aud": audience, "iat": now, "exp": now + lives_seconds}
@@ -50,12 +49,12 @@ class Issuer:
         return jwt.encode(header, {**content, **claims}, signer)
 
     def bad_tokens(self, audience: str) -> dict[str, str | None]:
-        """Everything that an engine with this audience must refuse, by name."""
+        """Return the tokens that an engine with this audience must refuse, by name."""
         return {
             "none": None,
             "garbage": "garbage",
             "of another cluster": self.token("00000000-0000-0000-0000-00000000beef/1"),
-            "of an earlier access epoch": self.token(f"{audience}0"),
+            "of an earlier token version": self.token(f"{audience}0"),
             "expired": self.token(audience, lives_seconds=-3600),
             "forged": self.token(audience, key=make_key("first")),
             "of an unknown key": self.token(audience, key=make_key("unknown")),
@@ -63,10 +62,10 @@ class Issuer:
 
 
 class EngineClient:
-    """A stock gRPC client over TLS, trusting one authority; `name` is what it asks for where nobody resolves that."""
+    """A stock gRPC client over TLS that trusts one CA. `name` overrides the TLS name if DNS cannot resolve it."""
 
     def __init__(self, address: str, authority: Path, token: str, *, name: str = "") -> None:
-        # By itself it would wait for two minutes before it tries an address again that has failed a few times.
+        # By default gRPC backs off for up to two minutes after a few failed connections.
         options: list[tuple[str, str | int]] = [
             ("grpc.max_reconnect_backoff_ms", 250),
             ("grpc.initial_reconnect_backoff_ms", 250),
@@ -86,7 +85,7 @@ class EngineClient:
         self._channel.close()
 
     def ask(self, token: str | None, seconds: float = 60) -> str:
-        """Ask for the topology; the name of the status that came back, OK or another."""
+        """Request the topology and return the name of the gRPC status."""
         try:
             self._gateway.Topology(gateway_pb2.TopologyRequest(), metadata=_bearer(token), timeout=seconds)
         except grpc.RpcError as error:
@@ -94,7 +93,7 @@ class EngineClient:
         return "OK"
 
     def await_answer(self, token: str = "") -> None:
-        """Ask until a token is taken: routes and keys reach an engine a while after the region has them."""
+        """Retry until a token is accepted. Routes and keys take a while to reach an engine."""
         deadline = time.monotonic() + PATIENCE_SECONDS
         while (status := self.ask(token or self._token)) != "OK":
             assert time.monotonic() < deadline, status
@@ -110,14 +109,14 @@ class EngineClient:
             self._call("CreateProcessInstance", bpmnProcessId="waiting", version=-1, variables=variables)
 
     def list_waiting(self) -> set[int]:
-        """Return the numbers of all instances, which go on waiting."""
-        return self._answer_jobs("FailJob", retries=1)
+        """Return the numbers of all instances and leave them waiting."""
+        return self._handle_jobs("FailJob", retries=1)
 
     def complete_waiting(self) -> set[int]:
         """Complete all instances, and return their numbers."""
-        return self._answer_jobs("CompleteJob")
+        return self._handle_jobs("CompleteJob")
 
-    def _answer_jobs(self, method: str, **fields: Any) -> set[int]:
+    def _handle_jobs(self, method: str, **fields: Any) -> set[int]:
         batches = self._call(
             "ActivateJobs", type="work", worker="test", timeout=600_000, maxJobsToActivate=1000, requestTimeout=-1
         )
@@ -125,7 +124,7 @@ class EngineClient:
         for job in jobs:
             self._call(method, jobKey=job.key, **fields)
         numbers = {json.loads(job.variables)["number"] for job in jobs}
-        assert len(numbers) == len(jobs), "an instance is there twice"
+        assert len(numbers) == len(jobs), "duplicate instance"
         return numbers
 
     def _call(self, method: str, **fields: Any) -> Any:
