@@ -1,4 +1,4 @@
-"""The operator site's pages about clusters, backups, what is left over, and the catalogue."""
+"""Operator site pages for clusters, backups, orphans and the catalogue."""
 
 from __future__ import annotations
 

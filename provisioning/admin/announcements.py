@@ -1,4 +1,4 @@
-"""The page on which operators write to everybody."""
+"""Operator site page for announcements to all users."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The operator site's page about backups."""
+"""Operator site page for backups."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tenants.admin.base import OperatorAdmin
 
 @admin.register(Backup)
 class BackupAdmin(OperatorAdmin):
-    """What is known of backups; what they hold lies in the regions' stores."""
+    """Backup metadata. The data itself is in the backup store."""
 
     list_display = ("number", "cluster", "organization", "state", "reason", "release", "created_at", "verified_at")
     list_filter = ("state", "reason", ("verified_at", admin.EmptyFieldListFilter), "cluster__region", "release")

@@ -1,6 +1,7 @@
-"""Refuse catalogue rows that no cluster could ever use.
+"""Forms that reject catalogue rows that no cluster could use.
 
-A rule applies when its fields change or the row is offered again, so an older row can always be renamed or withdrawn.
+A check runs only when its fields change or the row is made available again. An older, invalid row can therefore always
+be renamed or made unavailable.
 """
 
 from __future__ import annotations
@@ -15,49 +16,52 @@ from tenants.admin.base import ChangeForm
 
 
 class OfferedForm(ChangeForm):
-    """For rows that can be withdrawn from customers by the flag `offer`."""
+    """A form for rows that can be hidden from customers with the boolean field named by `availability_field`."""
 
-    offer = "is_offered"
+    availability_field = "is_offered"
 
     def must_check(self, *names: str) -> bool:
-        """Return whether the rule about these fields applies to this change."""
-        return self.changes(*names, self.offer) if self.value_of(self.offer) else self.changes(*names)
+        """Return whether this change requires validating the given fields."""
+        flag = self.availability_field
+        return self.changes(*names, flag) if self.value_of(flag) else self.changes(*names)
 
 
 class RegionForm(OfferedForm):
-    """A region's slug names its files, and its domain goes into certificates."""
+    """Validates a region. Its slug is used in file names, and its domain in certificates."""
 
-    offer = "is_open"
+    availability_field = "is_open"
 
     def clean(self) -> None:
-        """Check both names, and the backend."""
+        """Check the slug, domain and backend."""
         super().clean()
         if self.changes("slug") and not DNS_LABEL.fullmatch(self.value_of("slug")):
             self.refuse("slug", "Use lower-case letters and digits, with hyphens only between them, such as eu-west-1.")
         if self.must_check("domain") and not is_domain(self.value_of("domain")):
             self.refuse("domain", DOMAIN_RULE)
         if self.changes("backend") and self.value_of("backend") == "local":
-            self.refuse("backend", "The one local region is added by manage.py bootstrap, which also makes its folder.")
+            self.refuse(
+                "backend", "Add the single local region with manage.py bootstrap, which also creates its folder."
+            )
 
 
 class SizeForm(OfferedForm):
-    """A size has to fit the engine and its chart."""
+    """Validates a size against the limits of the engine and its chart."""
 
     class Meta:
         help_texts: ClassVar = dict.fromkeys(
-            ("memory_mib", "disk_mib"), "For each node. A change restarts every running cluster of this size."
+            ("memory_mib", "disk_mib"), "Per node. A change restarts every running cluster of this size."
         )
 
     def clean(self) -> None:
         """Check each number, then the layout."""
         super().clean()
-        for name, (least, most) in SIZE_RANGES.items():
-            if self.must_check(name) and not least <= self.value_of(name) <= most:
+        for name, (minimum, maximum) in SIZE_RANGES.items():
+            if self.must_check(name) and not minimum <= self.value_of(name) <= maximum:
                 label = self.instance._meta.get_field(name).verbose_name
-                self.refuse(name, f"The {label} must be between {least:,} and {most:,}.")
-        copies = "replication_factor"
-        if self.must_check("brokers", copies) and self.value_of(copies) > self.value_of("brokers"):
-            self.refuse(copies, "The replication factor cannot exceed the number of brokers: each holds one copy.")
+                self.refuse(name, f"The {label} must be between {minimum:,} and {maximum:,}.")
+        factor = "replication_factor"
+        if self.must_check("brokers", factor) and self.value_of(factor) > self.value_of("brokers"):
+            self.refuse(factor, "The replication factor cannot exceed the number of nodes: each holds one replica.")
         if any(map(features.runs_several_nodes, BACKEND_NAMES)):
             return
         for name in ("brokers", "partitions"):
@@ -66,12 +70,12 @@ class SizeForm(OfferedForm):
 
 
 class ReleaseForm(OfferedForm):
-    """A release has to be one of Flowplane's engine, and can only follow earlier ones."""
+    """Validates a release. It must be a release of Flowplane's engine, and can only upgrade from earlier ones."""
 
     class Meta:
         help_texts: ClassVar = {
-            "version": "Regions find the engine’s program or image by this text. Bring it to every region first.",
-            "upgrades_from": "Earlier releases whose data it can open, with commas in between.",
+            "version": "Regions look up the engine’s program or image by this version. Install it in each region first.",
+            "upgrades_from": "Earlier releases whose data this release can open, separated by commas.",
         }
 
     def clean(self) -> None:
@@ -79,12 +83,14 @@ class ReleaseForm(OfferedForm):
         super().clean()
         version = self.value_of("version")
         if self.must_check("version") and not (is_managed(version) and VERSION.fullmatch(version)):
-            self.refuse("version", "Only a release of Flowplane’s engine can be added or offered, such as 1.0.1.")
+            self.refuse(
+                "version", "Only a release of Flowplane’s engine can be added or made available, such as 1.0.1."
+            )
         if self.changes("upgrades_from"):
             self._check_upgrades(version)
         if self.changes("upgrades_from", "rolls_from"):
-            for stray in sorted(set(self.value_of("rolls_from")) - set(self.value_of("upgrades_from"))):
-                self.refuse("rolls_from", f"{stray} is not among the releases that it upgrades from.")
+            for source in sorted(set(self.value_of("rolls_from")) - set(self.value_of("upgrades_from"))):
+                self.refuse("rolls_from", f"{source} is not among the releases that it upgrades from.")
         if self.changes("version", "is_offered") and not self.value_of("is_offered") and is_managed(version):
             for channel in Channel.objects.filter(default_release=version):
                 self.refuse("is_offered", f"It is the default of the channel “{channel}”. Choose another there first.")
@@ -97,13 +103,13 @@ class ReleaseForm(OfferedForm):
             elif "version" in self.errors:
                 continue
             elif is_managed(source) != is_managed(version):
-                self.refuse("upgrades_from", f"{source} is another engine, whose data {version} cannot open.")
+                self.refuse("upgrades_from", f"{source} is a different engine, whose data {version} cannot open.")
             elif version_order(source) >= version_order(version):
-                self.refuse("upgrades_from", f"{source} is not earlier than {version}. Upgrades only go forward.")
+                self.refuse("upgrades_from", f"{source} is not earlier than {version}. Downgrades are not supported.")
 
 
 class ChannelForm(ChangeForm):
-    """Customers see a channel only if they can have its default release."""
+    """Validates a channel. Customers only see channels whose default release is available."""
 
     def clean(self) -> None:
         """Check the default release."""
@@ -116,5 +122,5 @@ class ChannelForm(ChangeForm):
             self.refuse("default_release", f"{default} is not among the channel’s releases. Add it, or choose another.")
         elif is_new and not (default.is_managed and default.is_offered):
             self.refuse(
-                "default_release", f"{default} is not on offer. Choose an offered release of Flowplane’s engine."
+                "default_release", f"{default} is not available. Choose an available release of Flowplane’s engine."
             )

@@ -1,4 +1,4 @@
-"""Clusters: looked at by operators, changed by their owners."""
+"""Operator site pages for inspecting clusters."""
 
 from __future__ import annotations
 
@@ -49,23 +49,23 @@ from tenants.roles import Role
 
 
 class ConditionFilter(admin.SimpleListFilter):
-    """Clusters by one condition's status."""
+    """Filters clusters by the status of one condition."""
 
     condition: ConditionType
 
     def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
-        """The three truth values."""
+        """Return the three condition statuses."""
         return [(Truth.TRUE, "Yes"), (Truth.FALSE, "No"), (Truth.UNKNOWN, "Unknown")]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
-        """Those whose condition has the chosen status."""
+        """Return the clusters whose condition has the selected status."""
         if not self.value():
             return queryset
         return queryset.filter(conditions__contains=[{"type": self.condition.value, "status": self.value()}])
 
 
 class AvailableFilter(ConditionFilter):
-    """By whether the engine says it is healthy."""
+    """Filters clusters by whether the engine reports itself healthy."""
 
     title = "available"
     parameter_name = "available"
@@ -73,7 +73,7 @@ class AvailableFilter(ConditionFilter):
 
 
 class StalledFilter(ConditionFilter):
-    """By whether a person has to act."""
+    """Filters clusters by whether they need manual intervention."""
 
     title = "stalled"
     parameter_name = "stalled"
@@ -81,50 +81,50 @@ class StalledFilter(ConditionFilter):
 
 
 class ConcernFilter(admin.SimpleListFilter):
-    """By the sections of the first page."""
+    """Filters clusters by the sections of the overview page."""
 
     title = "concern"
     parameter_name = "concern"
 
     def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
-        """All concerns."""
+        """Return one choice per concern."""
         return [(name, concern.title) for name, concern in CONCERNS.items()]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
-        """Those that have the chosen one."""
+        """Return the clusters that have the selected concern."""
         concern = CONCERNS.get(self.value() or "")
         return concern.select(cast(ClusterQuerySet, queryset)) if concern else queryset
 
 
 class GoneFilter(admin.SimpleListFilter):
-    """Tombstones are kept for history, and out of sight."""
+    """Hides soft-deleted clusters by default."""
 
-    title = "gone"
+    title = "deleted"
     parameter_name = "gone"
 
     def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
-        """Only the exception needs a name."""
-        return [("yes", "Only clusters that are gone")]
+        """Return the only choice besides the default."""
+        return [("yes", "Only deleted clusters")]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
-        """Those that are gone, or (by default) those that are not; one object's own page finds both."""
+        """Return deleted clusters if selected, and existing ones otherwise. The detail page finds both."""
         if "/change/" in request.path:
             return queryset
         return queryset.exclude(deleted_at=None) if self.value() else queryset.filter(deleted_at=None)
 
 
 class HoldFilter(admin.SimpleListFilter):
-    """By what keeps the loop from acting."""
+    """Filters clusters by the reason they are paused."""
 
-    title = "hold"
+    title = "paused"
     parameter_name = "hold"
 
     def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
-        """Any hold, or one of them."""
-        return [("any", "Any hold"), *((hold.value, label_of(hold)) for hold in Hold if hold)]
+        """Return one choice per pause reason, and one for any reason."""
+        return [("any", "Any reason"), *((reason.value, label_of(reason)) for reason in Hold if reason)]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
-        """Those that are held."""
+        """Return the clusters that are paused for the selected reason."""
         if not self.value():
             return queryset
         return queryset.exclude(hold="") if self.value() == "any" else queryset.filter(hold=self.value())
@@ -132,7 +132,7 @@ class HoldFilter(admin.SimpleListFilter):
 
 @admin.register(Cluster)
 class ClusterAdmin(OperatorAdmin):
-    """Engine clusters: looked at here, changed by their owners; an operator can see the plan and wake the loop."""
+    """Read-only cluster pages. An operator can preview the next action, trigger a reconciliation, and unpause."""
 
     list_display = ("name", "organization", "phase", "problem", "region", "release")
     list_filter = (
@@ -161,7 +161,7 @@ class ClusterAdmin(OperatorAdmin):
         "generations",
         "owner",
         "related",
-        "on_trial",
+        "rolling_out",
         "protected",
         "has_served",
     )
@@ -173,7 +173,7 @@ class ClusterAdmin(OperatorAdmin):
         ),
         (
             "Upgrades and restores",
-            {"fields": ("former_release", "on_trial", "trial_ends_at", "data_epoch", "data_source", "drill_of")},
+            {"fields": ("former_release", "rolling_out", "trial_ends_at", "data_epoch", "data_source", "drill_of")},
         ),
         (
             "Backups and restore tests",
@@ -207,20 +207,20 @@ class ClusterAdmin(OperatorAdmin):
         ),
     )
 
-    on_trial = yes_or_no("is_on_trial", "upgrade or restore in progress")
+    rolling_out = yes_or_no("is_on_trial", "upgrade or restore in progress")
     protected = yes_or_no("is_protected", "protected against deletion")
     has_served = yes_or_no("was_healthy", "has been healthy")
 
     def get_queryset(self, request: HttpRequest) -> QuerySet[Cluster]:
-        """With what the phase is derived from."""
+        """Add the annotations needed to compute the phase."""
         rows: QuerySet[Cluster] = super().get_queryset(request)
         return selectors.with_operation(rows)
 
     def get_urls(self) -> list[URLPattern]:
-        """The object's actions, before the catch-all of the object's own page."""
+        """Add the action URLs ahead of the admin's catch-all pattern."""
         wrap = self.admin_site.admin_view
         return [
-            path("<uuid:cluster_id>/plan/", wrap(self.show_plan), name="provisioning_cluster_plan"),
+            path("<uuid:cluster_id>/plan/", wrap(self.show_preview), name="provisioning_cluster_preview"),
             path(
                 "<uuid:cluster_id>/reconcile/",
                 wrap(require_POST(self.reconcile_now)),
@@ -228,41 +228,41 @@ class ClusterAdmin(OperatorAdmin):
             ),
             path(
                 "<uuid:cluster_id>/release/",
-                wrap(require_POST(self.release_hold)),
-                name="provisioning_cluster_release",
+                wrap(require_POST(self.unpause)),
+                name="provisioning_cluster_unpause",
             ),
             *super().get_urls(),
         ]
 
     @admin.display(description="status")
     def phase(self, row: Cluster) -> SafeString:
-        """The phase, with its hold and its region's maintenance."""
+        """Return badges for the phase, a pause, and the region's state."""
         return status.of_cluster(row)
 
     @admin.display
     def problem(self, row: Cluster) -> str:
-        """The beginning of why it is stalled or not available."""
+        """Return the truncated reason why the cluster is stalled or unavailable."""
         return Truncator(status.problem_of(row)).chars(90)
 
     @admin.display(description="changes observed / requested")
     def generations(self, row: Cluster) -> str:
-        """How far the observed state is behind the desired one."""
+        """Return the observed and desired generations."""
         return f"{row.observed_generation} / {row.spec_generation}"
 
     @admin.display(description="conditions")
     def condition_table(self, row: Cluster) -> SafeString:
-        """All conditions with their messages."""
+        """Return a table of the conditions and their messages."""
         return status.condition_table(row)
 
     @admin.display
     def owner(self, row: Cluster) -> str:
-        """Whom to write to."""
+        """Return a link to the organization's owner."""
         owner = Membership.objects.for_organization(row.organization_id).filter(role=Role.OWNER).first()
         return link(page_of(owner.user), owner.user) if owner else "None"
 
     @admin.display(description="see also")
     def related(self, row: Cluster) -> SafeString:
-        """The lists of what belongs to it."""
+        """Return links to the cluster's operations, backups, credentials and audit events."""
         return format_html(
             "{} · {} · {} · {}",
             link(list_of(Operation, cluster__id__exact=row.pk), "Operations"),
@@ -273,31 +273,33 @@ class ClusterAdmin(OperatorAdmin):
 
     @admin.display
     def former_engine(self, row: Cluster) -> str:
-        """What the cluster's owner sees of its former engine."""
+        """Return the former engine's details as the cluster's owner sees them."""
         backups = row.backups.filter(~IS_MANAGED, state=BackupState.COMPLETED).count()
         former = selectors.former_engine_of(row, backups)
         if former is None:
             return "None"
-        facts = {
+        details = {
             "Release": former.release,
-            "Runs": {True: "yes", False: "no", None: "not checked yet"}[former.is_running],
+            "Running": {True: "yes", False: "no", None: "not checked yet"}[former.is_running],
             "Checked": minute(former.seen_at) if former.seen_at else "never",
-            "On its owner’s request": former.state or "nothing",
+            "Owner’s request": former.state or "none",
             "Data": "; ".join(former.places) or "none",
             "Backups": former.backups,
-            "Its owner reads": former.reason,
+            "Message to owner": former.reason,
         }
-        return format_html("<table>{}</table>", format_html_join("", "<tr><th>{}</th><td>{}</td></tr>", facts.items()))
+        return format_html(
+            "<table>{}</table>", format_html_join("", "<tr><th>{}</th><td>{}</td></tr>", details.items())
+        )
 
-    def show_plan(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
-        """What a turn would do now, without doing it. If this process cannot ask the region: what a worker saw."""
-        row = self._row(cluster_id)
-        context = self.admin_site.each_context(request) | {"title": f"Plan of {row.name}", "cluster": row}
+    def show_preview(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
+        """Preview the next action. If this process cannot observe the region, show what a worker last recorded."""
+        row = self._get_cluster(cluster_id)
+        context = self.admin_site.each_context(request) | {"title": f"Preview for {row.name}", "cluster": row}
         try:
             subject, observed, action = reconciler.show_plan(cluster_id)
         except Unmanaged as error:
             return TemplateResponse(
-                request, "admin/provisioning/cluster/plan.html", context | {"refusal": error.message}
+                request, "admin/provisioning/cluster/preview.html", context | {"error": error.message}
             )
         except (Temporary, Permanent) as error:
             context |= {
@@ -305,52 +307,52 @@ class ClusterAdmin(OperatorAdmin):
                 "next_action": _recorded_action(row),
                 "conditions": status.condition_table(row),
             }
-            return TemplateResponse(request, "admin/provisioning/cluster/recorded_plan.html", context)
+            return TemplateResponse(request, "admin/provisioning/cluster/recorded_preview.html", context)
         context |= {
             "next_action": STEP_TITLES[action.step] if action else "",
             "steps": [STEP_TITLES[step] for step in planner.foresee(subject.desired, observed)],
             "tables": [
-                ("Desired state", _wished(subject.desired)),
+                ("Desired state", _desired_rows(subject.desired)),
                 ("Observed state", sorted(asdict(observed).items())),
             ],
         }
-        return TemplateResponse(request, "admin/provisioning/cluster/plan.html", context)
+        return TemplateResponse(request, "admin/provisioning/cluster/preview.html", context)
 
     def reconcile_now(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
-        """Make the cluster due; the loop does the rest."""
-        row = self._row(cluster_id)
+        """Enqueue the cluster for immediate reconciliation."""
+        row = self._get_cluster(cluster_id)
         wakeups.wake(cluster_id, is_by_hand=True)
         audit.record(operator_of(request), action="operator.cluster.woken", target=row)
-        messages.success(request, f"{row.name} is due now. A worker takes its turn within seconds.")
+        messages.success(request, f"{row.name} is queued. A worker will reconcile it within seconds.")
         return redirect("admin:provisioning_cluster_change", cluster_id)
 
-    def release_hold(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
-        """Say that somebody has looked: what is wished of the cluster is done from here on."""
-        row = self._row(cluster_id)
+    def unpause(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
+        """Unpause the cluster, so that workers apply its desired state again."""
+        row = self._get_cluster(cluster_id)
         if row.hold:
             installation.release_hold(actor=operator_of(request), cluster=row)
-            messages.success(request, f"{row.name} is not held any more. A worker takes its turn within seconds.")
+            messages.success(request, f"{row.name} is no longer paused. A worker will reconcile it within seconds.")
         else:
-            messages.info(request, f"{row.name} was not held.")
+            messages.info(request, f"{row.name} was not paused.")
         return redirect("admin:provisioning_cluster_change", cluster_id)
 
-    def _row(self, cluster_id: UUID) -> Cluster:
+    def _get_cluster(self, cluster_id: UUID) -> Cluster:
         row = Cluster.objects.filter(pk=cluster_id).first()
         if row is None:
             raise Http404
         return row
 
 
-def _wished(desired: DesiredCluster) -> list[tuple[str, Any]]:
+def _desired_rows(desired: DesiredCluster) -> list[tuple[str, Any]]:
     return sorted(asdict(desired).items())
 
 
 def _recorded_action(row: Cluster) -> str:
     """Return the action that a worker chose when it last observed the cluster, or why none is known."""
-    facts = {fact.type: fact for fact in conditions.from_json(row.conditions)}
-    plan, available = facts.get(ConditionType.UP_TO_DATE), facts.get(ConditionType.AVAILABLE)
-    if plan is None or available is None or plan.observed_generation < row.spec_generation:
+    by_type = {condition.type: condition for condition in conditions.from_json(row.conditions)}
+    up_to_date, available = by_type.get(ConditionType.UP_TO_DATE), by_type.get(ConditionType.AVAILABLE)
+    if up_to_date is None or available is None or up_to_date.observed_generation < row.spec_generation:
         return "Unknown: no worker has observed the cluster since its last change."
     if available.status is Truth.UNKNOWN:
         return "Unknown: the worker could not observe the cluster either."
-    return plan.message or "None: the cluster was in its desired state."
+    return up_to_date.message or "None: the cluster was in its desired state."

@@ -1,4 +1,4 @@
-"""Which clusters and operations need attention. The first page counts them, and the lists filter by them."""
+"""Select the clusters and operations that need attention, for the overview page and the list filters."""
 
 from __future__ import annotations
 
@@ -45,13 +45,13 @@ class Concern:
 
 
 def _unhealthy(rows: ClusterQuerySet) -> ClusterQuerySet:
-    """A cluster that is being changed is judged by its operation."""
+    """Select running clusters that are no longer available. Those with an open operation are reported through it."""
     changing = Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
     serving = rows.managed().filter(~Exists(changing), lifecycle=Lifecycle.RUNNING, was_healthy=True)
     return serving.exclude(conditions__contains=[{"type": ConditionType.AVAILABLE, "status": Truth.TRUE}])
 
 
-def _behind(rows: ClusterQuerySet) -> ClusterQuerySet:
+def _behind_channel(rows: ClusterQuerySet) -> ClusterQuerySet:
     versions = list(Release.objects.values_list("pk", flat=True))
     is_behind = Q(pk__in=())
     for channel, default in Channel.objects.values_list("pk", "default_release"):
@@ -63,9 +63,9 @@ def _behind(rows: ClusterQuerySet) -> ClusterQuerySet:
 CONCERNS = {
     "unhealthy": Concern("Unhealthy", _unhealthy, status.problem_of),
     "held": Concern(
-        "On hold",
+        "Paused",
         lambda rows: rows.managed().exclude(hold=""),
-        lambda row: f"{label_of(row.hold)}. Workers change nothing until an operator releases the hold.",
+        lambda row: f"{label_of(row.hold)}. Workers change nothing until an operator unpauses the cluster.",
     ),
     "backup": Concern(
         "Backup overdue",
@@ -76,7 +76,7 @@ CONCERNS = {
     ),
     "behind": Concern(
         "Behind their channel",
-        _behind,
+        _behind_channel,
         lambda row: f"It runs {row.release_id}. The channel “{row.channel}” is at {row.channel.default_release_id}.",
     ),
     "former": Concern(
@@ -88,11 +88,11 @@ CONCERNS = {
 
 
 def unfinished(rows: QuerySet[Operation]) -> QuerySet[Operation]:
-    """Return operations in progress, and failed ones that nothing has replaced. An undo window is no work."""
+    """Return open operations and failed ones that were not superseded, except deletions in their undo window."""
     later = Operation.objects.filter(cluster=OuterRef("cluster"), created_at__gt=OuterRef("created_at"))
-    later = later.exclude(kind=OperationKind.UPDATE)  # a new name or schedule mends nothing
+    later = later.exclude(kind=OperationKind.UPDATE)  # a new name or schedule does not fix a failure
     has_failed = Q(~Exists(later), state=OperationState.FAILED, spec_generation=F("cluster__spec_generation"))
     window = OperationStep.objects.filter(operation=OuterRef("pk"), kind=StepKind.UNDO_WINDOW, state=StepState.RUNNING)
-    is_resting = Q(Exists(window), error_code="", cluster__delete_after__gt=Now())
-    served = Cluster.objects.live().filter(IS_MANAGED | ~Q(former_engine_state=FormerState.UNTOUCHED))
-    return rows.filter(Q(state__in=OPEN_STATES) | has_failed, cluster__in=served).exclude(is_resting)
+    in_undo_window = Q(Exists(window), error_code="", cluster__delete_after__gt=Now())
+    reconciled = Cluster.objects.live().filter(IS_MANAGED | ~Q(former_engine_state=FormerState.UNTOUCHED))
+    return rows.filter(Q(state__in=OPEN_STATES) | has_failed, cluster__in=reconciled).exclude(in_undo_window)

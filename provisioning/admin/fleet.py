@@ -1,4 +1,4 @@
-"""What the first page of the operator site shows. The number of its queries does not grow with the fleet."""
+"""Data for the operator site's overview page. The query count does not depend on the number of clusters."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from tenants.admin.display import link, list_of, page_of
 from tenants.models import Organization
 
 SHOWN_ROWS = 10
-# A verdict takes an operation's steps and its organization's history, so only the oldest operations get one here.
+# A verdict needs an operation's steps and its organization's history, so only the oldest operations get one here.
 JUDGED_OPERATIONS = 200
 
 
@@ -40,16 +40,16 @@ class Line:
     organization: Organization
     status: SafeString
     detail: str
-    sentence: str
+    message: str
 
 
 @dataclass(frozen=True, slots=True)
 class Section:
-    """The first lines of one kind, and the address of the whole list. With `is_partial` there may be over `count`."""
+    """The first rows of one list, and the URL of the full list. If `is_partial`, `count` is a lower bound."""
 
     title: str
     count: int
-    address: str
+    url: str
     headings: Sequence[str]
     lines: Sequence[Line]
     is_partial: bool = False
@@ -58,18 +58,18 @@ class Section:
 def overview() -> dict[str, Any]:
     """Return the page's context."""
     return {
-        "sections": [_operations(), *map(_clusters, CONCERNS)],
+        "sections": [_operations_section(), *map(_clusters_section, CONCERNS)],
         "cluster_count": Cluster.objects.live().count(),
-        "regions": _regions(),
-        "set_back": Installation.objects.exclude(set_back_at=None).first(),
-        "leftovers": Leftover.objects.aggregate(
+        "regions": _region_rows(),
+        "stale_installation": Installation.objects.exclude(set_back_at=None).first(),
+        "orphans": Leftover.objects.aggregate(
             found=Count("pk", filter=Q(state=LeftoverState.FOUND)),
             missing=Count("pk", filter=Q(state=LeftoverState.MISSING)),
         ),
     }
 
 
-def _operations() -> Section:
+def _operations_section() -> Section:
     oldest = unfinished(Operation.objects.select_related("cluster", "organization")).order_by("created_at")
     rows = {row.pk: row for row in oldest[:JUDGED_OPERATIONS]}
     views = selectors.operations_across_organizations(Operation.objects.filter(pk__in=rows).order_by("created_at"))
@@ -84,12 +84,12 @@ def _operations() -> Section:
         )
         for row, view in stuck[:SHOWN_ROWS]
     ]
-    headings = ("Operation", "Organization", "Verdict", "Age", "Waits for")
-    address = list_of(Operation, unfinished="yes")
-    return Section("Stuck or slow operations", len(stuck), address, headings, lines, len(rows) == JUDGED_OPERATIONS)
+    headings = ("Operation", "Organization", "Status", "Age", "Waits for")
+    url = list_of(Operation, unfinished="yes")
+    return Section("Stuck or slow operations", len(stuck), url, headings, lines, len(rows) == JUDGED_OPERATIONS)
 
 
-def _clusters(name: str) -> Section:
+def _clusters_section(name: str) -> Section:
     concern = CONCERNS[name]
     rows = concern.select(Cluster.objects.live())
     first = selectors.with_operation(rows).select_related("organization", "region", "channel").order_by("created_at")
@@ -101,8 +101,10 @@ def _clusters(name: str) -> Section:
     return Section(concern.title, rows.count(), list_of(Cluster, concern=name), headings, lines)
 
 
-def _regions() -> list[dict[str, Any]]:
-    sums: dict[str, Any] = {one["region"]: one for one in Cluster.objects.live().values("region").annotate(**ALLOTTED)}
+def _region_rows() -> list[dict[str, Any]]:
+    sums: dict[str, Any] = {
+        totals["region"]: totals for totals in Cluster.objects.live().values("region").annotate(**ALLOTTED)
+    }
     return [
         {
             "row": region,

@@ -1,4 +1,4 @@
-"""Operations with their verdicts. An operator can retry or cancel one in its owner's place."""
+"""Operator site pages for operations. An operator can retry or cancel one on its owner's behalf."""
 
 from __future__ import annotations
 
@@ -48,17 +48,17 @@ class UnfinishedFilter(admin.SimpleListFilter):
     parameter_name = "unfinished"
 
     def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
-        """Only the exception needs a name."""
+        """Return the only choice besides the default."""
         return [("yes", "Unfinished, oldest first")]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Operation]) -> QuerySet[Operation]:
-        """Those, or all."""
+        """Return unfinished operations if selected, and all otherwise."""
         return unfinished(queryset) if self.value() else queryset
 
 
 @admin.register(Operation)
 class OperationAdmin(OperatorAdmin):
-    """What was asked for, and how it went. Each row carries the console's `view` of it."""
+    """Operations and their results. Each row has a `view` attribute with the details that the console shows."""
 
     list_display = ("__str__", "organization", "verdict", "age", "waits_for")
     list_filter = (UnfinishedFilter, "state", "kind", "error_code")
@@ -84,67 +84,67 @@ class OperationAdmin(OperatorAdmin):
     inlines = (StepInline,)
 
     def get_ordering(self, request: HttpRequest) -> tuple[str, ...]:
-        """History begins with the newest, unfinished work with the oldest."""
+        """Order unfinished operations oldest first, and the full history newest first."""
         return ("created_at",) if UnfinishedFilter.parameter_name in request.GET else ("-created_at",)
 
     def get_changelist_instance(self, request: HttpRequest) -> ChangeList:
-        """Judge a whole page at once."""
+        """Load the verdicts for a whole page at once."""
         page = super().get_changelist_instance(request)
         _add_views(list(page.result_list))
         return page
 
     def get_object(self, request: HttpRequest, object_id: str, from_field: str | None = None) -> Any:
-        """With its verdict."""
+        """Return the operation with its `view` attached."""
         if row := super().get_object(request, object_id, from_field):
             _add_views([row])
         return row
 
     def get_urls(self) -> list[URLPattern]:
-        """The two actions, before the catch-all of the row's own page."""
+        """Add the retry and cancel URLs ahead of the admin's catch-all pattern."""
         return [
             path(f"<uuid:object_id>/{name}/", self.admin_site.admin_view(view), name=f"provisioning_operation_{name}")
             for name, view in (("retry", self.retry), ("cancel", self.cancel))
         ] + super().get_urls()
 
     def retry(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
-        """Try it again now."""
+        """Ask for confirmation, then retry the operation."""
         row = get_object_or_404(Operation, pk=object_id)
         return self.confirm(
             request,
             row,
-            partial(services.retry_operation, actor=_acting_for(request, row), operation_id=row.pk),
+            partial(services.retry_operation, actor=_operator_in_organization(request, row), operation_id=row.pk),
             title="Retry the operation",
-            explanation="A worker tries the failed step again. The organization’s audit trail names you.",
-            success="A worker tries it again within seconds.",
+            explanation="A worker will retry the failed step. The organization’s audit trail will show your name.",
+            success="A worker will retry the operation within seconds.",
         )
 
     def cancel(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
-        """Take the change back."""
+        """Ask for confirmation, then cancel the operation."""
         row = get_object_or_404(Operation, pk=object_id)
         is_creation = row.kind == OperationKind.CREATE
-        effect = "is deleted for good" if is_creation else "returns to its state from before this change"
+        effect = "is permanently deleted" if is_creation else "returns to its state from before this change"
         return self.confirm(
             request,
             row,
-            partial(services.cancel_operation, actor=_acting_for(request, row), operation_id=row.pk),
+            partial(services.cancel_operation, actor=_operator_in_organization(request, row), operation_id=row.pk),
             title="Cancel the operation",
-            explanation=f"The cluster {effect}. The organization’s audit trail names you.",
+            explanation=f"The cluster {effect}. The organization’s audit trail will show your name.",
             success="The operation was cancelled.",
         )
 
-    @admin.display
+    @admin.display(description="status")
     def verdict(self, row: Any) -> SafeString:
-        """As the console judges it."""
+        """Return a badge with the same verdict as the console."""
         return status.of_operation(row.view)
 
     @admin.display(ordering="-created_at")
     def age(self, row: Operation) -> SafeString:
-        """How long ago it was requested."""
+        """Return the time since the operation was requested."""
         return format_html('<span title="{}">{}</span>', minute(row.created_at), timesince(row.created_at))
 
     @admin.display
     def waits_for(self, row: Any) -> str:
-        """The sentence that its owner reads."""
+        """Return the error or progress message that the owner sees."""
         return str(row.view.error_message or row.view.waits_for)
 
 
@@ -154,6 +154,6 @@ def _add_views(rows: Sequence[Any]) -> None:
         by_id[view.id].view = view
 
 
-def _acting_for(request: HttpRequest, row: Operation) -> Actor:
-    rights = frozenset({Permission.CLUSTERS_READ, Permission.CLUSTERS_WRITE, Permission.CLUSTERS_DELETE})
-    return replace(operator_of(request), organization_id=row.organization_id, permissions=rights)
+def _operator_in_organization(request: HttpRequest, row: Operation) -> Actor:
+    permissions = frozenset({Permission.CLUSTERS_READ, Permission.CLUSTERS_WRITE, Permission.CLUSTERS_DELETE})
+    return replace(operator_of(request), organization_id=row.organization_id, permissions=permissions)

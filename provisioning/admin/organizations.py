@@ -1,4 +1,4 @@
-"""The page of organizations, with what their clusters use."""
+"""Operator site page for organizations, with their clusters' resource totals."""
 
 from __future__ import annotations
 
@@ -21,30 +21,30 @@ from tenants.models import Organization
 
 @admin.register(Organization)
 class OrganizationUsageAdmin(people.OrganizationAdmin):
-    """Adds clusters, of which `tenants` knows nothing."""
+    """Adds cluster totals, which the `tenants` app cannot import."""
 
     list_display = ("name", "members", "clusters", "memory", "disk", "created_at")
     readonly_fields = ("id", "created_at", "clusters", "memory", "disk")
     fields = ("name", *readonly_fields)
 
     def get_queryset(self, request: HttpRequest) -> QuerySet[Organization]:
-        """With the sums over each one's clusters, without the temporary copies of restore tests."""
+        """Annotate each organization with its cluster totals, excluding the temporary copies of restore tests."""
         own = Cluster.objects.live().filter(organization=OuterRef("pk"), drill_of=None).values("organization")
-        sums = {name: Coalesce(Subquery(own.annotate(sum=one).values("sum")), 0) for name, one in ALLOTTED.items()}
+        sums = {name: Coalesce(Subquery(own.annotate(sum=total).values("sum")), 0) for name, total in ALLOTTED.items()}
         rows: QuerySet[Organization] = super().get_queryset(request).annotate(**sums)
         return rows
 
     @admin.display(ordering="cluster_count")
     def clusters(self, row: Any) -> SafeString:
-        """How many it has, with the way to them."""
+        """Return the number of clusters, linked to their list."""
         return link(list_of(Cluster, organization__id__exact=row.pk), row.cluster_count)
 
     @admin.display(description="allotted memory", ordering="memory_mib")
     def memory(self, row: Any) -> str:
-        """Of its running clusters."""
+        """Return the total memory of the running clusters."""
         return in_gib(row.memory_mib)
 
     @admin.display(description="allotted disk", ordering="disk_mib")
     def disk(self, row: Any) -> str:
-        """Of all its clusters."""
+        """Return the total disk space of all clusters."""
         return in_gib(row.disk_mib)

@@ -1,4 +1,4 @@
-"""The state of clusters, operations and regions, as operators read it."""
+"""Status badges and messages for clusters, operations and regions."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ from tenants.admin.display import badge
 
 _PHASE_TONES = {Phase.HEALTHY: "good", Phase.UNHEALTHY: "bad"}
 _VERDICTS = {
-    Verdict.PROGRESSING: ("Progressing", "neutral"),
+    Verdict.PROGRESSING: ("In progress", "neutral"),
     Verdict.SLOW: ("Slower than usual", "warning"),
     Verdict.STUCK: ("Stuck", "bad"),
-    Verdict.NEEDS_YOU: ("Needs its owner", "warning"),
-    Verdict.NEEDS_US: ("Needs us", "bad"),
+    Verdict.NEEDS_YOU: ("Waiting for owner", "warning"),
+    Verdict.NEEDS_US: ("Waiting for operator", "bad"),
 }
-# Text and tone when the condition holds, and when it does not.
+# The text and tone for a True condition, then for a False one.
 _CONDITIONS = {
     ConditionType.ACCEPTED: (("Accepted", "good"), ("Not accepted", "bad")),
     ConditionType.APPLIED: (("Applied", "good"), ("Not applied", "warning")),
@@ -48,21 +48,21 @@ _NEARLY_FULL = 0.9
 
 
 def of_cluster(row: Cluster) -> SafeString:
-    """Return the phase, and whatever keeps workers from acting. The row came by `selectors.with_operation`."""
+    """Return badges for the phase and anything that blocks workers. `row` must come from `selectors.with_operation`."""
     phase = selectors.phase_of(row)
-    found = [badge(label_of(phase), _PHASE_TONES.get(phase, "neutral"))]
+    badges = [badge(label_of(phase), _PHASE_TONES.get(phase, "neutral"))]
     if row.hold:
-        found.append(badge("On hold", "bad"))
+        badges.append(badge("Paused", "bad"))
     if row.region.maintenance_since is not None:
-        found.append(badge("Region in maintenance", "warning"))
+        badges.append(badge("Region in maintenance", "warning"))
     elif row.region.silent_since is not None:
-        found.append(badge("Region unreachable", "bad"))
-    return _joined(found)
+        badges.append(badge("Region unreachable", "bad"))
+    return _join_badges(badges)
 
 
 def problem_of(row: Cluster) -> str:
-    """Return the sentence that says why a cluster is stalled or not available; "" if there is none."""
-    messages = {fact.type: fact.message for fact in conditions.from_json(row.conditions)}
+    """Return the message that explains why a cluster is stalled or unavailable, or "" if there is none."""
+    messages = {condition.type: condition.message for condition in conditions.from_json(row.conditions)}
     return messages.get(ConditionType.STALLED) or messages.get(ConditionType.AVAILABLE, "")
 
 
@@ -71,38 +71,45 @@ def condition_table(row: Cluster) -> SafeString:
     lines = format_html_join(
         "",
         "<tr><td>{}</td><td>{}</td><td class='nowrap'>{}</td></tr>",
-        ((_of_condition(fact), fact.message, _since(fact)) for fact in conditions.from_json(row.conditions)),
+        (
+            (_condition_badge(condition), condition.message, _since(condition))
+            for condition in conditions.from_json(row.conditions)
+        ),
     )
     return format_html("<table>{}</table>", lines) if lines else badge("Not observed yet")
 
 
 def of_operation(view: OperationView) -> SafeString:
-    """Return the verdict, or how the operation ended if nothing can be done about it any more."""
+    """Return a badge for the verdict, or for the final state if the operation can no longer be retried."""
     if view.verdict is not None and (view.is_open or view.can_retry):
         return badge(*_VERDICTS[view.verdict])
     return badge(label_of(view.state), "good" if view.state is OperationState.SUCCEEDED else "neutral")
 
 
 def of_region(region: Region) -> SafeString:
-    """Return the state that operators have set, and whether it is unreachable or full."""
-    found = [badge(label_of(region.state), "warning" if region.state is RegionState.MAINTENANCE else "neutral")]
+    """Return badges for the region's state, and for being unreachable or full."""
+    badges = [badge(label_of(region.state), "warning" if region.state is RegionState.MAINTENANCE else "neutral")]
     if region.silent_since is not None:
-        found.append(badge("Unreachable", "bad"))
+        badges.append(badge("Unreachable", "bad"))
     if not region.place.has_room:
-        found.append(badge("Full", "bad"))
+        badges.append(badge("Full", "bad"))
     elif (region.place.fill or 0) > _NEARLY_FULL:
-        found.append(badge("Nearly full", "warning"))
-    return _joined(found)
+        badges.append(badge("Nearly full", "warning"))
+    return _join_badges(badges)
 
 
-def _of_condition(fact: Condition) -> SafeString:
-    holds, fails = _CONDITIONS[fact.type]
-    return badge(*{Truth.TRUE: holds, Truth.FALSE: fails}.get(fact.status, (f"{holds[0]}: unknown", "warning")))
+def _condition_badge(condition: Condition) -> SafeString:
+    if_true, if_false = _CONDITIONS[condition.type]
+    return badge(
+        *{Truth.TRUE: if_true, Truth.FALSE: if_false}.get(condition.status, (f"{if_true[0]}: unknown", "warning"))
+    )
 
 
-def _since(fact: Condition) -> str:
-    return f"since {minute(datetime.fromisoformat(fact.last_transition_at))}" if fact.last_transition_at else ""
+def _since(condition: Condition) -> str:
+    return (
+        f"since {minute(datetime.fromisoformat(condition.last_transition_at))}" if condition.last_transition_at else ""
+    )
 
 
-def _joined(badges: Iterable[SafeString]) -> SafeString:
+def _join_badges(badges: Iterable[SafeString]) -> SafeString:
     return format_html_join(" ", "{}", zip(badges))

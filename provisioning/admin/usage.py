@@ -15,7 +15,7 @@ def _total(field: str, condition: Q | None = None) -> Sum:
     return Sum(Cast(field, BigIntegerField()) * F("plan_type__brokers"), filter=condition, default=0)
 
 
-# Aggregates over clusters. A suspended cluster keeps only its disk, and so does a former engine that has ended.
+# Aggregates over clusters. A suspended cluster keeps only its disk, and so does a stopped former engine.
 ALLOTTED = {
     "cluster_count": Count("pk"),
     "memory_mib": _total(

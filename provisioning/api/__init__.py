@@ -1,1 +1,1 @@
-"""The REST door to clusters, operations and the catalogue."""
+"""The REST API for clusters, operations and the catalogue."""

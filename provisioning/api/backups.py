@@ -1,4 +1,4 @@
-"""The REST door to backups: taking, listing, restoring, proving and deleting them."""
+"""REST views to take, list, restore, test and delete backups."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class ClusterBackupsView(WriteView):
     @extend_schema(operation_id="list_cluster_backups", summary="List a cluster's backups", responses=_BACKUP_PAGE)
     @accepts(BackupQuery)
     def get(self, request: Request, cluster_id: UUID) -> Response:
-        """Newest first."""
+        """Return the cluster's backups, newest first."""
         selectors.cluster(self.actor, cluster_id)
         return page_response(selectors.backups_of(self.actor, self.page, cluster_id), represent.backup)
 
@@ -50,20 +50,21 @@ class ClusterBackupsView(WriteView):
     @accepts(DryRunQuery, IF_MATCH)
     @idempotent()
     def post(self, request: Request, cluster_id: UUID) -> Response:
-        """The engine goes on serving; the operation is done when the backup is complete."""
+        """Take a backup while the engine keeps serving. The operation succeeds when the backup is complete."""
         read_body(EmptyBody, request)
         return self.change(cluster_id, services.back_up_cluster)
 
 
 @described(
     "restore_backup",
-    "Put a backup in place of a cluster's data",
-    "What the cluster works on now is kept until the engine is healthy on the backup's data, and put back if it is not "
-    "in time. After that, whatever happened since the backup is gone.",
+    "Restore a backup to a cluster",
+    "Replace the cluster's data with a backup. The current data is kept until the engine is healthy on the backup's "
+    "data, and the cluster rolls back if it is not healthy in time. After a successful restore, everything since the "
+    "backup is lost.",
     shapes.BackupRestore,
 )
 class RestoreBackupView(ClusterActionView):
-    """A backup's data in place of a cluster's own."""
+    """Restores a backup to an existing cluster."""
 
     service = staticmethod(services.restore_backup)
     body = shapes.BackupRestore
@@ -75,7 +76,7 @@ class BackupsView(ActorView):
     @extend_schema(operation_id="list_backups", summary="List all backups", responses=_BACKUP_PAGE)
     @accepts(BackupQuery)
     def get(self, request: Request) -> Response:
-        """Newest first; those of clusters that are gone, too."""
+        """Return the organization's backups, newest first, including those of deleted clusters."""
         return page_response(selectors.backups_of(self.actor, self.page), represent.backup)
 
 
@@ -84,7 +85,7 @@ class BackupView(WriteView):
 
     @extend_schema(operation_id="get_backup", summary="Read a backup", responses=shapes.BackupSchema)
     def get(self, request: Request, backup_id: UUID) -> Response:
-        """What is known of it; what it holds lies in the region's store and never passes through here."""
+        """Return the backup's metadata. Its data stays in the backup store and never passes through this API."""
         return Response(represent.backup(selectors.backup(self.actor, backup_id)))
 
     @extend_schema(
@@ -92,36 +93,37 @@ class BackupView(WriteView):
         summary="Delete a backup",
         request=None,
         responses={
-            202: OpenApiResponse(shapes.BackupSchema, "Accepted; it is being removed from the store."),
+            202: OpenApiResponse(shapes.BackupSchema, "Accepted. The backup is being removed from the store."),
             200: PREVIEW,
         },
     )
     @accepts(DryRunQuery)
     @idempotent()
     def delete(self, request: Request, backup_id: UUID) -> Response:
-        """It cannot be undone. Refused while a cluster is being started on it."""
+        """Delete the backup permanently. Fails while a cluster is being restored from it."""
         if self.is_dry_run:
-            foreseen = services.preview_backup_deletion(actor=self.actor, backup_id=backup_id)
-            return Response(represent.preview(foreseen))
+            preview = services.preview_backup_deletion(actor=self.actor, backup_id=backup_id)
+            return Response(represent.preview(preview))
         services.delete_backup(actor=self.actor, backup_id=backup_id)
         return Response(represent.backup(selectors.backup(self.actor, backup_id)), status.HTTP_202_ACCEPTED)
 
 
 class DrillView(WriteView):
-    """A backup's proof."""
+    """Starts a restore test of a backup."""
 
     @extend_schema(
         operation_id="drill_backup",
-        summary="Prove a backup",
+        summary="Run a restore test",
         request=None,
         responses={202: OPERATION, 200: PREVIEW},
     )
     @accepts(DryRunQuery)
     @idempotent()
     def post(self, request: Request, backup_id: UUID) -> Response:
-        """A throw-away copy is started on it, measured and removed; the operation is the copy's.
+        """Create a temporary copy from the backup, measure its recovery time, and delete it.
 
-        It takes no place of the plan's, and nobody has access to it.
+        The returned operation belongs to the copy. The copy does not count toward the plan's limit, and clients cannot
+        access it.
         """
         read_body(EmptyBody, request)
         return self.act(services.drill_backup, backup_id=backup_id)

@@ -1,4 +1,4 @@
-"""What the REST door's views of this app share: who asks, dry runs, preconditions, accepted changes."""
+"""Base classes for this app's REST views: the actor, dry runs, preconditions and 202 responses."""
 
 from __future__ import annotations
 
@@ -32,61 +32,61 @@ IF_MATCH = OpenApiParameter(
     str,
     OpenApiParameter.HEADER,
     pattern=r'^(\*|"[0-9]{1,9}")$',
-    description="The cluster's ETag, that is its spec_generation in quotes; refused with 412 when it has moved on.",
+    description="The cluster's ETag: its spec_generation in quotes. Returns 412 if the cluster has changed since.",
 )
-PREVIEW = OpenApiResponse(shapes.PreviewSchema, "The answer to a dry run.")
-OPERATION = OpenApiResponse(shapes.OperationSchema, "Accepted; `Location` names the operation.")
+PREVIEW = OpenApiResponse(shapes.PreviewSchema, "The result of a dry run.")
+OPERATION = OpenApiResponse(shapes.OperationSchema, "Accepted. `Location` is the operation's URL.")
 ACCEPTED = {
     202: OPERATION,
     200: PREVIEW,
-    412: OpenApiResponse(OpenApiTypes.OBJECT, "The cluster has moved on since it was read."),
+    412: OpenApiResponse(OpenApiTypes.OBJECT, "The cluster has changed since it was read."),
 }
 
 _STRONG_ETAG = re.compile(r'"(\d{1,9})"')
 
 
 class ActorView(StrictView):
-    """A view that only an actor gets into."""
+    """A view that requires an authenticated actor."""
 
     @property
     def actor(self) -> Actor:
-        """Who asks."""
+        """The actor making the request."""
         return actor_in(self.request)
 
 
 class WriteView(ActorView):
-    """A view that asks for a change, or for what a change would do."""
+    """A view that submits or previews a change."""
 
     @property
     def is_dry_run(self) -> bool:
-        """Whether the caller only wants to know; for handlers that accept a `DryRunQuery`."""
+        """Whether the request is a dry run. Only for handlers that accept a `DryRunQuery`."""
         return bool(self.query["dry_run"])
 
     @property
     def expected_generation(self) -> int | None:
         """The generation named by `If-Match`; None without the header, or for `*`."""
-        given = self.request.headers.get("If-Match", "*").strip()
-        if given == "*":
+        header = self.request.headers.get("If-Match", "*").strip()
+        if header == "*":
             return None
-        if not (match := _STRONG_ETAG.fullmatch(given)):
+        if not (match := _STRONG_ETAG.fullmatch(header)):
             raise InvalidRequest(
-                'If-Match takes one ETag of the cluster, that is its spec_generation in quotes, such as "3".',
+                'If-Match must be a single ETag: the cluster’s spec_generation in quotes, such as "3".',
                 field="If-Match",
             )
         return int(match[1])
 
-    def change(self, cluster_id: UUID, service: Callable[..., Any], **wish: Any) -> Response:
-        """Accept a change of a cluster, or say what it would do."""
-        return self.act(service, cluster_id=cluster_id, expected_generation=self.expected_generation, **wish)
+    def change(self, cluster_id: UUID, service: Callable[..., Any], **arguments: Any) -> Response:
+        """Submit or preview a change to a cluster, with the `If-Match` precondition."""
+        return self.act(service, cluster_id=cluster_id, expected_generation=self.expected_generation, **arguments)
 
-    def act(self, service: Callable[..., Any], **wish: Any) -> Response:
-        """Accept whatever becomes an operation, or say what it would do."""
+    def act(self, service: Callable[..., Any], **arguments: Any) -> Response:
+        """Call a service that returns an operation, or preview the call in a dry run."""
         if self.is_dry_run:
-            return Response(represent.preview(services.preview(service, actor=self.actor, **wish)))
-        return self.accepted(service(actor=self.actor, **wish).pk)
+            return Response(represent.preview(services.preview(service, actor=self.actor, **arguments)))
+        return self.accepted(service(actor=self.actor, **arguments).pk)
 
     def accepted(self, operation_id: UUID) -> Response:
-        """202 with the operation and its address."""
+        """Return a 202 response with the operation and its URL."""
         view = selectors.operation(self.actor, operation_id)
         return Response(
             represent.operation(view), status.HTTP_202_ACCEPTED, headers={"Location": operation_url(operation_id)}
@@ -96,7 +96,7 @@ class WriteView(ActorView):
 def described(
     operation_id: str, summary: str, description: str, body: Any = None
 ) -> Callable[[type[APIView]], type[APIView]]:
-    """What the OpenAPI document says of an action's `post`."""
+    """Return a class decorator that describes an action's `post` in the OpenAPI document."""
     post = extend_schema(
         operation_id=operation_id,
         summary=summary,
@@ -108,7 +108,7 @@ def described(
 
 
 class ClusterActionView(WriteView):
-    """One change of a cluster. Subclasses name the service, and the body that holds its further arguments."""
+    """An action on a cluster. Subclasses set the service, and the serializer for its additional arguments."""
 
     service: Callable[..., Any]
     body: type[Serializer[Any]] = EmptyBody
@@ -116,15 +116,15 @@ class ClusterActionView(WriteView):
     @accepts(DryRunQuery, IF_MATCH)
     @idempotent()
     def post(self, request: Request, cluster_id: UUID) -> Response:
-        """Ask for it; accepted at once."""
+        """Submit the change and return without waiting for it."""
         return self.change(cluster_id, self.service, **read_body(self.body, request))
 
 
 def operation_url(operation_id: UUID) -> str:
-    """Where an operation is read."""
+    """Return an operation's URL path."""
     return reverse("operation", args=[operation_id])
 
 
 def etag_of(spec_generation: int) -> str:
-    """What `If-Match` takes."""
+    """Return the ETag for a generation, as `If-Match` expects it."""
     return f'"{spec_generation}"'

@@ -29,12 +29,12 @@ class EnvironmentFileView(ActorView):
     )
     @accepts(EnvFileQuery)
     def get(self, request: Request, cluster_id: UUID) -> HttpResponse:
-        """A placeholder stands for the secret. The file's first lines say how to use it."""
+        """Return the env file with a placeholder for the secret. Its first lines explain how to use it."""
         credential_id = self.query.get("credential")
         client_id = access.credential_of(self.actor, cluster_id, credential_id).client_id if credential_id else ""
-        chosen = envfile.FORMATS[self.query["format"]]
-        text = chosen.render(access.connection(self.actor, cluster_id, client_id=client_id))
-        return _download(text.encode(), chosen.file_name, "text/plain; charset=utf-8")
+        file_format = envfile.FORMATS[self.query["format"]]
+        text = file_format.render(access.connection(self.actor, cluster_id, client_id=client_id))
+        return _download(text.encode(), file_format.file_name, "text/plain; charset=utf-8")
 
 
 class TrustFileView(StrictView):
@@ -46,7 +46,7 @@ class TrustFileView(StrictView):
     file_name: ClassVar[str]
 
     def get(self, request: Request) -> HttpResponse:
-        """No token is needed."""
+        """Return the file. No token is required."""
         return _download(access.trust_file(self.file_name), self.file_name, trust.MEDIA_TYPES[self.file_name])
 
 
@@ -58,8 +58,8 @@ def _trust_view(file_name: str, operation_id: str, summary: str) -> type[TrustFi
 
 TRUST_VIEWS = (
     _trust_view(trust.AUTHORITY, "get_ca_certificate", "Download the installation's certificate authority"),
-    _trust_view(trust.BUNDLE, "get_ca_bundle", "Download that authority together with the public ones"),
-    _trust_view(trust.TRUST_STORE, "get_trust_store", "Download that bundle as a Java trust store"),
+    _trust_view(trust.BUNDLE, "get_ca_bundle", "Download a bundle of the installation's and public authorities"),
+    _trust_view(trust.TRUST_STORE, "get_trust_store", "Download the CA bundle as a Java trust store"),
 )
 
 

@@ -11,19 +11,19 @@ from tenants.api.queries import Choice, Flag, NameQuery, PageQuery, Query
 
 
 class DryRunQuery(Query):
-    """A change that can be previewed."""
+    """Parameters of a change that can be previewed."""
 
-    dry_run = Flag("true: say what would happen, and do nothing.")
+    dry_run = Flag("If true, return a preview and change nothing.")
 
 
 class DeletionQuery(DryRunQuery):
-    """A cluster's deletion."""
+    """Parameters for deleting a cluster."""
 
-    purge = Flag("true: skip the undo window and remove its backups, too; nothing can be restored.")
+    purge = Flag("If true, skip the undo window and also delete the cluster's backups. This cannot be undone.")
 
 
 class ClusterQuery(NameQuery):
-    """The list of clusters."""
+    """Filters for listing clusters."""
 
     stage = Choice(Stage)
     lifecycle = Choice(Lifecycle)
@@ -34,25 +34,25 @@ class ClusterQuery(NameQuery):
 
 
 class OperationQuery(PageQuery):
-    """A list of operations."""
+    """Filters for listing operations."""
 
     kind = Choice(OperationKind)
     state = Choice(OperationState)
 
 
 class BackupQuery(PageQuery):
-    """A list of backups."""
+    """Filters for listing backups."""
 
     reason = Choice(BackupReason)
     state = Choice([state for state in BackupState if state is not BackupState.REMOVED])
 
 
 class EnvFileQuery(Query):
-    """A cluster's env file."""
+    """Parameters for downloading a cluster's env file."""
 
     credential = serializers.UUIDField(
         required=False,
-        help_text="Whose client id to put in.",
+        help_text="The credential whose client id goes in the file.",
         error_messages={"invalid": "Give the `id` of one of this cluster's credentials, not its client id."},
     )
     format = Choice(list(FORMATS), default="dotenv")

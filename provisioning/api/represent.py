@@ -1,4 +1,4 @@
-"""How clusters, backups, operations and the catalogue look on the wire. Only what is named here ever leaves."""
+"""Build response bodies for clusters, backups, operations and the catalogue. Only the fields listed here are sent."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from provisioning.states import STEP_TITLES, Stage
 
 
 def cluster(view: ClusterView) -> dict[str, Any]:
-    """A cluster: wish, sight, and what is derived from both."""
+    """Serialize a cluster: its desired state, observed state and derived fields."""
     row = view.row
     return {
         "id": row.pk,
@@ -76,7 +76,7 @@ def _former_engine(view: FormerEngineView) -> dict[str, Any]:
 
 
 def backup(view: BackupView) -> dict[str, Any]:
-    """What is known of a backup; nothing of what it holds."""
+    """Serialize a backup's metadata."""
     row = view.row
     return {
         "id": row.pk,
@@ -103,7 +103,7 @@ def backup(view: BackupView) -> dict[str, Any]:
 
 
 def operation(view: OperationView) -> dict[str, Any]:
-    """An operation with its verdict and steps."""
+    """Serialize an operation with its verdict and steps."""
     return {
         "id": view.id,
         "cluster_id": view.cluster_id,
@@ -133,21 +133,21 @@ def _step(step: StepView) -> dict[str, Any]:
     return asdict(step) | {"seconds": None if step.seconds is None else round(step.seconds, 3)}
 
 
-def preview(what: Preview) -> dict[str, Any]:
-    """What a change would do."""
+def preview(result: Preview) -> dict[str, Any]:
+    """Serialize the result of a dry run."""
     return {
-        "steps": [{"kind": step, "title": STEP_TITLES[step]} for step in what.steps],
-        "changes": {name: list(pair) for name, pair in what.changes.items()},
-        "reversible": what.is_reversible,
-        "way_back": what.way_back,
-        "expected_seconds": round(what.expected_seconds, 1),
-        "waits_for": what.waits_for,
-        "interrupts_engine": what.interrupts_engine,
+        "steps": [{"kind": step, "title": STEP_TITLES[step]} for step in result.steps],
+        "changes": {name: list(pair) for name, pair in result.changes.items()},
+        "reversible": result.is_reversible,
+        "way_back": result.way_back,
+        "expected_seconds": round(result.expected_seconds, 1),
+        "waits_for": result.waits_for,
+        "interrupts_engine": result.interrupts_engine,
     }
 
 
-def catalogue(offer: Offer) -> dict[str, Any]:
-    """Everything that can be chosen when creating a cluster."""
+def catalogue(options: Offer) -> dict[str, Any]:
+    """Serialize the options available for a new cluster."""
     return {
         "regions": [
             {
@@ -157,7 +157,7 @@ def catalogue(offer: Offer) -> dict[str, Any]:
                 "maintenance_since": region.maintenance_since,
                 "silent_since": region.silent_since,
             }
-            for region in offer.regions
+            for region in options.regions
         ],
         "plan_types": [
             {
@@ -169,9 +169,9 @@ def catalogue(offer: Offer) -> dict[str, Any]:
                 "memory_mib": size.memory_mib,
                 "disk_mib": size.disk_mib,
                 "gateway": Gateway.EMBEDDED,
-                "is_available": size in offer.plan_types,
+                "is_available": size in options.plan_types,
             }
-            for size in (*offer.plan_types, *offer.later_plan_types)
+            for size in (*options.plan_types, *options.later_plan_types)
         ],
         "channels": [
             {
@@ -189,7 +189,7 @@ def catalogue(offer: Offer) -> dict[str, Any]:
                     for release in channel.releases.all()
                 ],
             }
-            for channel in offer.channels
+            for channel in options.channels
         ],
         "stages": list(Stage),
     }

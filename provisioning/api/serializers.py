@@ -1,4 +1,4 @@
-"""Bodies of requests, and the shapes of answers for the OpenAPI document."""
+"""Request serializers, and response schemas for the OpenAPI document."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from tenants.api.base import StrictSerializer
 from tenants.api.fields import ExpiryField, NameField, documented, one_of
 from tenants.api.serializers import NewCredentialShape, NewSecretShape
 
-# Longer than anything valid: rules and their sentences are the services'; here only absurd sizes are cut off.
+# Longer than any valid value. The services validate and word the errors; this only rejects oversized input.
 _MAX_TEXT = 1000
 
 _Stage = one_of(Stage)
@@ -47,7 +47,7 @@ def _schedule_field(name: str, help_text: str) -> serializers.IntegerField:
 
 
 class ClusterCreation(StrictSerializer):
-    """A wish for a cluster; `release` is the channel's default when it is left out, or the backup's with a backup."""
+    """A request for a new cluster. `release` defaults to the channel's default, or to the release of `from_backup`."""
 
     name = NameField(allow_blank=False)
     stage = _Stage(max_length=_MAX_TEXT)
@@ -56,13 +56,16 @@ class ClusterCreation(StrictSerializer):
         required=False,
         default="",
         allow_blank=True,
-        help_text="Left out: the open region with all of the labels that is filled least; a backup's own if it can be.",
+        help_text=(
+            "Default: the least utilized open region that has all the labels. With `from_backup` and no labels, the "
+            "backup's region is preferred."
+        ),
     )
     labels = _Labels(
         child=serializers.CharField(max_length=_MAX_TEXT),
         required=False,
         default=list,
-        help_text="What the region has to be, such as country=de.",
+        help_text="Labels that the region must have, such as country=de.",
     )
     plan_type = serializers.CharField(max_length=_MAX_TEXT)
     channel = serializers.CharField(max_length=_MAX_TEXT)
@@ -71,37 +74,38 @@ class ClusterCreation(StrictSerializer):
         required=False,
         default=None,
         allow_null=True,
-        help_text="Start on a copy of this backup's data, with as many partitions, in any region.",
+        help_text="Create the cluster from this backup, in any region. The size must have the same partition count.",
     )
 
 
 class ClusterChange(StrictSerializer):
-    """What can be changed about a cluster."""
+    """The cluster settings to change."""
 
     name = NameField(required=False, allow_blank=False)
     stage = _Stage(max_length=_MAX_TEXT, required=False)
     is_protected = serializers.BooleanField(required=False)
     backup_every_hours = _schedule_field(
-        "backup_every_hours", "0: only when somebody asks. A new schedule begins with a backup at once."
+        "backup_every_hours",
+        "Hours between backups; 0 for manual only. A new schedule starts with an immediate backup.",
     )
-    backups_kept = _schedule_field("backups_kept", "How many of the scheduled ones are kept.")
+    backups_kept = _schedule_field("backups_kept", "The number of scheduled backups to keep.")
     drill_every_days = _schedule_field(
-        "drill_every_days", "How often the newest backup is proven; 0: only when somebody asks."
+        "drill_every_days", "Days between restore tests of the newest backup; 0 for manual only."
     )
 
 
 class Resize(StrictSerializer):
-    """Another size."""
+    """The cluster's new size."""
 
     plan_type = serializers.CharField(max_length=_MAX_TEXT)
 
 
 class Upgrade(StrictSerializer):
-    """A later release: one of the cluster's `upgrades`."""
+    """The release to upgrade to. It must be one of the cluster's `upgrades`."""
 
     release = serializers.CharField(max_length=_MAX_TEXT)
     without_backup = serializers.BooleanField(
-        required=False, default=False, help_text="true: do not take a backup first."
+        required=False, default=False, help_text="If true, skip the backup before the upgrade."
     )
 
 
@@ -111,12 +115,12 @@ class NewEngineStart(StrictSerializer):
     plan_type = serializers.CharField(
         max_length=_MAX_TEXT,
         required=False,
-        help_text="Left out: the cluster keeps its size. A cluster of several brokers or partitions has to name one.",
+        help_text="Default: the current size. Required if the cluster has several nodes or partitions.",
     )
 
 
 class BackupRestore(StrictSerializer):
-    """Which backup."""
+    """The backup to restore."""
 
     backup = serializers.UUIDField(source="backup_id")
 
@@ -128,7 +132,7 @@ class CredentialCreation(StrictSerializer):
     expires_at = ExpiryField()
 
 
-# --- Answers ---------------------------------------------------------------------------------------------------------
+# --- Responses -------------------------------------------------------------------------------------------------------
 
 
 class ChangesField(serializers.DictField):
@@ -142,8 +146,8 @@ class ChangesField(serializers.DictField):
 class ConditionSchema(serializers.Serializer[Any]):
     """One fact about a cluster."""
 
-    type = serializers.ChoiceField(choices=[word.value for word in ConditionType])
-    status = serializers.ChoiceField(choices=[word.value for word in Truth])
+    type = serializers.ChoiceField(choices=[item.value for item in ConditionType])
+    status = serializers.ChoiceField(choices=[item.value for item in Truth])
     reason = serializers.CharField()
     message = serializers.CharField(allow_blank=True)
     observed_generation = serializers.IntegerField()
@@ -158,7 +162,7 @@ class EndpointSchema(serializers.Serializer[Any]):
 
 
 class SizeSchema(serializers.Serializer[Any]):
-    """A cluster's layout and hardware; sizes in MiB, for each broker."""
+    """A cluster's layout and resources. Memory and disk are in MiB per node."""
 
     brokers = serializers.IntegerField()
     partitions = serializers.IntegerField()
@@ -168,40 +172,42 @@ class SizeSchema(serializers.Serializer[Any]):
 
 
 class ProofSchema(serializers.Serializer[Any]):
-    """What the last drill of a cluster's backups measured."""
+    """The result of the cluster's last successful restore test."""
 
     backup = serializers.UUIDField()
     verified_at = serializers.DateTimeField()
-    recovery_seconds = serializers.FloatField(help_text="From asking for a copy until it was healthy.")
-    loss_seconds = serializers.FloatField(help_text="Age of the backup when the drill began: what a copy lacked.")
+    recovery_seconds = serializers.FloatField(help_text="Time from the request until the copy was healthy.")
+    loss_seconds = serializers.FloatField(help_text="Data loss: the backup's age when the test started.")
 
 
 class DataSourceSchema(serializers.Serializer[Any]):
     """The backup that a cluster's data came from."""
 
     backup = serializers.UUIDField()
-    cluster_id = serializers.UUIDField(help_text="The cluster it was taken of.")
+    cluster_id = serializers.UUIDField(help_text="The cluster that was backed up.")
 
 
 class FormerEngineSchema(serializers.Serializer[Any]):
-    """What is left of an engine that Flowplane ran before it had its own."""
+    """An engine that Flowplane ran before it had its own, or that engine's remaining data."""
 
     release = serializers.CharField()
     reason = serializers.CharField(help_text="Why Flowplane does not manage it.")
     is_running = serializers.BooleanField(allow_null=True, help_text="As of `seen_at`; null before the first check.")
     seen_at = serializers.DateTimeField(allow_null=True)
     data_locations = serializers.ListField(child=serializers.CharField(), help_text="Its folders or volumes.")
-    backups = serializers.IntegerField(help_text="How many complete backups of it are in the store.")
+    backups = serializers.IntegerField(help_text="The number of its completed backups in the store.")
 
 
 class ClusterSchema(serializers.Serializer[Any]):
-    """An engine cluster. All is as wished when `observed_generation` has reached `spec_generation` and both UpToDate
-    and Available hold. Available alone says that clients are served, also while brokers are replaced one by one.
+    """An engine cluster.
+
+    It is in its desired state when `observed_generation` equals `spec_generation` and both UpToDate and Available are
+    True. Available alone means that clients are being served, which includes during a rolling restart.
     """
 
     id = serializers.UUIDField()
     name = serializers.CharField()
-    stage = serializers.ChoiceField(choices=[word.value for word in Stage])
+    stage = serializers.ChoiceField(choices=[item.value for item in Stage])
     region = serializers.CharField()
     plan_type = serializers.CharField()
     channel = serializers.CharField()
@@ -211,70 +217,80 @@ class ClusterSchema(serializers.Serializer[Any]):
     )
     former_engine = FormerEngineSchema(
         allow_null=True,
-        help_text="null: the cluster is on Flowplane's own engine, and nothing of a former one is left.",
+        help_text="Null if the cluster runs Flowplane's own engine and nothing remains of a former engine.",
     )
     upgrades = serializers.ListField(
-        child=serializers.CharField(), help_text="Releases of its channel that it can be moved to now."
+        child=serializers.CharField(), help_text="Releases in its channel that it can be upgraded to now."
     )
     partitions = serializers.IntegerField()
     size = SizeSchema()
-    lifecycle = serializers.ChoiceField(choices=[word.value for word in Lifecycle])
-    phase = serializers.ChoiceField(choices=[word.value for word in Phase], help_text="For people; never branch on it.")
+    lifecycle = serializers.ChoiceField(choices=[item.value for item in Lifecycle])
+    phase = serializers.ChoiceField(
+        choices=[item.value for item in Phase], help_text="For display only. Do not branch on it."
+    )
     is_protected = serializers.BooleanField()
     delete_after = serializers.DateTimeField(allow_null=True)
     spec_generation = serializers.IntegerField()
     observed_generation = serializers.IntegerField()
     conditions = ConditionSchema(many=True)
     endpoint = EndpointSchema(allow_null=True)
-    backup_every_hours = serializers.IntegerField(help_text="0: only when somebody asks.")
-    backups_kept = serializers.IntegerField(help_text="How many of the scheduled ones are kept.")
-    drill_every_days = serializers.IntegerField(help_text="0: only when somebody asks.")
+    backup_every_hours = serializers.IntegerField(help_text="Hours between backups; 0 for manual only.")
+    backups_kept = serializers.IntegerField(help_text="The number of scheduled backups to keep.")
+    drill_every_days = serializers.IntegerField(help_text="Days between restore tests; 0 for manual only.")
     next_backup_at = serializers.DateTimeField(allow_null=True)
     next_drill_at = serializers.DateTimeField(allow_null=True)
-    last_backup_at = serializers.DateTimeField(allow_null=True, help_text="Of those that are there and complete.")
+    last_backup_at = serializers.DateTimeField(
+        allow_null=True, help_text="Time of the newest completed backup in the store."
+    )
     last_verified_backup = ProofSchema(allow_null=True)
-    data_source = DataSourceSchema(allow_null=True, help_text="null: the cluster has made all of its data itself.")
+    data_source = DataSourceSchema(allow_null=True, help_text="Null if the data did not come from a backup.")
     drill_of = serializers.UUIDField(
-        allow_null=True, help_text="The backup that this throw-away copy proves. Such copies are in no list."
+        allow_null=True, help_text="For a temporary copy, the backup being tested. Lists omit these copies."
     )
     created_at = serializers.DateTimeField()
     current_operation = serializers.UUIDField(allow_null=True)
 
 
 class BackupSchema(serializers.Serializer[Any]):
-    """A backup of one cluster. What it holds lies in the region's store; here is only what is known of it."""
+    """The metadata of a cluster's backup. The data itself is in the backup store."""
 
     id = serializers.UUIDField()
     cluster_id = serializers.UUIDField()
     cluster_name = serializers.CharField()
-    cluster_is_gone = serializers.BooleanField(help_text="A backup outlives its cluster.")
+    cluster_is_gone = serializers.BooleanField(
+        help_text="True if the cluster was deleted. Backups outlive their cluster."
+    )
     region = serializers.CharField()
-    number = serializers.IntegerField(help_text="What the engine calls it; numbers rise within a cluster.")
-    reason = serializers.ChoiceField(choices=[word.value for word in BackupReason])
-    state = serializers.ChoiceField(choices=[word.value for word in BackupState])
-    release = serializers.CharField(help_text="The release that wrote it: this one, or one that can follow, reads it.")
-    is_of_former_engine = serializers.BooleanField(help_text="true: it can be kept or deleted, but not restored.")
+    number = serializers.IntegerField(help_text="The engine's id for the backup. It increases within a cluster.")
+    reason = serializers.ChoiceField(choices=[item.value for item in BackupReason])
+    state = serializers.ChoiceField(choices=[item.value for item in BackupState])
+    release = serializers.CharField(
+        help_text="The release that wrote the backup. Restoring needs this release or one that upgrades from it."
+    )
+    is_of_former_engine = serializers.BooleanField(help_text="If true, it can be kept or deleted, but not restored.")
     brokers = serializers.IntegerField()
     partitions = serializers.IntegerField()
     replication_factor = serializers.IntegerField()
-    created_at = serializers.DateTimeField(help_text="What happened in the cluster after this is not in it.")
+    created_at = serializers.DateTimeField(help_text="The backup contains no changes made after this time.")
     finished_at = serializers.DateTimeField(allow_null=True)
-    error_message = serializers.CharField(allow_blank=True, help_text="Why it, or its last drill, failed.")
-    verified_at = serializers.DateTimeField(allow_null=True, help_text="When the last drill found a copy healthy.")
-    recovery_seconds = serializers.FloatField(allow_null=True, help_text="What that took, from asking for the copy.")
-    loss_seconds = serializers.FloatField(allow_null=True, help_text="How old the backup was when that drill began.")
-    current_drill = serializers.UUIDField(allow_null=True, help_text="The operation that proves it just now.")
+    error_message = serializers.CharField(allow_blank=True, help_text="Why the backup or its last restore test failed.")
+    verified_at = serializers.DateTimeField(allow_null=True, help_text="When the last restore test succeeded.")
+    recovery_seconds = serializers.FloatField(
+        allow_null=True, help_text="Time from requesting that test until its copy was healthy."
+    )
+    loss_seconds = serializers.FloatField(allow_null=True, help_text="The backup's age when that test started.")
+    current_drill = serializers.UUIDField(allow_null=True, help_text="The operation of the restore test in progress.")
 
 
 class OperationActorSchema(serializers.Serializer[Any]):
-    """Who asked for it."""
+    """The actor that requested the operation."""
 
-    kind = serializers.ChoiceField(choices=[word.value for word in PrincipalKind])
+    kind = serializers.ChoiceField(choices=[item.value for item in PrincipalKind])
     label = serializers.CharField()  # type: ignore[assignment]  # a field of that name, not the field's label
 
 
 class OperationErrorSchema(serializers.Serializer[Any]):
-    """Why it failed, or what its current step was last refused with."""
+    """The error that failed the operation, or the last error of its current step."""
 
     code = serializers.CharField()
     message = serializers.CharField()
@@ -283,9 +299,9 @@ class OperationErrorSchema(serializers.Serializer[Any]):
 class StepSchema(serializers.Serializer[Any]):
     """One step of an operation."""
 
-    kind = serializers.ChoiceField(choices=[word.value for word in StepKind])
+    kind = serializers.ChoiceField(choices=[item.value for item in StepKind])
     title = serializers.CharField()
-    state = serializers.ChoiceField(choices=[word.value for word in StepState])
+    state = serializers.ChoiceField(choices=[item.value for item in StepState])
     waits_for = serializers.CharField(allow_blank=True)
     started_at = serializers.DateTimeField(allow_null=True)
     finished_at = serializers.DateTimeField(allow_null=True)
@@ -294,25 +310,28 @@ class StepSchema(serializers.Serializer[Any]):
 
 
 class ReceiptSchema(serializers.Serializer[Any]):
-    """What a deletion removes: written before anything goes, true once it has succeeded without an error."""
+    """The deletion report. It is written before the removal, and accurate once that has succeeded without an error."""
 
-    removed = serializers.ListField(child=serializers.CharField(), help_text="Kind and name of each.")
-    kept = serializers.ListField(child=serializers.CharField(), help_text="Backups that stay until you delete them.")
+    removed = serializers.ListField(child=serializers.CharField(), help_text="The kind and name of each resource.")
+    kept = serializers.ListField(
+        child=serializers.CharField(), help_text="Backups that are kept until you delete them."
+    )
 
 
 class OperationSchema(serializers.Serializer[Any]):
-    """An accepted change and how far it is."""
+    """An accepted change and its progress."""
 
     id = serializers.UUIDField()
     cluster_id = serializers.UUIDField()
     drill_of = serializers.UUIDField(
-        allow_null=True, help_text="The backup that it proves; `cluster_id` is the throw-away copy's then."
+        allow_null=True,
+        help_text="For a restore test, the backup being tested. `cluster_id` is then the temporary copy.",
     )
-    kind = serializers.ChoiceField(choices=[word.value for word in OperationKind])
+    kind = serializers.ChoiceField(choices=[item.value for item in OperationKind])
     changes = ChangesField()
     receipt = ReceiptSchema(allow_null=True)
-    state = serializers.ChoiceField(choices=[word.value for word in OperationState])
-    verdict = serializers.ChoiceField(choices=[word.value for word in Verdict], allow_null=True)
+    state = serializers.ChoiceField(choices=[item.value for item in OperationState])
+    verdict = serializers.ChoiceField(choices=[item.value for item in Verdict], allow_null=True)
     percent = serializers.IntegerField(min_value=0, max_value=100)
     waits_for = serializers.CharField(allow_blank=True)
     spec_generation = serializers.IntegerField()
@@ -324,57 +343,60 @@ class OperationSchema(serializers.Serializer[Any]):
     steps = StepSchema(many=True)
     can_cancel = serializers.BooleanField()
     can_retry = serializers.BooleanField()
-    can_force = serializers.BooleanField(help_text="A deletion that does not get on can be ended by force.")
+    can_force = serializers.BooleanField(help_text="True for a stuck or failed deletion that can be forced.")
     attempts = serializers.IntegerField()
 
 
 class CreatedClusterSchema(serializers.Serializer[Any]):
-    """A cluster and the operation that makes it real."""
+    """A new cluster and the operation that provisions it."""
 
     cluster = ClusterSchema()
     operation = OperationSchema()
 
 
 class ForeseenStepSchema(serializers.Serializer[Any]):
-    """A step that lies ahead."""
+    """A step that the change is expected to take."""
 
-    kind = serializers.ChoiceField(choices=[word.value for word in StepKind])
+    kind = serializers.ChoiceField(choices=[item.value for item in StepKind])
     title = serializers.CharField()
 
 
 class PreviewSchema(serializers.Serializer[Any]):
-    """What a change would do; the answer to `?dry_run=true`."""
+    """A preview of a change, returned for `?dry_run=true`."""
 
     steps = ForeseenStepSchema(many=True)
     changes = ChangesField()
-    reversible = serializers.BooleanField(help_text="Whether it can be undone when it is through.")
+    reversible = serializers.BooleanField(help_text="Whether the change can be undone after it has completed.")
     way_back = serializers.CharField(
-        allow_blank=True, help_text="How it can be undone, and until when; empty when nothing would change."
+        allow_blank=True, help_text="How to undo the change, and until when. Empty if nothing would change."
     )
     expected_seconds = serializers.FloatField(help_text="How long the steps usually take, after any wait.")
     waits_for = serializers.CharField(
-        allow_blank=True, help_text="Why the steps would not begin now, such as a maintenance; usually empty."
+        allow_blank=True, help_text="What would delay the steps, such as region maintenance. Usually empty."
     )
     interrupts_engine = serializers.BooleanField()
 
 
 class RegionSchema(serializers.Serializer[Any]):
-    """A place that takes new clusters now."""
+    """A region that currently accepts new clusters."""
 
     slug = serializers.CharField()
     name = serializers.CharField()
-    labels = serializers.ListField(child=serializers.CharField(), help_text="What it is, such as country=de.")
+    labels = serializers.ListField(
+        child=serializers.CharField(), help_text="The region's properties, such as country=de."
+    )
     maintenance_since = serializers.DateTimeField(
-        allow_null=True, help_text="Changes are accepted meanwhile, and wait for its end."
+        allow_null=True, help_text="When maintenance started. Changes are accepted and wait until it ends."
     )
     silent_since = serializers.DateTimeField(
-        allow_null=True, help_text="It does not answer us: nothing is known of what is there. Changes wait."
+        allow_null=True,
+        help_text="When the region became unreachable. The state of its clusters is unknown, and changes wait.",
     )
 
 
 @extend_schema_serializer(deprecate_fields=["gateway"])
 class PlanTypeSchema(serializers.Serializer[Any]):
-    """Hardware and layout; sizes in MiB."""
+    """A cluster size: its layout and resources. Memory and disk are in MiB."""
 
     slug = serializers.CharField()
     name = serializers.CharField()
@@ -384,10 +406,10 @@ class PlanTypeSchema(serializers.Serializer[Any]):
     memory_mib = serializers.IntegerField()
     disk_mib = serializers.IntegerField()
     gateway = serializers.ChoiceField(
-        choices=[word.value for word in Gateway],
-        help_text="Always embedded: every node answers clients.",
+        choices=[item.value for item in Gateway],
+        help_text="Always embedded: every node serves clients.",
     )
-    is_available = serializers.BooleanField(help_text="False for a size that no region can have yet.")
+    is_available = serializers.BooleanField(help_text="False if no region supports this size yet.")
 
 
 @extend_schema_serializer(deprecate_fields=["serves_rest"])
@@ -398,7 +420,7 @@ class ReleaseSchema(serializers.Serializer[Any]):
     licence = serializers.CharField()
     licence_allows = serializers.CharField()
     upgrades_from = serializers.ListField(
-        child=serializers.CharField(), help_text="The releases from which a cluster can be moved to this one."
+        child=serializers.CharField(), help_text="The releases that can be upgraded to this one."
     )
     serves_rest = serializers.BooleanField(help_text="Always false: the engine serves gRPC only.")
 
@@ -413,33 +435,33 @@ class ChannelSchema(serializers.Serializer[Any]):
 
 
 class CatalogueSchema(serializers.Serializer[Any]):
-    """Everything that can be chosen when creating a cluster."""
+    """The options available for a new cluster."""
 
     regions = RegionSchema(many=True)
     plan_types = PlanTypeSchema(many=True)
     channels = ChannelSchema(many=True)
-    stages = serializers.ListField(child=serializers.ChoiceField(choices=[word.value for word in Stage]))
+    stages = serializers.ListField(child=serializers.ChoiceField(choices=[item.value for item in Stage]))
 
 
 class _Environment(serializers.Serializer[Any]):
     env = serializers.DictField(
         child=serializers.CharField(allow_null=True),
         allow_null=True,
-        help_text="A client's variables, with paths of Flowplane's own host; null while there is no address yet.",
+        help_text="A client's environment variables, with paths on the Flowplane host. Null without an endpoint.",
     )
     env_files = serializers.DictField(
         child=serializers.CharField(),
         allow_null=True,
-        help_text="Format -> the env file with this secret in it; null without an address, and in a repeated answer.",
+        help_text="Format -> env file, including this secret. Null without an endpoint, and in a replayed response.",
     )
     notice = serializers.CharField(
-        required=False, help_text="Only in the answer to a repeated request: why the secret is left out."
+        required=False, help_text="Only in a replayed response: explains why the secret is omitted."
     )
 
 
 class NewClusterCredentialSchema(NewCredentialShape, _Environment):
-    """A cluster's new credential with its secret, shown this once."""
+    """A cluster's new credential with its secret, which is shown only once."""
 
 
 class NewClusterSecretSchema(NewSecretShape, _Environment):
-    """A second secret, shown this once."""
+    """A second secret, which is shown only once."""

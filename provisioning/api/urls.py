@@ -1,4 +1,4 @@
-"""Addresses of clusters, backups, operations and the catalogue, under /api/v1/."""
+"""Routes for clusters, backups, operations and the catalogue, under /api/v1/."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The REST door to clusters: translate, call a service or selector, translate back."""
+"""REST views for clusters. Each parses the request, calls a service or selector, and serializes the result."""
 
 from __future__ import annotations
 
@@ -37,23 +37,23 @@ from tenants.services import NewSecret
 
 _OPERATION_PAGE = page_shape("Operation", shapes.OperationSchema)
 
-# What a replayed answer leaves out.
+# Fields omitted from a replayed response.
 _SECRET_FIELDS = ("client_secret", "env.ZEEBE_CLIENT_SECRET", "env_files")
 
-# No browser and no proxy keeps an answer with a secret.
-_UNKEPT = {"Cache-Control": "no-store"}
+# Browsers and proxies must not cache a response that contains a secret.
+_NO_STORE = {"Cache-Control": "no-store"}
 
 
 class CatalogueView(ActorView):
-    """What is on offer."""
+    """The catalogue."""
 
     @extend_schema(
         operation_id="get_catalogue",
-        summary="What can be chosen when creating a cluster",
+        summary="List the options for a new cluster",
         responses=shapes.CatalogueSchema,
     )
     def get(self, request: Request) -> Response:
-        """Regions, plan types, channels with their releases, stages."""
+        """Return the available regions, sizes (`plan_types`), channels with their releases, and stages."""
         return Response(represent.catalogue(selectors.catalogue()))
 
 
@@ -67,7 +67,7 @@ class ClustersView(WriteView):
     )
     @accepts(ClusterQuery)
     def get(self, request: Request) -> Response:
-        """Newest first."""
+        """Return the organization's clusters, newest first."""
         return page_response(selectors.clusters_of(self.actor, self.page), represent.cluster)
 
     @extend_schema(
@@ -75,28 +75,28 @@ class ClustersView(WriteView):
         summary="Create a cluster",
         request=shapes.ClusterCreation,
         responses={
-            202: OpenApiResponse(shapes.CreatedClusterSchema, "Accepted; `Location` names the operation."),
+            202: OpenApiResponse(shapes.CreatedClusterSchema, "Accepted. `Location` is the operation's URL."),
             200: PREVIEW,
         },
     )
     @accepts(DryRunQuery)
     @idempotent()
     def post(self, request: Request) -> Response:
-        """Accepted at once; the operation tells how far it is."""
+        """Accept the request and return immediately. Poll the operation for progress."""
         body = read_body(shapes.ClusterCreation, request)
-        wish = ClusterRequest(**{**body, "labels": tuple(body["labels"])})
+        cluster_request = ClusterRequest(**{**body, "labels": tuple(body["labels"])})
         if self.is_dry_run:
             return Response(
-                represent.preview(services.preview(services.create_cluster, actor=self.actor, request=wish))
+                represent.preview(services.preview(services.create_cluster, actor=self.actor, request=cluster_request))
             )
-        operation = services.create_cluster(actor=self.actor, request=wish)
+        operation = services.create_cluster(actor=self.actor, request=cluster_request)
         view = selectors.cluster(self.actor, operation.cluster_id)
-        answer = {
+        payload = {
             "cluster": represent.cluster(view),
             "operation": represent.operation(selectors.operation(self.actor, operation.pk)),
         }
         headers = {"Location": operation_url(operation.pk), "ETag": etag_of(view.row.spec_generation)}
-        return Response(answer, status.HTTP_202_ACCEPTED, headers=headers)
+        return Response(payload, status.HTTP_202_ACCEPTED, headers=headers)
 
 
 class ClusterView(WriteView):
@@ -104,7 +104,7 @@ class ClusterView(WriteView):
 
     @extend_schema(operation_id="get_cluster", summary="Read a cluster", responses=shapes.ClusterSchema)
     def get(self, request: Request, cluster_id: UUID) -> Response:
-        """With its ETag, for `If-Match`."""
+        """Return the cluster, with an ETag to use in `If-Match`."""
         view = selectors.cluster(self.actor, cluster_id)
         return Response(represent.cluster(view), headers={"ETag": etag_of(view.row.spec_generation)})
 
@@ -117,9 +117,9 @@ class ClusterView(WriteView):
     @accepts(DryRunQuery, IF_MATCH)
     @idempotent()
     def patch(self, request: Request, cluster_id: UUID) -> Response:
-        """Rename it, move it to another stage, switch its deletion protection, set when it is backed up and proven."""
-        wish = read_body(shapes.ClusterChange, request)
-        return self.change(cluster_id, services.update_cluster, **wish)
+        """Change the cluster's name, stage, deletion protection, or backup and restore test schedule."""
+        fields = read_body(shapes.ClusterChange, request)
+        return self.change(cluster_id, services.update_cluster, **fields)
 
     @extend_schema(
         operation_id="delete_cluster",
@@ -130,50 +130,50 @@ class ClusterView(WriteView):
     @accepts(DeletionQuery, IF_MATCH)
     @idempotent()
     def delete(self, request: Request, cluster_id: UUID) -> Response:
-        """The engine stops now; its data is removed when the undo window closes. Its backups stay until deleted."""
+        """Stop the engine now, and delete its data when the undo window closes. Backups are kept until deleted."""
         return self.change(cluster_id, services.request_deletion, purge=self.query["purge"])
 
 
 @described("suspend_cluster", "Suspend a cluster", "Stop the engine and keep its data.")
 class SuspendView(ClusterActionView):
-    """Suspension."""
+    """Suspends a cluster."""
 
     service = staticmethod(services.suspend_cluster)
 
 
-@described("resume_cluster", "Resume a suspended cluster", "Start the engine again on its data.")
+@described("resume_cluster", "Resume a suspended cluster", "Start the engine with its existing data.")
 class ResumeView(ClusterActionView):
-    """Resumption."""
+    """Resumes a cluster."""
 
     service = staticmethod(services.resume_cluster)
 
 
-@described("restore_cluster", "Undo a deletion", "Possible while the undo window is open.")
+@described("restore_cluster", "Undo a deletion", "Only possible while the undo window is open.")
 class RestoreView(ClusterActionView):
-    """Undoing a deletion."""
+    """Undoes a cluster's deletion."""
 
     service = staticmethod(services.restore_cluster)
 
 
 @described(
     "revoke_access",
-    "Make all tokens issued so far worthless",
-    "The engine restarts; clients go on with the next token they ask for.",
+    "Revoke all tokens issued so far",
+    "The engine restarts. Clients regain access when they request a new token.",
 )
 class RevokeAccessView(ClusterActionView):
-    """Revocation of all tokens."""
+    """Revokes all of a cluster's tokens."""
 
     service = staticmethod(services.revoke_access)
 
 
 @described(
     "resize_cluster",
-    "Give a cluster another size",
-    "Its partitions and their copies stay as they are: only sizes that have the same are accepted.",
+    "Resize a cluster",
+    "The new size must have the same partition count and replication factor.",
     shapes.Resize,
 )
 class ResizeView(ClusterActionView):
-    """Another size."""
+    """Resizes a cluster."""
 
     service = staticmethod(services.resize_cluster)
     body = shapes.Resize
@@ -181,13 +181,13 @@ class ResizeView(ClusterActionView):
 
 @described(
     "upgrade_cluster",
-    "Move a cluster to a later release",
-    "A backup is taken first, unless `without_backup` is true. The cluster goes back by itself when the engine is not "
-    "healthy on the new release in time. Once it is healthy there is no way back.",
+    "Upgrade a cluster to a later release",
+    "A backup is taken first, unless `without_backup` is true. The cluster rolls back automatically if the engine is "
+    "not healthy on the new release in time. Once it is healthy, the upgrade cannot be undone.",
     shapes.Upgrade,
 )
 class UpgradeView(ClusterActionView):
-    """A later release."""
+    """Upgrades a cluster."""
 
     service = staticmethod(services.upgrade_cluster)
     body = shapes.Upgrade
@@ -196,12 +196,13 @@ class UpgradeView(ClusterActionView):
 @described(
     "start_on_new_engine",
     "Start a cluster on the new engine",
-    "For a cluster whose `is_managed` is false. The former engine stops for good, and its data and backups stay. The "
-    "cluster keeps its id, name, endpoint, credentials and history. It begins empty: deploy your processes again.",
+    "For a cluster whose `is_managed` is false. The former engine stops permanently, and its data and backups are "
+    "kept. The cluster keeps its id, name, endpoint, credentials and history. It starts empty, so redeploy your "
+    "processes.",
     shapes.NewEngineStart,
 )
 class StartOnNewEngineView(ClusterActionView):
-    """The move from a former engine."""
+    """Moves a cluster from a former engine to the new one."""
 
     service = staticmethod(services.start_on_new_engine)
     body = shapes.NewEngineStart
@@ -209,11 +210,11 @@ class StartOnNewEngineView(ClusterActionView):
 
 @described(
     "stop_former_engine",
-    "Stop a cluster's former engine for good",
-    "Flowplane cannot start it again. Its data and backups stay.",
+    "Stop a cluster's former engine permanently",
+    "Flowplane cannot start it again. Its data and backups are kept.",
 )
 class StopFormerEngineView(ClusterActionView):
-    """A former engine's end."""
+    """Stops a former engine."""
 
     service = staticmethod(services.stop_former_engine)
 
@@ -221,10 +222,10 @@ class StopFormerEngineView(ClusterActionView):
 @described(
     "delete_former_data",
     "Delete the data of a cluster's former engine",
-    "The former engine must not be running. The cluster, the new engine's data and all backups stay.",
+    "The former engine must not be running. The cluster, the new engine's data and all backups are kept.",
 )
 class DeleteFormerDataView(ClusterActionView):
-    """The deletion of a former engine's folder or volumes."""
+    """Deletes a former engine's folder or volumes."""
 
     service = staticmethod(services.delete_former_data)
 
@@ -239,7 +240,7 @@ class ClusterOperationsView(ActorView):
     )
     @accepts(OperationQuery)
     def get(self, request: Request, cluster_id: UUID) -> Response:
-        """Newest first."""
+        """Return the cluster's operations, newest first."""
         selectors.cluster(self.actor, cluster_id)
         return page_response(selectors.operations_of(self.actor, self.page, cluster_id), represent.operation)
 
@@ -250,7 +251,7 @@ class OperationsView(ActorView):
     @extend_schema(operation_id="list_operations", summary="List operations", responses=_OPERATION_PAGE)
     @accepts(OperationQuery)
     def get(self, request: Request) -> Response:
-        """Newest first."""
+        """Return the organization's operations, newest first."""
         return page_response(selectors.operations_of(self.actor, self.page), represent.operation)
 
 
@@ -259,57 +260,57 @@ class OperationView(ActorView):
 
     @extend_schema(operation_id="get_operation", summary="Read an operation", responses=shapes.OperationSchema)
     def get(self, request: Request, operation_id: UUID) -> Response:
-        """With its steps, what each waits for, and a verdict."""
+        """Return the operation with its verdict, its steps, and what each step is waiting for."""
         return Response(represent.operation(selectors.operation(self.actor, operation_id)))
 
 
 class RetryView(WriteView):
-    """Another try."""
+    """Retries an operation."""
 
     @extend_schema(
         operation_id="retry_operation",
-        summary="Try a failed operation again",
+        summary="Retry a failed operation",
         request=None,
         responses={202: OPERATION},
     )
     @idempotent()
     def post(self, request: Request, operation_id: UUID) -> Response:
-        """The same operation runs again."""
+        """Run the same operation again."""
         read_body(EmptyBody, request)
         return self.accepted(services.retry_operation(actor=self.actor, operation_id=operation_id).pk)
 
 
 class CancelView(WriteView):
-    """Calling off."""
+    """Cancels an operation."""
 
     @extend_schema(
         operation_id="cancel_operation",
-        summary="Call an operation off",
+        summary="Cancel an operation",
         request=None,
         responses=ACCEPTED,
     )
     @accepts(DryRunQuery)
     @idempotent()
     def post(self, request: Request, operation_id: UUID) -> Response:
-        """Answers with the operation that undoes it."""
+        """Cancel the operation, and return the operation that undoes it."""
         read_body(EmptyBody, request)
         return self.act(services.cancel_operation, operation_id=operation_id)
 
 
 class ForceView(WriteView):
-    """An end by force."""
+    """Forces a deletion."""
 
     @extend_schema(
         operation_id="force_operation",
-        summary="End a deletion by force",
+        summary="Force a stuck deletion",
         request=None,
         responses={202: OPERATION},
     )
     @idempotent()
     def post(self, request: Request, operation_id: UUID) -> Response:
-        """For a deletion that does not get on (`can_force`): the cluster is closed without the region's word.
+        """Mark the cluster as deleted without the region's confirmation. Only allowed when `can_force` is true.
 
-        What may be left in the region is recorded, and removed as soon as the region allows.
+        Any remaining resources are recorded, and removed as soon as the region allows.
         """
         read_body(EmptyBody, request)
         return self.accepted(services.force_operation(actor=self.actor, operation_id=operation_id).pk)
@@ -325,8 +326,8 @@ class CredentialsView(ActorView):
     )
     @accepts(NameQuery)
     def get(self, request: Request, cluster_id: UUID) -> Response:
-        """Newest first."""
-        return page_response(access.credentials_of(self.actor, cluster_id, self.page), _show_credential)
+        """Return the cluster's credentials, newest first."""
+        return page_response(access.credentials_of(self.actor, cluster_id, self.page), _serialize_credential)
 
     @extend_schema(
         operation_id="create_cluster_credential",
@@ -336,18 +337,18 @@ class CredentialsView(ActorView):
     )
     @idempotent(secret_fields=_SECRET_FIELDS)
     def post(self, request: Request, cluster_id: UUID) -> Response:
-        """The secret is in this answer and nowhere else."""
-        wish = read_body(shapes.CredentialCreation, request)
-        new = access.create_credential(actor=self.actor, cluster_id=cluster_id, **wish)
-        body = self._show(cluster_id, new.credential.pk) | {
+        """Create a credential. Its secret appears only in this response."""
+        fields = read_body(shapes.CredentialCreation, request)
+        new = access.create_credential(actor=self.actor, cluster_id=cluster_id, **fields)
+        body = self._read_credential(cluster_id, new.credential.pk) | {
             "client_secret": new.secret,
             "secret_prefix": new.secret_row.prefix,
             **_environment(self, cluster_id, new),
         }
-        return Response(body, status.HTTP_201_CREATED, headers=_UNKEPT)
+        return Response(body, status.HTTP_201_CREATED, headers=_NO_STORE)
 
-    def _show(self, cluster_id: UUID, credential_id: UUID) -> dict[str, Any]:
-        return _show_credential(access.credential_of(self.actor, cluster_id, credential_id))
+    def _read_credential(self, cluster_id: UUID, credential_id: UUID) -> dict[str, Any]:
+        return _serialize_credential(access.credential_of(self.actor, cluster_id, credential_id))
 
 
 class CredentialView(ActorView):
@@ -357,7 +358,7 @@ class CredentialView(ActorView):
         operation_id="get_cluster_credential", summary="Read a cluster's credential", responses=CredentialShape
     )
     def get(self, request: Request, cluster_id: UUID, credential_id: UUID) -> Response:
-        """Without its secret."""
+        """Return the credential without its secret."""
         return Response(CredentialShape(access.credential_of(self.actor, cluster_id, credential_id)).data)
 
     @extend_schema(
@@ -368,9 +369,9 @@ class CredentialView(ActorView):
     )
     @idempotent()
     def patch(self, request: Request, cluster_id: UUID, credential_id: UUID) -> Response:
-        """Rename it, disable or enable it, set when it expires."""
-        wish = read_body(CredentialChangeBody, request)
-        access.update_credential(actor=self.actor, cluster_id=cluster_id, credential_id=credential_id, **wish)
+        """Rename, disable or enable the credential, or set its expiry."""
+        fields = read_body(CredentialChangeBody, request)
+        access.update_credential(actor=self.actor, cluster_id=cluster_id, credential_id=credential_id, **fields)
         return Response(CredentialShape(access.credential_of(self.actor, cluster_id, credential_id)).data)
 
     @extend_schema(
@@ -381,7 +382,7 @@ class CredentialView(ActorView):
     )
     @idempotent()
     def delete(self, request: Request, cluster_id: UUID, credential_id: UUID) -> Response:
-        """It gets no further token; tokens it holds live on until they expire or access is revoked."""
+        """Stop issuing tokens for the credential. Existing tokens work until they expire or access is revoked."""
         access.revoke_credential(actor=self.actor, cluster_id=cluster_id, credential_id=credential_id)
         return Response(status=status.HTTP_204_NO_CONTENT)
 
@@ -397,11 +398,11 @@ class SecretsView(ActorView):
     )
     @idempotent(secret_fields=_SECRET_FIELDS)
     def post(self, request: Request, cluster_id: UUID, credential_id: UUID) -> Response:
-        """Both secrets work until one of them is revoked."""
+        """Add a secret. Both secrets work until one of them is revoked."""
         read_body(EmptyBody, request)
         new = access.add_secret(actor=self.actor, cluster_id=cluster_id, credential_id=credential_id)
         body = dict(NewSecretShape(new).data) | _environment(self, cluster_id, new)
-        return Response(body, status.HTTP_201_CREATED, headers=_UNKEPT)
+        return Response(body, status.HTTP_201_CREATED, headers=_NO_STORE)
 
 
 class SecretView(ActorView):
@@ -415,21 +416,23 @@ class SecretView(ActorView):
     )
     @idempotent()
     def delete(self, request: Request, cluster_id: UUID, credential_id: UUID, secret_id: UUID) -> Response:
-        """It gets no further token."""
+        """Stop issuing tokens for the secret."""
         access.revoke_secret(actor=self.actor, cluster_id=cluster_id, credential_id=credential_id, secret_id=secret_id)
         return Response(status=status.HTTP_204_NO_CONTENT)
 
 
-def _show_credential(row: Any) -> dict[str, Any]:
+def _serialize_credential(row: Any) -> dict[str, Any]:
     return dict(CredentialShape(row).data)
 
 
 def _environment(view: ActorView, cluster_id: UUID, new: NewSecret) -> dict[str, Any]:
     try:
-        found = access.connection(view.actor, cluster_id, client_id=new.credential.client_id, client_secret=new.secret)
+        connection = access.connection(
+            view.actor, cluster_id, client_id=new.credential.client_id, client_secret=new.secret
+        )
     except NoEndpointYet:
         return {"env": None, "env_files": None}
     return {
-        "env": envfile.variables(found, found.local_paths),
-        "env_files": {name: one.render(found) for name, one in envfile.FORMATS.items()},
+        "env": envfile.variables(connection, connection.local_paths),
+        "env_files": {name: file_format.render(connection) for name, file_format in envfile.FORMATS.items()},
     }

@@ -1,4 +1,4 @@
-"""Everything that changes clusters and operations: what people wish, and what turns found."""
+"""Services that change clusters and operations, both on request and as the result of a reconciliation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Backups as rows: wanted, completed, given up, no longer kept; and the drills that prove them."""
+"""Track backups in the database: requests, results, retention, deletion and restore test results."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ from tenants.roles import Permission
 
 
 def want_backup(row: Cluster, reason: BackupReason) -> Backup:
-    """Record that a backup is to be taken; the loop has the engine take it. `row` came locked, with `now`."""
+    """Create a pending backup for the reconciler to take. `row` must be locked and annotated with `now`."""
     if Backup.objects.filter(cluster=row, state=BackupState.WANTED).exists():
-        raise ChangeUnderWay("A backup of this cluster is being taken. Wait for its end, or call it off first.")
+        raise ChangeUnderWay("A backup of this cluster is in progress. Wait for it to finish, or cancel it first.")
     release = row.former_release or row.release
     return Backup.objects.create(
         organization_id=row.organization_id,
@@ -40,37 +40,37 @@ def want_backup(row: Cluster, reason: BackupReason) -> Backup:
 
 
 def complete_wanted(row: Cluster) -> None:
-    """The engine says that the wanted backup is whole. Those beyond the number that is kept are removed.
+    """Mark the pending backup as completed, and mark scheduled backups beyond the retention count for removal.
 
-    The last one that was proven stays: until another is, it is the one that is known to be worth something.
-    A former engine's backups are neither counted nor removed.
+    The backup that most recently passed a restore test is always kept, because it is known to work. A former engine's
+    backups are neither counted nor removed.
     """
-    wanted = Backup.objects.filter(cluster=row, state=BackupState.WANTED)
-    wanted.update(state=BackupState.COMPLETED, finished_at=Now())
-    whole = Backup.objects.filter(IS_MANAGED, cluster=row, state=BackupState.COMPLETED).order_by("-number")
-    proven = whole.filter(verified_at__isnull=False).order_by("-verified_at").values_list("pk", flat=True)[:1]
-    scheduled = whole.filter(reason=BackupReason.SCHEDULED).values_list("pk", flat=True)
-    surplus = set(scheduled[row.backups_kept :]) - set(proven)
+    pending = Backup.objects.filter(cluster=row, state=BackupState.WANTED)
+    pending.update(state=BackupState.COMPLETED, finished_at=Now())
+    completed = Backup.objects.filter(IS_MANAGED, cluster=row, state=BackupState.COMPLETED).order_by("-number")
+    verified = completed.filter(verified_at__isnull=False).order_by("-verified_at").values_list("pk", flat=True)[:1]
+    scheduled = completed.filter(reason=BackupReason.SCHEDULED).values_list("pk", flat=True)
+    surplus = set(scheduled[row.backups_kept :]) - set(verified)
     Backup.objects.filter(pk__in=surplus).update(state=BackupState.REMOVING)
 
 
-def give_up_wanted(row: Cluster, sentence: str) -> None:
-    """The wanted backup will not be taken; whatever was written of it is removed from the store."""
+def give_up_wanted(row: Cluster, message: str) -> None:
+    """Mark the pending backup as failed, and schedule the removal of its partial data from the store."""
     for backup in Backup.objects.filter(cluster=row, state=BackupState.WANTED):
-        backup.state, backup.finished_at, backup.error_message = BackupState.FAILED, Now(), sentence
+        backup.state, backup.finished_at, backup.error_message = BackupState.FAILED, Now(), message
         backup.save(update_fields=["state", "finished_at", "error_message"])
-        # A former engine may have completed it, and what that wrote goes only when its owner deletes it.
+        # A former engine may have completed the backup, and only the owner may delete a former engine's data.
         if is_managed(backup.release_id):
             leftovers.record_backup(row, backup.number)
 
 
 @transaction.atomic
 def delete_backup(*, actor: Actor, backup_id: UUID) -> Backup:
-    """Have a backup removed from the store.
+    """Mark a backup for removal from the store.
 
     Raises:
         NotFound: no such backup in the actor's organization.
-        BackupNotUsable: something is being started on it, or it is gone already.
+        BackupNotUsable: the backup is pending, is being restored, or is already deleted.
     """
     actor.require(Permission.CLUSTERS_DELETE)
     rows = Backup.objects.for_organization(actor.organization).select_for_update(of=("self",), no_key=True)
@@ -78,9 +78,9 @@ def delete_backup(*, actor: Actor, backup_id: UUID) -> Backup:
     if backup is None:
         raise NotFound("There is no such backup in this organization.")
     if backup.state not in (BackupState.COMPLETED, BackupState.FAILED):
-        raise BackupNotUsable("This backup is being taken or removed: wait for the end of that.")
+        raise BackupNotUsable("This backup is being taken or deleted. Wait for that to finish.")
     if _readers_of(backup).exists():
-        raise BackupNotUsable("A cluster is being started on this backup: wait until it is healthy.")
+        raise BackupNotUsable("A cluster is being restored from this backup. Wait until it is healthy.")
     backup.state = BackupState.REMOVING
     backup.save(update_fields=["state"])
     audit.record(actor, action="backup.deletion_requested", target=backup)
@@ -88,7 +88,7 @@ def delete_backup(*, actor: Actor, backup_id: UUID) -> Backup:
 
 
 def _readers_of(backup: Any) -> QuerySet[Cluster]:
-    """Clusters for which data is still being fetched out of a backup."""
+    """Return the clusters that are still restoring data from a backup."""
     return Cluster.objects.managed().filter(Q(is_on_trial=True) | Q(was_healthy=False), data_source=backup)
 
 
@@ -99,28 +99,28 @@ def purge_backups(row: Cluster) -> None:
 
 
 def due_removals(limit: int, *, but_not: Collection[str] = ()) -> list[Backup]:
-    """Backups whose removal is to be tried for the first time, in all regions but those named. One query.
+    """Return the backups due for their first removal attempt, skipping the given regions. One query.
 
-    Whatever the reason, those that are being read wait. What did not go at the first try is the ledger's.
+    A backup that is being restored always waits. Further attempts are scheduled through the orphan list.
     """
-    handed_over = Leftover.objects.filter(
+    queued = Leftover.objects.filter(
         kind=LeftoverKind.BACKUP,
         cluster_id=OuterRef("cluster_id"),
         reference=Cast(OuterRef("number"), CharField()),
         ended_at=None,
     )
-    rows = Backup.objects.filter(~Exists(handed_over), ~Exists(_readers_of(OuterRef("pk"))), state=BackupState.REMOVING)
+    rows = Backup.objects.filter(~Exists(queued), ~Exists(_readers_of(OuterRef("pk"))), state=BackupState.REMOVING)
     rows = rows.exclude(cluster__region__in=but_not).select_related("cluster__region")
     return list(rows.order_by("created_at")[:limit])
 
 
 def note_removed(backup: Backup) -> None:
-    """Nothing of it is left in the store."""
+    """Record that the backup has been fully removed from the store."""
     Backup.objects.filter(pk=backup.pk, state=BackupState.REMOVING).update(state=BackupState.REMOVED)
 
 
 def note_drill(backup_id: UUID, *, recovery_seconds: float, taken_before_seconds: float) -> None:
-    """A copy of this backup was started and found healthy."""
+    """Record a successful restore test of a backup."""
     Backup.objects.filter(pk=backup_id).update(
         verified_at=Now(),
         recovery_seconds=recovery_seconds,

@@ -1,4 +1,4 @@
-"""Restore drills: a throw-away cluster is started on a backup, and what that took is kept with the backup."""
+"""Restore tests: start a temporary cluster from a backup, and record the recovery time on the backup."""
 
 from __future__ import annotations
 
@@ -24,22 +24,23 @@ from tenants.actor import SYSTEM, Actor
 from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
 
-# Who wants a drill in a region in maintenance is told to ask again after so long.
+# The Retry-After value for a restore test requested during region maintenance.
 MAINTENANCE_SECONDS = 60.0
 
 
 @transaction.atomic
 def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
-    """Prove a backup: start a copy of it, wait until it is healthy, note how long that took, and remove the copy.
+    """Start a restore test: create a temporary copy from a backup, time it until it is healthy, then delete it.
 
-    The copy takes no place of the plan's and nobody has access to it. So an organization has one at a time.
+    The copy has no credentials and does not count toward the plan's limit, so an organization may run only one at a
+    time.
 
     Raises:
         NotFound: no such backup in the organization.
-        BackupNotUsable: it is not complete.
-        ChangeUnderWay: it, or another one, is being proven already.
-        NoPlace: its region is full.
-        InMaintenance: its region is in maintenance, so that nothing could be measured there.
+        BackupNotUsable: the backup is not complete.
+        OperationInProgress: the organization already has a restore test in progress.
+        NoRegionAvailable: the backup's region is full.
+        InMaintenance: the backup's region is in maintenance, so recovery time cannot be measured.
     """
     actor.require(Permission.CLUSTERS_WRITE)
     lock_organization(actor.organization)
@@ -48,14 +49,14 @@ def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
     if region_id is None:
         raise NotFound("There is no such backup in this organization.")
     region = require_room(region_id)
-    _require_untouched(region)
+    _require_no_maintenance(region)
     locked = rows.select_for_update(of=("self",), no_key=True)
     backup = locked.select_related("cluster__plan_type", "release").get()
     if backup.state != BackupState.COMPLETED:
-        raise BackupNotUsable("Only a complete backup can be proven.")
+        raise BackupNotUsable("Only a completed backup can be tested.")
     require_managed_backup(backup)
-    _require_no_other(backup)
-    row = _copy_of(backup)
+    _require_no_other_drill(backup)
+    row = _build_copy(backup)
     row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)
     row.save(force_insert=True)
     changes = {"data_source": [None, str(backup.pk)]}
@@ -64,32 +65,32 @@ def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
     return operation
 
 
-def _require_untouched(region: Region) -> None:
+def _require_no_maintenance(region: Region) -> None:
     if region.maintenance_since is not None:
         raise InMaintenance(
-            f"The region “{region.name}” is in maintenance, so a drill could not tell how soon an engine is back. "
-            "Prove the backup afterwards.",
+            f"The region “{region.name}” is in maintenance, so recovery time cannot be measured. Run the restore test "
+            "after the maintenance.",
             retry_after_seconds=MAINTENANCE_SECONDS,
         )
 
 
-def _require_no_other(backup: Backup) -> None:
-    """Under the organization's lock."""
+def _require_no_other_drill(backup: Backup) -> None:
+    """Reject a second concurrent restore test. The caller must hold the organization's lock."""
     copies = Cluster.objects.for_organization(backup.organization_id).managed().filter(drill_of__isnull=False)
     if copies.filter(drill_of=backup).exists():
-        raise ChangeUnderWay("This backup is being proven already.")
+        raise ChangeUnderWay("A restore test of this backup is already in progress.")
     if copies.exists():
         raise ChangeUnderWay(
-            "Another backup of your organization is being proven, and only one is at a time: wait until its copy is "
-            "removed, or call it off."
+            "Your organization can run only one restore test at a time. Wait until the current test has deleted its "
+            "temporary copy, or cancel it."
         )
 
 
-def _copy_of(backup: Backup) -> Cluster:
+def _build_copy(backup: Backup) -> Cluster:
     source = backup.cluster
     return Cluster(
         organization_id=backup.organization_id,
-        # Names are unique among an organization's clusters: nobody can have taken this one, or guess it.
+        # Cluster names are unique per organization. A random name cannot be taken or guessed in advance.
         name=f"drill {uuid4().hex}",
         stage=Stage.TEST.value,
         region_id=source.region_id,
@@ -104,8 +105,8 @@ def _copy_of(backup: Backup) -> Cluster:
 
 
 def conclude(row: Cluster, now: datetime) -> None:
-    """The copy is healthy: note what the drill showed, and have the copy removed."""
-    assert row.drill_of_id is not None, "only of a drill's copy"
+    """Record the measurements of a restore test whose copy is healthy, and delete the copy."""
+    assert row.drill_of_id is not None, "not a restore test copy"
     backup = Backup.objects.get(pk=row.drill_of_id)
     backups.note_drill(
         backup.pk,
@@ -116,39 +117,42 @@ def conclude(row: Cluster, now: datetime) -> None:
 
 
 def under_way() -> QuerySet[Cluster]:
-    """Copies that are to become healthy, or are and were not yet seen to be."""
+    """Return the temporary copies that have not been observed as healthy yet."""
     return Cluster.objects.managed().filter(drill_of__isnull=False).exclude(lifecycle=Lifecycle.DELETED)
 
 
 def call_off(region: Region) -> None:
-    """The region was in maintenance meanwhile: what these drills would measure is worthless, and nobody has failed.
+    """Cancel a region's restore tests after maintenance, without marking their backups as failed.
 
-    A cluster whose backups are proven by a rhythm has its turn again soon.
+    Their recovery time would include the maintenance. Scheduled tests become due again immediately.
     """
     for row in under_way().filter(region=region).select_for_update(of=("self",), no_key=True):
         end(
             row,
             error_code="cancelled",
-            sentence="It was called off: the region was in maintenance meanwhile, and that would have been measured.",
+            message="The restore test was cancelled because region maintenance would have distorted the result.",
         )
         Cluster.objects.filter(backups=row.drill_of_id, drill_every_days__gt=0).update(drill_due_at=Now())
 
 
-def end(row: Cluster, *, error_code: str = "superseded", sentence: str = "The drill is over.") -> Operation:
-    """Have a drill's copy removed; what is said of the operation that is in progress, if there is one."""
+def end(row: Cluster, *, error_code: str = "superseded", message: str = "The restore test has ended.") -> Operation:
+    """Request the deletion of a temporary copy. Any open operation is cancelled with the given code and message."""
     Cluster.objects.filter(pk=row.pk).update(
         lifecycle=Lifecycle.DELETED.value, delete_after=Now(), spec_generation=F("spec_generation") + 1
     )
     row.refresh_from_db(fields=["lifecycle", "spec_generation"])
     make_due(row)
-    supersede_operations(row, error_code=error_code, sentence=sentence)
+    supersede_operations(row, error_code=error_code, message=message)
     return open_operation(SYSTEM, row, OperationKind.DELETE, (StepKind.REMOVE, StepKind.CLOSE), {})
 
 
-def note_failure(row: Cluster, sentence: str) -> None:
-    """The copy could not be started: that is what the backup is worth, and the copy is removed."""
-    assert row.drill_of_id is not None, "only of a drill's copy"
+def note_failure(row: Cluster, message: str) -> None:
+    """Record on the backup that its temporary copy failed to start, and delete the copy."""
+    assert row.drill_of_id is not None, "not a restore test copy"
     Backup.objects.filter(pk=row.drill_of_id).update(
-        verified_at=None, recovery_seconds=None, loss_seconds=None, error_message=f"The last drill failed. {sentence}"
+        verified_at=None,
+        recovery_seconds=None,
+        loss_seconds=None,
+        error_message=f"The last restore test failed. {message}",
     )
     end(row)

@@ -1,4 +1,4 @@
-"""Record what workers observe of former engines."""
+"""Record the observed state of former engines."""
 
 from __future__ import annotations
 
@@ -26,43 +26,45 @@ _COMPLETED = {FormerState.STOPPING: FormerState.STOPPED, FormerState.DELETING: F
 
 
 @transaction.atomic
-def leave_alone(subject: read.TurnSubject, seen: FormerEngine | None, *, due_in_seconds: float) -> None:
-    """End a turn that only observed a former engine; `seen` is None if the region did not answer.
+def leave_alone(subject: read.TurnSubject, observed: FormerEngine | None, *, due_in_seconds: float) -> None:
+    """Record an observe-only reconciliation and release its lease. `observed` is None if the region did not respond.
 
-    An operation that an earlier Flowplane left open is cancelled.
+    Cancels any operation that an earlier Flowplane release left open.
     """
     row = subject.row
     fields: dict[str, Any] = {"deaths": 0, "failures": 0}
-    if seen is not None:
-        fields |= _observed_fields(seen, subject.now) | {"conditions": _conditions(row, seen, subject.now)}
-        # A database from before the cluster's move knows nothing of the new engine's data, so its hold stays.
-        if not seen.has_successor:
+    if observed is not None:
+        fields |= _observed_fields(observed, subject.now) | {"conditions": _conditions(row, observed, subject.now)}
+        # A database from before the move to the new engine has no record of the new data, so the cluster stays paused.
+        if not observed.has_successor:
             fields["hold"] = Hold.NONE.value
-    is_newest = Cluster.objects.give_back(row, due_in_seconds=due_in_seconds, **fields)
-    if is_newest and (subject.open_operation_id or subject.desired.backup):
-        supersede_operations(row, error_code=Unmanaged.code, sentence=Unmanaged.of(row.release_id).message)
+    held_lease = Cluster.objects.give_back(row, due_in_seconds=due_in_seconds, **fields)
+    if held_lease and (subject.open_operation_id or subject.desired.backup):
+        supersede_operations(row, error_code=Unmanaged.code, message=Unmanaged.of(row.release_id).message)
 
 
-def completed_fields(subject: read.TurnSubject, seen: FormerEngine) -> dict[str, Any]:
-    """The cluster's fields once the region has carried out the owner's request."""
+def completed_fields(subject: read.TurnSubject, observed: FormerEngine) -> dict[str, Any]:
+    """Return the cluster fields to write once the region has carried out the owner's request."""
     state = _COMPLETED[FormerState(subject.row.former_engine_state)]
-    return {"former_engine_state": state.value, **_observed_fields(seen, subject.now)}
+    return {"former_engine_state": state.value, **_observed_fields(observed, subject.now)}
 
 
-def _observed_fields(seen: FormerEngine, now: datetime) -> dict[str, Any]:
+def _observed_fields(observed: FormerEngine, now: datetime) -> dict[str, Any]:
     return {
-        "former_engine_runs": seen.is_running,
-        "former_engine_places": list(seen.places),
+        "former_engine_runs": observed.is_running,
+        "former_engine_places": list(observed.places),
         "former_engine_seen_at": now,
     }
 
 
-def _conditions(row: Cluster, seen: FormerEngine, now: datetime) -> list[dict[str, Any]]:
-    """Available says whether the engine runs, for programs that watch it. Its health is not asked."""
-    status, reason = (Truth.TRUE, "FormerEngineRuns") if seen.is_running else (Truth.FALSE, "EngineNotRunning")
+def _conditions(row: Cluster, observed: FormerEngine, now: datetime) -> list[dict[str, Any]]:
+    """Return the conditions with Available set to whether the engine runs, for API clients. Health is not checked."""
+    status, reason = (Truth.TRUE, "FormerEngineRuns") if observed.is_running else (Truth.FALSE, "EngineNotRunning")
     before = from_json(row.conditions)
     after = [
-        replace(one, status=status, reason=reason, message="") if one.type is ConditionType.AVAILABLE else one
-        for one in before
+        replace(condition, status=status, reason=reason, message="")
+        if condition.type is ConditionType.AVAILABLE
+        else condition
+        for condition in before
     ]
     return to_json(with_transitions(after, before, now=now.isoformat()))

@@ -1,4 +1,4 @@
-"""What an owner may request for a former engine. Each rule checks under the row's lock, as those of `rules` do."""
+"""Validate requests that concern a former engine. As in `validation`, each validator runs under the row lock."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from provisioning.states import OPEN_STATES, FormerState, OperationKind, StepKin
 from tenants.services.organizations import lock_organization
 
 # An upgrade or restore of the former engine is neither completed nor rolled back.
-_NO_TRIAL = {"former_release": None, "is_on_trial": False, "trial_ends_at": None}
+_NO_ROLLOUT = {"former_release": None, "is_on_trial": False, "trial_ends_at": None}
 _SUSPENDED = {"lifecycle": Lifecycle.SUSPENDED.value}
 
 
 def stop_rule(row: Cluster) -> Wish:
-    """Stop the former engine for good."""
+    """Validate a request to stop the former engine permanently."""
     _require_former_engine(row)
     if not row.is_left_alone:
         return Wish(OperationKind.STOP_FORMER, {}, {}, steps=())
@@ -30,7 +30,7 @@ def stop_rule(row: Cluster) -> Wish:
 
 
 def delete_data_rule(row: Cluster) -> Wish:
-    """Delete the data of a former engine that does not run, before or after the cluster has moved."""
+    """Validate deleting a stopped former engine's data, before or after the move to the new engine."""
     _require_former_engine(row)
     if row.former_engine_state in (FormerState.DELETING, FormerState.DELETED):
         return Wish(OperationKind.DELETE_FORMER, {}, {}, steps=())
@@ -39,23 +39,23 @@ def delete_data_rule(row: Cluster) -> Wish:
     rules.require_unprotected(row)
     fields: dict[str, Any] = {"former_engine_state": FormerState.DELETING.value}
     if row.release.is_managed:
-        _require_rest(row)
+        _require_idle(row)
     else:
-        fields |= _NO_TRIAL | _SUSPENDED
+        fields |= _NO_ROLLOUT | _SUSPENDED
     changes = {"former_engine": [FormerState.STOPPED.value, FormerState.DELETED.value]}
     return Wish(OperationKind.DELETE_FORMER, fields, changes, (StepKind.DELETE_FORMER,))
 
 
-def start_new_engine_rule(plan_type: str) -> WishRule:
-    """Start the cluster empty on its channel's default release; without a `plan_type` it keeps its size."""
+def start_new_engine_rule(size_slug: str) -> WishRule:
+    """Return a validator for starting empty on the channel's default release. An empty `size_slug` keeps the size."""
 
-    def rule(row: Cluster) -> Wish:
+    def validate(row: Cluster) -> Wish:
         _require_former_engine(row)
         if row.release.is_managed:
             return Wish(OperationKind.START_NEW_ENGINE, {}, {}, steps=())
         _require_movable(row)
-        size = _choose_size(row, plan_type)
-        shown = {
+        size = _choose_size(row, size_slug)
+        visible = {
             "release": row.channel.default_release,
             "plan_type": size,
             "partitions": size.partitions,
@@ -68,26 +68,28 @@ def start_new_engine_rule(plan_type: str) -> WishRule:
             "conditions": [],
             "endpoint_rest": "",
         }
-        fields = _stop_fields(row) | shown | empty | {"former_engine_release": row.release_id}
-        steps = (*_stop_steps(row), *rules.foresee_creation(_changed(row, fields)))
-        return Wish(OperationKind.START_NEW_ENGINE, fields, rules.describe_changes(row, shown), steps)
+        fields = _stop_fields(row) | visible | empty | {"former_engine_release": row.release_id}
+        steps = (*_stop_steps(row), *rules.foresee_creation(_copy_with(row, fields)))
+        return Wish(OperationKind.START_NEW_ENGINE, fields, rules.describe_changes(row, visible), steps)
 
-    return rule
+    return validate
 
 
 def deletion_rule(purge: bool) -> WishRule:
-    """Delete a cluster on a former engine. The undo window keeps its data, but the engine stops for good."""
+    """Return a validator for deleting the cluster. The undo window keeps the data, but the engine stops permanently."""
 
-    def rule(row: Cluster) -> Wish:
-        usual = rules.deletion_rule(purge)(_changed(row, _NO_TRIAL | _SUSPENDED))
-        changes = {**usual.changes, "lifecycle": [row.lifecycle, Lifecycle.DELETED.value]}
-        return Wish(usual.kind, {**usual.fields, **_stop_fields(row)}, changes, (*_stop_steps(row), *usual.steps))
+    def validate(row: Cluster) -> Wish:
+        deletion = rules.deletion_rule(purge)(_copy_with(row, _NO_ROLLOUT | _SUSPENDED))
+        changes = {**deletion.changes, "lifecycle": [row.lifecycle, Lifecycle.DELETED.value]}
+        return Wish(
+            deletion.kind, {**deletion.fields, **_stop_fields(row)}, changes, (*_stop_steps(row), *deletion.steps)
+        )
 
-    return rule
+    return validate
 
 
 def undo_deletion_rule(row: Cluster) -> Wish:
-    """Keep a cluster on a former engine after all. Nothing is started, so it needs no place in the plan."""
+    """Validate undoing a deletion. No engine is started, so the plan's cluster limit is not checked."""
     if not row.is_deletion_paused:
         rules.require_undo_window(row)
     lock_organization(row.organization_id)
@@ -98,16 +100,16 @@ def undo_deletion_rule(row: Cluster) -> Wish:
 
 
 def _stop_fields(row: Cluster) -> dict[str, Any]:
-    return _NO_TRIAL | {"former_engine_state": row.former_engine_state or FormerState.STOPPING.value}
+    return _NO_ROLLOUT | {"former_engine_state": row.former_engine_state or FormerState.STOPPING.value}
 
 
 def _stop_steps(row: Cluster) -> tuple[StepKind, ...]:
-    is_ahead = row.former_engine_state in (FormerState.UNTOUCHED, FormerState.STOPPING)
-    return (StepKind.STOP_FORMER,) if is_ahead else ()
+    needs_stop = row.former_engine_state in (FormerState.UNTOUCHED, FormerState.STOPPING)
+    return (StepKind.STOP_FORMER,) if needs_stop else ()
 
 
-def _changed(row: Cluster, fields: dict[str, Any]) -> Cluster:
-    """A copy of the row with these fields, which is never saved."""
+def _copy_with(row: Cluster, fields: dict[str, Any]) -> Cluster:
+    """Return an in-memory copy of the row with these fields set. The copy is never saved."""
     other = copy(row)
     for name, value in fields.items():
         setattr(other, name, value)
@@ -119,11 +121,11 @@ def _require_former_engine(row: Cluster) -> None:
         raise NoFormerEngine("This cluster has always run on Flowplane’s own engine, so it has no former one.")
 
 
-def _require_rest(row: Cluster) -> None:
-    """Deleting old data must not cancel what the new engine is busy with."""
+def _require_idle(row: Cluster) -> None:
+    """Reject the request if deleting the old data would cancel an operation on the new engine."""
     trials.refuse_during_trial(row)
     others = Operation.objects.filter(cluster=row, state__in=OPEN_STATES)
-    # The new engine's start goes on by itself, and it may be waiting for this very disk space.
+    # The new engine keeps starting regardless, and may be waiting for the disk space that this frees.
     if others.exclude(kind=OperationKind.START_NEW_ENGINE).exists():
         raise ChangeUnderWay("The cluster is being changed. Wait until that is completed, then delete the old data.")
 

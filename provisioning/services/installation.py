@@ -1,4 +1,4 @@
-"""What this database knows of itself: its beat, and what follows when it turns out to be an older copy."""
+"""Detect that the database is an older copy, using a sequence number stored in each region, and pause clusters."""
 
 from __future__ import annotations
 
@@ -21,37 +21,37 @@ from tenants.actor import SYSTEM, Actor
 
 logger = logging.getLogger(__name__)
 
-# A clock that goes back by less is not worth a change to every cluster: nothing waits that much longer.
+# A smaller backward jump causes little delay and is not worth updating every cluster.
 LEAP = timedelta(minutes=1)
 
-# What was changed carries the time of its statement, and is seen once its transaction has ended.
+# A change is timestamped when its statement runs, but only becomes visible when its transaction commits.
 LONGEST_CHANGE = timedelta(minutes=1)
 
-# A copy older than this is told apart all the same; only the list of credentials is not complete any more.
+# An older copy is still detected, but its credential report is incomplete.
 REMEMBERED = timedelta(days=30)
 MAX_REMEMBERED = 5000
 
-# A fencing number above every one that a region may have seen from a newer database. A cluster's turns are much rarer
-# than one a second, so the seconds since 1970 stay ahead of them, however often a database is set back.
-_OVERTAKING = Greatest(F("lease_epoch") + 1, Cast(Extract(Now(), "epoch"), BigIntegerField()))
+# A fencing token higher than any that a region may have seen from a newer database. A cluster is reconciled far less
+# than once a second, so Unix time stays ahead of its token however often the database is restored.
+_FAST_FORWARDED_TOKEN = Greatest(F("lease_epoch") + 1, Cast(Extract(Now(), "epoch"), BigIntegerField()))
 
 
 def note_act() -> None:
-    """Say that a turn is about to act in a region, so that the next beat counts. One statement, mostly without a write.
+    """Record that a worker is about to act in a region, so that the sequence number advances.
 
-    Outside a transaction: the row is everybody's. The turn's own epoch is in the database before, so a copy in which
-    this beat is counted and the act not yet done has nothing to be afraid of.
+    Call this outside a transaction, because all workers share the row. The fencing token is committed before this call,
+    so a copy taken after the sequence advances but before the action is safe. One statement, usually without a write.
     """
     Installation.objects.filter(pk=1, has_acted=False).update(has_acted=True)
 
 
 @transaction.atomic
 def beat() -> int:
-    """Return the count of beats, one up if anything was changed since the last one that a region should know of.
+    """Return the sequence number, incrementing it first if anything relevant to regions changed since the last call.
 
-    Notices whether the database's clock has gone back since. Three statements.
+    Also detects a backward jump of the database clock. Three statements.
     """
-    # The clock may have leapt forwards and back between two beats. Then only a claim has seen its latest time.
+    # The clock may have jumped forward and back between two calls. Only a claim would record the later time.
     ahead = Cluster.objects.live().filter(claimed_at__gt=Now()).order_by("-claimed_at").values("claimed_at")
     latest = Greatest("beat_at", Subquery(ahead[:1]))
     rows = Installation.objects.filter(pk=1).select_for_update().annotate(now=Now(), latest=latest)
@@ -59,101 +59,108 @@ def beat() -> int:
     if row is None:
         Installation.objects.get_or_create(pk=1)
         row = rows.get()
-    back = (row.latest or row.now) - row.now
-    if back > LEAP:
-        logger.warning("the database's clock has gone back by %s: leases and due times follow it", back)
-        _follow(back)
+    jump = (row.latest or row.now) - row.now
+    if jump > LEAP:
+        logger.warning("database clock jumped back by %s; adjusting leases and due times", jump)
+        _shift_timestamps(jump)
     since = (row.beat_at or row.now) - LONGEST_CHANGE
-    # After a leap nobody can say by their times which events came since.
-    if row.beat_at is None or back > LEAP or row.has_acted or tenancy_read.is_audited_since(since):
+    # After a clock jump, timestamps cannot show which events are new.
+    if row.beat_at is None or jump > LEAP or row.has_acted or tenancy_read.is_audited_since(since):
         row.beat += 1
     row.beat_at, row.has_acted = row.now, False
     row.save(update_fields=["beat", "beat_at", "has_acted"])
     return row.beat
 
 
-def _follow(back: timedelta) -> None:
-    """Bring forward what the clock before the leap has set, or nobody's turn would come for so long.
+def _shift_timestamps(jump: timedelta) -> None:
+    """Shift future timestamps back by the size of a clock jump, so that reconciliation does not stall for that long.
 
-    What was set since then is due at once, and a turn that was begun since then may be overtaken; both do no harm.
+    Rows scheduled after the jump become due immediately, and leases taken after it may be lost. Both are harmless.
     """
     for name in ("due_at", "lease_expires_at", "claimed_at", "start_after"):
-        Cluster.objects.live().filter(**{f"{name}__gt": Now()}).update(**{name: F(name) - back})
-    Leftover.objects.filter(due_at__gt=Now()).update(due_at=F("due_at") - back)
+        Cluster.objects.live().filter(**{f"{name}__gt": Now()}).update(**{name: F(name) - jump})
+    Leftover.objects.filter(due_at__gt=Now()).update(due_at=F("due_at") - jump)
 
 
-def register(count: int, slugs: Collection[str]) -> dict[str, Any]:
-    """What these regions are to remember of this database: its beat, who was given or lost access lately. No secret.
+def register(sequence: int, slugs: Collection[str]) -> dict[str, Any]:
+    """Return the record to store in these regions: the sequence number and recent credential changes, without secrets.
 
-    Puts down first that this beat is sent to them. Two statements; may run twice.
+    First records that this sequence number is being sent to them. Two statements; idempotent.
     """
-    Region.objects.filter(pk__in=slugs).update(beat=Greatest("beat", count))
+    Region.objects.filter(pk__in=slugs).update(beat=Greatest("beat", sequence))
     credentials = tenancy_read.access_changed_within(REMEMBERED, limit=MAX_REMEMBERED)
-    return {"beat": count, "sent_to": sorted(slugs), "credentials": credentials}
+    return {"beat": sequence, "sent_to": sorted(slugs), "credentials": credentials}
 
 
 def is_set_back() -> bool:
-    """Whether the database was found to be an older copy, and no operator has said that it may go on."""
+    """Return whether the database was detected as stale and no operator has acknowledged it yet."""
     return Installation.objects.filter(set_back_at__isnull=False).exists()
 
 
-def compare(region: Region, remembered: Mapping[str, Any]) -> bool:
-    """Hold everything back when a region remembers a later beat than this database has sent there; True when it does.
+def compare(region: Region, record: Mapping[str, Any]) -> bool:
+    """Mark the database as stale and return True if a region holds a higher sequence number than it was sent.
 
-    Read the region first: whatever it remembers had been put down here before that moment. It is not compared with what
-    this database has counted: a copy goes on counting while a region is silent, and would catch up. One statement when
-    all is well, and no lock; may run twice.
+    Read the region's record before calling, so that any number in it is already stored here as sent. The comparison
+    uses the number sent, not the current one: a stale copy keeps counting while a region is unreachable and would catch
+    up. Normally one statement and no lock; idempotent.
     """
-    seen = int(remembered.get("beat", 0))
+    received = int(record.get("beat", 0))
     known = Region.objects.values_list("beat", flat=True).get(pk=region.pk)
-    if not known or region.slug not in remembered.get("sent_to", ()):
-        # It was sent to another row of ours that leads to the same place, by a release that put nothing down, or to a
-        # region that is entered anew.
+    if not known or region.slug not in record.get("sent_to", ()):
+        # No usable per-region number: the record was sent through another row for the same region, or by a release that
+        # did not track this, or the region was added again.
         known = Installation.objects.filter(pk=1).values_list("beat", flat=True).first() or 0
-    if seen <= known:
+    if received <= known:
         return False
-    set_back(remembered)
-    # All clusters are held by now, whatever another region may say; a later beat than this is another matter.
-    Region.objects.filter(beat__gt=0, beat__lt=seen).update(beat=seen)
+    set_back(record)
+    # All clusters are paused now, so other regions need not report the same restore. A higher number still triggers
+    # detection.
+    Region.objects.filter(beat__gt=0, beat__lt=received).update(beat=received)
     return True
 
 
 @transaction.atomic
-def set_back(remembered: Mapping[str, Any] | None = None) -> None:
-    """This database is an older copy: touch nothing in any region until it is seen that wish and region agree.
+def set_back(record: Mapping[str, Any] | None = None) -> None:
+    """Mark the database as stale and pause all clusters.
 
-    Clusters for which nothing is to be done go on by themselves; all others, and every removal, wait for an operator.
+    A cluster whose observed state matches its desired state is unpaused automatically. All other clusters, and all
+    deletions, wait for an operator.
     """
     Installation.objects.get_or_create(pk=1)
     row = Installation.objects.select_for_update().get(pk=1)
     row.set_back_at = Now()
-    row.beat = max(row.beat, int((remembered or {}).get("beat", 0)))
-    row.report = _report(remembered or {}, row.report)
+    row.beat = max(row.beat, int((record or {}).get("beat", 0)))
+    row.report = _build_report(record or {}, row.report)
     row.save()
     Cluster.objects.live().update(
-        hold=Hold.SET_BACK.value, due_at=Now(), lease_epoch=_OVERTAKING, lease_expires_at=None
+        hold=Hold.SET_BACK.value, due_at=Now(), lease_epoch=_FAST_FORWARDED_TOKEN, lease_expires_at=None
     )
     row.refresh_from_db()
     audit.record(SYSTEM, action="installation.set_back", target=row)
 
 
-def _report(remembered: Mapping[str, Any], earlier: Mapping[str, Any]) -> dict[str, Any]:
-    """Secrets that a region knows otherwise: lost ones buy no further token, and those revoked since are live again."""
-    told = remembered.get("credentials", ())
-    known = tenancy_read.secrets_of(one["client_id"] for one in told)
-    found = []
-    for one in told:
-        is_live = known.get((one["client_id"], one["secret"]))
-        if one["revoked_at"] and is_live:
-            found.append(one | {"state": "live again"})
-        elif not one["revoked_at"] and is_live is None:
-            found.append(one | {"state": "lost"})
-    return {"credentials": [*(one for one in earlier.get("credentials", ()) if one not in found), *found]}
+def _build_report(record: Mapping[str, Any], earlier: Mapping[str, Any]) -> dict[str, Any]:
+    """List the secrets that differ from a region's record: lost ones get no tokens, and revoked ones work again."""
+    recorded = record.get("credentials", ())
+    known = tenancy_read.secrets_of(secret["client_id"] for secret in recorded)
+    differences = []
+    for secret in recorded:
+        is_live = known.get((secret["client_id"], secret["secret"]))
+        if secret["revoked_at"] and is_live:
+            differences.append(secret | {"state": "live again"})
+        elif not secret["revoked_at"] and is_live is None:
+            differences.append(secret | {"state": "lost"})
+    return {
+        "credentials": [
+            *(secret for secret in earlier.get("credentials", ()) if secret not in differences),
+            *differences,
+        ]
+    }
 
 
 @transaction.atomic
 def acknowledge(*, actor: Actor) -> None:
-    """An operator has read the report: removals may go on. Clusters that differ stay held, one by one."""
+    """Clear the stale flag so that deletions resume. Clusters that differ stay paused until each is unpaused."""
     row = Installation.objects.select_for_update().get(pk=1)
     row.set_back_at = None
     row.save(update_fields=["set_back_at"])
@@ -162,16 +169,16 @@ def acknowledge(*, actor: Actor) -> None:
 
 @transaction.atomic
 def release_hold(*, actor: Actor, cluster: Cluster) -> None:
-    """An operator has looked: what is wished of this cluster is to be done. A removal has somebody who asks for it."""
+    """Unpause a cluster after an operator's review. An unrequested deletion becomes that operator's request."""
     Cluster.objects.filter(pk=cluster.pk).update(
-        hold=Hold.NONE.value, due_at=Now(), failures=0, lease_epoch=_OVERTAKING, lease_expires_at=None
+        hold=Hold.NONE.value, due_at=Now(), failures=0, lease_epoch=_FAST_FORWARDED_TOKEN, lease_expires_at=None
     )
     if cluster.hold == Hold.UNEXPLAINED and cluster.lifecycle == Lifecycle.DELETED:
-        supersede_operations(cluster, error_code="superseded", sentence="An operator's decision took its place.")
+        supersede_operations(cluster, error_code="superseded", message="Superseded by an operator's decision.")
         open_operation(actor, cluster, OperationKind.DELETE, (StepKind.REMOVE, StepKind.CLOSE), {})
     audit.record(actor, action="operator.cluster.released", target=cluster, changes={"hold": (cluster.hold, "")})
 
 
 def report() -> Installation | None:
-    """The installation's own row. One query."""
+    """Return the installation's row, if it exists. One query."""
     return Installation.objects.filter(pk=1).first()

@@ -1,4 +1,4 @@
-"""The ledger of what is in a region and no wish stands for: recorded, looked at, adopted or removed."""
+"""The orphan list: record, adopt and remove resources that belong to no known cluster, and track missing clusters."""
 
 from __future__ import annotations
 
@@ -22,56 +22,56 @@ from tenants import services as tenancy
 from tenants.actor import Actor
 from tenants.models import Organization
 
-# The engine may write a backup that was given up for 15 minutes; what it writes after a removal is left for good.
+# The engine may keep writing an abandoned backup for 15 minutes. Data written after the removal would leak.
 BACKUP_SETTLES = timedelta(minutes=20)
 MAX_BACKOFF_SECONDS = 3600
 
-# An inventory may have passed a cluster's place before the cluster was made.
+# A running inventory can miss a cluster that was created after it started.
 FIRST_SEEN = timedelta(minutes=2)
 
-# What gets on by itself, bit by bit, is looked at again this soon.
+# The delay between checks of a removal that is making progress.
 GETTING_ON = timedelta(seconds=5)
 
-# The words that an inventory has for what lies in a region's store.
+# The text that inventories report for backups. It is also stored in orphan rows, so it must not change.
 IN_STORE = "Backups in the region's store."
 
 
 def record_forced(row: Cluster, *, by: str) -> None:
-    """A deletion was ended before the region said that nothing is left."""
-    _record(row, LeftoverKind.CLUSTER, reason=f"The deletion was ended by force by {by}.")
+    """Schedule the cleanup of a cluster that was force deleted before the region confirmed its removal."""
+    _schedule_removal(row, LeftoverKind.CLUSTER, reason=f"The cluster was force deleted by {by}.")
 
 
 def record_backup(row: Cluster, number: int) -> None:
-    """A backup was given up; the engine may have written some of it."""
-    _record(
+    """Schedule the cleanup of a failed or cancelled backup, which the engine may have partly written."""
+    _schedule_removal(
         row,
         LeftoverKind.BACKUP,
-        reason="The backup was given up.",
+        reason="The backup failed or was cancelled.",
         reference=str(number),
         due_at=Now() + BACKUP_SETTLES,
     )
 
 
-def hand_over(backup: Backup, sentence: str = "") -> None:
-    """A backup did not go at the first try: from here on the ledger has it removed, ever more slowly.
+def hand_over(backup: Backup, message: str = "") -> None:
+    """Add a backup to the orphan list after its first removal attempt, so that the removal is retried with backoff.
 
-    Without a sentence it was not refused, there is only more of it than goes at once.
+    An empty `message` means that the attempt did not fail: the backup is too large to remove in one call.
     """
-    _record(
+    _schedule_removal(
         backup.cluster,
         LeftoverKind.BACKUP,
-        reason="The backup is not kept any more.",
+        reason="The backup was deleted or has expired.",
         reference=str(backup.number),
-        due_at=Now() + (_backoff(1) if sentence else GETTING_ON),
-        error_message=sentence,
-        attempts=1 if sentence else 0,
+        due_at=Now() + (_backoff(1) if message else GETTING_ON),
+        error_message=message,
+        attempts=1 if message else 0,
     )
 
 
-def _record(
-    row: Cluster, kind: LeftoverKind, *, reason: str, reference: str = "", due_at: Any = None, **more: Any
+def _schedule_removal(
+    row: Cluster, kind: LeftoverKind, *, reason: str, reference: str = "", due_at: Any = None, **fields: Any
 ) -> None:
-    _enter(
+    _create_entry(
         row.region_id,
         kind,
         row.pk,
@@ -80,12 +80,12 @@ def _record(
         state=LeftoverState.REMOVING.value,
         reason=reason,
         due_at=due_at or Now(),
-        **more,
+        **fields,
     )
 
 
-def _enter(region_id: str, kind: LeftoverKind, cluster_id: UUID, reference: str = "", **content: Any) -> bool:
-    """Make an entry, unless one of the same thing is open already; whether it is new."""
+def _create_entry(region_id: str, kind: LeftoverKind, cluster_id: UUID, reference: str = "", **content: Any) -> bool:
+    """Create an entry unless an open one exists for the same resource. Return whether it was created."""
     _, is_new = Leftover.objects.get_or_create(
         region_id=region_id,
         kind=kind.value,
@@ -97,117 +97,117 @@ def _enter(region_id: str, kind: LeftoverKind, cluster_id: UUID, reference: str 
     return is_new
 
 
-def note_missing(region: Region, finds: Iterable[Find]) -> int:
-    """Enter clusters that are wished in a region and were there, and of which nothing was found; end what is over.
+def note_missing(region: Region, inventory: Iterable[Find]) -> int:
+    """Record clusters that were once healthy and should exist but were not found, and resolve outdated entries.
 
-    Returns how many entries are new. Three statements when nothing is missing.
+    Returns the number of new entries. Three statements when nothing is missing.
     """
-    there = {find.cluster_id for find in finds if set(find.parts) != {IN_STORE}}
-    wished = Cluster.objects.managed().filter(
+    present = {item.cluster_id for item in inventory if set(item.parts) != {IN_STORE}}
+    expected = Cluster.objects.managed().filter(
         region=region,
         was_healthy=True,
         lifecycle__in=(Lifecycle.RUNNING, Lifecycle.SUSPENDED),
         created_at__lt=Now() - FIRST_SEEN,
     )
-    organizations = dict(wished.exclude(pk__in=there).values_list("pk", "organization_id"))
+    organizations = dict(expected.exclude(pk__in=present).values_list("pk", "organization_id"))
     entries = Leftover.objects.filter(region=region, kind=LeftoverKind.LOSS, ended_at=None)
     entries.exclude(cluster_id__in=organizations).update(state=LeftoverState.SETTLED, ended_at=Now())
     known = set(entries.values_list("cluster_id", flat=True))
     return sum(
-        _enter(
+        _create_entry(
             region.pk,
             LeftoverKind.LOSS,
             cluster_id,
             organization_id=organizations[cluster_id],
             state=LeftoverState.MISSING.value,
-            reason="It is wished here and has been here, and nothing of it was found.",
+            reason="The cluster has run in this region and should still exist, but none of its resources were found.",
         )
         for cluster_id in organizations.keys() - known
     )
 
 
-def note_finds(region: Region, finds: Iterable[Find]) -> int:
-    """Bring a region's ledger up to date with what was found there. Returns how many entries are new."""
-    found = {find.cluster_id: find for find in finds}
-    wished = set(Cluster.objects.live().filter(pk__in=found).values_list("pk", flat=True))
-    stored = _with_known_backups(cluster_id for cluster_id, find in found.items() if set(find.parts) == {IN_STORE})
-    found = {cluster_id: find for cluster_id, find in found.items() if cluster_id not in wished | stored}
-    entries = {entry.cluster_id: entry for entry in _open(region, LeftoverKind.CLUSTER)}
-    fresh = 0
-    for cluster_id, find in found.items():
+def note_finds(region: Region, inventory: Iterable[Find]) -> int:
+    """Update a region's orphan list from its inventory. Return the number of new entries."""
+    found = {item.cluster_id: item for item in inventory}
+    expected = set(Cluster.objects.live().filter(pk__in=found).values_list("pk", flat=True))
+    stored = _with_known_backups(cluster_id for cluster_id, item in found.items() if set(item.parts) == {IN_STORE})
+    found = {cluster_id: item for cluster_id, item in found.items() if cluster_id not in expected | stored}
+    entries = {entry.cluster_id: entry for entry in _open_entries(region, LeftoverKind.CLUSTER)}
+    created = 0
+    for cluster_id, item in found.items():
         content: dict[str, Any] = {
-            "card": dict(find.card) | {"epoch": str(find.epoch)},
-            "found": list(find.parts),
-            "since": find.since,
+            "card": dict(item.card) | {"epoch": str(item.epoch)},
+            "found": list(item.parts),
+            "since": item.since,
         }
         if cluster_id in entries:
             Leftover.objects.filter(pk=entries[cluster_id].pk, ended_at=None).update(**content)
             continue
-        fresh += _enter(
+        created += _create_entry(
             region.pk,
             LeftoverKind.CLUSTER,
             cluster_id,
-            organization_id=_organization_named(find.card),
+            organization_id=_known_organization_id(item.card),
             state=LeftoverState.FOUND.value,
-            reason="It was found in the region, and no cluster of ours is there.",
+            reason="These resources were found in the region but belong to no known cluster.",
             **content,
         )
     vanished = Leftover.objects.filter(pk__in=[entry.pk for key, entry in entries.items() if key not in found])
     vanished.filter(state=LeftoverState.FOUND).update(state=LeftoverState.GONE, ended_at=Now(), due_at=None)
-    # Only the removal itself, which fences the cluster off for good, is its end.
+    # Only the removal call may close these entries, because it also fences the cluster off permanently.
     vanished.filter(state=LeftoverState.REMOVING).exclude(found=[]).update(found=[], due_at=Now())
-    return fresh
+    return created
 
 
-def _is_left_alone(card: Mapping[str, Any]) -> bool:
-    """Whether a card names a release that Flowplane does not manage."""
-    return "release" in card and not is_managed(str(card["release"]))
+def _is_unmanaged(manifest: Mapping[str, Any]) -> bool:
+    """Return whether a manifest names a release that Flowplane does not manage."""
+    return "release" in manifest and not is_managed(str(manifest["release"]))
 
 
 def has_former_engine(entry: Leftover) -> bool:
-    """Whether a former engine may be among what is left of a cluster. It has to be stopped before the rest goes."""
+    """Return whether an orphan may include a former engine, which must be stopped before the rest is removed."""
     rows = Cluster.objects.filter(~IS_MANAGED | ~Q(former_engine_release=""), pk=entry.cluster_id)
-    return _is_left_alone(entry.card) or rows.exists()
+    return _is_unmanaged(entry.card) or rows.exists()
 
 
 def _with_known_backups(cluster_ids: Iterable[UUID]) -> set[UUID]:
-    """Those of which a backup is kept, or is being removed. Two queries."""
-    asked = list(cluster_ids)
-    kept = Backup.objects.filter(cluster__in=asked).exclude(state=BackupState.REMOVED)
-    leaving = Leftover.objects.filter(kind=LeftoverKind.BACKUP, cluster_id__in=asked, ended_at=None)
-    return {*kept.values_list("cluster_id", flat=True), *leaving.values_list("cluster_id", flat=True)}
+    """Return the ids of those clusters that have a stored backup or one being removed. Two queries."""
+    ids = list(cluster_ids)
+    kept = Backup.objects.filter(cluster__in=ids).exclude(state=BackupState.REMOVED)
+    removing = Leftover.objects.filter(kind=LeftoverKind.BACKUP, cluster_id__in=ids, ended_at=None)
+    return {*kept.values_list("cluster_id", flat=True), *removing.values_list("cluster_id", flat=True)}
 
 
 def has_unknown_backups(entry: Leftover) -> bool:
-    """Whether backups were seen of it that nobody here knows by their numbers, without which none can be removed."""
+    """Return whether an orphan has backups with unknown numbers. A backup can only be removed by its number."""
     return IN_STORE in entry.found and not _with_known_backups([entry.cluster_id])
 
 
-def _open(region: Region, kind: LeftoverKind) -> list[Leftover]:
+def _open_entries(region: Region, kind: LeftoverKind) -> list[Leftover]:
     return list(Leftover.objects.filter(region=region, kind=kind, ended_at=None))
 
 
-def _organization_named(card: Mapping[str, Any]) -> UUID | None:
+def _known_organization_id(manifest: Mapping[str, Any]) -> UUID | None:
     try:
-        wanted = UUID(str(card.get("organization", "")))
+        organization_id = UUID(str(manifest.get("organization", "")))
     except ValueError:
         return None
-    return wanted if Organization.objects.filter(pk=wanted).exists() else None
+    return organization_id if Organization.objects.filter(pk=organization_id).exists() else None
 
 
 def claim_due(limit: int, *, ttl: timedelta, but_not: Collection[str] = ()) -> list[Leftover]:
-    """Take removals whose time has come, for `ttl`, in all regions but those named; several clocks may call this."""
-    taken = []
+    """Claim due removals for `ttl`, skipping the given regions. Safe to call from several clock processes."""
+    claimed = []
     due = Leftover.objects.filter(state=LeftoverState.REMOVING, due_at__lte=Now()).select_related("region")
     for entry in due.exclude(region__in=but_not).order_by("due_at")[:limit]:
         if Leftover.objects.filter(pk=entry.pk, due_at=entry.due_at).update(due_at=Now() + ttl):
-            taken.append(entry)
-    return taken
+            claimed.append(entry)
+    return claimed
 
 
 @transaction.atomic
 def note_gone(entry: Leftover) -> None:
-    """The region says that nothing of it is left."""
+    """Close an entry after the region has confirmed its removal."""
     if entry.kind == LeftoverKind.BACKUP:
         removed = Backup.objects.filter(cluster=entry.cluster_id, number=int(entry.reference))
         removed.filter(state=BackupState.REMOVING).update(state=BackupState.REMOVED)
@@ -216,16 +216,16 @@ def note_gone(entry: Leftover) -> None:
     )
 
 
-def note_remaining(entry: Leftover, sentence: str) -> None:
-    """It did not go; another try follows, ever more slowly."""
+def note_remaining(entry: Leftover, message: str) -> None:
+    """Record a failed removal attempt, and schedule a retry with backoff."""
     wait = _backoff(entry.attempts + 1)
-    Leftover.objects.filter(pk=entry.pk).update(due_at=Now() + wait, error_message=sentence, attempts=F("attempts") + 1)
+    Leftover.objects.filter(pk=entry.pk).update(due_at=Now() + wait, error_message=message, attempts=F("attempts") + 1)
 
 
 def note_getting_on(entry: Leftover) -> None:
-    """Some of it is gone, and the rest follows soon."""
-    sentence = "The region is removing it."
-    Leftover.objects.filter(pk=entry.pk).update(due_at=Now() + GETTING_ON, error_message=sentence)
+    """Record a partial removal, and schedule the next check soon."""
+    message = "Removal is in progress."
+    Leftover.objects.filter(pk=entry.pk).update(due_at=Now() + GETTING_ON, error_message=message)
 
 
 def _backoff(attempts: int) -> timedelta:
@@ -234,12 +234,12 @@ def _backoff(attempts: int) -> timedelta:
 
 @transaction.atomic
 def remove(*, actor: Actor, leftover_id: UUID) -> Leftover:
-    """Have a found thing removed: its engine is ended and its data is gone for good. For operators.
+    """Schedule an orphan's removal, which stops its engine and permanently deletes its data. For operators.
 
     Raises:
-        NotFound, Conflict: it is not there any more, or is being removed already.
+        NotFound, Conflict: the orphan no longer exists, or is already being removed.
     """
-    entry = _found(leftover_id)
+    entry = _lock_found_orphan(leftover_id)
     entry.state, entry.due_at = LeftoverState.REMOVING.value, Now()
     entry.save(update_fields=["state", "due_at"])
     audit.record(actor, action="operator.leftover.removal_requested", target=entry)
@@ -248,18 +248,18 @@ def remove(*, actor: Actor, leftover_id: UUID) -> Leftover:
 
 @transaction.atomic
 def adopt(*, actor: Actor, leftover_id: UUID) -> Cluster:
-    """Make the row again of a cluster that was found, from its card. For operators; the engine is not touched.
+    """Recreate an orphaned cluster's row from its manifest, without touching the engine. For operators.
 
-    The card is as old as the engine's last start. So the cluster is held until a turn finds that nothing is to be done
-    for it, or an operator has looked.
+    The manifest dates from the engine's last start and may be outdated. The cluster is therefore paused until a
+    reconciliation finds nothing to do, or an operator unpauses it.
 
     Raises:
-        NotFound, Conflict: it is not there any more, its card does not say enough, or its id was deleted here.
+        NotFound, Conflict: the orphan no longer exists, its manifest is incomplete, or the cluster was deleted.
     """
-    entry = _found(leftover_id)
-    row = _from_card(entry)
+    entry = _lock_found_orphan(leftover_id)
+    row = _build_cluster(entry)
     row.audience = tenancy.open_audience(
-        organization_id=row.organization_id, audience_id=row.pk, epoch=_audience_epoch(entry.card)
+        organization_id=row.organization_id, audience_id=row.pk, epoch=_token_version_of(entry.card)
     )
     row.save(force_insert=True)
     if row.data_source is not None and row.data_source._state.adding:
@@ -272,81 +272,83 @@ def adopt(*, actor: Actor, leftover_id: UUID) -> Cluster:
 
 
 def adoption_of(entry: Leftover) -> tuple[Cluster | None, str]:
-    """What adopting would make, or the sentence why it cannot be. A few queries, nothing written."""
+    """Return the unsaved row that adoption would create, or the reason it would fail. A few queries, no writes."""
     try:
-        return _from_card(entry), ""
+        return _build_cluster(entry), ""
     except Conflict as error:
         return None, error.message
 
 
-def _found(leftover_id: UUID) -> Leftover:
+def _lock_found_orphan(leftover_id: UUID) -> Leftover:
     entry = Leftover.objects.select_for_update(of=("self",), no_key=True).filter(pk=leftover_id).first()
     if entry is None:
-        raise NotFound("There is no such entry in the ledger.")
+        raise NotFound("There is no such entry in the orphan list.")
     if entry.state == LeftoverState.MISSING:
-        raise Conflict("Nothing of this cluster is in the region, so there is nothing to adopt or to remove.")
+        raise Conflict("This cluster is missing from its region, so there is nothing to adopt or delete.")
     if entry.state != LeftoverState.FOUND:
-        raise Conflict("This entry does not wait for anybody any more: it is being removed, or it is gone.")
+        raise Conflict("This orphan has already been handled: it is being deleted, was adopted, or no longer exists.")
     return entry
 
 
-def _from_card(entry: Leftover) -> Cluster:
-    card = entry.card
+def _build_cluster(entry: Leftover) -> Cluster:
+    manifest = entry.card
     if Cluster.objects.filter(pk=entry.cluster_id).exists():
-        raise Conflict("A cluster of this id was deleted here; what is left of it can only be removed.")
-    if _is_left_alone(card):
-        raise Unmanaged.of(card["release"])
-    if card.get("drill"):
-        raise Conflict("It is a copy that proved a backup, and nobody's cluster otherwise; it can only be removed.")
-    named = _organization_named(card)
-    organization = Organization.objects.filter(pk=named).first() if named else None
+        raise Conflict("The cluster with this id was deleted. Its remaining resources cannot be adopted, only deleted.")
+    if _is_unmanaged(manifest):
+        raise Unmanaged.of(manifest["release"])
+    if manifest.get("drill"):
+        raise Conflict("This is a temporary copy from a restore test. It can only be deleted.")
+    organization_id = _known_organization_id(manifest)
+    organization = Organization.objects.filter(pk=organization_id).first() if organization_id else None
     if organization is None:
-        raise Conflict("Its card names no organization that is known here; what is there can only be removed.")
+        raise Conflict("The manifest names no known organization. This orphan can only be deleted.")
     try:
         row = Cluster(
             pk=entry.cluster_id,
             organization=organization,
-            name=_free_name(organization, str(card["name"])),
-            stage=card["stage"],
+            name=_free_name(organization, str(manifest["name"])),
+            stage=manifest["stage"],
             region_id=entry.region_id,
-            plan_type=PlanType.objects.get(pk=card["plan_type"]),
-            channel=Channel.objects.get(pk=card["channel"]),
-            release=Release.objects.get(pk=card["release"]),
-            partitions=int(card["partitions"]),
-            data_epoch=int(card["data_epoch"]),
-            spec_generation=int(card.get("spec_generation", 0)) + 1,
-            lease_epoch=int(card.get("epoch", 0)) + 1,
+            plan_type=PlanType.objects.get(pk=manifest["plan_type"]),
+            channel=Channel.objects.get(pk=manifest["channel"]),
+            release=Release.objects.get(pk=manifest["release"]),
+            partitions=int(manifest["partitions"]),
+            data_epoch=int(manifest["data_epoch"]),
+            spec_generation=int(manifest.get("spec_generation", 0)) + 1,
+            lease_epoch=int(manifest.get("epoch", 0)) + 1,
             was_healthy=True,
-            lifecycle=_lifecycle_on(card),
+            lifecycle=_adopted_lifecycle(manifest),
             hold=Hold.SET_BACK.value,
         )
     except (KeyError, ValueError, PlanType.DoesNotExist, Channel.DoesNotExist, Release.DoesNotExist) as error:
-        raise Conflict(f"Its card does not say enough to make the cluster's row again ({error!r}).") from error
-    row.data_source = _source_on(card, row) if row.data_epoch else None
+        raise Conflict(
+            f"The cluster cannot be adopted because its manifest is incomplete or invalid ({error!r})."
+        ) from error
+    row.data_source = _source_backup(manifest, row) if row.data_epoch else None
     return row
 
 
-def _lifecycle_on(card: Mapping[str, Any]) -> str:
-    """What was not wished to run is not started; a deletion was forgotten with the row, and can be asked for again."""
-    is_at_rest = card.get("lifecycle") in (Lifecycle.SUSPENDED, Lifecycle.DELETED)
-    return Lifecycle.SUSPENDED.value if is_at_rest else Lifecycle.RUNNING.value
+def _adopted_lifecycle(manifest: Mapping[str, Any]) -> str:
+    """Return the lifecycle to adopt with. A deleted cluster becomes suspended: its deletion must be requested again."""
+    is_stopped = manifest.get("lifecycle") in (Lifecycle.SUSPENDED, Lifecycle.DELETED)
+    return Lifecycle.SUSPENDED.value if is_stopped else Lifecycle.RUNNING.value
 
 
-def _source_on(card: Mapping[str, Any], row: Cluster) -> Backup:
-    """The backup that the cluster's data began with: under another one's name its data is not what is wished.
+def _source_backup(manifest: Mapping[str, Any], row: Cluster) -> Backup:
+    """Return the backup that the cluster's data came from. With any other, the data would not match the desired state.
 
-    Of one that is not known any more the row is made again, not saved: nobody can say whether it is whole.
+    If the backup's row was lost too, return an unsaved replacement marked as failed, because it may be incomplete.
 
     Raises:
-        Conflict: the card does not name it, or it is of a cluster that is not known here.
+        Conflict: the manifest names no backup, or the backup belongs to an unknown cluster.
     """
     try:
-        of, number = str(card.get("data_source", "")).split("/")
-        cluster_id, backup_number = UUID(of), int(number)
+        source_id, number = str(manifest.get("data_source", "")).split("/")
+        cluster_id, backup_number = UUID(source_id), int(number)
     except ValueError as error:
         raise Conflict(
-            "Its card does not name the backup that its data began with, so it cannot be told from other data. Its "
-            "engine goes on as it is."
+            "The manifest does not name the backup that the data was restored from, so the data cannot be "
+            "identified. The engine is not affected."
         ) from error
     rows = Backup.objects.for_organization(row.organization_id)
     known = rows.filter(cluster=cluster_id, number=backup_number).first()
@@ -356,8 +358,8 @@ def _source_on(card: Mapping[str, Any], row: Cluster) -> Backup:
     cluster = row if cluster_id == row.pk else clusters.filter(pk=cluster_id).first()
     if cluster is None:
         raise Conflict(
-            f"Its data began with a backup of the cluster {cluster_id}, which is not known here: adopt that one first. "
-            "Until then its engine goes on as it is."
+            f"The data was restored from a backup of the unknown cluster {cluster_id}. Adopt that cluster first. The "
+            "engine is not affected."
         )
     return Backup(
         organization_id=row.organization_id,
@@ -370,7 +372,7 @@ def _source_on(card: Mapping[str, Any], row: Cluster) -> Backup:
         partitions=row.partitions,
         replication_factor=row.plan_type.replication_factor,
         finished_at=Now(),
-        error_message="What was known of this backup was lost, and nobody can say whether it is whole.",
+        error_message="The record of this backup was lost, so the backup may be incomplete.",
     )
 
 
@@ -379,5 +381,5 @@ def _free_name(organization: Organization, name: str) -> str:
     return f"{name[:40]} (adopted)" if taken else name
 
 
-def _audience_epoch(card: Mapping[str, Any]) -> int:
-    return int(str(card.get("audience", "/1")).rpartition("/")[2] or 1)
+def _token_version_of(manifest: Mapping[str, Any]) -> int:
+    return int(str(manifest.get("audience", "/1")).rpartition("/")[2] or 1)

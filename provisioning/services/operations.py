@@ -1,4 +1,4 @@
-"""Operations as rows: one accepted change with the steps that it is foreseen to take."""
+"""Create and cancel operations. An operation is an accepted change with its expected steps."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ Changes = Mapping[str, Sequence[Any]]
 
 
 def open_operation(
-    actor: Actor, row: Cluster, kind: OperationKind, steps: Sequence[StepKind], changes: Changes, **over: Any
+    actor: Actor, row: Cluster, kind: OperationKind, steps: Sequence[StepKind], changes: Changes, **completion: Any
 ) -> Operation:
-    """Write an operation with its steps, and ring. `over` sets fields of one that is over as it begins."""
+    """Create an operation with its steps and notify a worker. Pass `completion` fields if it is already finished."""
     operation = Operation(
-        **over,
+        **completion,
         organization_id=row.organization_id,
         cluster=row,
         kind=kind.value,
@@ -40,38 +40,38 @@ def open_operation(
         actor_kind=actor.kind.value,
         actor_label=actor.label,
     )
-    if over:
+    if completion:
         operation.save(force_insert=True)
     else:
         insert(operation)
     if steps:
         # Position 0 is kept free for a step that turns out to be needed first.
-        insert(*(_step(operation, position, kind) for position, kind in enumerate(steps, start=1)))
+        insert(*(_build_step(operation, position, kind) for position, kind in enumerate(steps, start=1)))
     wakeups.ring(row.pk)
     return operation
 
 
-def _step(operation: Operation, position: int, kind: StepKind) -> OperationStep:
+def _build_step(operation: Operation, position: int, kind: StepKind) -> OperationStep:
     return OperationStep(
         organization_id=operation.organization_id, operation=operation, position=position, kind=kind.value
     )
 
 
-def supersede_operations(row: Cluster, *, error_code: str, sentence: str) -> None:
-    """End what is in progress for a cluster; a backup that was to be taken is given up."""
+def supersede_operations(row: Cluster, *, error_code: str, message: str) -> None:
+    """Cancel a cluster's open operations, and fail its pending backup."""
     for operation in Operation.objects.filter(cluster=row, state__in=OPEN_STATES):
         operation.state = OperationState.CANCELLED
         operation.finished_at = Now()
-        operation.error_code, operation.error_message = error_code, sentence
+        operation.error_code, operation.error_message = error_code, message
         operation.save()
         operation.steps.exclude(state=StepState.DONE).update(state=StepState.SKIPPED, waits_for="")
-    backups.give_up_wanted(row, sentence)
+    backups.give_up_wanted(row, message)
 
 
 def make_due(row: Cluster) -> None:
-    """Forget a stall and former failures, and let the next turn come at once.
+    """Clear a cluster's stall and failure counts, and make it due immediately.
 
-    A turn that is under way decides on the former wish and would write its stall back: it is fenced off.
+    A reconciliation in progress is fenced off: it uses the previous desired state and would write the stall back.
     """
     kept = [condition for condition in from_json(row.conditions) if condition.type is not ConditionType.STALLED]
     row.conditions = to_json(kept)

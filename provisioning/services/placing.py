@@ -1,4 +1,4 @@
-"""Find the region for a new cluster, and hold its row until the cluster is in it, so that no limit is passed."""
+"""Choose the region for a new cluster, and lock its row until the cluster is saved, so that its limit holds."""
 
 from __future__ import annotations
 
@@ -12,77 +12,83 @@ from provisioning.errors import InvalidSpec, NoPlace
 from provisioning.models import Backup, Channel, PlanType, Region, Release
 from provisioning.spec import ClusterRequest
 
-_OFFER = (("region", Region), ("plan_type", PlanType), ("channel", Channel), ("release", Release))
+_CATALOGUE_MODELS = (("region", Region), ("plan_type", PlanType), ("channel", Channel), ("release", Release))
 
 
 @cache
-def _offer_statement() -> str:
-    return statements.offer_statement(statements.columns_of(_OFFER))
+def _lookup_statement() -> str:
+    return statements.offer_statement(statements.columns_of(_CATALOGUE_MODELS))
 
 
 def offered(request: ClusterRequest, organization_id: UUID) -> list[Any]:
-    """The region, which is locked, and the plan type, channel and release that are asked for; the latter None where
-    there is none, for which the caller finds the sentence. One prepared statement; two when no region is named.
+    """Return the locked region and the requested size, channel and release.
 
-    The organization is locked before any region, and a region before any cluster; a turn that closes a cluster goes the
-    other way round.
+    An unknown size, channel or release is None, and the caller reports the error. One prepared statement, or two when
+    the request names no region.
+
+    The lock order is organization, region, cluster. A reconciliation that finishes a deletion locks in the opposite
+    order.
 
     Raises:
-        InvalidSpec: a label is none, or the region is not there, lacks a label, or takes no new clusters.
-        NoPlace: it is full, or no region fits.
+        InvalidSpec: a label is malformed, or the region is unknown, lacks a label, or accepts no new clusters.
+        NoRegionAvailable: the region is full, or no region matches.
     """
     _require_labels(request)
     if request.region:
-        found = _with_region(request, request.region)
-        _require_fitting(found[0], request)
+        found = _resolve_in_region(request, request.region)
+        _require_eligible(found[0], request)
         return found
     source = _region_of(request.from_backup, organization_id) if request.from_backup and not request.labels else None
     if source is not None:
-        found = _with_region(request, source)
+        found = _resolve_in_region(request, source)
         if not placement.exclusion(found[0].place):
             return found
-    return _chosen(request)
+    return _resolve_in_best_region(request)
 
 
-def _chosen(request: ClusterRequest) -> list[Any]:
-    """The region that is filled least; when it was filled up a moment ago, the next."""
+def _resolve_in_best_region(request: ClusterRequest) -> list[Any]:
+    """Resolve the request in the least utilized region. Choose again if it filled up before it was locked."""
     while True:
-        places = [region.place for region in read.regions()]
-        best = placement.choose(places, request.labels)
+        capacities = [region.place for region in read.regions()]
+        best = placement.choose(capacities, request.labels)
         if best is None:
-            raise NoPlace(placement.why_none(places, request.labels), field="region")
-        found = _with_region(request, best.slug)
+            raise NoPlace(placement.why_none(capacities, request.labels), field="region")
+        found = _resolve_in_region(request, best.slug)
         if not placement.exclusion(found[0].place, request.labels):
             return found
 
 
-def _with_region(request: ClusterRequest, slug: str) -> list[Any]:
-    asked = {name: getattr(request, name) for name, _ in _OFFER} | {"region": slug}
-    # No name has the one character that the database cannot even be asked for.
-    values = statements.fetch(_offer_statement(), {key: name.replace("\0", "\ufffd") for key, name in asked.items()})
+def _resolve_in_region(request: ClusterRequest, slug: str) -> list[Any]:
+    requested = {name: getattr(request, name) for name, _ in _CATALOGUE_MODELS} | {"region": slug}
+    # PostgreSQL rejects NUL in parameters, and no name contains one.
+    values = statements.fetch(
+        _lookup_statement(), {key: name.replace("\0", "\ufffd") for key, name in requested.items()}
+    )
     assert values is not None
-    rest = iter(values)
-    return [statements.instance(model, rest) for _, model in _OFFER]
+    columns = iter(values)
+    return [statements.instance(model, columns) for _, model in _CATALOGUE_MODELS]
 
 
-def _require_fitting(region: Region | None, request: ClusterRequest) -> None:
-    if region is None or (why := placement.refusal(region.place, request.labels)):
-        offer = ", ".join(one.slug for one in read.regions() if not placement.refusal(one.place, request.labels))
+def _require_eligible(region: Region | None, request: ClusterRequest) -> None:
+    if region is None or (reason := placement.refusal(region.place, request.labels)):
+        available = ", ".join(
+            other.slug for other in read.regions() if not placement.refusal(other.place, request.labels)
+        )
         is_full = False
         if region is None:
-            why = f"There is no region “{request.region}”."
+            reason = f"Unknown region “{request.region}”."
         else:
-            why = f"The region “{region.slug}” cannot take this cluster: {why}."
+            reason = f"The region “{region.slug}” cannot accept this cluster: {reason}."
             is_full = region.is_open and region.draining_since is None and not region.place.has_room
         error = NoPlace if is_full else InvalidSpec
-        raise error(f"{why} On offer: {offer or 'none at present'}.", field="region")
+        raise error(f"{reason} Available: {available or 'none at present'}.", field="region")
 
 
 def require_room(region_id: str) -> Region:
-    """Hold a region's row until one more cluster is in it. One query; the organization is locked.
+    """Lock a region and check that it has capacity for one more cluster. One query; needs the organization's lock.
 
     Raises:
-        NoPlace: it is full.
+        NoRegionAvailable: the region is full.
     """
     region = Region.objects.select_for_update(no_key=True).get(pk=region_id)
     if not region.place.has_room:
@@ -96,13 +102,13 @@ def require_room(region_id: str) -> Region:
 
 def _require_labels(request: ClusterRequest) -> None:
     if len(request.labels) > placement.MAX_LABELS:
-        raise InvalidSpec(f"Ask for {placement.MAX_LABELS} labels at most.", field="labels")
+        raise InvalidSpec(f"Specify at most {placement.MAX_LABELS} labels.", field="labels")
     for label in request.labels:
         if not placement.LABEL.fullmatch(label):
-            raise InvalidSpec(f"“{label}” is no label. Write it as name=value, such as country=de.", field="labels")
+            raise InvalidSpec(f"“{label}” is not a valid label. Use name=value, such as country=de.", field="labels")
 
 
 def _region_of(backup_id: UUID, organization_id: UUID) -> str | None:
-    """Where the cluster is, or was, that the backup is of: that region knows its release already."""
+    """Return the region of the backup's cluster, which already has the backup's release."""
     rows = Backup.objects.for_organization(organization_id).filter(pk=backup_id)
     return rows.values_list("cluster__region_id", flat=True).first()

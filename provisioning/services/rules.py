@@ -1,4 +1,4 @@
-"""What may be wished: each rule checks a change under the row's lock and says what it would write."""
+"""Validate cluster changes. Each validator runs under the row lock and returns the fields to write."""
 
 from __future__ import annotations
 
@@ -40,6 +40,7 @@ from provisioning.states import (
     Stage,
     StepKind,
     is_true,
+    label_of,
 )
 from tenants import services as tenancy
 from tenants.actor import Actor
@@ -54,9 +55,9 @@ Changes = Mapping[str, Sequence[Any]]
 
 @dataclass(frozen=True, slots=True)
 class Wish:
-    """A change to one cluster, checked and ready to be written; without changes there is nothing to do.
+    """A validated change to one cluster, ready to be written. Empty `changes` means that there is nothing to do.
 
-    `backup` is why a backup is to be taken with it, None when none is.
+    `backup` is the reason for the backup that accompanies the change, or None if there is none.
     """
 
     kind: OperationKind
@@ -68,16 +69,16 @@ class Wish:
 
 WishRule = Callable[[Cluster], Wish]
 
-# Fields that are the loop's own business.
-_INWARD = frozenset({"former_release", "is_on_trial", "trial_ends_at", "start_attempts", "start_after"})
+# Reconciler bookkeeping, which is left out of an operation's `changes`.
+_INTERNAL_FIELDS = frozenset({"former_release", "is_on_trial", "trial_ends_at", "start_attempts", "start_after"})
 
-# Field -> smallest and largest value that makes sense: a backup every hour at the most, a drill every day.
+# Field -> (minimum, maximum). Backups run at most hourly, and restore tests at most daily.
 SCHEDULE_BOUNDS = {"backup_every_hours": (0, 24 * 31), "backups_kept": (1, 100), "drill_every_days": (0, 366)}
 
 
 @dataclass(frozen=True, slots=True)
 class Schedule:
-    """How often a cluster is backed up, how many of those backups are kept, how often one is proven; None: as it is."""
+    """A cluster's backup interval, retention count and restore test interval. None leaves a value unchanged."""
 
     backup_every_hours: int | None = None
     backups_kept: int | None = None
@@ -85,27 +86,27 @@ class Schedule:
 
 
 def checked_cluster(actor: Actor, request: ClusterRequest) -> Cluster:
-    """An unsaved cluster that may be created; holds the locks of organization and region, so that limits are exact."""
+    """Validate a request and return the unsaved cluster. Locks the organization and region, so limits are exact."""
     actor.require(Permission.CLUSTERS_WRITE)
-    # Before a region or a backup is locked, as by a drill.
+    # Lock the organization before any region or backup, in the same order as restore tests.
     lock_organization(actor.organization)
-    region, plan_type, channel, release = placing.offered(request, actor.organization)
+    region, size, channel, release = placing.offered(request, actor.organization)
     row = Cluster(
         organization_id=actor.organization,
         name=clean_name(request.name),
-        stage=_stage(request.stage),
+        stage=_parse_stage(request.stage),
         region=region,
-        plan_type=plan_type or _named(PlanType, request.plan_type, "plan_type", is_offered=True),
-        channel=channel or _named(Channel, request.channel, "channel"),
+        plan_type=size or _get_catalogue_row(PlanType, request.plan_type, "plan_type", is_offered=True),
+        channel=channel or _get_catalogue_row(Channel, request.channel, "channel"),
     )
     row.partitions = row.plan_type.partitions
     _require_size(row.plan_type, region)
     if request.from_backup is None:
-        row.release = release or _release(row.channel, request.release)
+        row.release = release or _get_release(row.channel, request.release)
     else:
-        _start_on(row, _usable_backup(actor.organization, request.from_backup), request.release)
+        _set_source_backup(row, _lock_usable_backup(actor.organization, request.from_backup), request.release)
     require_managed_release(row.release, row.channel)
-    _require_room(row)
+    _require_quota_and_name(row)
     return row
 
 
@@ -115,40 +116,40 @@ def _require_size(size: PlanType, region: Region) -> None:
 
 
 def require_managed_release(release: Release, channel: Channel) -> None:
-    """See that a channel from before there was our own engine leads nobody to another one."""
+    """Reject a former engine's release, which an old channel may still contain."""
     if not release.is_managed:
         raise InvalidSpec(
-            f"Flowplane does not run engine release {release.pk}. Choose another one; if there is none on the channel "
-            f"“{channel.slug}”, an operator has to offer it there.",
+            f"Flowplane does not run engine release {release.pk}. Choose another release. If the channel "
+            f"“{channel.slug}” has none, ask an operator to add one.",
             field="release",
         )
 
 
-def _start_on(row: Cluster, backup: Backup, version: str) -> None:
-    """Have a new cluster begin with a copy of another's data: with its layout, on its release or one that can follow.
+def _set_source_backup(row: Cluster, backup: Backup, version: str) -> None:
+    """Set up a new cluster to start from a backup, with the same partitions and a compatible release.
 
-    The latter rehearses an upgrade. All regions of an installation share its store, so it may be in any of them.
+    Choosing a later release tests an upgrade. All regions share one backup store, so any region works.
     """
-    row.release = _release(row.channel, version or backup.release_id)
+    row.release = _get_release(row.channel, version or backup.release_id)
     _require_readable(backup, row.release)
     _require_layout(backup, row.plan_type)
     row.data_epoch, row.data_source = 1, backup
 
 
-def _usable_backup(organization_id: UUID, backup_id: UUID) -> Backup:
-    # Locked, so that it is not removed between this look and the wish that needs it.
+def _lock_usable_backup(organization_id: UUID, backup_id: UUID) -> Backup:
+    # The lock prevents the backup from being deleted before the change that needs it is saved.
     rows = Backup.objects.for_organization(organization_id).select_related("cluster", "release")
     backup = rows.select_for_update(of=("self",), no_key=True).filter(pk=backup_id).first()
     if backup is None:
         raise NotFound("There is no such backup in this organization.")
     if backup.state != BackupState.COMPLETED:
-        raise BackupNotUsable("This backup is not complete, or was removed: choose another one.")
+        raise BackupNotUsable("This backup is not complete or was deleted. Choose another one.")
     require_managed_backup(backup)
     return backup
 
 
 def require_managed_backup(backup: Backup) -> None:
-    """Raise `BackupNotUsable` for what an engine wrote that Flowplane does not run any more."""
+    """Raise `BackupNotUsable` for a backup written by a former engine."""
     if not is_managed(backup.release_id):
         raise BackupNotUsable(
             f"The backup was taken with engine release {backup.release_id}, which Flowplane does not run any more. "
@@ -157,71 +158,70 @@ def require_managed_backup(backup: Backup) -> None:
 
 
 def _require_readable(backup: Backup, release: Release) -> None:
-    """Data is read by the release that wrote it, and by those that can follow it; never by an earlier one."""
+    """Require the release that wrote the backup, or one that upgrades from it."""
     if backup.release_id not in (release.pk, *release.upgrades_from):
         raise BackupNotUsable(
-            f"The backup was taken with release {backup.release_id}, and {release.pk} cannot read what that has "
-            "written. Choose the same release or one that can follow it.",
+            f"The backup was taken with release {backup.release_id}, and {release.pk} cannot read it. Choose the same "
+            "release or one that upgrades from it.",
             field="release",
         )
 
 
 def _require_layout(backup: Backup, size: PlanType) -> None:
-    """Data keeps its partitions for ever; over how many brokers they are spread is decided when it is restored."""
+    """Require the backup's partition count, which is fixed. The node count may differ."""
     if backup.partitions != size.partitions:
         raise BackupNotUsable(
-            f"The backup was taken of {_count(backup.partitions, 'partition')}, and the size “{size.slug}” has "
-            f"{_count(size.partitions, 'partition')}. Choose a size with as many.",
+            f"The backup has {_pluralize(backup.partitions, 'partition')}, but the size “{size.slug}” has "
+            f"{_pluralize(size.partitions, 'partition')}. Choose a size with the same number of partitions.",
             field="plan_type",
         )
 
 
-def _layout(brokers: int, partitions: int, replication_factor: int) -> str:
-    copies = "1 copy" if replication_factor == 1 else f"{replication_factor} copies"
-    return f"{_count(brokers, 'broker')} with {_count(partitions, 'partition')}, {copies} of each"
+def _describe_layout(nodes: int, partitions: int, replication_factor: int) -> str:
+    replicas = _pluralize(replication_factor, "replica")
+    return f"{_pluralize(nodes, 'node')} with {_pluralize(partitions, 'partition')}, {replicas} of each"
 
 
-def _count(number: int, noun: str) -> str:
+def _pluralize(number: int, noun: str) -> str:
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
-def _stage(word: str) -> Stage:
+def _parse_stage(value: str) -> Stage:
     try:
-        return Stage(word)
+        return Stage(value)
     except ValueError as error:
-        raise InvalidSpec(f"“{word}” is no stage. Choose one of: {', '.join(Stage)}.", field="stage") from error
+        raise InvalidSpec(f"Unknown stage “{value}”. Choose one of: {', '.join(Stage)}.", field="stage") from error
 
 
-def _named(model: type[Any], slug: str, field: str, **must: Any) -> Any:
-    row = model.objects.filter(pk=slug, **must).first() if "\0" not in slug else None
+def _get_catalogue_row(model: type[Any], slug: str, field: str, **filters: Any) -> Any:
+    row = model.objects.filter(pk=slug, **filters).first() if "\0" not in slug else None
     if row is None:
-        offered = ", ".join(model.objects.filter(**must).order_by("pk").values_list("pk", flat=True))
-        raise InvalidSpec(
-            f"There is no {field.replace('_', ' ')} “{slug}”. On offer: {offered or 'none at present'}.", field=field
-        )
+        available = ", ".join(model.objects.filter(**filters).order_by("pk").values_list("pk", flat=True))
+        noun = model._meta.verbose_name
+        raise InvalidSpec(f"Unknown {noun} “{slug}”. Available: {available or 'none at present'}.", field=field)
     return row
 
 
-def _release(channel: Channel, version: str) -> Release:
+def _get_release(channel: Channel, version: str) -> Release:
     if not version:
         return channel.default_release
     releases = {release.version: release for release in channel.releases.filter(is_offered=True)}
     if version not in releases:
         raise InvalidSpec(
             f"There is no release “{version}” on the channel “{channel.slug}”. "
-            f"On offer: {', '.join(sorted(releases)) or 'none at present'}.",
+            f"Available: {', '.join(sorted(releases)) or 'none at present'}.",
             field="release",
         )
     return releases[version]
 
 
-def _require_room(row: Cluster) -> None:
-    """A place in the plan, and a name that no other cluster has. Two queries; the organization's lock is held."""
+def _require_quota_and_name(row: Cluster) -> None:
+    """Check the plan's cluster limit and that the name is unused. Two queries; needs the organization's lock."""
     others = Cluster.objects.for_organization(row.organization_id).named()
-    counts = others.aggregate(used=Count("pk", filter=IS_MANAGED), namesakes=Count("pk", filter=Q(name=row.name)))
+    counts = others.aggregate(used=Count("pk", filter=IS_MANAGED), same_name=Count("pk", filter=Q(name=row.name)))
     limit = entitlements.plan_of(row.organization_id).max_clusters
     entitlements.require_below(limit, used=counts["used"], what="clusters")
-    if counts["namesakes"]:
+    if counts["same_name"]:
         raise _name_taken(row.name)
 
 
@@ -231,18 +231,18 @@ def require_free_name(organization_id: UUID, name: str) -> None:
 
 
 def _name_taken(name: str) -> NameTaken:
-    return NameTaken(f"You have a cluster named “{name}” already. Choose another name.", field="name")
+    return NameTaken(f"You already have a cluster named “{name}”. Choose another name.", field="name")
 
 
 def foresee_creation(row: Cluster) -> tuple[StepKind, ...]:
-    sight = ObservedCluster(
-        release=_readiness(row.region, row.release), data=Work.ABSENT if row.data_epoch else Work.DONE
+    observed = ObservedCluster(
+        release=_guess_release_state(row.region, row.release), data=Work.ABSENT if row.data_epoch else Work.DONE
     )
-    return planner.foresee(read.desired_of(row, lifecycle=Lifecycle.RUNNING), sight)
+    return planner.foresee(read.desired_of(row, lifecycle=Lifecycle.RUNNING), observed)
 
 
-def _readiness(region: Region, release: Release) -> ReleaseState:
-    """A local region has its releases installed. Elsewhere, one that has run there most likely needs no fetching."""
+def _guess_release_state(region: Region, release: Release) -> ReleaseState:
+    """Guess whether a region has a release. Local regions always do; others probably do if it has run there."""
     if region.backend == "local":
         return ReleaseState.READY
     known = Cluster.objects.filter(region=region, release=release, was_healthy=True).exists()
@@ -255,29 +255,29 @@ def update_rule(
     is_protected: bool | None,
     schedule: Schedule = Schedule(),
 ) -> WishRule:
-    def rule(row: Cluster) -> Wish:
+    def validate(row: Cluster) -> Wish:
         fields: dict[str, Any] = _schedule_fields(row, schedule)
         if name is not None and (cleaned := clean_name(name)) != row.name:
             lock_organization(row.organization_id)
             require_free_name(row.organization_id, cleaned)
             fields["name"] = cleaned
-        if stage is not None and _stage(stage) != row.stage:
-            fields["stage"] = _stage(stage).value
+        if stage is not None and _parse_stage(stage) != row.stage:
+            fields["stage"] = _parse_stage(stage).value
         if is_protected is not None:
             fields["is_protected"] = is_protected
         return Wish(OperationKind.UPDATE, fields, describe_changes(row, fields), steps=())
 
-    return rule
+    return validate
 
 
 def _schedule_fields(row: Cluster, schedule: Schedule) -> dict[str, Any]:
-    """What a new schedule sets; the first backup comes at once, the first drill with the first whole period."""
+    """Return the fields for a new schedule. The first backup is due now, the first restore test after one interval."""
     fields: dict[str, Any] = {}
     for field, value in asdict(schedule).items():
         if value is not None and value != getattr(row, field):
             low, high = SCHEDULE_BOUNDS[field]
             if not low <= value <= high:
-                raise InvalidSpec(f"{field} is a number from {low} to {high}; {value} is not.", field=field)
+                raise InvalidSpec(f"{field} must be between {low} and {high}, not {value}.", field=field)
             fields[field] = value
     if "backup_every_hours" in fields:
         fields["backup_due_at"] = _now_of(row) if fields["backup_every_hours"] else None
@@ -291,43 +291,47 @@ def suspend_rule(row: Cluster) -> Wish:
         raise ChangeUnderWay("The former engine may still be serving. Complete the start on the new engine first.")
     trials.refuse_during_trial(row)
     fields = {"lifecycle": Lifecycle.SUSPENDED.value}
-    return Wish(OperationKind.SUSPEND, fields, describe_changes(row, fields), _foresee(row, Lifecycle.SUSPENDED))
+    return Wish(
+        OperationKind.SUSPEND, fields, describe_changes(row, fields), _simulate_lifecycle(row, Lifecycle.SUSPENDED)
+    )
 
 
 def resume_rule(row: Cluster) -> Wish:
     trials.refuse_during_trial(row)
     fields = {"lifecycle": Lifecycle.RUNNING.value, "start_attempts": 0, "start_after": None}
-    return Wish(OperationKind.RESUME, fields, describe_changes(row, fields), _foresee(row, Lifecycle.RUNNING))
+    return Wish(
+        OperationKind.RESUME, fields, describe_changes(row, fields), _simulate_lifecycle(row, Lifecycle.RUNNING)
+    )
 
 
 def revoke_rule(row: Cluster) -> Wish:
     trials.refuse_during_trial(row)
     before = read.last_sight(row)
-    epoch = tenancy.advance_audience(row.audience_id)
-    row.audience.epoch = epoch
+    version = tenancy.advance_audience(row.audience_id)
+    row.audience.epoch = version
     lifecycle = Lifecycle(row.lifecycle)
     steps = planner.foresee(read.desired_of(row, lifecycle=lifecycle), before)
-    return Wish(OperationKind.REVOKE_ACCESS, {}, {"access_epoch": [epoch - 1, epoch]}, steps)
+    return Wish(OperationKind.REVOKE_ACCESS, {}, {"access_epoch": [version - 1, version]}, steps)
 
 
-def resize_rule(plan_type: str) -> WishRule:
-    """Another size on the same partitions: more or fewer brokers, or brokers with more or less memory."""
+def resize_rule(size_slug: str) -> WishRule:
+    """Return a validator for a resize. The node count and memory may change, but not the partitions."""
 
-    def rule(row: Cluster) -> Wish:
+    def validate(row: Cluster) -> Wish:
         trials.refuse_during_trial(row)
-        size: PlanType = _named(PlanType, plan_type, "plan_type", is_offered=True)
+        size: PlanType = _get_catalogue_row(PlanType, size_slug, "plan_type", is_offered=True)
         before = read.last_sight(row)
-        was = row.plan_type
-        if size.pk != was.pk:
+        previous = row.plan_type
+        if size.pk != previous.pk:
             _require_size(size, row.region)
             _require_same_partitions(row, size)
         row.plan_type = size
         steps = planner.foresee(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
-        row.plan_type = was
+        row.plan_type = previous
         fields = {"plan_type": size, "start_attempts": 0, "start_after": None}
         return Wish(OperationKind.RESIZE, fields, describe_changes(row, fields), steps)
 
-    return rule
+    return validate
 
 
 def _require_same_partitions(row: Cluster, size: PlanType) -> None:
@@ -335,11 +339,11 @@ def _require_same_partitions(row: Cluster, size: PlanType) -> None:
     if kept == (size.partitions, size.replication_factor):
         return
     raise PathBlocked(
-        f"The size “{size.slug}” has {_layout(size.brokers, size.partitions, size.replication_factor)}, and this "
-        f"cluster was made with {_layout(row.plan_type.brokers, *kept)}. The engine fixes the number of partitions and "
-        "their copies when a cluster is created. "
+        f"The size “{size.slug}” has {_describe_layout(size.brokers, size.partitions, size.replication_factor)}, "
+        f"but this cluster has {_describe_layout(row.plan_type.brokers, *kept)}. The numbers of partitions and "
+        "replicas are fixed when a cluster is created. "
         + (
-            "Start a new cluster of that size on a backup of this one: that may have another number of copies."
+            "To change the number of replicas, create a cluster of that size from a backup of this one."
             if row.partitions == size.partitions
             else "Create a new cluster of that size and move your processes to it."
         ),
@@ -348,93 +352,93 @@ def _require_same_partitions(row: Cluster, size: PlanType) -> None:
 
 
 def upgrade_rule(version: str, *, without_backup: bool) -> WishRule:
-    """A later release of the engine: a backup first, and a way back until it is well."""
+    """Return a validator for an upgrade, which starts with a backup and can be rolled back until it is healthy."""
 
-    def rule(row: Cluster) -> Wish:
+    def validate(row: Cluster) -> Wish:
         if version == row.release_id and row.former_release_id is None:
             return Wish(OperationKind.UPGRADE, {}, {}, steps=())
         trials.refuse_during_trial(row)
-        release = _release(row.channel, version)
-        _require_path(row.release, release)
-        _require_available(row, "An upgrade begins with a healthy engine, which can go on serving until it is replaced")
-        before, was = replace(read.last_sight(row), release=_readiness(row.region, release)), row.release
+        release = _get_release(row.channel, version)
+        _require_upgrade_path(row.release, release)
+        _require_available(row, "Only a healthy cluster can be upgraded")
+        before, previous = replace(read.last_sight(row), release=_guess_release_state(row.region, release)), row.release
         row.release = release
         steps = planner.foresee(read.desired_of(row, lifecycle=Lifecycle.RUNNING), before)
-        row.release = was
-        fields = {"release": release, "former_release": was, **trials.BEGUN}
+        row.release = previous
+        fields = {"release": release, "former_release": previous, **trials.BEGUN}
         changes = describe_changes(row, {"release": release})
         if without_backup:
             return Wish(OperationKind.UPGRADE, fields, changes, steps)
         return Wish(OperationKind.UPGRADE, fields, changes, (StepKind.TAKE_BACKUP, *steps), BackupReason.BEFORE_UPGRADE)
 
-    return rule
+    return validate
 
 
-def _require_path(present: Release, wished: Release) -> None:
-    if present.pk in wished.upgrades_from:
+def _require_upgrade_path(current: Release, target: Release) -> None:
+    if current.pk in target.upgrades_from:
         return
-    paths = ", ".join(sorted(wished.upgrades_from))
-    follows = f"can only follow {paths}" if paths else "follows no other release"
+    paths = ", ".join(sorted(target.upgrades_from))
+    support = f"only supports upgrades from {paths}" if paths else "supports no upgrades from other releases"
     raise PathBlocked(
-        f"This cluster runs {present.pk}, and {wished.pk} {follows}. An engine's data never goes back to "
-        "an earlier release.",
+        f"This cluster runs {current.pk}, and {target.pk} {support}. Engine data cannot be downgraded.",
         field="release",
     )
 
 
-def _require_available(row: Cluster, why: str) -> None:
-    facts = from_json(row.conditions)
-    if row.lifecycle != Lifecycle.RUNNING or not is_true(facts, ConditionType.AVAILABLE):
-        raise NotAvailable(f"{why}; this one is not. Resume it, or wait until it is healthy.")
+def _require_available(row: Cluster, requirement: str) -> None:
+    conditions = from_json(row.conditions)
+    if row.lifecycle != Lifecycle.RUNNING or not is_true(conditions, ConditionType.AVAILABLE):
+        raise NotAvailable(f"{requirement}. Resume this cluster, or wait until it is healthy.")
 
 
 def backup_rule(reason: BackupReason) -> WishRule:
-    """A backup now."""
+    """Return a validator for taking a backup now."""
 
-    def rule(row: Cluster) -> Wish:
+    def validate(row: Cluster) -> Wish:
         trials.refuse_during_trial(row)
-        _require_available(row, "Only a healthy engine can be backed up")
-        _require_rest(row)
+        _require_available(row, "Only a healthy cluster can be backed up")
+        _require_idle(row)
         number = next_backup_number(row)
         return Wish(OperationKind.BACK_UP, {}, {"backup": [None, number]}, (StepKind.TAKE_BACKUP,), reason)
 
-    return rule
+    return validate
 
 
-def _require_rest(row: Cluster) -> None:
-    """A backup takes no other change's place: what is under way has to come to its end."""
+def _require_idle(row: Cluster) -> None:
+    """Reject a backup while an operation is open, because a backup must not supersede another change."""
     current = Operation.objects.filter(cluster=row, state__in=OPEN_STATES).first()
     if current is None:
         return
     if current.kind == OperationKind.BACK_UP:
-        raise ChangeUnderWay("A backup of this cluster is being taken. Wait for its end, or call it off first.")
+        raise ChangeUnderWay("A backup of this cluster is in progress. Wait for it to finish, or cancel it first.")
     raise ChangeUnderWay(
-        f"The cluster is being changed ({current.kind.replace('_', ' ')}). Wait for the end of that, then back it up."
+        f"Another operation ({label_of(current.kind).lower()}) is in progress. Take the backup when it has finished."
     )
 
 
 def next_backup_number(row: Cluster) -> int:
-    """Numbers have to rise, and one that failed is burnt: seconds of the epoch, or the one after the last.
+    """Return the next backup number: the Unix time, or the last number plus one if that is higher.
 
-    By the database server's clock, so that they rise even when this database was restored from an older copy.
+    Numbers must increase, and a failed backup's number cannot be reused. Using the database server's clock keeps them
+    increasing even after the database is restored from an older copy.
     """
     last = Backup.objects.filter(cluster=row).aggregate(last=Max("number"))["last"] or 0
     return max(int(database_now().timestamp()), last + 1)
 
 
 def restore_backup_rule(backup_id: UUID) -> WishRule:
-    """A backup's data in place of the cluster's own, which is kept until all is well with the other."""
+    """Return a validator for restoring a backup. The current data is kept until the engine is healthy again."""
 
-    def rule(row: Cluster) -> Wish:
+    def validate(row: Cluster) -> Wish:
         if not trials.has_failed_for_good(row):
             trials.refuse_during_trial(row)
-        backup = _usable_backup(row.organization_id, backup_id)
+        backup = _lock_usable_backup(row.organization_id, backup_id)
         _require_layout(backup, row.plan_type)
         _require_readable(backup, row.release)
         before = read.last_sight(row)
-        stale = tuple(replace(broker, has_wished_data=False) for broker in before.brokers)
+        stale = tuple(replace(node, has_wished_data=False) for node in before.brokers)
         fields = {
-            # After the account database was set back, the data may be ahead of the generation.
+            # After a restore of Flowplane's database, the timeline may be ahead of the generation.
             "data_epoch": max(row.spec_generation, row.data_epoch) + 1,
             "data_source": backup,
             "lifecycle": Lifecycle.RUNNING.value,
@@ -446,31 +450,31 @@ def restore_backup_rule(backup_id: UUID) -> WishRule:
         )
         return Wish(OperationKind.RESTORE_BACKUP, fields, describe_changes(row, fields), steps)
 
-    return rule
+    return validate
 
 
 def require_unprotected(row: Cluster) -> None:
     if row.is_protected:
-        raise DeletionProtected("This cluster is protected against deletion. Switch the protection off first.")
+        raise DeletionProtected("This cluster is protected against deletion. Turn off the protection first.")
 
 
 def deletion_rule(purge: bool) -> WishRule:
-    def rule(row: Cluster) -> Wish:
+    def validate(row: Cluster) -> Wish:
         require_unprotected(row)
         window = timedelta(seconds=0 if purge else settings.UNDO_WINDOW_SECONDS)
         deletion = {"lifecycle": Lifecycle.DELETED.value, "delete_after": _now_of(row) + window}
         steps: tuple[StepKind, ...] = (StepKind.REMOVE, StepKind.CLOSE)
         if window:
-            steps = (*_foresee(row, Lifecycle.SUSPENDED), StepKind.UNDO_WINDOW, *steps)
+            steps = (*_simulate_lifecycle(row, Lifecycle.SUSPENDED), StepKind.UNDO_WINDOW, *steps)
         if row.release.is_managed and row.former_engine_state == FormerState.STOPPING:
             steps = (StepKind.STOP_FORMER, *steps)
-        settled = trials.settled_fields(row)
+        rollback = trials.settled_fields(row)
         changes = dict(describe_changes(row, deletion))
-        if "lifecycle" in settled:
-            changes["lifecycle"] = [settled["lifecycle"], Lifecycle.DELETED.value]
-        return Wish(OperationKind.DELETE, settled | deletion, changes, steps)
+        if "lifecycle" in rollback:
+            changes["lifecycle"] = [rollback["lifecycle"], Lifecycle.DELETED.value]
+        return Wish(OperationKind.DELETE, rollback | deletion, changes, steps)
 
-    return rule
+    return validate
 
 
 def require_undo_window(row: Cluster) -> None:
@@ -478,40 +482,40 @@ def require_undo_window(row: Cluster) -> None:
     if row.lifecycle != Lifecycle.DELETED:
         raise NotCancellable("This cluster is not being deleted, so there is nothing to undo.")
     if row.delete_after is None or row.delete_after <= _now_of(row):
-        raise AlreadyDeleting("The undo window of this deletion has closed: its data is being removed.")
+        raise AlreadyDeleting("The undo window has closed, and the cluster’s data is being deleted.")
 
 
 def restore_rule(row: Cluster) -> Wish:
     require_undo_window(row)
     lock_organization(row.organization_id)
-    _require_room(row)
+    _require_quota_and_name(row)
     before = _lifecycle_before_deletion(row)
     fields = {"lifecycle": before.value, "delete_after": None, "start_attempts": 0, "start_after": None}
-    return Wish(OperationKind.RESTORE, fields, describe_changes(row, fields), _foresee(row, before))
+    return Wish(OperationKind.RESTORE, fields, describe_changes(row, fields), _simulate_lifecycle(row, before))
 
 
 def _lifecycle_before_deletion(row: Cluster) -> Lifecycle:
-    """What the deletion replaced: a suspended cluster comes back suspended."""
+    """Return the lifecycle from before the deletion, so that a suspended cluster comes back suspended."""
     deletion = Operation.objects.filter(cluster=row, kind=OperationKind.DELETE).latest("created_at")
     return Lifecycle(deletion.changes["lifecycle"][0])
 
 
-def _foresee(row: Cluster, lifecycle: Lifecycle) -> tuple[StepKind, ...]:
+def _simulate_lifecycle(row: Cluster, lifecycle: Lifecycle) -> tuple[StepKind, ...]:
     return planner.foresee(read.desired_of(row, lifecycle=lifecycle), read.last_sight(row))
 
 
 def describe_changes(row: Cluster, fields: Mapping[str, Any]) -> Changes:
-    """Before and after of what a customer may know, JSON-ready; what stays as it is does not count."""
-    pairs = {name: [_plain(getattr(row, name)), _plain(value)] for name, value in fields.items()}
-    return {name: pair for name, pair in pairs.items() if pair[0] != pair[1] and name not in _INWARD}
+    """Return JSON-ready [before, after] pairs for the customer-visible fields that change."""
+    pairs = {name: [_to_json_value(getattr(row, name)), _to_json_value(value)] for name, value in fields.items()}
+    return {name: pair for name, pair in pairs.items() if pair[0] != pair[1] and name not in _INTERNAL_FIELDS}
 
 
-def _plain(value: Any) -> Any:
+def _to_json_value(value: Any) -> Any:
     if isinstance(value, Model):
         return str(value.pk)
     return value.isoformat() if isinstance(value, datetime) else value
 
 
 def _now_of(row: Cluster) -> datetime:
-    """The database's time, which came with the locked row."""
+    """Return the database time that was annotated on the locked row."""
     return cast(datetime, row.now)  # type: ignore[attr-defined]

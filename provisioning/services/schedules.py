@@ -1,4 +1,4 @@
-"""Backups and drills that come round by themselves. A period is claimed in the database, so that it runs once."""
+"""Start scheduled backups and restore tests. Each run is claimed in the database, so that it starts only once."""
 
 from __future__ import annotations
 
@@ -27,75 +27,72 @@ logger = logging.getLogger(__name__)
 
 BATCH = 50
 
-# What could not be begun is tried again so much later.
+# The delay before retrying a scheduled run that could not start.
 AGAIN_AFTER = timedelta(hours=1)
 
-# A drill's copy that found no room, or does not come up, is given up.
+# A restore test fails if its copy gets no capacity or is not healthy within this time.
 DRILL_PATIENCE = timedelta(hours=1)
 
 
 def start_due_backups() -> int:
-    """Begin the backups whose time has come; a cluster that is busy with something else has its turn an hour later.
-
-    Returns how many were begun.
-    """
-    due = _resting("backup_due_at").values("pk", "organization_id", "backup_every_hours", "backup_due_at")
-    return sum(_alone(_start_backup, row, "backup_due_at") for row in due[:BATCH])
+    """Start the backups that are due, and return how many started. A rejected backup is retried an hour later."""
+    due = _idle_and_due("backup_due_at").values("pk", "organization_id", "backup_every_hours", "backup_due_at")
+    return sum(_try_start(_start_backup, row, "backup_due_at") for row in due[:BATCH])
 
 
-def _alone(start: Callable[[dict[str, Any]], bool], row: dict[str, Any], field: str) -> bool:
-    """Begin what is due for one cluster; one that cannot be begun is nobody else's trouble, and waits for an hour."""
+def _try_start(start: Callable[[dict[str, Any]], bool], row: dict[str, Any], field: str) -> bool:
+    """Start one cluster's scheduled run. On an error, postpone it by an hour without affecting other clusters."""
     try:
         return start(row)
-    except Exception as error:  # a cluster's rim: whoever is due behind it must have its turn
+    except Exception as error:  # error boundary: one cluster must not block the rest of the batch
         if is_away(error):
             raise
-        logger.exception("what was due by a schedule was not begun", extra={"cluster_id": row["pk"]})
+        logger.exception("scheduled run failed to start", extra={"cluster_id": row["pk"]})
         Cluster.objects.filter(pk=row["pk"], **{field: row[field]}).update(**{field: Now() + AGAIN_AFTER})
         return False
 
 
 @transaction.atomic
 def _start_backup(row: dict[str, Any]) -> bool:
-    """Claim the period and record the wish, both or neither: a kill in between would cost a night's backup."""
-    following = Now() + timedelta(hours=row["backup_every_hours"])
+    """Claim the run and request the backup atomically. A crash between the two would skip a backup."""
+    next_due = Now() + timedelta(hours=row["backup_every_hours"])
     claimed = Cluster.objects.filter(pk=row["pk"], backup_due_at=row["backup_due_at"])
-    if not claimed.update(backup_due_at=following):
+    if not claimed.update(backup_due_at=next_due):
         return False
     try:
         with transaction.atomic():
-            back_up_cluster(actor=_clock(row), cluster_id=row["pk"], reason=BackupReason.SCHEDULED)
+            back_up_cluster(actor=_schedule_actor(row), cluster_id=row["pk"], reason=BackupReason.SCHEDULED)
     except ControlPlaneError as error:
-        logger.warning("a scheduled backup was not begun: %s", error.code, extra={"cluster_id": row["pk"]})
+        logger.warning("scheduled backup not started: %s", error.code, extra={"cluster_id": row["pk"]})
         Cluster.objects.filter(pk=row["pk"]).update(backup_due_at=Now() + AGAIN_AFTER)
         return False
     return True
 
 
 def start_due_drills() -> int:
-    """Begin the drills whose time has come, each on its cluster's newest backup. Returns how many were begun."""
-    due = _resting("drill_due_at").values("pk", "organization_id", "drill_every_days", "drill_due_at")
-    return sum(_alone(_start_drill, row, "drill_due_at") for row in due[:BATCH])
+    """Start the restore tests that are due, each on its cluster's newest backup. Return how many started."""
+    due = _idle_and_due("drill_due_at").values("pk", "organization_id", "drill_every_days", "drill_due_at")
+    return sum(_try_start(_start_drill, row, "drill_due_at") for row in due[:BATCH])
 
 
 @transaction.atomic
 def _start_drill(row: dict[str, Any]) -> bool:
-    """Claim the period and record the wish, both or neither.
+    """Claim the run and request the restore test atomically.
 
-    While another drill is open it waits for an hour, not for its next period: clusters keep their order in that, and
-    the last ones' backups would never be proven.
+    If another test is in progress, retry in an hour rather than at the next interval. Clusters come due in the same
+    order each interval, so the last ones would otherwise never be tested.
     """
-    following = Now() + timedelta(days=row["drill_every_days"])
+    next_due = Now() + timedelta(days=row["drill_every_days"])
     claimed = Cluster.objects.filter(pk=row["pk"], drill_due_at=row["drill_due_at"])
     usable = Backup.objects.filter(IS_MANAGED, cluster=row["pk"], state=BackupState.COMPLETED)
     newest = usable.order_by("-number").first()
-    if not claimed.update(drill_due_at=following) or newest is None:
+    if not claimed.update(drill_due_at=next_due) or newest is None:
         return False
     try:
         with transaction.atomic():
-            drills.drill_backup(actor=_clock(row), backup_id=newest.pk)
+            drills.drill_backup(actor=_schedule_actor(row), backup_id=newest.pk)
     except ControlPlaneError as error:
-        logger.warning("a scheduled drill was not begun: %s", error.code, extra={"cluster_id": row["pk"]})
+        logger.warning("scheduled restore test not started: %s", error.code, extra={"cluster_id": row["pk"]})
         if isinstance(error, ChangeUnderWay | NoPlace | InMaintenance):
             Cluster.objects.filter(pk=row["pk"]).update(drill_due_at=Now() + DRILL_PATIENCE)
         return False
@@ -103,34 +100,34 @@ def _start_drill(row: dict[str, Any]) -> bool:
 
 
 def end_stale_drills() -> int:
-    """Give up drills whose copy did not come up. Returns how many."""
-    return sum(_end_stale(cluster_id) for cluster_id in list(_stale_copies().values_list("pk", flat=True)))
+    """Fail the restore tests whose copy was not healthy in time, and return their number."""
+    return sum(_fail_if_timed_out(cluster_id) for cluster_id in list(_timed_out_copies().values_list("pk", flat=True)))
 
 
 @transaction.atomic
-def _end_stale(cluster_id: UUID) -> bool:
-    """A turn may have found the copy healthy a moment ago: ask again under the row's lock."""
-    row = _stale_copies().select_for_update(of=("self",), no_key=True).filter(pk=cluster_id).first()
+def _fail_if_timed_out(cluster_id: UUID) -> bool:
+    """Fail one restore test. Recheck under the row lock, because a worker may just have found the copy healthy."""
+    row = _timed_out_copies().select_for_update(of=("self",), no_key=True).filter(pk=cluster_id).first()
     if row is None:
         return False
-    drills.note_failure(row, "Its copy was not healthy within an hour.")
+    drills.note_failure(row, "The temporary copy was not healthy within an hour.")
     return True
 
 
-def _stale_copies() -> QuerySet[Cluster]:
+def _timed_out_copies() -> QuerySet[Cluster]:
     return drills.under_way().filter(created_at__lt=Now() - DRILL_PATIENCE, region__maintenance_since=None)
 
 
-def _resting(field: str) -> Any:
-    """Running clusters with nothing in progress whose `field` has come, longest due first; in maintenance they wait."""
+def _idle_and_due(field: str) -> Any:
+    """Return idle running clusters whose `field` is due, most overdue first. Skips regions in maintenance."""
     busy = Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
     rows = Cluster.objects.managed().filter(lifecycle=Lifecycle.RUNNING, hold="", drill_of=None)
     rows = rows.filter(region__maintenance_since=None)
     return rows.filter(~Exists(busy), **{f"{field}__lte": Now()}).order_by(F(field))
 
 
-def _clock(row: dict[str, Any]) -> Actor:
-    """The system, acting inside a cluster's organization because its schedule says so."""
+def _schedule_actor(row: dict[str, Any]) -> Actor:
+    """Return the system actor that runs schedules in a cluster's organization."""
     return Actor(
         kind=PrincipalKind.SYSTEM,
         principal_id="",

@@ -1,4 +1,4 @@
-"""Record what turns found: the sight on the cluster's row, and how far its operation is."""
+"""Record the result of a reconciliation: the cluster's observed state and its operation's progress."""
 
 from __future__ import annotations
 
@@ -39,20 +39,20 @@ from tenants.actor import SYSTEM
 
 @dataclass(frozen=True, slots=True)
 class TurnOutcome:
-    """What one reconcile turn found and did.
+    """The result of one reconciliation.
 
     Attributes:
-        observed: None when the region gave no answer.
-        action: what is left to do, None when converged.
-        executed: whether `action` was carried out in this turn.
-        error_code, error_message: of the failure, "" when there was none.
-        is_permanent: the failure waits for a person.
-        is_stall: nothing more is done for the cluster before that person has acted.
-        is_closing: the region has said, to this very turn, that nothing is left.
-        is_withdrawn: the failure ends the change that is in progress, and what was before it is wished again.
-        waits_for: sentence for people, "" when nothing is waited for.
-        due_in_seconds: when the next turn should be; None: not before something changes.
-        former: what is left of the former engine, if this turn completed its owner's request for it.
+        observed: the observed state; None if the region did not respond.
+        action: the next action; None if the cluster has converged.
+        executed: whether this reconciliation executed `action`.
+        error_code, error_message: the failure; "" if there was none.
+        is_permanent: the failure needs manual intervention.
+        is_stall: the cluster is not reconciled further without that intervention.
+        finishes_deletion: the region confirmed during this reconciliation that no resources remain.
+        is_rolled_back: the failure ends the current operation and reverts the desired state.
+        waits_for: a user-facing description of what the operation is waiting for, or "".
+        due_in_seconds: the delay until the next reconciliation; None means not until something changes.
+        former: the former engine's state, if this reconciliation completed the owner's request for it.
     """
 
     observed: ObservedCluster | None
@@ -70,7 +70,7 @@ class TurnOutcome:
     def is_stall(self) -> bool:
         if self.error_code == FormerEngineIsBack.code:
             return False
-        # A backup that failed leaves the engine as it is, and as well as it was.
+        # A failed backup does not affect the engine or its health.
         return self.is_permanent and (self.action is None or self.action.step is not StepKind.TAKE_BACKUP)
 
     @property
@@ -78,165 +78,165 @@ class TurnOutcome:
         return isinstance(self.action, planner.CloseCluster) and not self.error_code
 
 
-def record_turn(subject: read.TurnSubject, outcome: TurnOutcome) -> None:
-    """Write what a turn found, and give its lease back. One statement when no operation is open.
+def record_turn(subject: read.TurnSubject, result: TurnOutcome) -> None:
+    """Save a reconciliation's result and release its lease. One statement when no operation is open.
 
     Raises:
-        Fenced: another turn holds the lease by now, so nothing was written.
+        Fenced: another reconciliation has taken the lease, and nothing was written.
     """
-    if subject.open_operation_id is None and not outcome.is_closing:
-        _write_sight(subject, outcome)
+    if subject.open_operation_id is None and not result.is_closing:
+        _write_observed(subject, result)
         return
     with transaction.atomic():
-        _write_sight(subject, outcome)
-        _write_backup(subject, outcome)
+        _write_observed(subject, result)
+        _write_backup(subject, result)
         operation = None
         if subject.open_operation_id is not None:
-            operation = _write_progress(subject.open_operation_id, subject, outcome)
-        if outcome.is_closing:
-            _close(subject, operation)
+            operation = _write_progress(subject.open_operation_id, subject, result)
+        if result.is_closing:
+            _finish_deletion(subject, operation)
         if operation is not None and operation.state == OperationState.SUCCEEDED:
-            _conclude(subject, operation)
+            _handle_success(subject, operation)
 
 
-def _write_backup(subject: read.TurnSubject, outcome: TurnOutcome) -> None:
-    """Bring the wanted backup's row up to date with what the engine says of it."""
+def _write_backup(subject: read.TurnSubject, result: TurnOutcome) -> None:
+    """Update the pending backup's row from the state that the engine reports."""
     if subject.desired.backup is None:
         return
-    if outcome.observed is not None and outcome.observed.backup is Work.DONE:
+    if result.observed is not None and result.observed.backup is Work.DONE:
         backups.complete_wanted(subject.row)
-    elif outcome.is_permanent or outcome.is_withdrawn:
-        backups.give_up_wanted(subject.row, outcome.error_message)
+    elif result.is_permanent or result.is_withdrawn:
+        backups.give_up_wanted(subject.row, result.error_message)
 
 
-def _close(subject: read.TurnSubject, operation: Operation | None) -> None:
+def _finish_deletion(subject: read.TurnSubject, operation: Operation | None) -> None:
     tenancy.close_audience(subject.row.audience_id)
     has_window = operation is None or operation.steps.filter(kind=StepKind.UNDO_WINDOW).exists()
     if not has_window and subject.row.drill_of_id is None:
         backups.purge_backups(subject.row)
 
 
-def _conclude(subject: read.TurnSubject, operation: Operation) -> None:
-    """What follows from a change's success."""
+def _handle_success(subject: read.TurnSubject, operation: Operation) -> None:
+    """Finish the rollout or restore test of an operation that succeeded."""
     row = subject.row
     if row.is_on_trial or row.former_release_id is not None:
         Cluster.objects.filter(pk=row.pk).update(former_release=None, is_on_trial=False, trial_ends_at=None)
-    # In maintenance nobody knows since when it has been healthy: it is called off at the end.
+    # During maintenance the recovery time is unknown. The test is cancelled when the maintenance ends.
     is_measured = row.drill_of_id is not None and row.region.maintenance_since is None
     if operation.kind == OperationKind.CREATE and is_measured:
         drills.conclude(row, subject.now)
 
 
-def _write_sight(subject: read.TurnSubject, outcome: TurnOutcome) -> None:
-    """Write what has changed since the claim, and no more: most turns find everything as it was."""
+def _write_observed(subject: read.TurnSubject, result: TurnOutcome) -> None:
+    """Write only the fields that changed since the claim. Most reconciliations find no change."""
     row = subject.row
-    changed = {name: value for name, value in _sight_fields(subject, outcome).items() if value != getattr(row, name)}
-    if outcome.former is not None:
-        changed |= former_engines.completed_fields(subject, outcome.former)
-    elif outcome.error_code == FormerEngineIsBack.code:
+    changed = {name: value for name, value in _observed_fields(subject, result).items() if value != getattr(row, name)}
+    if result.former is not None:
+        changed |= former_engines.completed_fields(subject, result.former)
+    elif result.error_code == FormerEngineIsBack.code:
         changed |= former_engines.RUNNING_AGAIN
-    due = outcome.due_in_seconds
-    if not Cluster.objects.give_back(row, due_in_seconds=due, is_closed=outcome.is_closing, **changed):
-        raise Fenced("Another turn took over.")
+    due = result.due_in_seconds
+    if not Cluster.objects.give_back(row, due_in_seconds=due, is_closed=result.is_closing, **changed):
+        raise Fenced("Another reconciliation took over.")
 
 
-def _sight_fields(subject: read.TurnSubject, outcome: TurnOutcome) -> dict[str, Any]:
-    row, observed = subject.row, outcome.observed
+def _observed_fields(subject: read.TurnSubject, result: TurnOutcome) -> dict[str, Any]:
+    row, observed = subject.row, result.observed
     previous = from_json(row.conditions)
     derived = derive(
         subject.desired,
         observed,
-        outcome.action,
+        result.action,
         deletion_requested=row.lifecycle == Lifecycle.DELETED,
-        stalled_reason=outcome.error_code if outcome.is_stall else "",
-        unseen_reason=outcome.error_code,
-        message=outcome.error_message or outcome.waits_for,
+        stalled_reason=result.error_code if result.is_stall else "",
+        unseen_reason=result.error_code,
+        message=result.error_message or result.waits_for,
     )
-    facts = with_transitions(derived, previous, now=subject.now.isoformat())
+    conditions = with_transitions(derived, previous, now=subject.now.isoformat())
     fields: dict[str, Any] = {
-        "conditions": to_json(facts),
-        "was_healthy": row.was_healthy or is_true(facts, ConditionType.AVAILABLE),
-        "failures": row.failures + 1 if outcome.error_code else 0,
-        "deaths": row.deaths if outcome.error_code == WorkerKeepsDying.code else 0,
+        "conditions": to_json(conditions),
+        "was_healthy": row.was_healthy or is_true(conditions, ConditionType.AVAILABLE),
+        "failures": row.failures + 1 if result.error_code else 0,
+        "deaths": row.deaths if result.error_code == WorkerKeepsDying.code else 0,
         "seen_at": subject.now,
     }
-    if not outcome.error_code:
+    if not result.error_code:
         fields["observed_generation"] = row.spec_generation
     if observed is not None and observed.endpoint is not None:
         fields |= {"endpoint_grpc": observed.endpoint.grpc, "endpoint_rest": observed.endpoint.rest}
-    is_start = isinstance(outcome.action, planner.StartEngine) and bool(outcome.action.nodes) and outcome.executed
+    is_start = isinstance(result.action, planner.StartEngine) and bool(result.action.nodes) and result.executed
     if is_start:
-        fields |= _started(subject)
-    elif _counts_anew(subject, outcome):
+        fields |= _start_backoff_fields(subject)
+    elif _should_reset_start_attempts(subject, result):
         fields |= {"start_attempts": 0, "start_after": None}
-    if row.is_on_trial and row.trial_ends_at is None and (is_start or _runs_as_wished(subject, observed)):
+    if row.is_on_trial and row.trial_ends_at is None and (is_start or _runs_desired_state(subject, observed)):
         fields["trial_ends_at"] = subject.now + TRIAL
-    if outcome.error_code == Fenced.code:
-        # We hold the row, and the region has seen turns that this database knows nothing of.
+    if result.error_code == Fenced.code:
+        # This worker holds the lease, so the region's higher fencing token came from a newer database.
         fields["hold"] = Hold.SET_BACK.value
-    elif outcome.error_code == RemovalsHeld.code:
+    elif result.error_code == RemovalsHeld.code:
         fields["hold"] = Hold.UNEXPLAINED.value
-    elif row.hold and outcome.action is None and not outcome.error_code and row.lifecycle != Lifecycle.DELETED:
-        # Nothing is left to do, so nothing can go wrong: wish and region agree.
+    elif row.hold and result.action is None and not result.error_code and row.lifecycle != Lifecycle.DELETED:
+        # The observed state matches the desired state, so unpausing is safe.
         fields["hold"] = Hold.NONE.value
-    if outcome.is_closing:
+    if result.is_closing:
         fields |= {"deleted_at": subject.now, "endpoint_grpc": "", "endpoint_rest": ""}
     return fields
 
 
-def _counts_anew(subject: read.TurnSubject, outcome: TurnOutcome) -> bool:
-    """Whether the next start is another matter: it was told to end, or has outlived its own back-off."""
-    if isinstance(outcome.action, planner.StopEngine) and outcome.executed:
+def _should_reset_start_attempts(subject: read.TurnSubject, result: TurnOutcome) -> bool:
+    """Return whether the engine was stopped deliberately, or is steady after its backoff has expired."""
+    if isinstance(result.action, planner.StopEngine) and result.executed:
         return True
-    after, observed = subject.row.start_after, outcome.observed
+    after, observed = subject.row.start_after, result.observed
     has_passed = after is not None and after <= subject.now
     return has_passed and observed is not None and planner.is_steady(subject.desired, observed)
 
 
-def _started(subject: read.TurnSubject) -> dict[str, Any]:
+def _start_backoff_fields(subject: read.TurnSubject) -> dict[str, Any]:
     attempts = subject.row.start_attempts + 1
     return {"start_attempts": attempts, "start_after": subject.now + timedelta(seconds=min(300, 2**attempts))}
 
 
-def _runs_as_wished(subject: read.TurnSubject, observed: ObservedCluster | None) -> bool:
-    """Whether a broker runs on what is on trial, whoever started it.
+def _runs_desired_state(subject: read.TurnSubject, observed: ObservedCluster | None) -> bool:
+    """Return whether a node runs the release and data being rolled out, regardless of what started it.
 
-    The turn that started it may have died before its record, and where the region brings a stopped broker back by
-    itself no turn starts it. Before the backup of an upgrade what is wished is what was before.
+    The worker that started it may have crashed before recording that, or the region may have restarted it. Until an
+    upgrade's backup completes, the desired state is still the previous one and does not count.
     """
     if observed is None or subject.is_half_way:
         return False
-    wished = subject.desired.digest
-    return any(one.running and one.digest == wished and one.has_wished_data for one in observed.brokers)
+    digest = subject.desired.digest
+    return any(node.running and node.digest == digest and node.has_wished_data for node in observed.brokers)
 
 
-def _write_progress(operation_id: UUID, subject: read.TurnSubject, outcome: TurnOutcome) -> Operation | None:
-    """Derive the steps' states from where the planner stands; nothing is accumulated, so repeats change nothing."""
+def _write_progress(operation_id: UUID, subject: read.TurnSubject, result: TurnOutcome) -> Operation | None:
+    """Derive the step states from the planner's next action. States are not accumulated, so repeating this is safe."""
     operation = Operation.objects.select_for_update().get(pk=operation_id)
     if operation.state not in OPEN_STATES or operation.spec_generation != subject.row.spec_generation:
         return None
-    steps = _steps_of(operation, outcome)
-    current = _current_position(steps, subject, outcome)
+    steps = _steps_of(operation, result)
+    current = _current_position(steps, subject, result)
     for index, step in enumerate(steps):
-        _move_step(step, index - current, outcome, subject.now)
+        _update_step(step, index - current, result, subject.now)
     OperationStep.objects.bulk_update(steps, ["state", "waits_for", "started_at", "finished_at", "attempts"])
     operation.started_at = operation.started_at or subject.now
-    operation.error_code, operation.error_message = outcome.error_code, outcome.error_message
+    operation.error_code, operation.error_message = result.error_code, result.error_message
     operation.state = OperationState.RUNNING
-    if outcome.is_permanent or outcome.is_withdrawn:
+    if result.is_permanent or result.is_withdrawn:
         operation.state, operation.finished_at = OperationState.FAILED, subject.now
-    elif current == len(steps) and _is_through(outcome) and not subject.is_half_way:
+    elif current == len(steps) and _is_converged(result) and not subject.is_half_way:
         operation.state, operation.finished_at = OperationState.SUCCEEDED, subject.now
     operation.save()
-    if outcome.is_withdrawn:
-        _withdraw(operation)
-    if outcome.is_permanent and subject.row.drill_of_id is not None and operation.kind == OperationKind.CREATE:
-        drills.note_failure(subject.row, outcome.error_message)
+    if result.is_withdrawn:
+        _roll_back(operation)
+    if result.is_permanent and subject.row.drill_of_id is not None and operation.kind == OperationKind.CREATE:
+        drills.note_failure(subject.row, result.error_message)
     return operation
 
 
-def _withdraw(operation: Operation) -> None:
-    """Wish again what was before the change, and let the loop see to it at once."""
+def _roll_back(operation: Operation) -> None:
+    """Revert the desired state to before the operation, and make the cluster due immediately."""
     fields = withdrawn_fields(operation) | {"start_attempts": 0, "start_after": None, "failures": 0}
     Cluster.objects.filter(pk=operation.cluster_id).update(
         spec_generation=F("spec_generation") + 1, due_at=Now(), **fields
@@ -244,11 +244,11 @@ def _withdraw(operation: Operation) -> None:
     audit.record(SYSTEM, action=f"cluster.{operation.kind}_withdrawn", target=operation.cluster)
 
 
-def _steps_of(operation: Operation, outcome: TurnOutcome) -> list[OperationStep]:
-    """The foreseen steps, with one before them when a release that was there before has to be made ready again."""
+def _steps_of(operation: Operation, result: TurnOutcome) -> list[OperationStep]:
+    """Return the operation's steps, prepending one if the release unexpectedly has to be prepared again."""
     steps = list(operation.steps.order_by("position"))
     kind = StepKind.PREPARE_RELEASE
-    if outcome.action is None or outcome.action.step is not kind or any(step.kind == kind for step in steps):
+    if result.action is None or result.action.step is not kind or any(step.kind == kind for step in steps):
         return steps
     first = OperationStep.objects.create(
         organization_id=operation.organization_id, operation=operation, position=0, kind=kind.value
@@ -256,16 +256,16 @@ def _steps_of(operation: Operation, outcome: TurnOutcome) -> list[OperationStep]
     return [first, *steps]
 
 
-def _is_through(outcome: TurnOutcome) -> bool:
-    """Nothing is left to do: an operation without foreseen steps is not over before that either."""
-    return outcome.is_closing or (not outcome.error_code and outcome.action is None)
+def _is_converged(result: TurnOutcome) -> bool:
+    """Return whether no action remains. Even an operation without steps must wait for this."""
+    return result.is_closing or (not result.error_code and result.action is None)
 
 
-def _current_position(steps: Sequence[OperationStep], subject: read.TurnSubject, outcome: TurnOutcome) -> int:
-    """Index of the step the planner stands at; past the end when all is done."""
-    if outcome.observed is None and outcome.action is None:
+def _current_position(steps: Sequence[OperationStep], subject: read.TurnSubject, result: TurnOutcome) -> int:
+    """Return the index of the current step, or `len(steps)` when all are done."""
+    if result.observed is None and result.action is None:
         return next((i for i, step in enumerate(steps) if step.state not in PASSED_STEPS), 0)
-    kind = outcome.action.step if outcome.action else None
+    kind = result.action.step if result.action else None
     if kind is None and subject.desired.lifecycle is not Lifecycle(subject.row.lifecycle):
         kind = StepKind.UNDO_WINDOW
     if kind is StepKind.CLOSE:
@@ -274,13 +274,13 @@ def _current_position(steps: Sequence[OperationStep], subject: read.TurnSubject,
     position = next((index for index, step in enumerate(steps) if step.kind == kind), first_open)
     if kind is None:
         position = first_open + 1 if subject.is_half_way else len(steps)
-    # A start is through when the call returns; what follows it is the wait for the engine.
-    return position + 1 if outcome.executed and kind is StepKind.START_ENGINE else position
+    # The start step is complete when the call returns. Waiting for the engine is the next step.
+    return position + 1 if result.executed and kind is StepKind.START_ENGINE else position
 
 
-def _move_step(step: OperationStep, ahead: int, outcome: TurnOutcome, now: datetime) -> None:
-    """Bring one step up to date; it lies `ahead` steps after the current one."""
-    acted = outcome.executed and outcome.action is not None and step.kind == outcome.action.step
+def _update_step(step: OperationStep, ahead: int, result: TurnOutcome, now: datetime) -> None:
+    """Update one step. `ahead` is its offset from the current step."""
+    acted = result.executed and result.action is not None and step.kind == result.action.step
     step.attempts += 1 if acted else 0
     if ahead < 0:
         if step.state not in PASSED_STEPS or acted:
@@ -291,8 +291,8 @@ def _move_step(step: OperationStep, ahead: int, outcome: TurnOutcome, now: datet
     if ahead > 0:
         step.state, step.started_at, step.finished_at, step.waits_for = StepState.PENDING, None, None, ""
         return
-    has_failed = outcome.is_permanent or outcome.is_withdrawn
+    has_failed = result.is_permanent or result.is_withdrawn
     step.state = StepState.FAILED if has_failed else StepState.RUNNING
     step.started_at = step.started_at or now
     step.finished_at = now if has_failed else None
-    step.waits_for = outcome.error_message or outcome.waits_for
+    step.waits_for = result.error_message or result.waits_for

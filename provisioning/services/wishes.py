@@ -1,4 +1,8 @@
-"""Change what is wished of a cluster. One transaction each: rule, row, operation, audit entry, wake-up."""
+"""Change a cluster's desired state.
+
+Each change is one transaction: validate it, update the row, create an operation and an audit event, and enqueue the
+cluster.
+"""
 
 from __future__ import annotations
 
@@ -62,6 +66,7 @@ from provisioning.states import (
     OperationState,
     StepKind,
     StepState,
+    label_of,
 )
 from tenants import audit
 from tenants import services as tenancy
@@ -74,10 +79,13 @@ INTERRUPTING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.STOP_FORMER, Step
 
 @dataclass(frozen=True, slots=True)
 class Preview:
-    """What a change would do, had it been asked for in earnest.
+    """The result of a dry run.
 
-    `expected_seconds` sums the steps' usual times; `interrupts_engine` says that clients will notice; `way_back` says
-    how it can be undone and until when, "" when nothing would change; `waits_for` says what would delay the steps.
+    Attributes:
+        interrupts_engine: whether clients will be disconnected.
+        expected_seconds: the sum of the steps' typical durations.
+        how_to_undo: how the change can be undone and until when; "" if nothing would change.
+        waits_for: what would delay the steps.
     """
 
     steps: Sequence[StepKind]
@@ -90,7 +98,7 @@ class Preview:
 
 
 def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
-    """What a change would do: it is made in earnest and rolled back, so it raises just what the change would raise."""
+    """Run a change in a transaction, roll it back, and describe its effect. Raises the same errors as the change."""
     with transaction.atomic():
         operation = change(**arguments)
         steps = [StepKind(step.kind) for step in operation.steps.all()]
@@ -99,10 +107,15 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
     kind = OperationKind(operation.kind)
     if (stored := Operation.objects.filter(pk=operation.pk).first()) is not None:
         if stored.state == operation.state:
-            # A change that changes nothing may answer with an earlier operation, which is not what it would do.
+            # A no-op may return an earlier operation, whose steps do not belong in this preview.
             return Preview((), {}, is_reversible=True)
-        ended = {"state": [stored.state, operation.state]}
-        return Preview((), ended, is_reversible=False, way_back="Ask for it again. What it has begun is removed.")
+        state_change = {"state": [stored.state, operation.state]}
+        return Preview(
+            (),
+            state_change,
+            is_reversible=False,
+            way_back="Request the operation again. Its partial results are deleted.",
+        )
     if not steps and not operation.changes:
         return Preview((), {}, is_reversible=True)
     usual = read.paces_of(operation.organization_id)
@@ -114,48 +127,48 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         interrupts_engine=not is_drill and not INTERRUPTING_STEPS.isdisjoint(steps),
         expected_seconds=sum(pace.median for pace in paces if pace),
         way_back=WAY_OUT_OF_DRILL if is_drill else way_back(kind, steps),
-        waits_for=_obstacle(operation.cluster) if steps else "",
+        waits_for=_blocked_reason(operation.cluster) if steps else "",
     )
 
 
-def _obstacle(row: Cluster) -> str:
-    """Why the reconciler would not act on this cluster now; "" if it would."""
+def _blocked_reason(row: Cluster) -> str:
+    """Return why the reconciler would not act on this cluster now, or "" if it would."""
     region = row.region
     if region.maintenance_since is not None:
-        sentence = f"The region “{region.name}” is in maintenance. This change waits until an operator ends it."
-        return f"{sentence} {region.maintenance_note}".rstrip()
+        message = f"The region “{region.name}” is in maintenance. This change waits until an operator ends it."
+        return f"{message} {region.maintenance_note}".rstrip()
     if region.silent_since is not None:
         return f"The region “{region.name}” is unreachable. This change waits until it responds again."
     return "Changes to this cluster are paused until an operator has reviewed it." if row.hold else ""
 
 
 def preview_backup_deletion(*, actor: Actor, backup_id: UUID) -> Preview:
-    """What deleting a backup would do; no operation stands for it. Raises what `delete_backup` raises."""
+    """Preview a backup's deletion, which has no operation. Raises the same errors as `delete_backup`."""
     with transaction.atomic():
         backup = delete_backup(actor=actor, backup_id=backup_id)
         transaction.set_rollback(True)
     changes = {"backup": [backup.number, None]}
-    return Preview((), changes, is_reversible=False, way_back="What it holds is gone for good.")
+    return Preview((), changes, is_reversible=False, way_back="The backup’s data is permanently deleted.")
 
 
 @transaction.atomic
 def create_cluster(*, actor: Actor, request: ClusterRequest) -> Operation:
-    """Record the wish for a cluster (the operation's `cluster`); the reconciler makes it real.
+    """Save a new cluster and return its create operation. The reconciler provisions it.
 
     Raises:
-        InvalidName, NameTaken, InvalidSpec: the name cannot be used, or something named is not on offer.
-        LimitReached: the plan's clusters are used up.
-        NoPlace: the region is full, or no region fits.
+        InvalidName, NameTaken, InvalidSpec: the name cannot be used, or a requested option is not available.
+        LimitReached: the plan's cluster limit is reached.
+        NoRegionAvailable: the region is full, or no region matches.
         NotAvailableYet: the size has several nodes or partitions.
     """
     row = checked_cluster(actor, request)
     row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)
     insert(row)
-    shown = ("name", "stage", "region_id", "plan_type_id", "release_id")
-    changes = {name.removesuffix("_id"): [None, getattr(row, name)] for name in shown}
+    visible = ("name", "stage", "region_id", "plan_type_id", "release_id")
+    changes = {name.removesuffix("_id"): [None, getattr(row, name)] for name in visible}
     if row.data_source_id is not None:
         changes["data_source"] = [None, str(row.data_source_id)]
-    return _record(actor, row, OperationKind.CREATE, foresee_creation(row), changes)
+    return _record_operation(actor, row, OperationKind.CREATE, foresee_creation(row), changes)
 
 
 def update_cluster(
@@ -170,38 +183,40 @@ def update_cluster(
     backups_kept: int | None = None,
     drill_every_days: int | None = None,
 ) -> Operation:
-    """Rename a cluster, move it to another stage, switch its deletion protection, or set when it is backed up."""
+    """Change a cluster's name, stage, deletion protection or backup schedule."""
     schedule = Schedule(backup_every_hours, backups_kept, drill_every_days)
-    rule = update_rule(name, stage, is_protected, schedule)
+    validator = update_rule(name, stage, is_protected, schedule)
     needs_engine = bool(backup_every_hours or drill_every_days)
-    return _accept(actor, cluster_id, expected_generation, rule, former_rule=None if needs_engine else rule)
+    return _apply_change(
+        actor, cluster_id, expected_generation, validator, former_validator=None if needs_engine else validator
+    )
 
 
 def suspend_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
     """Stop the engine and keep its data."""
-    return _accept(actor, cluster_id, expected_generation, suspend_rule)
+    return _apply_change(actor, cluster_id, expected_generation, suspend_rule)
 
 
 def resume_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
-    """Start a suspended engine again on its data."""
-    return _accept(actor, cluster_id, expected_generation, resume_rule)
+    """Start a suspended cluster's engine with its existing data."""
+    return _apply_change(actor, cluster_id, expected_generation, resume_rule)
 
 
 def revoke_access(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
-    """Make every token issued so far worthless: a new audience, and the engine restarts to know it."""
-    return _accept(actor, cluster_id, expected_generation, revoke_rule)
+    """Invalidate all tokens issued so far by changing the audience. The engine restarts to pick it up."""
+    return _apply_change(actor, cluster_id, expected_generation, revoke_rule)
 
 
 def resize_cluster(
     *, actor: Actor, cluster_id: UUID, plan_type: str, expected_generation: int | None = None
 ) -> Operation:
-    """Give a cluster another size with the same partitions.
+    """Change a cluster to another size with the same partitions.
 
     Raises:
-        PathBlocked: the size has other partitions, which are fixed for a cluster's life.
-        ChangeUnderWay: an upgrade has to end first.
+        UnsupportedChange: the size has different partitions, which are fixed at creation.
+        OperationInProgress: an upgrade must finish first.
     """
-    return _accept(actor, cluster_id, expected_generation, resize_rule(plan_type))
+    return _apply_change(actor, cluster_id, expected_generation, resize_rule(plan_type))
 
 
 def upgrade_cluster(
@@ -212,14 +227,15 @@ def upgrade_cluster(
     expected_generation: int | None = None,
     without_backup: bool = False,
 ) -> Operation:
-    """Move a cluster to a later release: a backup first, and back to the former release if the new one is not well.
+    """Back up a cluster and upgrade it. It rolls back if the new release does not become healthy.
 
     Raises:
-        PathBlocked: the release cannot follow the present one.
-        NotAvailable, ChangeUnderWay: as they say.
+        UnsupportedChange: the release does not support upgrades from the current one.
+        NotAvailable: the engine is not healthy.
+        OperationInProgress: an upgrade or restore must finish first.
     """
-    rule = upgrade_rule(release, without_backup=without_backup)
-    return _accept(actor, cluster_id, expected_generation, rule)
+    validator = upgrade_rule(release, without_backup=without_backup)
+    return _apply_change(actor, cluster_id, expected_generation, validator)
 
 
 def back_up_cluster(
@@ -233,22 +249,22 @@ def back_up_cluster(
 
     Raises:
         NotAvailable: the engine is not healthy.
-        ChangeUnderWay: an upgrade, or another backup, has to end first.
+        OperationInProgress: another operation must finish first.
     """
-    return _accept(actor, cluster_id, expected_generation, backup_rule(reason))
+    return _apply_change(actor, cluster_id, expected_generation, backup_rule(reason))
 
 
 def restore_backup(
     *, actor: Actor, cluster_id: UUID, backup_id: UUID, expected_generation: int | None = None
 ) -> Operation:
-    """Put a backup's data in place of what the cluster works on; what it works on now is kept until the new is well.
+    """Replace a cluster's data with a backup. The current data is kept until the engine is healthy again.
 
     Raises:
         NotFound: no such backup in the organization.
-        BackupNotUsable: it is not complete, or has another layout or release.
+        BackupNotUsable: the backup is not complete, or its partitions or release are incompatible.
     """
-    rule = restore_backup_rule(backup_id)
-    return _accept(actor, cluster_id, expected_generation, rule, Permission.CLUSTERS_DELETE)
+    validator = restore_backup_rule(backup_id)
+    return _apply_change(actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE)
 
 
 def request_deletion(
@@ -257,70 +273,85 @@ def request_deletion(
     """Stop the engine now and remove everything when the undo window closes; `purge` skips the window.
 
     Raises:
-        DeletionProtected: the protection must be switched off first.
-        AlreadyDeleting: it was asked for before.
+        DeletionProtected: the protection must be turned off first.
+        AlreadyDeleting: the deletion was already requested.
     """
-    rule, former_rule = deletion_rule(purge), former_rules.deletion_rule(purge)
-    return _accept(actor, cluster_id, expected_generation, rule, Permission.CLUSTERS_DELETE, former_rule=former_rule)
+    validator, former_validator = deletion_rule(purge), former_rules.deletion_rule(purge)
+    return _apply_change(
+        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=former_validator
+    )
 
 
 def restore_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
-    """Undo a deletion while its window is open. The plan's limit is asked again."""
-    rule, former_rule = restore_rule, former_rules.undo_deletion_rule
-    return _accept(actor, cluster_id, expected_generation, rule, Permission.CLUSTERS_DELETE, former_rule=former_rule)
+    """Undo a deletion while its undo window is open. The plan's cluster limit is checked again."""
+    validator, former_validator = restore_rule, former_rules.undo_deletion_rule
+    return _apply_change(
+        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=former_validator
+    )
 
 
 def start_on_new_engine(
     *, actor: Actor, cluster_id: UUID, plan_type: str = "", expected_generation: int | None = None
 ) -> Operation:
-    """Stop the former engine for good, and start Flowplane's own at the same endpoint, empty. The old data stays.
+    """Stop the former engine permanently, and start an empty new engine at its endpoint. The old data is kept.
 
     Raises:
         NoFormerEngine: the cluster never had one.
         InvalidSpec: the new engine does not run this size.
-        LimitReached: the plan's clusters are used up.
+        LimitReached: the plan's cluster limit is reached.
     """
-    rule = former_rules.start_new_engine_rule(plan_type)
-    return _accept(actor, cluster_id, expected_generation, rule, Permission.CLUSTERS_DELETE, former_rule=rule)
+    validator = former_rules.start_new_engine_rule(plan_type)
+    return _apply_change(
+        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=validator
+    )
 
 
 def stop_former_engine(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
-    """Stop the former engine for good; its data stays. Raises `NoFormerEngine` if the cluster never had one."""
-    rule = former_rules.stop_rule
-    return _accept(actor, cluster_id, expected_generation, rule, Permission.CLUSTERS_DELETE, former_rule=rule)
+    """Stop the former engine permanently and keep its data. Raises `NoFormerEngine` if the cluster never had one."""
+    validator = former_rules.stop_rule
+    return _apply_change(
+        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=validator
+    )
 
 
 def delete_former_data(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
-    """Delete the former engine's folder or volumes. The cluster and its backups stay.
+    """Delete the former engine's folder or volumes. The cluster and its backups are kept.
 
     Raises:
-        NoFormerEngine, FormerEngineRuns, DeletionProtected, ChangeUnderWay: as they say.
+        NoFormerEngine: the cluster never had one.
+        FormerEngineRunning: the former engine must be stopped first.
+        DeletionProtected: the protection must be turned off first.
+        OperationInProgress: an operation on the new engine must finish first.
     """
-    rule = former_rules.delete_data_rule
-    return _accept(actor, cluster_id, expected_generation, rule, Permission.CLUSTERS_DELETE, former_rule=rule)
+    validator = former_rules.delete_data_rule
+    return _apply_change(
+        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=validator
+    )
 
 
 @transaction.atomic
 def cancel_operation(*, actor: Actor, operation_id: UUID) -> Operation:
-    """Call an operation off by wishing the opposite; returns the operation that undoes it, or itself if none does.
+    """Cancel an operation by requesting the opposite change.
+
+    Returns the operation that undoes it, or the cancelled operation if there is nothing to undo.
 
     Raises:
-        NotCancellable: it is over, or past the point from which something sensible is left to go back to.
+        NotCancellable: the operation has finished, or is past the point where it can be rolled back.
     """
     operation = _operation_for_update(actor, operation_id)
-    _require_for(actor, operation)
+    _require_permission_for(actor, operation)
     if not read.can_cancel(operation):
-        raise NotCancellable("This operation cannot be called off any more: it is over or past its point of return.")
+        raise NotCancellable("This operation can no longer be cancelled: it has finished or is too far along.")
     kind, cluster_id = OperationKind(operation.kind), operation.cluster_id
     if operation.cluster.drill_of_id is not None:
         audit.record(actor, action="operation.cancelled", target=operation)
-        return drills.end(operation.cluster, error_code="cancelled", sentence="It was called off.")
+        return drills.end(operation.cluster, error_code="cancelled", message="The restore test was cancelled.")
     if kind is OperationKind.CREATE:
         return request_deletion(actor=actor, cluster_id=cluster_id, purge=True)
     if kind is OperationKind.BACK_UP:
-        return _call_off_backup(actor, operation)
+        return _cancel_backup(actor, operation)
     if kind in WITHDRAWABLE:
-        return _accept(actor, cluster_id, None, withdrawal_rule(operation, read.begun_steps(operation)))
+        return _apply_change(actor, cluster_id, None, withdrawal_rule(operation, read.begun_steps(operation)))
     opposite = {
         OperationKind.SUSPEND: resume_cluster,
         OperationKind.RESUME: suspend_cluster,
@@ -329,9 +360,9 @@ def cancel_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     return opposite(actor=actor, cluster_id=cluster_id)
 
 
-def _call_off_backup(actor: Actor, operation: Operation) -> Operation:
-    """Nothing changed in the engine, so there is nothing to undo; what it wrote so far is removed from the store."""
-    supersede_operations(operation.cluster, error_code="cancelled", sentence="It was called off.")
+def _cancel_backup(actor: Actor, operation: Operation) -> Operation:
+    """Cancel a backup. The engine is unchanged, so only the partial backup has to be removed from the store."""
+    supersede_operations(operation.cluster, error_code="cancelled", message="The backup was cancelled.")
     audit.record(actor, action="operation.cancelled", target=operation)
     operation.refresh_from_db()
     return operation
@@ -339,29 +370,26 @@ def _call_off_backup(actor: Actor, operation: Operation) -> Operation:
 
 @transaction.atomic
 def force_operation(*, actor: Actor, operation_id: UUID) -> Operation:
-    """End a deletion without the region's word that everything is gone; what may be left there stands in the ledger.
+    """Finish a deletion without the region's confirmation. Any remaining resources go on the orphan list.
 
     Raises:
-        NotForceable: it is no deletion, or it is getting on by itself.
+        NotForceable: the operation is not a deletion, or is still making progress.
     """
     actor.require(Permission.CLUSTERS_DELETE)
     operation = _operation_for_update(actor, operation_id)
     if not read.can_force(operation):
-        raise NotForceable(
-            "Only a deletion that does not get on can be ended by force. Everything else can be called off or tried "
-            "again."
-        )
+        raise NotForceable("Only a stuck or failed deletion can be forced. Cancel or retry other operations.")
     row = operation.cluster
     leftovers.record_forced(row, by=actor.label)
-    # The region's row, where the cluster is not counted any more, comes before those of backups, as for a new cluster.
+    # This locks the region row to update its cluster count. Lock it before the backups, as cluster creation does.
     close_cluster(row)
     if row.drill_of_id is None and not operation.steps.filter(kind=StepKind.UNDO_WINDOW).exists():
         purge_backups(row)
-    sentence = "Ended by force: what may be left in the region is recorded, and removed when the region allows."
+    message = "Force deleted. Any remaining resources are recorded, and removed when the region allows."
     operation.steps.exclude(state=StepState.DONE).update(state=StepState.SKIPPED, waits_for="")
     operation.state = OperationState.SUCCEEDED
     operation.finished_at = Now()
-    operation.error_code, operation.error_message = "forced", sentence
+    operation.error_code, operation.error_message = "forced", message
     operation.save()
     audit.record(actor, action="cluster.deletion_forced", target=row)
     operation.refresh_from_db()
@@ -370,28 +398,28 @@ def force_operation(*, actor: Actor, operation_id: UUID) -> Operation:
 
 @transaction.atomic
 def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
-    """Try a failed operation again, or one that waits for its next try at once.
+    """Retry a failed operation, or skip the backoff of one that is waiting to retry.
 
     Raises:
-        NotRetryable: it did not fail, or a later change has taken its place.
+        NotRetryable: the operation did not fail, or a later change superseded it.
     """
     actor.require(Permission.CLUSTERS_WRITE)
     operation = _operation_for_update(actor, operation_id)
-    _require_for(actor, operation)
+    _require_permission_for(actor, operation)
     if not read.can_retry(operation):
-        raise NotRetryable("There is nothing to try again: this operation did not fail, or a later change replaced it.")
+        raise NotRetryable("There is nothing to retry: this operation did not fail, or a later change replaced it.")
     row = operation.cluster
     if operation.state == OperationState.FAILED and _lacks_backup(operation):
-        is_asked_for = operation.kind == OperationKind.BACK_UP
-        want_backup(row, BackupReason.ASKED_FOR if is_asked_for else BackupReason.BEFORE_UPGRADE)
-    was_limited = row.trial_ends_at is not None
+        is_manual = operation.kind == OperationKind.BACK_UP
+        want_backup(row, BackupReason.ASKED_FOR if is_manual else BackupReason.BEFORE_UPGRADE)
+    had_deadline = row.trial_ends_at is not None
     make_due(row)
-    if was_limited:
+    if had_deadline:
         Cluster.objects.filter(pk=row.pk).update(trial_ends_at=Now() + TRIAL)
-    again = operation.steps.filter(state__in=(StepState.FAILED, StepState.RUNNING))
-    # How many brokers were replaced so far decides whether there is a way back.
-    again.exclude(kind=StepKind.ROLL_BROKERS).update(attempts=0)
-    again.update(state=StepState.PENDING)
+    retried_steps = operation.steps.filter(state__in=(StepState.FAILED, StepState.RUNNING))
+    # A rolling restart keeps its attempts: the number of replaced nodes decides whether it can be rolled back.
+    retried_steps.exclude(kind=StepKind.ROLL_BROKERS).update(attempts=0)
+    retried_steps.update(state=StepState.PENDING)
     operation.state = OperationState.RUNNING
     operation.attempts += 1
     operation.error_code = operation.error_message = ""
@@ -404,8 +432,8 @@ def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     return operation
 
 
-def _require_for(actor: Actor, operation: Operation) -> None:
-    """Whoever ends a change, or has it tried again, needs the right to begin it."""
+def _require_permission_for(actor: Actor, operation: Operation) -> None:
+    """Require the same permission to cancel or retry an operation as to start it."""
     if operation.kind in NEEDS_DELETE and operation.cluster.drill_of_id is None:
         actor.require(Permission.CLUSTERS_DELETE)
 
@@ -416,80 +444,83 @@ NEEDS_DELETE = frozenset(
 
 
 def _lacks_backup(operation: Operation) -> bool:
-    """Whether the backup that it was to take has been given up."""
+    """Return whether the operation has a backup step that did not complete."""
     return operation.steps.filter(kind=StepKind.TAKE_BACKUP).exclude(state=StepState.DONE).exists()
 
 
 @transaction.atomic
-def _accept(
+def _apply_change(
     actor: Actor,
     cluster_id: UUID,
     expected_generation: int | None,
-    rule: WishRule,
+    validator: WishRule,
     permission: Permission = Permission.CLUSTERS_WRITE,
     *,
-    former_rule: WishRule | None = None,
+    former_validator: WishRule | None = None,
 ) -> Operation:
-    """Check a change under the row's lock and write it.
+    """Validate a change under the row lock and save it.
 
-    For a cluster on a former engine, `former_rule` replaces `rule`. Without one the change is refused.
+    For a cluster on a former engine, `former_validator` replaces `validator`. Without one, the change is rejected.
     """
     actor.require(permission)
-    row = _locked(actor, cluster_id, expected_generation)
-    wish = _validate(row, rule, former_rule)
-    if not wish.changes:
-        return _answer_unchanged(actor, row, wish.kind)
-    for name, value in wish.fields.items():
+    row = _lock_cluster(actor, cluster_id, expected_generation)
+    change = _validate(row, validator, former_validator)
+    if not change.changes:
+        return _operation_for_noop(actor, row, change.kind)
+    for name, value in change.fields.items():
         setattr(row, name, value)
     row.spec_generation += 1
-    if wish.kind is OperationKind.UPDATE:
-        # It asks nothing of the region, so it neither ends a stall nor disturbs a turn.
+    if change.kind is OperationKind.UPDATE:
+        # An update needs nothing from the region, so it neither clears a stall nor fences off a reconciliation.
         Cluster.objects.filter(pk=row.pk).update(due_at=Now())
     else:
         make_due(row)
-    row.save(update_fields=[*wish.fields, "spec_generation"])
-    operation = _record(actor, row, wish.kind, wish.steps, wish.changes)
-    if wish.backup is not None:
-        want_backup(row, wish.backup)
+    row.save(update_fields=[*change.fields, "spec_generation"])
+    operation = _record_operation(actor, row, change.kind, change.steps, change.changes)
+    if change.backup is not None:
+        want_backup(row, change.backup)
     return operation
 
 
-def _validate(row: Cluster, rule: WishRule, former_rule: WishRule | None) -> Wish:
-    is_undo = rule is restore_rule
+def _validate(row: Cluster, validator: WishRule, former_validator: WishRule | None) -> Wish:
+    is_undo = validator is restore_rule
     if not row.release.is_managed:
-        if former_rule is None:
+        if former_validator is None:
             raise Unmanaged.of(row.release_id)
-        rule = former_rule
+        validator = former_validator
     elif row.drill_of_id is not None:
-        raise ThrowAwayCopy("This is a copy that proves a backup: it is removed by itself. Call its operation off.")
+        raise ThrowAwayCopy(
+            "This is a temporary copy for a restore test and is deleted automatically. To delete it sooner, cancel "
+            "the test."
+        )
     if row.lifecycle != Lifecycle.DELETED or is_undo:
-        return rule(row)
+        return validator(row)
     if not row.is_deletion_paused:
-        raise AlreadyDeleting("This cluster is being deleted. While its undo window is open you can restore it.")
-    wish = rule(row)
-    if wish.kind is not OperationKind.DELETE:
+        raise AlreadyDeleting("This cluster is being deleted. You can undo the deletion while its undo window is open.")
+    change = validator(row)
+    if change.kind is not OperationKind.DELETE:
         raise AlreadyDeleting(
             "This cluster’s deletion is paused. Undo the deletion first, or delete the cluster again."
         )
-    return wish
+    return change
 
 
-def _answer_unchanged(actor: Actor, row: Cluster, kind: OperationKind) -> Operation:
-    """The operation that is still bringing about what was asked for, or else a completed one without changes."""
+def _operation_for_noop(actor: Actor, row: Cluster, kind: OperationKind) -> Operation:
+    """Return the unfinished operation that already targets the requested state, or a completed one without changes."""
     current = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation).order_by("-created_at")
     unfinished = current.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).exclude(kind=OperationKind.BACK_UP)
     if kind is not OperationKind.UPDATE and (found := unfinished.first()):
         return found
-    # A tool that applies the same state again and again must not fill the history.
+    # A tool that repeatedly applies the same state must not flood the history.
     earlier = current.filter(kind=OperationKind.UPDATE, changes={}, actor_label=actor.label).first()
-    return earlier or open_operation(actor, row, OperationKind.UPDATE, (), {}, **_completed())
+    return earlier or open_operation(actor, row, OperationKind.UPDATE, (), {}, **_completion_fields())
 
 
-def _completed() -> dict[str, Any]:
+def _completion_fields() -> dict[str, Any]:
     return {"state": OperationState.SUCCEEDED.value, "started_at": Now(), "finished_at": Now()}
 
 
-def _locked(actor: Actor, cluster_id: UUID, expected_generation: int | None) -> Cluster:
+def _lock_cluster(actor: Actor, cluster_id: UUID, expected_generation: int | None) -> Cluster:
     rows = Cluster.objects.for_organization(actor.organization).live().select_for_update(of=("self",), no_key=True)
     related = rows.select_related(
         "audience", "region", "plan_type", "release", "former_release", "channel", "data_source"
@@ -500,33 +531,35 @@ def _locked(actor: Actor, cluster_id: UUID, expected_generation: int | None) -> 
     if expected_generation is not None and expected_generation != row.spec_generation:
         raise StaleGeneration(
             f"The cluster has changed since you read it: it is at generation {row.spec_generation}, "
-            f"you named {expected_generation}. Read it again and repeat your change.",
+            f"not {expected_generation}. Read it again and repeat your change.",
             spec_generation=row.spec_generation,
         )
     return row
 
 
-def _record(actor: Actor, row: Cluster, kind: OperationKind, steps: Sequence[StepKind], changes: Changes) -> Operation:
-    """Write the operation that stands for an accepted change, and its audit entry."""
-    # An update asks nothing of the region: it is over at once, and what is under way goes on.
-    over = _completed() if kind is OperationKind.UPDATE or row.is_left_alone else {}
+def _record_operation(
+    actor: Actor, row: Cluster, kind: OperationKind, steps: Sequence[StepKind], changes: Changes
+) -> Operation:
+    """Create the operation and the audit event for an accepted change."""
+    # An update needs nothing from the region. It completes immediately, and any open operation continues.
+    completion = _completion_fields() if kind is OperationKind.UPDATE or row.is_left_alone else {}
     if kind is OperationKind.UPDATE:
         ongoing = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation - 1)
         ongoing.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).update(spec_generation=row.spec_generation)
-    elif kind is not OperationKind.CREATE:  # nothing has been asked of it before
-        sentence = f"A later change ({kind.value.replace('_', ' ')}) took its place."
-        supersede_operations(row, error_code="superseded", sentence=sentence)
-    operation = open_operation(actor, row, kind, steps, changes, **over)
+    elif kind is not OperationKind.CREATE:  # a new cluster has no operations to supersede
+        message = f"Superseded by a later change ({label_of(kind).lower()})."
+        supersede_operations(row, error_code="superseded", message=message)
+    operation = open_operation(actor, row, kind, steps, changes, **completion)
     audit.record(actor, action=f"cluster.{kind.value}_requested", target=row, changes=changes)
     return operation
 
 
 def _operation_for_update(actor: Actor, operation_id: UUID) -> Operation:
-    """The operation with its cluster, both locked: the cluster first, as every change and every turn does.
+    """Lock and return an operation. Its cluster is locked first, in the same order as changes and reconciliations.
 
     Raises:
         NotFound: no such operation in the organization.
-        Unmanaged: nothing is done for its cluster any more.
+        Unmanaged: the cluster is only observed, not managed.
     """
     actor.require(Permission.CLUSTERS_WRITE)
     rows = Operation.objects.for_organization(actor.organization).filter(pk=operation_id)

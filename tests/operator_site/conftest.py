@@ -1,4 +1,4 @@
-"""An operator's browser, and something to look at."""
+"""Fixtures for operator site tests: a signed-in operator and sample data."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ __all__ = ["region"]
 
 @pytest.fixture
 def operator() -> User:
-    """Somebody who runs the installation."""
+    """A staff user."""
     return make_user(is_staff=True)
 
 
@@ -43,7 +43,7 @@ def site(operator: User) -> WebClient:
 
 @pytest.fixture
 def cluster(alice: Person, region: PretendRegion) -> Cluster:
-    """A cluster of Acorn's, with all that belongs to it."""
+    """A cluster of the Acorn organization, plus a row for every other page of the site."""
     cluster = services.create_cluster(actor=alice.actor, request=ask()).cluster
     access.create_credential(actor=alice.actor, cluster_id=cluster.pk, name="worker")
     make_invitation(alice.organization)

@@ -19,27 +19,27 @@ from tests.conftest import WebClient
 from tests.factories import Person
 
 
-def note_find(alice: Person, **card: str) -> Leftover:
-    """Something in the region that no cluster of ours stands for, with a card that says it is Acorn's."""
-    card = {
+def note_find(alice: Person, **overrides: str) -> Leftover:
+    """Create an orphan whose manifest names the Acorn organization."""
+    manifest = {
         "organization": str(alice.organization.pk), "name": "lost", "stage": "dev", "plan_type": "small",
-        "channel": "stable", "release": "1.0.0", "partitions": "1", "data_epoch": "0", **card,
+        "channel": "stable", "release": "1.0.0", "partitions": "1", "data_epoch": "0", **overrides,
     }  # fmt: skip
-    find = Find(uuid4(), card=card, parts=("an engine that runs", "a folder of 3 MB"))
-    leftovers.note_finds(Region.objects.get(slug="pretend"), [find])
-    return Leftover.objects.get(cluster_id=find.cluster_id)
+    found = Find(uuid4(), card=manifest, parts=("a running engine", "a folder of 3 MB"))
+    leftovers.note_finds(Region.objects.get(slug="pretend"), [found])
+    return Leftover.objects.get(cluster_id=found.cluster_id)
 
 
 def page(client: WebClient, name: str, *args: Any) -> str:
-    answer = client.get(reverse(f"admin:{name}", args=args))
-    assert answer.status_code == 200, (name, answer.status_code)
-    return str(answer.content.decode())
+    response = client.get(reverse(f"admin:{name}", args=args))
+    assert response.status_code == 200, (name, response.status_code)
+    return str(response.content.decode())
 
 
-def opened(client: WebClient, address: str) -> dict[str, Any]:
-    """What a browser sends of a page on which nothing is changed: its fields, and what they were when it was opened."""
+def opened(client: WebClient, url: str) -> dict[str, Any]:
+    """Return what a browser would submit for an unchanged form: its fields and their hidden initial values."""
     fields: dict[str, Any] = {}
-    for bound in client.get(address).context["adminform"].form:
+    for bound in client.get(url).context["adminform"].form:
         value = bound.value()
         fields |= {} if value is None else {bound.html_name: value, bound.html_initial_name: value}
     return fields
@@ -55,10 +55,10 @@ def change(client: WebClient, row: Model, **fields: Any) -> dict[str, list[str]]
     return _send(client, page_of(row), opened(client, page_of(row)) | fields)
 
 
-def _send(client: WebClient, address: str, fields: dict[str, Any]) -> dict[str, list[str]]:
-    answer = client.post(address, fields)
-    if answer.status_code == 302:
+def _send(client: WebClient, url: str, fields: dict[str, Any]) -> dict[str, list[str]]:
+    response = client.post(url, fields)
+    if response.status_code == 302:
         return {}
-    errors = answer.context["adminform"].form.errors
+    errors = response.context["adminform"].form.errors
     assert errors
-    return {name: list(sentences) for name, sentences in errors.items()}
+    return {name: list(messages) for name, messages in errors.items()}

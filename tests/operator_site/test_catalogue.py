@@ -1,4 +1,4 @@
-"""Catalogue rows that could never work are refused, and mistakes can be taken back."""
+"""The operator site rejects invalid catalogue rows and lets operators correct mistakes."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def delete(site, row):
 
 
 @pytest.mark.parametrize("model", GOOD)
-def test_only_a_row_that_can_work_is_saved_and_it_can_be_deleted_again(site, model):
+def test_only_valid_rows_are_saved_and_unused_rows_can_be_deleted(site, model):
     Release.objects.bulk_create([Release(version="8.5.8"), Release(version="1.10.0", is_offered=False)])
     for field, values in BAD[model].items():
         for value in values:
@@ -82,15 +82,15 @@ def test_only_a_row_that_can_work_is_saved_and_it_can_be_deleted_again(site, mod
     assert AuditEvent.objects.filter(action=f"operator.{model._meta.model_name}.removed").exists()
 
 
-def test_the_ranges_of_sizes_are_the_charts():
+def test_size_ranges_match_the_chart_schema():
     schema = json.loads((settings.CHART / "values.schema.json").read_text())["properties"]["size"]["properties"]
     rules = {name.lower(): rule for name, rule in schema.items()}
-    for name, (least, most) in SIZE_RANGES.items():
+    for name, (minimum, maximum) in SIZE_RANGES.items():
         rule = rules[name.replace("_", "")]
-        assert (least, most) == (rule["minimum"], rule.get("maximum", most))
+        assert (minimum, maximum) == (rule["minimum"], rule.get("maximum", maximum))
 
 
-def test_an_older_row_can_be_renamed_and_withdrawn_but_offered_only_once_it_is_corrected(site):
+def test_invalid_older_row_can_be_renamed_or_hidden_but_must_be_fixed_to_become_available(site):
     size = PlanType.objects.create(**GOOD[PlanType] | {"brokers": 3, "replication_factor": 5})
     region = Region.objects.create(**GOOD[Region] | {"domain": "https://a.example/"})
     former = Release.objects.create(version="8.5.8", upgrades_from=["8.4.0"])
@@ -120,6 +120,6 @@ def test_a_channel_cannot_lose_its_default_release(site):
     assert "not among" in str(change(site, Channel.objects.get(pk="next"), releases=["1.0.0"]))
 
 
-def test_bootstrap_refuses_the_same_domains():
+def test_bootstrap_rejects_invalid_domains():
     with pytest.raises(CommandError, match="--region-domain: Give a DNS name"):
         call_command("bootstrap", kubernetes_region="new", region_domain="https://a.example/")

@@ -1,4 +1,4 @@
-"""What needs an operator's attention, and the way from there to an action."""
+"""The operator site's overview page, and the lists and actions that it links to."""
 
 from __future__ import annotations
 
@@ -31,10 +31,10 @@ pytestmark = pytest.mark.django_db
 
 
 def sections(site):
-    return {one.title: one for one in site.get("/operator/").context["sections"] if one.count}
+    return {section.title: section for section in site.get("/operator/").context["sections"] if section.count}
 
 
-def test_a_fleet_at_rest_needs_no_attention(site, alice, region):
+def test_idle_fleet_needs_no_attention(site, alice, region):
     suspended, deleted = made(alice, ask(name="a")), made(alice, ask(name="b"))
     services.suspend_cluster(actor=alice.actor, cluster_id=suspended.pk)
     services.request_deletion(actor=alice.actor, cluster_id=deleted.pk, purge=False)
@@ -50,10 +50,10 @@ def test_a_fleet_at_rest_needs_no_attention(site, alice, region):
     assert ">Deletion scheduled<" in page(site, "provisioning_cluster_changelist")
 
 
-def test_each_concern_counts_its_clusters_and_leads_to_them(site, acorn, region):
+def test_each_concern_counts_its_clusters_and_links_to_them(site, acorn, region):
     concerns = {
         "Unhealthy": {"was_healthy": True},
-        "On hold": {"hold": Hold.SET_BACK},
+        "Paused": {"hold": Hold.SET_BACK},
         "Backup overdue": {"backup_every_hours": 1, "created_at": Now() - timedelta(hours=3)},
         "Behind their channel": {"channel": "next"},
         "On a former engine": {"release": Release.objects.create(version="8.5.8")},
@@ -66,19 +66,19 @@ def test_each_concern_counts_its_clusters_and_leads_to_them(site, acorn, region)
 
     found = sections(site)
 
-    assert {title: one.count for title, one in found.items()} == dict.fromkeys(concerns, 1)
+    assert {title: section.count for title, section in found.items()} == dict.fromkeys(concerns, 1)
     for row, title in zip(rows, concerns, strict=True):
-        listed = site.get(found[title].address)
+        listed = site.get(found[title].url)
         assert list(listed.context["cl"].result_list) == [row]
         assert "Region in maintenance" in listed.text
     assert "Backup overdue (1)" in site.get("/operator/provisioning/cluster/?_facets=1").text
     assert {"Maintenance", "Unreachable", "Full", "6 of 6"} <= set(re.findall(r">([^<]+)<", page(site, "index")))
 
 
-def test_an_operation_has_the_consoles_verdict_by_its_organizations_history(site, alice, cluster):
-    operation, begun = cluster.operations.get(), Now() - timedelta(hours=5)
-    cluster.operations.update(created_at=begun)
-    operation.steps.filter(kind="await_healthy").update(state="running", started_at=begun, waits_for="A volume.")
+def test_operation_verdict_matches_the_console_and_uses_the_organizations_history(site, alice, cluster):
+    operation, started = cluster.operations.get(), Now() - timedelta(hours=5)
+    cluster.operations.update(created_at=started)
+    operation.steps.filter(kind="await_healthy").update(state="running", started_at=started, waits_for="A volume.")
     for text in (page(site, "index"), page(site, "provisioning_operation_changelist")):
         assert all(part in text for part in (">Stuck<", "5\N{NO-BREAK SPACE}hours", "A volume."))
 
@@ -89,7 +89,7 @@ def test_an_operation_has_the_consoles_verdict_by_its_organizations_history(site
     assert ">Slower than usual<" in page(site, "index")
 
 
-def test_more_clusters_take_no_more_queries(site, region):
+def test_query_count_does_not_grow_with_clusters(site, region):
     def grow(organizations):
         for _ in range(organizations):
             first, *_ = make_clusters(make_organization(), 3)
@@ -105,14 +105,14 @@ def test_more_clusters_take_no_more_queries(site, region):
     assert grow(1) == grow(12)
 
 
-def test_an_operator_retries_and_cancels_in_the_owners_place(site, operator, cluster):
+def test_operator_retries_and_cancels_on_behalf_of_the_owner(site, operator, cluster):
     operation = cluster.operations.get()
     retry, cancel = (
         reverse(f"admin:provisioning_operation_{name}", args=[operation.pk]) for name in ("retry", "cancel")
     )
-    assert "nothing to try again" in site.post(retry).text
+    assert "nothing to retry" in site.post(retry).text
     cluster.operations.update(state="failed")
-    assert "Needs us" in page(site, "index")
+    assert "Waiting for operator" in page(site, "index")
     assert retry in site.get(page_of(operation)).text
 
     site.post(retry)
@@ -120,21 +120,21 @@ def test_an_operator_retries_and_cancels_in_the_owners_place(site, operator, clu
     event = AuditEvent.objects.get(action="operation.retry_requested", organization=cluster.organization)
     assert event.actor_label == operator.email
 
-    assert "deleted for good" in site.get(cancel).text
+    assert "permanently deleted" in site.get(cancel).text
     assert fresh(cluster).lifecycle == "running"
     site.post(cancel)
     assert cluster.operations.get(kind="delete").actor_kind == "operator"
 
 
-def test_a_clusters_page_leads_to_its_owner_and_all_that_belongs_to_it(site, alice, cluster):
+def test_cluster_page_links_to_owner_and_related_rows(site, alice, cluster):
     made(alice, ask(name="other"))
     text = site.get(page_of(cluster)).text
     assert alice.user.email in text
     lists = re.findall(rf'href="([^"]+={cluster.pk})"', text)
-    assert [site.get(address).context["cl"].result_count for address in lists] == [1, 1, 1, 1]
+    assert [site.get(url).context["cl"].result_count for url in lists] == [1, 1, 1, 1]
 
 
-def test_without_rights_in_kubernetes_the_plan_is_the_workers_last_one(site, alice, region, settings, tmp_path):
+def test_preview_shows_last_recorded_action_without_kubernetes_permissions(site, alice, region, settings, tmp_path):
     cluster = made(alice, ask())
     services.suspend_cluster(actor=alice.actor, cluster_id=cluster.pk)
     Cluster.objects.update(hold=Hold.SET_BACK)
@@ -142,11 +142,11 @@ def test_without_rights_in_kubernetes_the_plan_is_the_workers_last_one(site, ali
     settings.KUBECONFIG_DIR = tmp_path
     Region.objects.filter(pk="pretend").update(backend="kubernetes")
 
-    text = page(site, "provisioning_cluster_plan", cluster.pk)
-    assert "no rights in Kubernetes" in text
+    text = page(site, "provisioning_cluster_preview", cluster.pk)
+    assert "no permissions in Kubernetes" in text
     assert "<strong>Stop the engine, keeping its data</strong>" in text
 
     services.resume_cluster(actor=alice.actor, cluster_id=cluster.pk)
-    assert "no worker has observed" in page(site, "provisioning_cluster_plan", cluster.pk)
+    assert "no worker has observed" in page(site, "provisioning_cluster_preview", cluster.pk)
     turn(cluster)
-    assert "could not observe the cluster either" in page(site, "provisioning_cluster_plan", cluster.pk)
+    assert "could not observe the cluster either" in page(site, "provisioning_cluster_preview", cluster.pk)

@@ -1,4 +1,4 @@
-"""The operator site: open to operators only, no secret on any page, and each change on record."""
+"""The operator site admits only operators, shows no secrets, and audits every change."""
 
 from __future__ import annotations
 
@@ -44,17 +44,17 @@ from tests.provisioning.rows import put_on_former_engine
 pytestmark = pytest.mark.django_db
 
 
-def test_operators_sign_in_on_the_products_own_page(client: WebClient) -> None:
-    answer = client.get("/operator/", follow=True)
-    assert answer.redirect_chain[-1][0].startswith("/accounts/login/?next=/operator/")
+def test_operators_use_the_regular_sign_in_page(client: WebClient) -> None:
+    response = client.get("/operator/", follow=True)
+    assert response.redirect_chain[-1][0].startswith("/accounts/login/?next=/operator/")
     assert client.get("/operator/login/").status_code == 302
 
 
-def test_a_customer_is_sent_away(client: WebClient, alice: Person, cluster: Cluster) -> None:
+def test_customer_is_denied_access(client: WebClient, alice: Person, cluster: Cluster) -> None:
     client.force_login(alice.user)
-    answer = client.get(reverse("admin:provisioning_cluster_changelist"), follow=True)
-    assert answer.status_code == 403
-    assert "orders" not in answer.content.decode()
+    response = client.get(reverse("admin:provisioning_cluster_changelist"), follow=True)
+    assert response.status_code == 403
+    assert "orders" not in response.content.decode()
 
 
 def test_every_page_shows_rows_of_every_organization(site: WebClient, cluster: Cluster) -> None:
@@ -70,7 +70,7 @@ def test_every_page_shows_rows_of_every_organization(site: WebClient, cluster: C
         assert not re.findall(r"\w+ object \(|object at 0x|icon-no\.svg|<cluster id>", shown), label
 
 
-def test_only_our_own_apps_have_pages() -> None:
+def test_only_flowplane_apps_have_pages() -> None:
     assert {model._meta.app_label for model in admin.site._registry} == {"tenants", "billing", "provisioning"}
 
 
@@ -88,7 +88,7 @@ def test_no_secret_is_ever_rendered(site: WebClient, alice: Person, cluster: Clu
     assert not [secret for secret in secrets + sealed if secret in shown]
 
 
-def test_clusters_are_found_by_condition(site: WebClient, cluster: Cluster) -> None:
+def test_clusters_can_be_filtered_by_condition(site: WebClient, cluster: Cluster) -> None:
     Cluster.objects.filter(pk=cluster.pk).update(
         conditions=[
             {"type": "Available", "status": "True", "reason": "PartitionsHealthy"},
@@ -101,8 +101,8 @@ def test_clusters_are_found_by_condition(site: WebClient, cluster: Cluster) -> N
     assert 'fp-good">Not stalled' in page(site, "provisioning_cluster_change", cluster.pk)
 
 
-def test_the_plan_is_shown_and_not_carried_out(site: WebClient, cluster: Cluster, region: PretendRegion) -> None:
-    text = page(site, "provisioning_cluster_plan", cluster.pk)
+def test_preview_shows_steps_without_executing_them(site: WebClient, cluster: Cluster, region: PretendRegion) -> None:
+    text = page(site, "provisioning_cluster_preview", cluster.pk)
     assert "Make the engine release ready" in text
     assert "Wait until the engine reports every partition healthy" in text
     assert "license_key" not in text
@@ -110,9 +110,7 @@ def test_the_plan_is_shown_and_not_carried_out(site: WebClient, cluster: Cluster
     assert Operation.objects.get(cluster=cluster).state == "pending"
 
 
-def test_reconcile_now_makes_the_cluster_due_and_is_on_record(
-    site: WebClient, operator: User, cluster: Cluster
-) -> None:
+def test_reconcile_now_makes_the_cluster_due_and_is_audited(site: WebClient, operator: User, cluster: Cluster) -> None:
     Cluster.objects.filter(pk=cluster.pk).update(due_at=None)
     url = reverse("admin:provisioning_cluster_reconcile", args=[cluster.pk])
     assert site.get(url).status_code == 405
@@ -124,12 +122,10 @@ def test_reconcile_now_makes_the_cluster_due_and_is_on_record(
     assert event.organization_id == cluster.organization_id
 
 
-def test_a_change_of_the_catalogue_is_on_record_with_before_and_after(
-    site: WebClient, operator: User, cluster: Cluster
-) -> None:
+def test_catalogue_change_is_audited_with_old_and_new_values(site: WebClient, operator: User, cluster: Cluster) -> None:
     url = reverse("admin:provisioning_region_change", args=["pretend"])
-    answer = site.post(url, opened(site, url) | {"name": "Pretended", "max_clusters": 10, "is_open": ""})
-    assert answer.status_code == 302, answer.content.decode()
+    response = site.post(url, opened(site, url) | {"name": "Pretended", "max_clusters": 10, "is_open": ""})
+    assert response.status_code == 302, response.content.decode()
     assert Region.objects.get(slug="pretend").is_open is False
     event = AuditEvent.objects.get(action="operator.region.changed", target_id="pretend")
     assert event.changes["is_open"] == [True, False]
@@ -137,20 +133,20 @@ def test_a_change_of_the_catalogue_is_on_record_with_before_and_after(
     assert event.actor_id == str(operator.pk)
 
 
-def test_what_moved_since_the_page_was_opened_is_not_put_back(
+def test_saving_a_form_keeps_concurrent_changes(
     site: WebClient, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def move_once_more(region: Region) -> None:
-        """Between the form's reading of the row and its writing."""
+    def update_concurrently(region: Region) -> None:
+        """Update the row after the form has read it and before the form saves it."""
         Region.objects.filter(pk="pretend").update(placed=8, silence="It is on fire.")
 
-    monkeypatch.setattr(Region, "clean", move_once_more)
+    monkeypatch.setattr(Region, "clean", update_concurrently)
     url = reverse("admin:provisioning_region_change", args=["pretend"])
     assert 'name="initial-is_open"' in page(site, "provisioning_region_change", "pretend")
     form = opened(site, url)
     Region.objects.filter(pk="pretend").update(is_open=False, max_clusters=9)
-    answer = site.post(url, form | {"name": "Pretended"})
-    assert answer.status_code == 302, answer.content.decode()
+    response = site.post(url, form | {"name": "Pretended"})
+    assert response.status_code == 302, response.content.decode()
     region = Region.objects.get(pk="pretend")
     assert (region.name, region.is_open, region.max_clusters) == ("Pretended", False, 9)
     assert (region.placed, region.silence) == (8, "It is on fire.")
@@ -158,66 +154,64 @@ def test_what_moved_since_the_page_was_opened_is_not_put_back(
     assert event.changes == {"name": ["Pretend", "Pretended"]}
 
 
-def test_a_list_that_grew_since_the_page_was_opened_stays_so(site: WebClient, cluster: Cluster) -> None:
+def test_saving_a_form_keeps_concurrently_added_releases(site: WebClient, cluster: Cluster) -> None:
     channel = Channel.objects.get(slug="stable")
     url = reverse("admin:provisioning_channel_change", args=["stable"])
     form = opened(site, url)
     fresh = Release.objects.exclude(channels=channel).first()
     assert fresh is not None
     channel.releases.add(fresh)
-    answer = site.post(url, form | {"name": "Steady"})
-    assert answer.status_code == 302, answer.content.decode()
+    response = site.post(url, form | {"name": "Steady"})
+    assert response.status_code == 302, response.content.decode()
     channel.refresh_from_db()
     assert channel.name == "Steady"
     assert fresh in channel.releases.all()
 
 
-def test_the_list_of_regions_says_fill_state_and_last_answer_in_the_same_number_of_queries(
-    site: WebClient, cluster: Cluster
-) -> None:
+def test_region_list_shows_status_with_a_constant_query_count(site: WebClient, cluster: Cluster) -> None:
     def listed() -> tuple[str, int]:
         with CaptureQueriesContext(connection) as queries:
             text = page(site, "provisioning_region_changelist")
         return text, len(queries)
 
     Region.objects.filter(pk="pretend").update(max_clusters=8, answered_at=Now())
-    listed()  # what is read once in a session
+    listed()  # warm up: some queries run only once per session
     text, count = listed()
     assert "1 of 8 (12 %)" in text
     for number in range(5):
         fields = {"silent_since": Now(), "silence": "Renew the credentials.", "maintenance_since": Now()}
         Region.objects.create(slug=f"r{number}", name="R", backend="pretend", domain="r.example", **fields)
     text, again = listed()
-    assert "maintenance since 20" in text
+    assert "Maintenance since 20" in text
     assert "Renew the credentials." in text
     assert again == count
 
 
-def test_maintenance_and_draining_are_buttons_and_on_record(site: WebClient, cluster: Cluster) -> None:
+def test_maintenance_and_draining_buttons_work_and_are_audited(site: WebClient, cluster: Cluster) -> None:
     def act(name: str, **fields: str) -> str:
         url = reverse("admin:provisioning_region_act", args=["pretend", name])
         assert site.get(url).status_code == 405
         return str(site.post(url, fields, follow=True).content.decode())
 
     assert "Pretend is in maintenance." in act("begin-maintenance", note="Until noon.")
-    assert "No turn that was begun before is under way." in page(site, "provisioning_region_change", "pretend")
+    assert "No earlier reconciliations are in progress." in page(site, "provisioning_region_change", "pretend")
     assert Region.objects.get(pk="pretend").maintenance_note == "Until noon."
-    assert "This region is in maintenance already." in act("begin-maintenance")
-    assert "The maintenance of Pretend is over" in act("end-maintenance")
-    assert "Pretend takes no new clusters." in act("begin-draining")
-    shown = page(site, "provisioning_region_departures", "pretend")
+    assert "This region is already in maintenance." in act("begin-maintenance")
+    assert "Maintenance of Pretend has ended" in act("end-maintenance")
+    assert "Pretend is draining and accepts no new clusters." in act("begin-draining")
+    shown = page(site, "provisioning_region_relocations", "pretend")
     assert cluster.name in shown
-    assert "How it leaves" in shown
-    assert "Pretend is not being emptied any more." in act("end-draining")
+    assert "How to relocate" in shown
+    assert "Pretend is no longer draining." in act("end-draining")
     actions = AuditEvent.objects.filter(target_id="pretend", organization=None).values_list("action", flat=True)
     kinds = ("maintenance_begun", "maintenance_ended", "draining_begun", "draining_ended")
     assert set(actions) == {f"operator.region.{kind}" for kind in kinds}
     for name, slug in (("begin-nothing", "pretend"), ("begin-draining", "mars")):
         assert site.post(reverse("admin:provisioning_region_act", args=[slug, name])).status_code == 404
-    assert site.get(reverse("admin:provisioning_region_departures", args=["mars"])).status_code == 404
+    assert site.get(reverse("admin:provisioning_region_relocations", args=["mars"])).status_code == 404
 
 
-def test_a_new_kubernetes_region_has_a_limit_unless_one_is_given(site: WebClient) -> None:
+def test_new_kubernetes_region_gets_a_default_limit(site: WebClient) -> None:
     def add(slug: str, **fields: str) -> int | None:
         body = {
             "slug": slug,
@@ -227,8 +221,8 @@ def test_a_new_kubernetes_region_has_a_limit_unless_one_is_given(site: WebClient
             "labels": "country=de, a=b",
             **fields,
         }
-        answer = site.post(reverse("admin:provisioning_region_add"), body)
-        assert answer.status_code == 302, answer.content.decode()
+        response = site.post(reverse("admin:provisioning_region_add"), body)
+        assert response.status_code == 302, response.content.decode()
         region = Region.objects.get(pk=slug)
         assert region.labels == ["country=de", "a=b"]
         return region.max_clusters
@@ -250,14 +244,14 @@ def test_a_mistyped_release_is_refused(site: WebClient) -> None:
     assert site.post(url, {"version": "1.0.7", "upgrades_from": "1.0.0, 1.0.1"}).status_code == 302
 
 
-def test_the_releases_of_a_channel_are_on_record_by_their_versions(site: WebClient, region: PretendRegion) -> None:
+def test_channel_releases_are_audited_by_version(site: WebClient, region: PretendRegion) -> None:
     url = reverse("admin:provisioning_channel_change", args=["stable"])
     assert site.post(url, opened(site, url) | {"releases": ["1.0.0", "1.0.1"]}).status_code == 302
     event = AuditEvent.objects.get(action="operator.channel.changed", target_id="stable")
     assert event.changes == {"releases": [["1.0.0"], ["1.0.0", "1.0.1"]]}
 
 
-def test_an_organization_is_put_on_another_plan(site: WebClient, alice: Person) -> None:
+def test_operator_changes_an_organizations_plan(site: WebClient, alice: Person) -> None:
     fields = {"organization": str(alice.organization.pk), "plan": "team"}
     assert site.post(reverse("admin:billing_subscription_add"), fields).status_code == 302
     assert Subscription.objects.get(organization=alice.organization).plan_id == "team"
@@ -265,7 +259,7 @@ def test_an_organization_is_put_on_another_plan(site: WebClient, alice: Person) 
     assert event.changes["plan"] == [None, "team"]
 
 
-def test_only_a_superuser_makes_operators(site: WebClient, alice: Person) -> None:
+def test_only_a_superuser_can_appoint_operators(site: WebClient, alice: Person) -> None:
     url = reverse("admin:tenants_user_change", args=[alice.user.pk])
     inline = {"memberships-TOTAL_FORMS": 0, "memberships-INITIAL_FORMS": 0}
     assert site.post(url, {"is_active": "on", "is_staff": "on", "is_superuser": "on", **inline}).status_code == 302
@@ -282,98 +276,97 @@ def test_history_and_clusters_cannot_be_edited(site: WebClient, cluster: Cluster
     assert Organization.objects.filter(pk=cluster.organization_id).exists()
 
 
-# --- what waits for an operator -------------------------------------------------------------------------------------
+# --- paused clusters, orphans and a stale database-------------------------------------------------------------------
 
 
 def event_of(action: str) -> AuditEvent:
     return AuditEvent.objects.get(action=action)
 
 
-def test_a_hold_is_shown_found_and_released(site: WebClient, operator: User, cluster: Cluster) -> None:
-    address = reverse("admin:provisioning_cluster_changelist")
-    assert "Release the hold" not in page(site, "provisioning_cluster_change", cluster.pk)
+def test_paused_cluster_is_shown_filtered_and_unpaused(site: WebClient, operator: User, cluster: Cluster) -> None:
+    url = reverse("admin:provisioning_cluster_changelist")
+    assert "Unpause cluster" not in page(site, "provisioning_cluster_change", cluster.pk)
     Cluster.objects.filter(pk=cluster.pk).update(hold=Hold.SET_BACK, due_at=None)
     for query, is_found in (("any", True), ("set_back", True), ("unexplained", False)):
-        assert (str(cluster.pk) in site.get(f"{address}?hold={query}").content.decode()) is is_found
-    assert "On hold (set back)" in page(site, "provisioning_cluster_change", cluster.pk)
-    release = reverse("admin:provisioning_cluster_release", args=[cluster.pk])
-    assert site.get(release).status_code == 405
-    site.post(release)
+        assert (str(cluster.pk) in site.get(f"{url}?hold={query}").content.decode()) is is_found
+    assert "Paused (stale database)" in page(site, "provisioning_cluster_change", cluster.pk)
+    unpause = reverse("admin:provisioning_cluster_unpause", args=[cluster.pk])
+    assert site.get(unpause).status_code == 405
+    site.post(unpause)
     cluster.refresh_from_db()
     assert (cluster.hold, cluster.due_at is not None) == ("", True)
     event = event_of("operator.cluster.released")
     assert (event.actor_label, event.changes) == (operator.email, {"hold": ["set_back", ""]})
-    assert "was not held" in site.post(release, follow=True).content.decode()
+    assert "was not paused" in site.post(unpause, follow=True).content.decode()
     assert AuditEvent.objects.filter(action="operator.cluster.released").count() == 1
-    assert site.post(reverse("admin:provisioning_cluster_release", args=[uuid4()])).status_code == 404
+    assert site.post(reverse("admin:provisioning_cluster_unpause", args=[uuid4()])).status_code == 404
 
 
-def test_a_find_is_adopted_after_a_preview(
+def test_orphan_is_adopted_after_a_preview(
     site: WebClient, operator: User, alice: Person, region: PretendRegion
 ) -> None:
     entry = note_find(alice)
     text = page(site, "provisioning_leftover_change", entry.pk)
-    assert "an engine that runs" in text
-    assert "This row would be made again" in text
+    assert "a running engine" in text
+    assert "Adopting recreates this cluster record" in text
+    assert "<td>Stale database</td>" in text
     assert not Cluster.objects.filter(pk=entry.cluster_id).exists()
     adopt = reverse("admin:provisioning_leftover_adopt", args=[entry.pk])
     assert site.get(adopt).status_code == 405
-    answer = site.post(adopt, follow=True)
-    assert "“lost” is a cluster of Acorn again" in answer.content.decode()
+    response = site.post(adopt, follow=True)
+    assert "“lost” belongs to Acorn again" in response.content.decode()
     row = Cluster.objects.get(pk=entry.cluster_id)
     assert (row.name, row.organization) == ("lost", alice.organization)
     assert event_of("operator.leftover.adopted").actor_label == operator.email
     again = site.post(adopt, follow=True).content.decode()
-    assert "does not wait for anybody any more" in again
-    assert "Adopt it" not in page(site, "provisioning_leftover_change", entry.pk)
+    assert "has already been handled" in again
+    assert "Adopt cluster" not in page(site, "provisioning_leftover_change", entry.pk)
 
 
 @pytest.mark.parametrize(
-    ("card", "sentence"),
+    ("manifest", "message"),
     [
-        ({"organization": str(uuid4())}, "names no organization"),
-        ({"plan_type": "gigantic"}, "does not say enough"),
-        ({"drill": "yes"}, "a copy that proved a backup"),
+        ({"organization": str(uuid4())}, "names no known organization"),
+        ({"plan_type": "gigantic"}, "manifest is incomplete or invalid"),
+        ({"drill": "yes"}, "a temporary copy from a restore test"),
     ],
 )
-def test_a_find_that_cannot_be_adopted_says_why(
-    site: WebClient, alice: Person, region: PretendRegion, card: dict[str, str], sentence: str
+def test_orphan_that_cannot_be_adopted_shows_the_reason(
+    site: WebClient, alice: Person, region: PretendRegion, manifest: dict[str, str], message: str
 ) -> None:
-    entry = note_find(alice, **card)
+    entry = note_find(alice, **manifest)
     text = page(site, "provisioning_leftover_change", entry.pk)
-    assert sentence in text
-    assert "Adopt it" not in text
+    assert message in text
+    assert "Adopt cluster" not in text
     refused = site.post(reverse("admin:provisioning_leftover_adopt", args=[entry.pk]), follow=True)
-    assert sentence in refused.content.decode()
+    assert message in refused.content.decode()
     assert not Cluster.objects.filter(pk=entry.cluster_id).exists()
 
 
-def test_a_find_is_removed_when_an_operator_says_so(
-    site: WebClient, operator: User, alice: Person, region: PretendRegion
-) -> None:
+def test_operator_deletes_an_orphan(site: WebClient, operator: User, alice: Person, region: PretendRegion) -> None:
     entry = note_find(alice)
-    assert "Nothing of it can be restored" in page(site, "provisioning_leftover_change", entry.pk)
-    answer = site.post(reverse("admin:provisioning_leftover_remove", args=[entry.pk]), follow=True)
-    assert "as soon as the region allows" in answer.content.decode()
+    assert "This cannot be undone" in page(site, "provisioning_leftover_change", entry.pk)
+    response = site.post(reverse("admin:provisioning_leftover_remove", args=[entry.pk]), follow=True)
+    assert "as soon as the region allows" in response.content.decode()
     entry.refresh_from_db()
     assert entry.state == LeftoverState.REMOVING
     assert event_of("operator.leftover.removal_requested").actor_label == operator.email
     assert site.post(reverse("admin:provisioning_leftover_remove", args=[uuid4()])).status_code == 404
 
 
-def test_what_has_ended_is_out_of_sight(site: WebClient, alice: Person, region: PretendRegion) -> None:
+def test_closed_orphans_are_hidden_by_default(site: WebClient, alice: Person, region: PretendRegion) -> None:
     entry = note_find(alice)
     leftovers.note_gone(entry)
-    address = reverse("admin:provisioning_leftover_changelist")
-    assert str(entry.cluster_id) not in site.get(address).content.decode()
-    assert str(entry.cluster_id) in site.get(f"{address}?ended=yes").content.decode()
+    url = reverse("admin:provisioning_leftover_changelist")
+    assert str(entry.cluster_id) not in site.get(url).content.decode()
+    assert str(entry.cluster_id) in site.get(f"{url}?ended=yes").content.decode()
     page(site, "provisioning_leftover_change", entry.pk)
 
 
-def test_a_database_set_back_is_told_and_acknowledged(site: WebClient, operator: User, cluster: Cluster) -> None:
+def test_stale_database_is_reported_and_acknowledged(site: WebClient, operator: User, cluster: Cluster) -> None:
     row = Installation.objects.get()
     acknowledge = reverse("admin:provisioning_installation_acknowledge")
-    assert "As usual" in page(site, "provisioning_installation_change", row.pk)
+    assert "Current: no region" in page(site, "provisioning_installation_change", row.pk)
     assert "nothing to acknowledge" in site.post(acknowledge, follow=True).content.decode()
     lost = {
         "client_id": "lost-client",
@@ -386,7 +379,7 @@ def test_a_database_set_back_is_told_and_acknowledged(site: WebClient, operator:
     }
     installation.set_back({"beat": 99, "credentials": [lost]})
     text = page(site, "provisioning_installation_change", row.pk)
-    assert "Set back" in text
+    assert "Stale: a region" in text
     assert "lost-client" in text
     assert f"{reverse('admin:provisioning_cluster_changelist')}?hold=any" in text
     assert site.get(acknowledge).status_code == 405
@@ -395,15 +388,15 @@ def test_a_database_set_back_is_told_and_acknowledged(site: WebClient, operator:
     assert row.set_back_at is None
     assert event_of("operator.installation.acknowledged").actor_label == operator.email
     cluster.refresh_from_db()
-    assert cluster.hold == Hold.SET_BACK, "what differs stays held"
+    assert cluster.hold == Hold.SET_BACK, "a cluster that differs must stay paused"
 
 
-def test_an_installation_that_knows_nothing_of_itself_yet(site: WebClient, region: PretendRegion) -> None:
+def test_installation_page_works_before_its_row_exists(site: WebClient, region: PretendRegion) -> None:
     page(site, "provisioning_installation_changelist")
     assert site.post(reverse("admin:provisioning_installation_acknowledge")).status_code == 404
 
 
-def test_backups_and_the_ledger_cannot_be_edited(site: WebClient, alice: Person, cluster: Cluster) -> None:
+def test_backups_orphans_and_installation_are_read_only(site: WebClient, alice: Person, cluster: Cluster) -> None:
     for name, row in (
         ("backup", cluster.backups.get()),
         ("leftover", Leftover.objects.latest("found_at")),
@@ -413,21 +406,19 @@ def test_backups_and_the_ledger_cannot_be_edited(site: WebClient, alice: Person,
         assert site.get(reverse(f"admin:provisioning_{name}_add")).status_code == 403
 
 
-def test_a_cluster_that_is_missing_is_shown_with_its_age_and_nothing_to_decide(
-    site: WebClient, cluster: Cluster
-) -> None:
+def test_missing_cluster_is_shown_without_actions(site: WebClient, cluster: Cluster) -> None:
     Cluster.objects.filter(pk=cluster.pk).update(was_healthy=True, created_at=Now() - timedelta(days=1))
     leftovers.note_missing(cluster.region, [])
     entry = Leftover.objects.get(cluster_id=cluster.pk)
-    assert f"loss {cluster.pk}" in page(site, "provisioning_leftover_changelist")
+    assert f"Missing cluster {cluster.pk}" in page(site, "provisioning_leftover_changelist")
     shown = page(site, "provisioning_leftover_change", entry.pk)
-    assert "nothing of it was found" in shown
-    assert "Adopt it" not in shown
-    assert "Remove it" not in shown
+    assert "none of its resources were found" in shown
+    assert "Adopt cluster" not in shown
+    assert "Delete orphan" not in shown
 
 
 def test_a_clusters_page_shows_its_former_engine(site: WebClient, cluster: Cluster) -> None:
     put_on_former_engine(cluster, former_engine_runs=True, former_engine_places=["Volume data-broker-0"])
     text = site.get(reverse("admin:provisioning_cluster_change", args=[cluster.pk])).text
-    assert "<th>Runs</th><td>yes</td>" in text
+    assert "<th>Running</th><td>yes</td>" in text
     assert "Volume data-broker-0" in text

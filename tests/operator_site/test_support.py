@@ -1,4 +1,4 @@
-"""What operators do for people: accounts, ownership, announcements."""
+"""Support tasks on the operator site: accounts, ownership and announcements."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def add_factors(user):
 
 
 @pytest.mark.parametrize("flag", ["is_active", "is_staff", "is_superuser"])
-def test_the_last_operator_keeps_every_right(site, operator, flag):
+def test_last_operator_cannot_lose_permissions(site, operator, flag):
     User.objects.filter(pk=operator.pk).update(is_superuser=True)
     other = make_user(is_staff=True, is_superuser=True, is_active=False)
     assert "This is the last" in str(change(site, operator, **NO_INLINES, **{flag: ""}))
@@ -45,39 +45,39 @@ def test_the_last_operator_keeps_every_right(site, operator, flag):
 
 
 @pytest.mark.parametrize("is_member", [True, False])
-def test_an_orphaned_organization_is_handed_over(site, operator, alice, is_member):
-    heir = make_person(alice.organization).user if is_member else make_user()
-    address = reverse("admin:tenants_organization_hand_over", args=[alice.organization.pk])
-    assert address in site.get(page_of(alice.organization)).text
-    assert "deactivate their account first" in site.post(address, {"email": heir.email}).text
+def test_organization_without_an_active_owner_is_transferred(site, operator, alice, is_member):
+    new_owner = make_person(alice.organization).user if is_member else make_user()
+    url = reverse("admin:tenants_organization_hand_over", args=[alice.organization.pk])
+    assert url in site.get(page_of(alice.organization)).text
+    assert "deactivate their account first" in site.post(url, {"email": new_owner.email}).text
     User.objects.filter(pk=alice.user.pk).update(is_active=False)
     for email in (alice.user.email, make_user(is_verified=False).email):
-        assert "No active account" in site.post(address, {"email": email}).text
+        assert "No active account" in site.post(url, {"email": email}).text
 
-    assert site.post(address, {"email": heir.email.upper()}).status_code == 302
+    assert site.post(url, {"email": new_owner.email.upper()}).status_code == 302
 
     roles = Membership.objects.filter(organization=alice.organization).values_list("user", "role")
-    assert dict(roles) == {alice.user.pk: "admin", heir.pk: "owner"}
+    assert dict(roles) == {alice.user.pk: "admin", new_owner.pk: "owner"}
     event = AuditEvent.objects.get(action="operator.organization.handed_over", organization=alice.organization)
-    assert (event.actor_label, event.changes) == (operator.email, {"owner": [alice.user.email, heir.email]})
+    assert (event.actor_label, event.changes) == (operator.email, {"owner": [alice.user.email, new_owner.email]})
 
 
 def test_a_lost_second_factor_is_reset(site, operator, alice, browser):
     factors, lost_phone = add_factors(alice.user), browser(alice)
     assert lost_phone.get(reverse("console:clusters")).status_code == 200
-    address = reverse("admin:tenants_user_reset_second_factor", args=[alice.user.pk])
-    assert address in site.get(page_of(alice.user)).text
-    assert (site.get(address).status_code, factors.count()) == (200, 3)
+    url = reverse("admin:tenants_user_reset_second_factor", args=[alice.user.pk])
+    assert url in site.get(page_of(alice.user)).text
+    assert (site.get(url).status_code, factors.count()) == (200, 3)
 
-    assert (site.post(address).status_code, factors.count()) == (302, 0)
+    assert (site.post(url).status_code, factors.count()) == (302, 0)
 
     assert lost_phone.get(reverse("console:clusters")).status_code == 302
     assert AuditEvent.objects.get(action="operator.user.second_factor_reset").actor_label == operator.email
     assert OutgoingMail.objects.get(user=alice.user).subject_id == "second_factor_reset"
-    assert "has no second factor" in site.post(address).text
+    assert "has no second factor" in site.post(url).text
 
 
-def test_an_operators_second_factor_takes_a_superuser_or_a_shell(site):
+def test_resetting_an_operators_second_factor_needs_a_superuser_or_the_command(site):
     colleague = make_user(is_staff=True)
     factors = add_factors(colleague)
     assert "Only a superuser" in site.post(reverse("admin:tenants_user_reset_second_factor", args=[colleague.pk])).text
@@ -85,7 +85,7 @@ def test_an_operators_second_factor_takes_a_superuser_or_a_shell(site):
     assert not factors.exists()
 
 
-def test_the_sites_link_to_each_other_for_those_who_can_use_both(site, alice, browser):
+def test_sites_link_to_each_other_for_users_with_access_to_both(site, alice, browser):
     assert "View site" not in page(site, "index")
     assert "/operator/" not in browser(alice).get(reverse("console:clusters")).text
     both = browser(make_person(is_staff=True))

@@ -1,4 +1,4 @@
-"""Resizing, upgrading, backing up, restoring: on real rows and a region in memory, every way on and every way back."""
+"""Resizes, upgrades, backups, restores and their rollbacks, against a real database and an in-memory region."""
 
 from __future__ import annotations
 
@@ -41,20 +41,20 @@ PAGE = Page(limit=50)
 
 @pytest.fixture
 def three(alice: Person, region: PretendRegion) -> Cluster:
-    """A healthy cluster of three brokers on 1.0.0, on a channel that goes on to 1.0.1."""
+    """A healthy three-node cluster on 1.0.0, in a channel that also has 1.0.1."""
     return made(alice, ask(name="three", plan_type="resilient", channel="next", release="1.0.0"))
 
 
 @pytest.fixture
 def healthy(alice: Person, region: PretendRegion) -> Cluster:
-    """A healthy cluster of one broker on 1.0.0."""
+    """A healthy single-node cluster on 1.0.0."""
     return made(alice, ask(channel="next", release="1.0.0"))
 
 
 # --- size -------------------------------------------------------------------------------------------------------------
 
 
-def test_a_broker_more_is_started_joined_and_counted(alice: Person, three: Cluster, region: PretendRegion) -> None:
+def test_scaling_up_starts_and_joins_the_new_node(alice: Person, three: Cluster, region: PretendRegion) -> None:
     region.calls.clear()
     services.resize_cluster(actor=alice.actor, cluster_id=three.pk, plan_type="resilient-4")
     turn_until_rest(three)
@@ -65,7 +65,7 @@ def test_a_broker_more_is_started_joined_and_counted(alice: Person, three: Clust
     assert {step.state for step in operation.steps} == {StepState.DONE}
 
 
-def test_a_broker_less_is_let_go_first_and_then_removed(alice: Person, three: Cluster, region: PretendRegion) -> None:
+def test_scaling_down_rescales_before_removing_the_node(alice: Person, three: Cluster, region: PretendRegion) -> None:
     services.resize_cluster(actor=alice.actor, cluster_id=three.pk, plan_type="resilient-4")
     turn_until_rest(three)
     region.calls.clear()
@@ -76,28 +76,28 @@ def test_a_broker_less_is_let_go_first_and_then_removed(alice: Person, three: Cl
 
 
 @pytest.mark.parametrize(
-    ("verb", "change", "wish"),
+    ("verb", "change", "arguments"),
     [
         ("delete", services.request_deletion, {"purge": True}),
         ("retire", services.resize_cluster, {"plan_type": "resilient"}),
         ("let_go", services.upgrade_cluster, {"release": "1.0.1", "without_backup": True}),
     ],
 )
-def test_what_goes_bit_by_bit_is_not_stuck_for_being_asked_for_again(
+def test_incremental_removal_is_not_stuck_after_many_attempts(
     alice: Person,
     region: PretendRegion,
     monkeypatch: pytest.MonkeyPatch,
     verb: str,
     change: Callable[..., Operation],
-    wish: dict[str, Any],
+    arguments: dict[str, Any],
 ) -> None:
     cluster = made(
         alice, ask(plan_type="resilient-4" if verb == "retire" else "small", channel="next", release="1.0.0")
     )
     monkeypatch.setattr(region, verb, lambda *_, **__: False)
-    # Only the attempts are judged: on a busy machine these turns take long enough to be slow.
+    # Only the attempt count is under test. On a busy machine, the elapsed time alone could give a "slow" verdict.
     monkeypatch.setattr(verdicts, "PRIORS", dict.fromkeys(verdicts.PRIORS, verdicts.Pace(median=600.0, p95=600.0)))
-    change(actor=alice.actor, cluster_id=cluster.pk, **wish)
+    change(actor=alice.actor, cluster_id=cluster.pk, **arguments)
     turn_until_rest(cluster)
     operation = latest(cluster, alice)
     assert next(step for step in operation.steps if step.state is StepState.RUNNING).attempts > 3
@@ -108,7 +108,7 @@ def test_what_goes_bit_by_bit_is_not_stuck_for_being_asked_for_again(
     ("is_watched", "seconds"),
     [(False, reconciler.REMOVE_AGAIN_SECONDS), (True, reconciler.REMOVE_WATCHED_AGAIN_SECONDS)],
 )
-def test_a_removal_that_takes_its_time_is_not_hurried(
+def test_slow_removal_is_polled_at_the_removal_interval(
     alice: Person,
     healthy: Cluster,
     region: PretendRegion,
@@ -127,21 +127,23 @@ def test_a_removal_that_takes_its_time_is_not_hurried(
         row = fresh(healthy)
         assert row.due_at is not None
         assert row.seen_at is not None
-        waits = (row.due_at - row.seen_at).total_seconds()
-        assert seconds <= waits < seconds + 20
+        delay = (row.due_at - row.seen_at).total_seconds()
+        assert seconds <= delay < seconds + 20
 
 
-def test_other_partitions_are_refused_with_a_sentence(alice: Person, three: Cluster, healthy: Cluster) -> None:
-    refused = refusal(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, plan_type="medium")
-    assert refused.code == "path_blocked"
-    assert "1 broker with 3 partitions" in refused.message
-    assert "fixes the number of partitions" in refused.message
-    refused = refusal(services.resize_cluster, actor=alice.actor, cluster_id=three.pk, plan_type="small")
-    assert "3 brokers with 3 partitions, 3 copies of each" in refused.message
+def test_resize_to_different_partitions_is_rejected_with_a_message(
+    alice: Person, three: Cluster, healthy: Cluster
+) -> None:
+    error = refusal(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, plan_type="medium")
+    assert error.code == "path_blocked"
+    assert "1 node with 3 partitions" in error.message
+    assert "partitions and replicas are fixed" in error.message
+    error = refusal(services.resize_cluster, actor=alice.actor, cluster_id=three.pk, plan_type="small")
+    assert "3 nodes with 3 partitions, 3 replicas of each" in error.message
     assert fresh(three).plan_type_id == "resilient"
 
 
-def test_a_resize_that_finds_no_room_can_be_called_off(alice: Person, three: Cluster, region: PretendRegion) -> None:
+def test_resize_without_capacity_can_be_cancelled(alice: Person, three: Cluster, region: PretendRegion) -> None:
     region.faults["start"] = [NoCapacity("Memory is short.")] * 9
     operation = services.resize_cluster(actor=alice.actor, cluster_id=three.pk, plan_type="resilient-4")
     make_due(three)
@@ -154,26 +156,24 @@ def test_a_resize_that_finds_no_room_can_be_called_off(alice: Person, three: Clu
     assert selectors.cluster(alice.actor, three.pk).phase is Phase.HEALTHY
 
 
-# --- brokers one by one -----------------------------------------------------------------------------------------------
+# --- rolling restarts -------------------------------------------------------------------------------------------------
 
 
-def test_revoking_access_replaces_three_brokers_one_by_one(
-    alice: Person, three: Cluster, region: PretendRegion
-) -> None:
+def test_revoking_access_restarts_nodes_one_at_a_time(alice: Person, three: Cluster, region: PretendRegion) -> None:
     region.calls.clear()
     operation = services.revoke_access(actor=alice.actor, cluster_id=three.pk)
     for _ in range(20):
         make_due(three)
         reconciler.turn(three.pk)
-        brokers = region.clusters[three.pk].brokers.values()
-        assert sum(broker.running for broker in brokers) >= 2
+        nodes = region.clusters[three.pk].brokers.values()
+        assert sum(node.running for node in nodes) >= 2
         assert selectors.cluster(alice.actor, three.pk).is_available
     assert region.verbs() == ["stop", "start"] * 3 + ["rebalance"]
     operation.refresh_from_db()
     assert operation.state == OperationState.SUCCEEDED
 
 
-def test_a_dead_broker_of_three_is_started_again_alone(alice: Person, three: Cluster, region: PretendRegion) -> None:
+def test_only_the_crashed_node_is_restarted(alice: Person, three: Cluster, region: PretendRegion) -> None:
     region.calls.clear()
     region.kill(three.pk, node=1)
     make_due(three)
@@ -200,7 +200,7 @@ def test_an_upgrade_takes_a_backup_first(alice: Person, healthy: Cluster, region
     assert latest(healthy, alice).state is OperationState.SUCCEEDED
 
 
-def test_the_former_release_serves_until_the_backup_is_complete(
+def test_previous_release_serves_until_the_backup_is_complete(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     region.slow = True
@@ -215,7 +215,7 @@ def test_the_former_release_serves_until_the_backup_is_complete(
 
 
 @pytest.mark.parametrize("cluster_fixture", ["healthy", "three"])
-def test_an_engine_that_does_not_run_on_the_new_release_goes_back(
+def test_upgrade_rolls_back_when_the_new_release_crashes(
     alice: Person, region: PretendRegion, cluster_fixture: str, request: pytest.FixtureRequest
 ) -> None:
     cluster: Cluster = request.getfixturevalue(cluster_fixture)
@@ -230,12 +230,12 @@ def test_an_engine_that_does_not_run_on_the_new_release_goes_back(
     row = fresh(cluster)
     assert (row.release_id, row.former_release_id, row.is_on_trial) == ("1.0.0", None, False)
     assert selectors.cluster(alice.actor, cluster.pk).phase is Phase.HEALTHY
-    brokers = region.clusters[cluster.pk].brokers.values()
-    assert {broker.release for broker in brokers} == {"1.0.0"}
-    assert not any(broker.former for broker in brokers)
+    nodes = region.clusters[cluster.pk].brokers.values()
+    assert {node.release for node in nodes} == {"1.0.0"}
+    assert not any(node.former for node in nodes)
 
 
-def test_an_upgrade_that_fails_half_way_stays_where_it_is_and_serves(
+def test_rolling_upgrade_that_fails_midway_keeps_serving_and_can_be_retried(
     alice: Person, three: Cluster, region: PretendRegion
 ) -> None:
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=three.pk, release="1.0.1")
@@ -260,13 +260,11 @@ def test_an_upgrade_that_fails_half_way_stays_where_it_is_and_serves(
     turn_until_rest(three)
     operation.refresh_from_db()
     assert operation.state == OperationState.SUCCEEDED
-    assert {broker.release for broker in region.clusters[three.pk].brokers.values()} == {"1.0.1"}
+    assert {node.release for node in region.clusters[three.pk].brokers.values()} == {"1.0.1"}
     assert fresh(three).former_release_id is None
 
 
-def test_a_backup_that_fails_ends_the_upgrade_before_it_began(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
+def test_failed_backup_aborts_the_upgrade(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     region.calls.clear()
     region.failing.add("backup")
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
@@ -281,12 +279,12 @@ def test_a_backup_that_fails_ends_the_upgrade_before_it_began(
     assert Leftover.objects.filter(cluster_id=healthy.pk, kind="backup").count() == 1
 
 
-def test_an_upgrade_goes_back_in_time_also_when_nobody_recorded_its_start(
+def test_upgrade_deadline_applies_even_if_the_start_was_not_recorded(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
-    """As when its worker died just then, and the region keeps the engine's process up without its ever being well."""
+    """For example, the worker crashed right after the start, and the engine keeps running but never gets healthy."""
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1", without_backup=True)
-    region.after["start"] = [Temporary("The answer was lost.")]
+    region.after["start"] = [Temporary("The response was lost.")]
     while region.after["start"]:
         region.slow = not region.clusters[healthy.pk].brokers[0].running
         make_due(healthy)
@@ -305,7 +303,7 @@ def test_an_upgrade_goes_back_in_time_also_when_nobody_recorded_its_start(
     assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
 
 
-def test_an_upgrade_that_is_not_well_in_time_goes_back(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_upgrade_rolls_back_after_its_deadline(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     for _ in range(3):
         make_due(healthy)
@@ -320,7 +318,7 @@ def test_an_upgrade_that_is_not_well_in_time_goes_back(alice: Person, healthy: C
     Region.objects.filter(pk="pretend").update(silent_since=Now())
     make_due(healthy)
     reconciler.turn(healthy.pk)
-    assert fresh(healthy).release_id == "1.0.1", "the time of a silence is given back first"
+    assert fresh(healthy).release_id == "1.0.1", "no rollback until the deadline is extended by the region's outage"
     Region.objects.filter(pk="pretend").update(silent_since=None)
     make_due(healthy)
     reconciler.turn(healthy.pk)
@@ -332,7 +330,7 @@ def test_an_upgrade_that_is_not_well_in_time_goes_back(alice: Person, healthy: C
     assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
 
 
-def test_an_upgrade_can_be_called_off_until_it_is_well(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_upgrade_can_be_cancelled_until_it_is_healthy(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     region.slow = True
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     make_due(healthy)
@@ -347,7 +345,7 @@ def test_an_upgrade_can_be_called_off_until_it_is_well(alice: Person, healthy: C
     assert Backup.objects.get(cluster=healthy).state == BackupState.FAILED
 
 
-def test_a_java_that_is_missing_for_the_new_release_leaves_the_former_one(
+def test_unavailable_release_keeps_the_cluster_on_the_previous_one(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     region.faults["stop"] = [ReleaseUnavailable("It is not installed.")]
@@ -361,37 +359,41 @@ def test_a_java_that_is_missing_for_the_new_release_leaves_the_former_one(
 
 
 @pytest.mark.parametrize(
-    ("release", "code", "words"),
+    ("release", "code", "message"),
     [
         ("1.0.0", "", ""),
         ("9.9.9", "invalid_spec", "no release “9.9.9” on the channel"),
-        ("0.9.0", "path_blocked", "follows no other release"),
+        ("0.9.0", "path_blocked", "supports no upgrades from other releases"),
     ],
 )
-def test_blocked_paths_are_refused(alice: Person, healthy: Cluster, release: str, code: str, words: str) -> None:
+def test_unsupported_upgrade_paths_are_rejected(
+    alice: Person, healthy: Cluster, release: str, code: str, message: str
+) -> None:
     older = Release.objects.get(pk="1.0.0")
     older.pk, older.upgrades_from = "0.9.0", []
     older.save(force_insert=True)
     Channel.objects.get(pk="next").releases.add(older)
     if not code:
-        answer = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=release)
-        assert (answer.state, answer.changes, answer.spec_generation) == ("succeeded", {}, healthy.spec_generation)
+        operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=release)
+        assert (operation.state, operation.changes, operation.spec_generation) == (
+            "succeeded",
+            {},
+            healthy.spec_generation,
+        )
         return
-    refused = refusal(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release=release)
-    assert refused.code == code
-    assert words in refused.message
+    error = refusal(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release=release)
+    assert error.code == code
+    assert message in error.message
 
 
-def test_a_release_never_goes_back(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_downgrade_is_rejected(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     turn_until_rest(healthy)
-    refused = refusal(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release="1.0.0")
-    assert "never goes back" in refused.message
+    error = refusal(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release="1.0.0")
+    assert "cannot be downgraded" in error.message
 
 
-def test_nothing_else_is_accepted_while_an_upgrade_is_under_way(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
+def test_engine_changes_are_rejected_during_an_upgrade(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     for change in (services.suspend_cluster, services.revoke_access, services.back_up_cluster):
         assert refusal(change, actor=alice.actor, cluster_id=healthy.pk).code == "change_under_way"
@@ -403,14 +405,14 @@ def test_nothing_else_is_accepted_while_an_upgrade_is_under_way(
     assert fresh(healthy).deleted_at is not None
 
 
-def test_an_engine_that_is_not_healthy_is_neither_backed_up_nor_upgraded(
+def test_unhealthy_cluster_cannot_be_backed_up_or_upgraded(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
     turn_until_rest(healthy)
-    named = {"actor": alice.actor, "cluster_id": healthy.pk}
-    assert refusal(services.back_up_cluster, **named).code == "not_available"
-    assert refusal(services.upgrade_cluster, **named, release="1.0.1").code == "not_available"
+    arguments = {"actor": alice.actor, "cluster_id": healthy.pk}
+    assert refusal(services.back_up_cluster, **arguments).code == "not_available"
+    assert refusal(services.upgrade_cluster, **arguments, release="1.0.1").code == "not_available"
 
 
 # --- backups ----------------------------------------------------------------------------------------------------------
@@ -425,9 +427,7 @@ def test_a_backup_is_an_operation_of_one_step(alice: Person, healthy: Cluster, r
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_a_failed_backup_can_be_tried_again_under_a_new_number(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
+def test_failed_backup_is_retried_with_a_new_number(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     region.failing.add("backup")
     operation = services.back_up_cluster(actor=alice.actor, cluster_id=healthy.pk)
     for _ in range(3):
@@ -443,9 +443,7 @@ def test_a_failed_backup_can_be_tried_again_under_a_new_number(
     assert second.number > first.number
 
 
-def test_a_backup_that_is_called_off_is_cleared_away_later(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
+def test_cancelled_backup_is_cleaned_up_after_a_delay(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     region.slow = True
     operation = services.back_up_cluster(actor=alice.actor, cluster_id=healthy.pk)
     make_due(healthy)
@@ -457,29 +455,29 @@ def test_a_backup_that_is_called_off_is_cleared_away_later(
     assert leftovers.claim_due(5, ttl=timedelta(minutes=1)) == [], "the engine may still be writing it"
 
 
-def test_of_scheduled_backups_the_newest_are_kept(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    asked = backed_up(alice, healthy)
+def test_retention_keeps_the_newest_scheduled_backups(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+    manual = backed_up(alice, healthy)
     services.update_cluster(actor=alice.actor, cluster_id=healthy.pk, backup_every_hours=1, backups_kept=2)
     rows = Backup.objects.filter(cluster=healthy, reason=BackupReason.SCHEDULED).order_by("number")
     for number in range(4):
         Cluster.objects.filter(pk=healthy.pk).update(backup_due_at=Now())
         assert schedules.start_due_backups() == 1
-        assert schedules.start_due_backups() == 0, "a period ran twice"
+        assert schedules.start_due_backups() == 0, "a scheduled backup ran twice"
         turn_until_rest(healthy)
         if number == 1:
             rows.filter(pk=rows.latest("number").pk).update(verified_at=Now())
     states = [row.state for row in rows]
-    assert states == ["removing", "completed", "completed", "completed"], "the one that was proven stays as well"
-    asked.refresh_from_db()
-    assert asked.state == BackupState.COMPLETED
+    assert states == ["removing", "completed", "completed", "completed"], "the verified backup must also be kept"
+    manual.refresh_from_db()
+    assert manual.state == BackupState.COMPLETED
 
 
-def test_a_worker_whose_clock_is_off_by_an_hour_does_all_in_its_order(
+def test_worker_clock_skew_does_not_affect_ordering(
     alice: Person, healthy: Cluster, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    right, numbers = time.time, []
+    real_time, numbers = time.time, []
     for hours in (1, -1, 0):
-        monkeypatch.setattr(time, "time", lambda hours=hours: right() + 3600 * hours)
+        monkeypatch.setattr(time, "time", lambda hours=hours: real_time() + 3600 * hours)
         monkeypatch.setattr(timezone, "now", lambda hours=hours: datetime.now(UTC) + timedelta(hours=hours))
         numbers.append(backed_up(alice, healthy).number)
         services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
@@ -487,7 +485,7 @@ def test_a_worker_whose_clock_is_off_by_an_hour_does_all_in_its_order(
         services.resume_cluster(actor=alice.actor, cluster_id=healthy.pk)
         turn_until_rest(healthy)
         assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
-    assert numbers == sorted(set(numbers)), "the engine refuses a number that does not rise"
+    assert numbers == sorted(set(numbers)), "the engine requires increasing backup numbers"
     operation = services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
     row = fresh(healthy)
     assert row.delete_after is not None
@@ -500,9 +498,9 @@ def test_a_worker_whose_clock_is_off_by_an_hour_does_all_in_its_order(
     ("field", "value"), [("backup_every_hours", 1000), ("backups_kept", 0), ("drill_every_days", 999)]
 )
 def test_a_schedule_has_bounds(alice: Person, healthy: Cluster, field: str, value: int) -> None:
-    refused = refusal(services.update_cluster, actor=alice.actor, cluster_id=healthy.pk, **{field: value})
-    assert refused.code == "invalid_spec"
-    assert refused.details["field"] == field
+    error = refusal(services.update_cluster, actor=alice.actor, cluster_id=healthy.pk, **{field: value})
+    assert error.code == "invalid_spec"
+    assert error.details["field"] == field
 
 
 def test_a_cluster_that_is_busy_is_backed_up_later(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
@@ -516,9 +514,7 @@ def test_a_cluster_that_is_busy_is_backed_up_later(alice: Person, healthy: Clust
 # --- restore ----------------------------------------------------------------------------------------------------------
 
 
-def test_a_restore_puts_the_backup_in_place_of_what_is_there(
-    alice: Person, three: Cluster, region: PretendRegion
-) -> None:
+def test_restore_replaces_the_clusters_data(alice: Person, three: Cluster, region: PretendRegion) -> None:
     backup = backed_up(alice, three)
     region.calls.clear()
     services.restore_backup(actor=alice.actor, cluster_id=three.pk, backup_id=backup.pk)
@@ -526,12 +522,12 @@ def test_a_restore_puts_the_backup_in_place_of_what_is_there(
     assert region.verbs()[:4] == ["restore", "stop", "start", "rebalance"]
     row = fresh(three)
     assert row.data_source_id == backup.pk
-    assert {broker.data_epoch for broker in region.clusters[three.pk].brokers.values()} == {row.data_epoch}
+    assert {node.data_epoch for node in region.clusters[three.pk].brokers.values()} == {row.data_epoch}
     assert not row.is_on_trial
     assert latest(three, alice).state is OperationState.SUCCEEDED
 
 
-def test_a_restore_that_fails_has_harmed_nothing(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_failed_restore_leaves_the_cluster_unchanged(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     backup = backed_up(alice, healthy)
     region.failing.add("restore")
     region.calls.clear()
@@ -548,7 +544,7 @@ def test_a_restore_that_fails_has_harmed_nothing(alice: Person, healthy: Cluster
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_restored_data_on_which_the_engine_does_not_run_is_taken_back(
+def test_restore_rolls_back_when_the_engine_crashes_on_the_restored_data(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     backup = backed_up(alice, healthy)
@@ -569,7 +565,7 @@ def test_restored_data_on_which_the_engine_does_not_run_is_taken_back(
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_a_trial_also_fails_where_the_region_itself_keeps_restarting_the_engine(alice, healthy, region, monkeypatch):
+def test_rollout_fails_when_the_region_keeps_restarting_the_engine(alice, healthy, region, monkeypatch):
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1", without_backup=True)
     observe = region.observe
 
@@ -589,7 +585,7 @@ def test_a_trial_also_fails_where_the_region_itself_keeps_restarting_the_engine(
     assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
 
 
-def test_a_copy_starts_on_another_clusters_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_clone_starts_from_another_clusters_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     backup = backed_up(alice, healthy)
     region.calls.clear()
     copy = made(alice, ask(name="copy", channel="next", from_backup=backup.pk))
@@ -598,27 +594,27 @@ def test_a_copy_starts_on_another_clusters_backup(alice: Person, healthy: Cluste
     assert not Leftover.objects.filter(cluster_id=copy.pk).exists()
 
 
-def test_a_copy_may_rehearse_the_next_release(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_clone_can_use_the_next_release(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     backup = backed_up(alice, healthy)
     copy = made(alice, ask(name="copy", channel="next", release="1.0.1", from_backup=backup.pk))
     assert copy.release_id == "1.0.1"
 
 
-def test_a_backup_fits_its_own_layout_only(alice: Person, healthy: Cluster, three: Cluster) -> None:
+def test_restore_requires_the_same_partition_count(alice: Person, healthy: Cluster, three: Cluster) -> None:
     backup = backed_up(alice, healthy)
-    named = {"actor": alice.actor, "cluster_id": three.pk, "backup_id": backup.pk}
-    refused = refusal(services.restore_backup, **named)
-    assert refused.code == "backup_not_usable"
-    assert "was taken of 1 partition, and the size “resilient” has 3 partitions" in refused.message
+    arguments = {"actor": alice.actor, "cluster_id": three.pk, "backup_id": backup.pk}
+    error = refusal(services.restore_backup, **arguments)
+    assert error.code == "backup_not_usable"
+    assert "has 1 partition, but the size “resilient” has 3 partitions" in error.message
 
 
-def test_a_copy_may_have_more_brokers_and_copies(alice: Person, region: PretendRegion) -> None:
+def test_clone_can_have_more_nodes_and_replicas(alice: Person, region: PretendRegion) -> None:
     backup = backed_up(alice, made(alice, ask(plan_type="medium")))
     copy = made(alice, ask(name="copy", plan_type="resilient", from_backup=backup.pk))
     assert sorted(region.clusters[copy.pk].brokers) == [0, 1, 2]
 
 
-def test_another_organizations_backup_is_not_there(
+def test_another_organizations_backup_is_not_found(
     alice: Person, charlie: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     backup = backed_up(alice, healthy)
@@ -635,10 +631,10 @@ def test_another_organizations_backup_is_not_there(
             change(actor=charlie.actor, **arguments)
 
 
-# --- drills -----------------------------------------------------------------------------------------------------------
+# --- restore tests ----------------------------------------------------------------------------------------------------
 
 
-def test_a_drill_proves_a_backup_and_leaves_nothing(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_drill_verifies_the_backup_and_deletes_its_copy(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     backup = backed_up(alice, healthy)
     operation = services.drill_backup(actor=alice.actor, backup_id=backup.pk)
     copy = operation.cluster
@@ -655,7 +651,7 @@ def test_a_drill_proves_a_backup_and_leaves_nothing(alice: Person, healthy: Clus
     assert backup.state == BackupState.COMPLETED
 
 
-def test_a_drill_that_fails_says_so_at_the_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_failed_drill_is_recorded_on_the_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     backup = backed_up(alice, healthy)
     region.failing.add("restore")
     copy = services.drill_backup(actor=alice.actor, backup_id=backup.pk).cluster
@@ -663,19 +659,19 @@ def test_a_drill_that_fails_says_so_at_the_backup(alice: Person, healthy: Cluste
         turn_until_rest(copy)
     backup.refresh_from_db()
     assert backup.verified_at is None
-    assert "The last drill failed. The backup cannot be read." in backup.error_message
+    assert "The last restore test failed. The backup cannot be read." in backup.error_message
     assert fresh(copy).deleted_at is not None
 
 
-def test_a_drill_takes_no_place_of_the_plans(alice: Person, healthy: Cluster, three: Cluster) -> None:
+def test_drill_does_not_count_toward_the_plan_limit(alice: Person, healthy: Cluster, three: Cluster) -> None:
     backup = backed_up(alice, healthy)
     services.drill_backup(actor=alice.actor, backup_id=backup.pk)
-    refused = refusal(services.drill_backup, actor=alice.actor, backup_id=backup.pk)
-    assert refused.code == "change_under_way"
+    error = refusal(services.drill_backup, actor=alice.actor, backup_id=backup.pk)
+    assert error.code == "change_under_way"
     assert refusal(services.create_cluster, actor=alice.actor, request=ask(name="third")).code == "entitlement_exceeded"
 
 
-def test_drills_come_round_on_the_newest_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_scheduled_drill_uses_the_newest_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     backed_up(alice, healthy)
     newest = backed_up(alice, healthy)
     services.update_cluster(actor=alice.actor, cluster_id=healthy.pk, drill_every_days=1)
@@ -706,7 +702,7 @@ def test_backups_outlive_their_cluster_unless_it_is_purged(
     kept.refresh_from_db()
     purged.refresh_from_db()
     assert (kept.state, purged.state) == (BackupState.COMPLETED, BackupState.REMOVING)
-    names = [f"Backup {one.number} of {one.created_at:%Y-%m-%d %H:%M} UTC" for one in (kept, purged)]
+    names = [f"Backup {backup.number} of {backup.created_at:%Y-%m-%d %H:%M} UTC" for backup in (kept, purged)]
     assert receipt_of(healthy) == {"removed": ["Broker 0"], "kept": [names[0]]}
     assert receipt_of(three) == {"removed": ["Broker 0", "Broker 1", "Broker 2", names[1]], "kept": []}
 
@@ -715,25 +711,27 @@ def receipt_of(cluster: Cluster) -> object:
     return cluster.operations.get(kind=OperationKind.DELETE).receipt
 
 
-def test_the_receipt_is_written_before_anything_goes_and_once(
+def test_deletion_report_is_written_once_before_the_removal(
     alice: Person, three: Cluster, region: PretendRegion
 ) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=three.pk, purge=True)
-    region.after["delete"] = [RegionUnreachable("The region does not answer.")]
+    region.after["delete"] = [RegionUnreachable("The region is unreachable.")]
     make_due(three)
     reconciler.turn(three.pk)
-    assert three.pk not in region.clusters, "the removal went through, and its turn does not know"
+    assert three.pk not in region.clusters, "the removal succeeded, but the worker got no response"
     assert fresh(three).deleted_at is None
-    whole = {"removed": ["Broker 0", "Broker 1", "Broker 2"], "kept": []}
-    assert receipt_of(three) == whole
+    full_report = {"removed": ["Broker 0", "Broker 1", "Broker 2"], "kept": []}
+    assert receipt_of(three) == full_report
     turn_until_rest(three)
     assert fresh(three).deleted_at is not None
-    assert receipt_of(three) == whole
+    assert receipt_of(three) == full_report
 
 
-def test_nothing_is_removed_before_it_is_written_down(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_nothing_is_removed_until_the_deletion_report_is_written(
+    alice: Person, healthy: Cluster, region: PretendRegion
+) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
-    region.faults["belongings"] = [RegionUnreachable("The region does not answer.")]
+    region.faults["belongings"] = [RegionUnreachable("The region is unreachable.")]
     make_due(healthy)
     reconciler.turn(healthy.pk)
     assert healthy.pk in region.clusters

@@ -1,4 +1,4 @@
-"""Clusters on engines that Flowplane ran in the past: workers only observe them, until their owners decide."""
+"""Clusters on a former engine: workers only observe them until the owner requests a change."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ PAST = Now() - timedelta(days=1)
 
 
 class WorkerDeath(BaseException):
-    """Ends a turn before it records anything."""
+    """Aborts a reconciliation before it records anything."""
 
 
 @pytest.fixture
@@ -48,18 +48,18 @@ def healthy(alice: Person, region: PretendRegion) -> Cluster:
 
 @pytest.fixture
 def old(healthy: Cluster) -> Cluster:
-    """The same after the upgrade."""
+    """The same cluster after the upgrade, on a former engine."""
     return put_on_former_engine(healthy)
 
 
 @pytest.fixture
 def owner(alice: Person, healthy: Cluster) -> dict[str, Any]:
-    """Who requests a change, and of which cluster."""
+    """The actor and cluster arguments for a service call by the owner."""
     return {"actor": alice.actor, "cluster_id": healthy.pk}
 
 
 def settle(cluster: Cluster) -> None:
-    """Take more turns than any change needs."""
+    """Reconcile the cluster more often than any change needs."""
     for _ in range(6):
         Cluster.objects.filter(pk=cluster.pk).update(due_at=Now(), start_after=None)
         reconciler.turn(cluster.pk)
@@ -67,7 +67,7 @@ def settle(cluster: Cluster) -> None:
 
 
 def completed(operation: Operation) -> list[str]:
-    """Have it carried out, and return the steps that were taken."""
+    """Reconcile until the operation succeeds, and return its completed steps."""
     settle(operation.cluster)
     operation.refresh_from_db()
     assert operation.state == "succeeded", operation.error_message
@@ -77,33 +77,33 @@ def completed(operation: Operation) -> list[str]:
 def test_rest_shows_what_a_worker_observed(
     alice: Person, old: Cluster, region: PretendRegion, api: Callable[[Person], RestClient]
 ) -> None:
-    client, address = api(alice), f"/api/v1/clusters/{old.pk}"
+    client, url = api(alice), f"/api/v1/clusters/{old.pk}"
     make_backup(old)
-    assert client.get(address).json()["former_engine"]["is_running"] is None
+    assert client.get(url).json()["former_engine"]["is_running"] is None
     settle(old)
-    former = client.get(address).json()["former_engine"]
+    former = client.get(url).json()["former_engine"]
     assert (former["is_running"], former["data_locations"], former["backups"]) == (True, [PLACE], 1)
     assert "no longer runs release 8.5.8" in former["reason"]
     assert old.due_at is not None
 
     region.former_engines[old.pk] = STOPPED
     settle(old)
-    shown = client.get(address).json()
+    shown = client.get(url).json()
     assert (shown["former_engine"]["is_running"], shown["phase"]) == (False, "unhealthy")
     assert not selectors.cluster(alice.actor, old.pk).is_available
     assert region.calls == []
 
 
-def test_a_region_that_does_not_answer_leaves_the_last_observation(old: Cluster, region: PretendRegion) -> None:
+def test_unreachable_region_keeps_the_last_observation(old: Cluster, region: PretendRegion) -> None:
     settle(old)
-    seen_at = old.former_engine_seen_at
-    region.faults["look"] = [errors.RegionUnreachable("No answer.")]
+    observed_at = old.former_engine_seen_at
+    region.faults["look"] = [errors.RegionUnreachable("No response.")]
     Cluster.objects.filter(pk=old.pk).update(due_at=Now())
     reconciler.turn(old.pk)
     old.refresh_from_db()
-    assert (old.former_engine_runs, old.former_engine_seen_at, old.lease_expires_at) == (True, seen_at, None)
+    assert (old.former_engine_runs, old.former_engine_seen_at, old.lease_expires_at) == (True, observed_at, None)
     settle(old)
-    assert old.former_engine_seen_at != seen_at
+    assert old.former_engine_seen_at != observed_at
 
 
 @pytest.mark.parametrize(
@@ -116,7 +116,7 @@ def test_a_region_that_does_not_answer_leaves_the_last_observation(old: Cluster,
         (services.upgrade_cluster, {"release": "1.0.0"}),
     ],
 )
-def test_nothing_is_done_to_its_engine(
+def test_engine_changes_are_rejected(
     alice: Person, old: Cluster, region: PretendRegion, change: Callable[..., Any], arguments: dict[str, str]
 ) -> None:
     operations = Operation.objects.filter(cluster=old).count()
@@ -125,14 +125,14 @@ def test_nothing_is_done_to_its_engine(
     assert Operation.objects.filter(cluster=old).count() == operations
 
 
-def test_its_name_can_be_changed_so_that_a_new_cluster_can_have_it(alice: Person, old: Cluster) -> None:
+def test_renaming_frees_the_name_for_a_new_cluster(alice: Person, old: Cluster) -> None:
     with pytest.raises(NameTaken, match="already"):
         services.create_cluster(actor=alice.actor, request=ask(name="old"))
     services.update_cluster(actor=alice.actor, cluster_id=old.pk, name="older")
     services.create_cluster(actor=alice.actor, request=ask(name="old"))
 
 
-def test_it_takes_a_place_of_the_plan_only_on_the_new_engine(alice: Person, old: Cluster) -> None:
+def test_cluster_counts_toward_the_plan_limit_only_on_the_new_engine(alice: Person, old: Cluster) -> None:
     for number in range(FREE.max_clusters):
         services.create_cluster(actor=alice.actor, request=ask(name=f"c{number}"))
     with pytest.raises(LimitReached):
@@ -152,7 +152,7 @@ def test_it_takes_a_place_of_the_plan_only_on_the_new_engine(alice: Person, old:
         (services.request_deletion, {"purge": True}, {}),
     ],
 )
-def test_nothing_that_was_pending_at_the_upgrade_reaches_it(
+def test_changes_pending_at_the_flowplane_upgrade_are_cancelled(
     healthy: Cluster,
     owner: dict[str, Any],
     region: PretendRegion,
@@ -196,7 +196,7 @@ def test_a_restore_tests_copy_is_listed_and_its_pending_deletion_can_be_confirme
     assert region.former_engines == {}
 
 
-def test_its_owner_stops_it_then_deletes_its_data_and_can_still_move(
+def test_cluster_can_move_after_its_former_engine_is_stopped_and_its_data_deleted(
     old: Cluster, owner: dict[str, Any], region: PretendRegion
 ) -> None:
     with pytest.raises(errors.FormerEngineRuns):
@@ -218,7 +218,7 @@ def test_its_owner_stops_it_then_deletes_its_data_and_can_still_move(
     assert (view.phase, view.former_engine) == ("healthy", None)
 
 
-def test_a_deletion_stops_it_for_good_and_keeps_its_data_through_the_undo_window(
+def test_deletion_stops_the_engine_permanently_and_keeps_data_during_the_undo_window(
     old: Cluster, owner: dict[str, Any], region: PretendRegion
 ) -> None:
     backup = make_backup(old)
@@ -238,25 +238,25 @@ def test_a_deletion_stops_it_for_good_and_keeps_its_data_through_the_undo_window
     assert Backup.objects.get(pk=backup.pk).state == "completed"
 
 
-def test_the_move_is_a_change_like_any_other_at_the_rest_door(
+def test_move_supports_dry_run_preconditions_and_idempotency(
     alice: Person, old: Cluster, region: PretendRegion, api: Callable[[Person], RestClient]
 ) -> None:
-    client, address = api(alice), f"/api/v1/clusters/{old.pk}/start-on-new-engine"
-    preview = client.post(f"{address}?dry_run=true").json()
+    client, url = api(alice), f"/api/v1/clusters/{old.pk}/start-on-new-engine"
+    preview = client.post(f"{url}?dry_run=true").json()
     assert preview["changes"] == {"release": ["8.5.8", "1.0.0"]}
     assert (preview["reversible"], preview["interrupts_engine"]) == (False, True)
-    assert client.post(address, headers={"If-Match": '"99"'}).status_code == 412
+    assert client.post(url, headers={"If-Match": '"99"'}).status_code == 412
     settle(old)
     assert region.calls == []
 
     headers = {"If-Match": f'"{old.spec_generation}"', "Idempotency-Key": "move-it-once"}
-    first, again = (client.post(address, headers=headers).json() for _ in range(2))
-    assert first["id"] == again["id"] == client.post(address).json()["id"]
+    first, again = (client.post(url, headers=headers).json() for _ in range(2))
+    assert first["id"] == again["id"] == client.post(url).json()["id"]
     completed(Operation.objects.get(pk=first["id"]))
     assert (region.former_engines[old.pk], region.starts) == (STOPPED, 1)
 
 
-def test_a_cluster_that_was_being_restored_begins_empty(
+def test_cluster_that_was_being_restored_starts_empty(
     old: Cluster, owner: dict[str, Any], region: PretendRegion
 ) -> None:
     put_on_former_engine(old, data_epoch=3, data_source=make_backup(old), is_on_trial=True, trial_ends_at=PAST)
@@ -265,14 +265,14 @@ def test_a_cluster_that_was_being_restored_begins_empty(
     assert not {"restore", "let_go"} & set(region.verbs())
 
 
-def test_a_cluster_of_several_brokers_chooses_a_size_of_one_node(old: Cluster, owner: dict[str, Any]) -> None:
+def test_multi_node_cluster_must_choose_a_single_node_size(old: Cluster, owner: dict[str, Any]) -> None:
     put_on_former_engine(old, region="local", plan_type="resilient", partitions=3)
     with pytest.raises(InvalidSpec, match="Available: micro, small, small-plus, single-4g"):
         services.start_on_new_engine(**owner)
     assert services.start_on_new_engine(**owner, plan_type="small").changes["partitions"] == [3, 1]
 
 
-def test_the_former_engine_serves_on_if_the_region_lacks_the_new_release(
+def test_former_engine_keeps_serving_if_the_region_lacks_the_new_release(
     old: Cluster, owner: dict[str, Any], region: PretendRegion
 ) -> None:
     region.faults["prepare"] = [errors.ReleaseUnavailable("It is not installed.")]
@@ -287,7 +287,7 @@ def test_the_former_engine_serves_on_if_the_region_lacks_the_new_release(
 
 @pytest.mark.parametrize("moment", ["faults", "after"])
 @pytest.mark.parametrize("verb", ["prepare", "stop_former", "start"])
-def test_the_move_survives_a_workers_death(
+def test_move_survives_a_worker_crash(
     old: Cluster, owner: dict[str, Any], region: PretendRegion, verb: str, moment: str
 ) -> None:
     operation = services.start_on_new_engine(**owner)
@@ -299,7 +299,7 @@ def test_the_move_survives_a_workers_death(
     assert (region.former_engines[old.pk], region.starts) == (STOPPED, 1)
 
 
-def test_a_request_in_a_restored_database_waits_for_an_operator(
+def test_request_in_a_stale_database_waits_for_an_operator(
     old: Cluster, owner: dict[str, Any], region: PretendRegion
 ) -> None:
     services.stop_former_engine(**owner)
@@ -308,7 +308,7 @@ def test_a_request_in_a_restored_database_waits_for_an_operator(
     assert region.calls == []
 
 
-def test_a_slow_deletion_of_old_data_does_not_hold_up_the_new_engine(
+def test_slow_deletion_of_old_data_does_not_block_the_new_engine(
     old: Cluster, owner: dict[str, Any], region: PretendRegion
 ) -> None:
     completed(services.start_on_new_engine(**owner))
@@ -323,22 +323,24 @@ def test_a_slow_deletion_of_old_data_does_not_hold_up_the_new_engine(
 
 
 @pytest.mark.usefixtures("nothing_else")
-def test_its_backups_outlast_retention_and_can_only_be_deleted(
+def test_former_backups_are_exempt_from_retention_and_can_only_be_deleted(
     alice: Person, old: Cluster, owner: dict[str, Any], region: PretendRegion
 ) -> None:
     backup = make_backup(put_on_former_engine(old, backups_kept=1), reason="scheduled")
     completed(services.start_on_new_engine(**owner))
-    assert selectors.cluster(**owner).backed_up_at is None, "it does not protect the new engine's data"
+    assert selectors.cluster(**owner).backed_up_at is None, (
+        "a former engine's backup does not protect the new engine's data"
+    )
     for _ in range(2):
         completed(services.back_up_cluster(**owner, reason=BackupReason.SCHEDULED))
-    assert [one.state for one in old.backups.order_by("number")] == ["completed", "removing", "completed"]
+    assert [row.state for row in old.backups.order_by("number")] == ["completed", "removing", "completed"]
 
-    refusal = r"8\.5\.8, which Flowplane does not run any more"
-    with pytest.raises(BackupNotUsable, match=refusal):
+    message = r"8\.5\.8, which Flowplane does not run any more"
+    with pytest.raises(BackupNotUsable, match=message):
         services.create_cluster(actor=alice.actor, request=ask(from_backup=backup.pk))
-    with pytest.raises(BackupNotUsable, match=refusal):
+    with pytest.raises(BackupNotUsable, match=message):
         services.restore_backup(**owner, backup_id=backup.pk)
-    with pytest.raises(BackupNotUsable, match=refusal):
+    with pytest.raises(BackupNotUsable, match=message):
         services.drill_backup(actor=alice.actor, backup_id=backup.pk)
 
     services.delete_backup(actor=alice.actor, backup_id=backup.pk)
@@ -354,20 +356,20 @@ def test_a_cluster_without_a_former_engine_is_refused(owner: dict[str, Any], cha
         change(**owner)
 
 
-def test_the_console_leads_through_the_move(
+def test_console_guides_the_owner_through_the_move(
     alice: Person, bob: Person, old: Cluster, browser: Callable[[Person], WebClient]
 ) -> None:
     client, page = browser(alice), f"/clusters/{old.pk}"
     settle(old)
     text = client.get(page).text
-    assert all(words in text for words in ("Running", PLACE, "Start on the new engine", "Stop the former engine"))
+    assert all(label in text for label in ("Running", PLACE, "Start on the new engine", "Stop the former engine"))
     assert "Delete old data" not in text
     assert "Start on the new engine" not in browser(bob).get(page).text
     assert "cannot start the former engine again" in client.get(f"{page}/start-on-new-engine").text
 
     client.post(f"{page}/start-on-new-engine", {"generation": old.spec_generation, "plan_type": "small"})
     settle(old)
-    assert all(words in client.get(page).text for words in ("Healthy", PLACE, "Delete old data"))
+    assert all(label in client.get(page).text for label in ("Healthy", PLACE, "Delete old data"))
 
     form = {"generation": old.spec_generation}
     assert client.post(f"{page}/delete-former-data", form).status_code == 422
@@ -376,7 +378,7 @@ def test_the_console_leads_through_the_move(
     assert PLACE not in client.get(page).text
 
 
-def test_deleting_old_data_never_stops_an_engine_that_has_come_back(
+def test_deleting_old_data_never_stops_a_restarted_former_engine(
     old: Cluster, owner: dict[str, Any], region: PretendRegion
 ) -> None:
     put_on_former_engine(old, former_engine_runs=False)

@@ -1,4 +1,4 @@
-"""What the clock does behind everybody's back: stores, ledger, schedules, drills; and what adopting remembers."""
+"""Background work of the clock process (backup removal, orphans, schedules, restore tests), and adoption."""
 
 from __future__ import annotations
 
@@ -42,13 +42,13 @@ def healthy(alice: Person, region: PretendRegion) -> Cluster:
 
 @pytest.fixture
 def other(alice: Person, healthy: Cluster) -> Cluster:
-    """Another one of the same organization and layout."""
+    """A second cluster with the same organization and size."""
     return made(alice, ask(name="other", channel="next", release="1.0.0"))
 
 
 @pytest.fixture
 def elsewhere(region: PretendRegion) -> Iterator[PretendRegion]:
-    """A second region, named `elsewhere`; the bench's own one is not asked."""
+    """A second region named `elsewhere`. It also replaces the local backend, so the real one is never called."""
     second, local = PretendRegion(), executor.BACKENDS["local"]
     executor.BACKENDS["elsewhere"] = executor.BACKENDS["local"] = lambda _slug: second
     executor.backend_of.cache_clear()
@@ -64,17 +64,17 @@ def ledger(cluster: Cluster, **fields: Any) -> list[Leftover]:
 
 
 def pass_time() -> None:
-    """Whatever waits for its time is due."""
+    """Make all scheduled orphan removals due now."""
     Leftover.objects.exclude(due_at=None).update(due_at=Now())
 
 
-# --- backups on their way out -----------------------------------------------------------------------------------------
+# --- backup removal ---------------------------------------------------------------------------------------------------
 
 
 @database
-@pytest.mark.parametrize("way", ["retention", "purge"])
+@pytest.mark.parametrize("cause", ["retention", "purge"])
 def test_a_backup_that_is_being_read_is_not_removed(
-    alice: Person, healthy: Cluster, region: PretendRegion, way: str
+    alice: Person, healthy: Cluster, region: PretendRegion, cause: str
 ) -> None:
     backup = make_backup(healthy, number=5, reason=BackupReason.SCHEDULED.value)
     copy = services.create_cluster(
@@ -83,7 +83,7 @@ def test_a_backup_that_is_being_read_is_not_removed(
     region.slow = True
     turn(copy, times=2)
     region.slow = False
-    if way == "retention":
+    if cause == "retention":
         Cluster.objects.filter(pk=healthy.pk).update(backups_kept=0)
         backed_up(alice, healthy)
     else:
@@ -102,51 +102,53 @@ def test_a_backup_that_is_being_read_is_not_removed(
 
 
 @database
-def test_a_region_that_is_silent_is_asked_once_in_a_pass_and_holds_up_no_other(
+def test_unreachable_region_is_called_once_per_pass_and_does_not_block_others(
     alice: Person, bob: Person, healthy: Cluster, region: PretendRegion, elsewhere: PretendRegion
 ) -> None:
     for number in range(1, 2 * sweeper.REMOVALS_AT_ONCE):
         make_backup(healthy, number=number, state=BackupState.REMOVING.value)
         leftovers.record_backup(healthy, number + 1000)
     Leftover.objects.update(due_at=Now() - timedelta(minutes=1))
-    there = make_healthy(
+    remote = make_healthy(
         services.create_cluster(actor=bob.actor, request=ask(name="there", region="elsewhere")).cluster
     )
-    backup = make_backup(there, state=BackupState.REMOVING.value)
-    leftovers.record_backup(there, 1000)
+    backup = make_backup(remote, state=BackupState.REMOVING.value)
+    leftovers.record_backup(remote, 1000)
     pass_time()
     region.calls.clear()
-    region.faults["drop_backup"] = [RegionUnreachable("The store does not answer.")] * 99
+    region.faults["drop_backup"] = [RegionUnreachable("The store is unreachable.")] * 99
     sweeper.tidy_stores()
-    assert region.verbs() == ["drop_backup"], "the clock waits for a silent region once in a pass"
+    assert region.verbs() == ["drop_backup"], "an unreachable region must be called only once per pass"
     backup.refresh_from_db()
     assert backup.state == BackupState.REMOVED
-    assert [entry.state for entry in ledger(there)] == [LeftoverState.GONE]
+    assert [entry.state for entry in ledger(remote)] == [LeftoverState.GONE]
 
 
 @database
-@pytest.mark.parametrize("error", [Permanent("The region has no backup store."), ValueError("of ours")])
-def test_what_never_goes_holds_up_nothing_and_is_tried_ever_more_rarely(
+@pytest.mark.parametrize("error", [Permanent("The region has no backup store."), ValueError("a bug")])
+def test_failing_removals_back_off_and_do_not_block_others(
     alice: Person, healthy: Cluster, region: PretendRegion, monkeypatch: pytest.MonkeyPatch, error: Exception
 ) -> None:
-    many = sweeper.REMOVALS_AT_ONCE
-    stuck = [make_backup(healthy, number=number, state=BackupState.REMOVING.value) for number in range(1, many + 1)]
-    last = make_backup(healthy, number=many + 1, state=BackupState.REMOVING.value)
-    went: list[int] = []
+    batch_size = sweeper.REMOVALS_AT_ONCE
+    stuck = [
+        make_backup(healthy, number=number, state=BackupState.REMOVING.value) for number in range(1, batch_size + 1)
+    ]
+    last = make_backup(healthy, number=batch_size + 1, state=BackupState.REMOVING.value)
+    removed: list[int] = []
 
     def drop(ref: BackupRef) -> bool:
-        if ref.number <= many:
+        if ref.number <= batch_size:
             raise error
-        went.append(ref.number)
+        removed.append(ref.number)
         return True
 
     monkeypatch.setattr(region, "drop_backup", drop)
-    # On a busy machine the first pause would be over before the second pass.
+    # On a busy machine, the first backoff could expire before the second pass.
     backoff = leftovers._backoff
     monkeypatch.setattr(leftovers, "_backoff", lambda attempts: 1000 * backoff(attempts))
     for _ in range(2):
         sweeper.tidy_stores()
-    assert went == [last.number]
+    assert removed == [last.number]
     entries = ledger(healthy)
     assert [(entry.state, entry.attempts) for entry in entries] == [("removing", 1)] * len(stuck)
     assert all(entry.error_message for entry in entries)
@@ -156,12 +158,14 @@ def test_what_never_goes_holds_up_nothing_and_is_tried_ever_more_rarely(
 
 
 @database
-def test_the_ledger_brings_a_removal_to_its_end(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_failed_removal_is_retried_through_the_orphan_list(
+    alice: Person, healthy: Cluster, region: PretendRegion
+) -> None:
     backup = make_backup(healthy, number=5, state=BackupState.REMOVING.value)
-    region.faults["drop_backup"] = [RegionUnreachable("The store does not answer.")]
+    region.faults["drop_backup"] = [RegionUnreachable("The store is unreachable.")]
     sweeper.tidy_stores()
     (entry,) = ledger(healthy)
-    assert (entry.reference, entry.error_message) == ("5", "The store does not answer.")
+    assert (entry.reference, entry.error_message) == ("5", "The store is unreachable.")
     pass_time()
     sweeper.tidy_stores()
     backup.refresh_from_db()
@@ -170,7 +174,7 @@ def test_the_ledger_brings_a_removal_to_its_end(alice: Person, healthy: Cluster,
 
 
 @database
-def test_a_large_backup_goes_bit_by_bit_and_soon(
+def test_large_backup_is_removed_incrementally_without_backoff(
     alice: Person, healthy: Cluster, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     backup = make_backup(healthy, number=5, state=BackupState.REMOVING.value)
@@ -186,27 +190,27 @@ def test_a_large_backup_goes_bit_by_bit_and_soon(
     assert backup.state == BackupState.REMOVED
 
 
-# --- finds ------------------------------------------------------------------------------------------------------------
+# --- orphans ----------------------------------------------------------------------------------------------------------
 
 
 def in_store(cluster_id: UUID) -> Find:
     return Find(cluster_id, parts=(leftovers.IN_STORE,))
 
 
-def test_the_local_inventory_uses_the_ledgers_words(tmp_path: Path) -> None:
-    class Stored:
+def test_local_inventory_reports_backups_with_the_expected_text(tmp_path: Path) -> None:
+    class FakeStore:
         def cluster_ids(self) -> set[UUID]:
             return {cluster_id}
 
     cluster_id, folder = uuid4(), RegionFolder(tmp_path)
     for needed in (folder.engines, folder.guards, folder.trash):
         needed.mkdir(parents=True)
-    (find,) = take_inventory(folder, cast(Store, Stored()))
-    assert find == in_store(cluster_id)
+    (found,) = take_inventory(folder, cast(Store, FakeStore()))
+    assert found == in_store(cluster_id)
 
 
 @database
-def test_the_kept_backups_of_a_deleted_cluster_are_no_find(
+def test_kept_backups_of_a_deleted_cluster_are_not_orphans(
     alice: Person, healthy: Cluster, region: PretendRegion, elsewhere: PretendRegion
 ) -> None:
     backup = backed_up(alice, healthy)
@@ -219,7 +223,7 @@ def test_the_kept_backups_of_a_deleted_cluster_are_no_find(
     region.strays[:] = [replace(in_store(healthy.pk), parts=("The process 7, java.", leftovers.IN_STORE))]
     sweeper.take_inventories()
     (entry,) = ledger(healthy)
-    assert entry.state == LeftoverState.FOUND, "backups do not explain a process"
+    assert entry.state == LeftoverState.FOUND, "a process is an orphan even if the backups are known"
     leftovers.remove(actor=OPERATOR, leftover_id=entry.pk)
     sweeper.tidy_stores()
     region.strays[:] = [in_store(healthy.pk)]
@@ -230,7 +234,7 @@ def test_the_kept_backups_of_a_deleted_cluster_are_no_find(
 
 
 @database
-def test_what_a_closed_cluster_left_in_the_store_is_no_find_while_it_is_being_removed(
+def test_backup_being_removed_is_not_reported_as_an_orphaned_cluster(
     alice: Person, healthy: Cluster, region: PretendRegion, elsewhere: PretendRegion
 ) -> None:
     copy = services.drill_backup(actor=alice.actor, backup_id=backed_up(alice, healthy).pk).cluster
@@ -244,22 +248,22 @@ def test_what_a_closed_cluster_left_in_the_store_is_no_find_while_it_is_being_re
 
 
 @database
-def test_backups_whose_numbers_nobody_knows_keep_a_removal_open_until_they_are_gone(
+def test_unknown_backups_keep_a_removal_open_until_they_are_gone(
     region: PretendRegion, elsewhere: PretendRegion
 ) -> None:
-    stray = Find(uuid4(), parts=("The folder", leftovers.IN_STORE))
-    region.strays.append(stray)
+    orphan = Find(uuid4(), parts=("The folder", leftovers.IN_STORE))
+    region.strays.append(orphan)
     sweeper.take_inventories()
-    entry = Leftover.objects.get(cluster_id=stray.cluster_id)
+    entry = Leftover.objects.get(cluster_id=orphan.cluster_id)
     leftovers.remove(actor=OPERATOR, leftover_id=entry.pk)
     for _ in range(3):
         sweeper.tidy_stores()
-        region.strays[:] = [in_store(stray.cluster_id)]
+        region.strays[:] = [in_store(orphan.cluster_id)]
         sweeper.take_inventories()
         pass_time()
-    entry = Leftover.objects.get(cluster_id=stray.cluster_id)
+    entry = Leftover.objects.get(cluster_id=orphan.cluster_id)
     assert entry.state == LeftoverState.REMOVING
-    assert f"remove the folder {stray.cluster_id}/ from the store" in entry.error_message
+    assert f"remove the folder {orphan.cluster_id}/ from the store" in entry.error_message
     region.strays.clear()
     sweeper.take_inventories()
     sweeper.tidy_stores()
@@ -268,26 +272,26 @@ def test_backups_whose_numbers_nobody_knows_keep_a_removal_open_until_they_are_g
 
 
 @database
-def test_only_the_removal_itself_ends_a_removal(
+def test_inventory_does_not_close_a_pending_removal(
     alice: Person, healthy: Cluster, region: PretendRegion, elsewhere: PretendRegion
 ) -> None:
-    """The fence is what keeps a turn that overslept from starting it again."""
-    stray = Find(uuid4(), parts=("The folder",))
-    region.strays.append(stray)
+    """The removal sets the fence that stops a delayed worker from starting the cluster again."""
+    orphan = Find(uuid4(), parts=("The folder",))
+    region.strays.append(orphan)
     sweeper.take_inventories()
-    leftovers.remove(actor=OPERATOR, leftover_id=Leftover.objects.get(cluster_id=stray.cluster_id).pk)
+    leftovers.remove(actor=OPERATOR, leftover_id=Leftover.objects.get(cluster_id=orphan.cluster_id).pk)
     region.strays.clear()
     sweeper.take_inventories()
-    assert Leftover.objects.get(cluster_id=stray.cluster_id).state == LeftoverState.REMOVING
+    assert Leftover.objects.get(cluster_id=orphan.cluster_id).state == LeftoverState.REMOVING
     sweeper.tidy_stores()
-    assert region.epochs[stray.cluster_id] == sweeper.LAST_EPOCH
+    assert region.epochs[orphan.cluster_id] == sweeper.LAST_EPOCH
 
 
 # --- adoption ---------------------------------------------------------------------------------------------------------
 
 
 def lose_row(cluster: Cluster, *, with_backups: bool = True) -> None:
-    """The row is gone, as from a database that was restored from an older copy."""
+    """Delete the cluster's rows, as if the database had been restored from an older copy."""
     audience = cluster.audience
     Cluster.objects.filter(pk=cluster.pk).update(data_source=None)
     Operation.objects.filter(cluster=cluster).delete()
@@ -300,82 +304,86 @@ def lose_row(cluster: Cluster, *, with_backups: bool = True) -> None:
 def adopt(cluster_id: UUID) -> Cluster:
     sweeper.take_inventories()
     entry = Leftover.objects.get(cluster_id=cluster_id, state=LeftoverState.FOUND)
-    foreseen, _ = leftovers.adoption_of(entry)
+    preview, _ = leftovers.adoption_of(entry)
     row = leftovers.adopt(actor=OPERATOR, leftover_id=entry.pk)
-    assert foreseen is not None
-    assert (foreseen.lifecycle, foreseen.data_source_id is None) == (row.lifecycle, row.data_source_id is None)
+    assert preview is not None
+    assert (preview.lifecycle, preview.data_source_id is None) == (row.lifecycle, row.data_source_id is None)
     return Cluster.objects.select_related("audience", "region", "plan_type", "release", "data_source").get(pk=row.pk)
 
 
 @database
-def test_the_card_restarts_nothing(healthy: Cluster) -> None:
+def test_manifest_does_not_affect_the_digest(healthy: Cluster) -> None:
     desired = selectors.desired_of(healthy, lifecycle=Lifecycle.RUNNING)
     assert desired.card["lifecycle"] == "running"
     assert replace(desired, card={}).digest == desired.digest
 
 
 @database
-def test_adopting_remembers_the_backup_that_the_data_began_with(
+def test_adoption_keeps_the_source_backup(
     alice: Person, healthy: Cluster, region: PretendRegion, elsewhere: PretendRegion
 ) -> None:
     backup = backed_up(alice, healthy)
     copy = made(alice, ask(name="copy", channel="next", from_backup=backup.pk))
-    wished = selectors.turn_subject(copy.pk).desired.data
+    desired = selectors.turn_subject(copy.pk).desired.data
     lose_row(fresh(copy))
     region.calls.clear()
     adopted = adopt(copy.pk)
     assert adopted.data_source_id == backup.pk
     turn(adopted, times=2)
-    assert selectors.turn_subject(copy.pk).desired.data == wished
+    assert selectors.turn_subject(copy.pk).desired.data == desired
     assert (fresh(adopted).hold, region.calls) == ("", [])
 
 
 @database
-def test_adopting_makes_the_backups_row_again_when_it_was_lost_too(
+def test_adoption_recreates_a_lost_source_backup_row(
     alice: Person, healthy: Cluster, region: PretendRegion, elsewhere: PretendRegion
 ) -> None:
     backup = backed_up(alice, healthy)
     services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
     turn_until_rest(healthy)
-    wished = selectors.turn_subject(healthy.pk).desired.data
-    assert wished.source == BackupRef(healthy.pk, backup.number)
+    desired = selectors.turn_subject(healthy.pk).desired.data
+    assert desired.source == BackupRef(healthy.pk, backup.number)
     lose_row(fresh(healthy))
     region.calls.clear()
     adopted = adopt(healthy.pk)
     turn(adopted, times=2)
-    assert selectors.turn_subject(healthy.pk).desired.data == wished
+    assert selectors.turn_subject(healthy.pk).desired.data == desired
     assert (fresh(adopted).hold, region.calls) == ("", [])
-    again = Backup.objects.get(cluster=healthy.pk)
-    assert (again.number, again.state, again.organization) == (backup.number, BackupState.FAILED, alice.organization)
+    recreated = Backup.objects.get(cluster=healthy.pk)
+    assert (recreated.number, recreated.state, recreated.organization) == (
+        backup.number,
+        BackupState.FAILED,
+        alice.organization,
+    )
 
 
 @database
 @pytest.mark.parametrize(
-    ("source", "sentence"),
+    ("source", "message"),
     [
         ("", "does not name the backup"),
         ("nonsense", "does not name the backup"),
-        pytest.param(f"{uuid4()}/7", "adopt that one first", id="of an unknown cluster"),
-        ("of another organization", "adopt that one first"),
+        pytest.param(f"{uuid4()}/7", "Adopt that cluster first", id="of an unknown cluster"),
+        ("of another organization", "Adopt that cluster first"),
     ],
 )
-def test_data_of_unknown_origin_is_not_adopted_and_goes_on(
+def test_cluster_with_unknown_data_source_is_not_adopted_and_keeps_running(
     alice: Person,
     charlie: Person,
     healthy: Cluster,
     region: PretendRegion,
     elsewhere: PretendRegion,
     source: str,
-    sentence: str,
+    message: str,
 ) -> None:
     if source == "of another organization":
         source = f"{made(charlie, ask(name='theirs')).pk}/7"
-    card = {**region.clusters[healthy.pk].card, "data_epoch": "3", "data_source": source}
-    region.clusters[healthy.pk].card = card
+    manifest = {**region.clusters[healthy.pk].card, "data_epoch": "3", "data_source": source}
+    region.clusters[healthy.pk].card = manifest
     lose_row(fresh(healthy))
     sweeper.take_inventories()
     entry = Leftover.objects.get(cluster_id=healthy.pk)
-    with pytest.raises(Conflict, match=sentence):
+    with pytest.raises(Conflict, match=message):
         leftovers.adopt(actor=OPERATOR, leftover_id=entry.pk)
     assert region.is_running(healthy.pk)
     assert not Cluster.objects.filter(pk=healthy.pk).exists()
@@ -383,7 +391,7 @@ def test_data_of_unknown_origin_is_not_adopted_and_goes_on(
 
 @database
 @pytest.mark.parametrize("lifecycle", ["suspended", "deleted"])
-def test_what_was_at_rest_is_adopted_at_rest(
+def test_stopped_cluster_is_adopted_as_suspended(
     alice: Person, healthy: Cluster, region: PretendRegion, elsewhere: PretendRegion, lifecycle: str
 ) -> None:
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
@@ -398,7 +406,7 @@ def test_what_was_at_rest_is_adopted_at_rest(
 
 
 @database
-def test_a_card_from_before_the_engine_was_stopped_starts_nothing(
+def test_outdated_manifest_does_not_start_a_stopped_engine(
     alice: Person, healthy: Cluster, region: PretendRegion, elsewhere: PretendRegion
 ) -> None:
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
@@ -411,10 +419,10 @@ def test_a_card_from_before_the_engine_was_stopped_starts_nothing(
     assert (fresh(adopted).hold, region.calls) == (Hold.SET_BACK, [])
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
     turn_until_rest(healthy)
-    assert fresh(adopted).hold == "", "wish and region agree"
+    assert fresh(adopted).hold == "", "the observed state matches the desired state"
 
 
-# --- drills -----------------------------------------------------------------------------------------------------------
+# --- restore tests ----------------------------------------------------------------------------------------------------
 
 
 @database
@@ -424,9 +432,9 @@ def test_an_organization_has_one_drill_at_a_time(
     first, second = make_backup(healthy), make_backup(other)
     theirs = make_backup(made(charlie, ask(name="theirs")))
     copy = services.drill_backup(actor=alice.actor, backup_id=first.pk).cluster
-    refused = refusal(services.drill_backup, actor=alice.actor, backup_id=second.pk)
-    assert refused.code == "change_under_way"
-    assert "only one is at a time" in refused.message
+    error = refusal(services.drill_backup, actor=alice.actor, backup_id=second.pk)
+    assert error.code == "change_under_way"
+    assert "only one restore test at a time" in error.message
     services.drill_backup(actor=charlie.actor, backup_id=theirs.pk)
     for _ in range(3):
         turn_until_rest(copy)
@@ -434,7 +442,7 @@ def test_an_organization_has_one_drill_at_a_time(
 
 
 @database
-def test_a_scheduled_drill_waits_for_another_ones_end(
+def test_scheduled_drill_waits_for_the_running_one(
     alice: Person, healthy: Cluster, other: Cluster, region: PretendRegion
 ) -> None:
     backups = [make_backup(healthy), make_backup(other)]
@@ -461,39 +469,41 @@ def committed_backup(person: Person, name: str = "orders") -> Backup:
 
 @pytest.fixture
 def bury(committed: Person) -> Iterator[None]:
-    """Leave nobody a drill that looks open. No turn is taken for them."""
+    """Soft-delete the committed clusters, so that later tests find no open restore test and nothing due."""
     yield
     Cluster.objects.filter(organization=committed.organization).update(deleted_at=Now(), due_at=None)
 
 
 @pytest.mark.usefixtures("bury")
-def test_two_drills_at_once_are_one(committed: Person) -> None:
-    proven = [committed_backup(committed, name) for name in ("a", "b")]
-    results = race([lambda pk=one.pk: services.drill_backup(actor=committed.actor, backup_id=pk) for one in proven])  # type: ignore[misc]
+def test_only_one_of_two_concurrent_drills_starts(committed: Person) -> None:
+    backups = [committed_backup(committed, name) for name in ("a", "b")]
+    results = race(
+        [lambda pk=backup.pk: services.drill_backup(actor=committed.actor, backup_id=pk) for backup in backups]
+    )  # type: ignore[misc]
     assert sorted(result.code if result else "" for result in results) == ["", "change_under_way"]
     copies = Cluster.objects.filter(organization=committed.organization, drill_of__isnull=False)
     assert copies.count() == 1
 
 
 @pytest.mark.usefixtures("bury")
-def test_giving_up_a_drill_does_not_undo_a_proof_of_that_moment(committed: Person) -> None:
+def test_drill_timeout_does_not_overwrite_a_concurrent_success(committed: Person) -> None:
     backup = committed_backup(committed)
     copy = services.drill_backup(actor=committed.actor, backup_id=backup.pk).cluster
     Cluster.objects.filter(pk=copy.pk).update(created_at=Now() - timedelta(hours=2))
-    concluded = threading.Event()
+    succeeded = threading.Event()
 
-    def conclude() -> None:
+    def succeed() -> None:
         with transaction.atomic():
             row = Cluster.objects.select_for_update(of=("self",), no_key=True).get(pk=copy.pk)
             drills.conclude(row, datetime.now(UTC))
-            concluded.set()
-            time.sleep(1.0)  # the other one has looked by now, and waits for what is not committed yet
+            succeeded.set()
+            time.sleep(1.0)  # let the other thread read the row and block on this transaction
 
-    def give_up() -> None:
-        assert concluded.wait(30)
+    def time_out() -> None:
+        assert succeeded.wait(30)
         schedules.end_stale_drills()
 
-    assert race([conclude, give_up]) == [None, None]
+    assert race([succeed, time_out]) == [None, None]
     backup.refresh_from_db()
     assert (backup.verified_at is not None, backup.error_message) == (True, "")
 
@@ -502,7 +512,7 @@ def test_giving_up_a_drill_does_not_undo_a_proof_of_that_moment(committed: Perso
 
 
 @database
-def test_a_kill_between_claim_and_wish_loses_no_backup(
+def test_crash_between_claim_and_request_loses_no_backup(
     alice: Person, healthy: Cluster, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     services.update_cluster(actor=alice.actor, cluster_id=healthy.pk, backup_every_hours=24)
@@ -521,7 +531,7 @@ def test_a_kill_between_claim_and_wish_loses_no_backup(
 
 
 @database
-def test_a_refused_backup_has_its_turn_an_hour_later(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_rejected_backup_is_retried_an_hour_later(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     services.update_cluster(actor=alice.actor, cluster_id=healthy.pk, backup_every_hours=24)
     Cluster.objects.filter(pk=healthy.pk).update(conditions=[])
     assert schedules.start_due_backups() == 0

@@ -1,4 +1,4 @@
-"""What no wish stands for: forced ends, finds, removals that nobody asked for, and a database set back."""
+"""Force deletion, orphans, unrequested deletions, missing clusters and stale database detection."""
 
 from __future__ import annotations
 
@@ -47,12 +47,12 @@ def fresh(cluster: Cluster) -> Cluster:
 # --- force ------------------------------------------------------------------------------------------------------------
 
 
-def test_a_deletion_that_a_region_does_not_answer_is_ended_by_force_and_finished_later(
+def test_forced_deletion_in_an_unreachable_region_is_cleaned_up_later(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     operation = services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
     assert not selectors.operation(alice.actor, operation.pk).can_force
-    region.faults["observe"] = [RegionUnreachable("The region does not answer.")]
+    region.faults["observe"] = [RegionUnreachable("The region is unreachable.")]
     turn(healthy)
     assert selectors.operation(alice.actor, operation.pk).can_force
     services.force_operation(actor=alice.actor, operation_id=operation.pk)
@@ -60,11 +60,11 @@ def test_a_deletion_that_a_region_does_not_answer_is_ended_by_force_and_finished
     assert Audience.objects.get(pk=healthy.pk).closed_at is not None
     operation.refresh_from_db()
     assert (operation.state, operation.error_code) == (OperationState.SUCCEEDED, "forced")
-    assert healthy.pk in region.clusters, "it was still there"
-    region.faults["delete"] = [RegionUnreachable("The region does not answer.")]
+    assert healthy.pk in region.clusters, "forcing must not touch the region"
+    region.faults["delete"] = [RegionUnreachable("The region is unreachable.")]
     sweeper.tidy_stores()
     entry = Leftover.objects.get(cluster_id=healthy.pk)
-    assert (entry.state, entry.attempts, entry.error_message) == ("removing", 1, "The region does not answer.")
+    assert (entry.state, entry.attempts, entry.error_message) == ("removing", 1, "The region is unreachable.")
     Leftover.objects.update(due_at=Now())
     sweeper.tidy_stores()
     entry.refresh_from_db()
@@ -73,9 +73,9 @@ def test_a_deletion_that_a_region_does_not_answer_is_ended_by_force_and_finished
     assert services.create_cluster(actor=alice.actor, request=ask()).cluster.name == healthy.name
 
 
-def test_a_turn_under_way_is_fenced_off_by_force(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_force_fences_off_a_running_reconciliation(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     operation = services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
-    region.faults["observe"] = [RegionUnreachable("The region does not answer.")]
+    region.faults["observe"] = [RegionUnreachable("The region is unreachable.")]
     turn(healthy)
     make_due(healthy)
     assert Cluster.objects.claim(healthy.pk, ttl=timedelta(seconds=20))
@@ -87,7 +87,7 @@ def test_a_turn_under_way_is_fenced_off_by_force(alice: Person, healthy: Cluster
 
 
 @pytest.mark.parametrize("change", [services.suspend_cluster, services.request_deletion])
-def test_what_gets_on_by_itself_is_not_forced(
+def test_progressing_operation_cannot_be_forced(
     alice: Person, healthy: Cluster, change: Callable[..., Operation]
 ) -> None:
     operation = change(actor=alice.actor, cluster_id=healthy.pk)
@@ -96,7 +96,7 @@ def test_what_gets_on_by_itself_is_not_forced(
     assert caught.value.code == "not_forceable"
 
 
-# --- backups on their way out -----------------------------------------------------------------------------------------
+# --- backup removal ---------------------------------------------------------------------------------------------------
 
 
 def test_a_backup_is_removed_from_its_store(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
@@ -104,7 +104,7 @@ def test_a_backup_is_removed_from_its_store(alice: Person, healthy: Cluster, reg
     turn_until_rest(healthy)
     backup = Backup.objects.get(cluster=healthy)
     services.delete_backup(actor=alice.actor, backup_id=backup.pk)
-    region.faults["drop_backup"] = [RegionUnreachable("The store does not answer.")]
+    region.faults["drop_backup"] = [RegionUnreachable("The store is unreachable.")]
     sweeper.tidy_stores()
     Leftover.objects.update(due_at=Now())
     sweeper.tidy_stores()
@@ -113,18 +113,18 @@ def test_a_backup_is_removed_from_its_store(alice: Person, healthy: Cluster, reg
     assert [(ref.cluster_id, ref.number) for ref in region.dropped] == [(healthy.pk, backup.number)]
 
 
-# --- finds ------------------------------------------------------------------------------------------------------------
+# --- orphans ----------------------------------------------------------------------------------------------------------
 
 
-def test_what_is_found_is_entered_and_touched_by_nobody(
+def test_orphan_is_recorded_but_not_touched(
     alice: Person, healthy: Cluster, region: PretendRegion, place: RegionRow
 ) -> None:
-    stray = Find(uuid4(), card={"organization": str(alice.organization.pk)}, parts=("an engine, pid 7",), epoch=3)
-    region.strays.append(stray)
+    orphan = Find(uuid4(), card={"organization": str(alice.organization.pk)}, parts=("an engine, pid 7",), epoch=3)
+    region.strays.append(orphan)
     sweeper.take_inventories()
     sweeper.take_inventories()
     entry = Leftover.objects.get(region=place)
-    assert (entry.cluster_id, entry.state, entry.found) == (stray.cluster_id, "found", ["an engine, pid 7"])
+    assert (entry.cluster_id, entry.state, entry.found) == (orphan.cluster_id, "found", ["an engine, pid 7"])
     assert entry.organization_id == alice.organization.pk
     assert "delete" not in region.verbs()
     region.strays.clear()
@@ -133,22 +133,22 @@ def test_what_is_found_is_entered_and_touched_by_nobody(
     assert (entry.state, entry.ended_at is not None) == (LeftoverState.GONE, True)
 
 
-def test_a_find_is_removed_when_an_operator_says_so(region: PretendRegion, place: RegionRow) -> None:
-    stray = Find(uuid4(), parts=("a folder",), since=datetime(2026, 1, 1, tzinfo=UTC))
-    leftovers.note_finds(place, [stray])
-    entry = Leftover.objects.get(cluster_id=stray.cluster_id)
+def test_orphan_is_removed_on_operator_request(region: PretendRegion, place: RegionRow) -> None:
+    orphan = Find(uuid4(), parts=("a folder",), since=datetime(2026, 1, 1, tzinfo=UTC))
+    leftovers.note_finds(place, [orphan])
+    entry = Leftover.objects.get(cluster_id=orphan.cluster_id)
     leftovers.remove(actor=OPERATOR, leftover_id=entry.pk)
     with pytest.raises(Conflict):
         leftovers.remove(actor=OPERATOR, leftover_id=entry.pk)
     sweeper.tidy_stores()
     entry.refresh_from_db()
     assert entry.state == LeftoverState.GONE
-    assert region.epochs[stray.cluster_id] == sweeper.LAST_EPOCH
+    assert region.epochs[orphan.cluster_id] == sweeper.LAST_EPOCH
     assert AuditEvent.objects.filter(action="operator.leftover.removal_requested").count() == 1
 
 
 def lose_row(cluster: Cluster) -> None:
-    """The row is gone, as from a database that was restored from an older copy."""
+    """Delete the cluster's rows, as if the database had been restored from an older copy."""
     audience = cluster.audience
     Operation.objects.filter(cluster=cluster).delete()
     cluster.delete()
@@ -161,13 +161,13 @@ def test_a_cluster_whose_row_was_lost_is_adopted_and_not_touched(
     services.revoke_access(actor=alice.actor, cluster_id=healthy.pk)
     turn_until_rest(healthy)
     audience = Audience.objects.get(pk=healthy.pk).value
-    card = dict(region.clusters[healthy.pk].card)
-    region.clusters[healthy.pk].card = {**card, "audience": audience, "spec_generation": "7"}
+    manifest = dict(region.clusters[healthy.pk].card)
+    region.clusters[healthy.pk].card = {**manifest, "audience": audience, "spec_generation": "7"}
     lose_row(fresh(healthy))
     sweeper.take_inventories()
     entry = Leftover.objects.get(cluster_id=healthy.pk)
-    foreseen, why_not = leftovers.adoption_of(entry)
-    assert (foreseen is not None and foreseen.name, why_not) == (healthy.name, "")
+    preview, error = leftovers.adoption_of(entry)
+    assert (preview is not None and preview.name, error) == (healthy.name, "")
     starts = region.starts
     adopted = leftovers.adopt(actor=OPERATOR, leftover_id=entry.pk)
     turn(adopted, times=2)
@@ -181,55 +181,55 @@ def test_a_cluster_whose_row_was_lost_is_adopted_and_not_touched(
 
 
 @pytest.mark.parametrize(
-    ("change", "sentence"),
+    ("change", "message"),
     [
-        ({"organization": str(uuid4())}, "names no organization"),
-        ({"organization": "nonsense"}, "names no organization"),
-        ({"plan_type": "gigantic"}, "does not say enough"),
-        ({"name": None}, "does not say enough"),
+        ({"organization": str(uuid4())}, "names no known organization"),
+        ({"organization": "nonsense"}, "names no known organization"),
+        ({"plan_type": "gigantic"}, "manifest is incomplete or invalid"),
+        ({"name": None}, "manifest is incomplete or invalid"),
     ],
 )
-def test_a_card_that_does_not_say_enough_is_not_adopted(
-    alice: Person, place: RegionRow, change: dict[str, Any], sentence: str
+def test_orphan_with_an_invalid_manifest_is_not_adopted(
+    alice: Person, place: RegionRow, change: dict[str, Any], message: str
 ) -> None:
-    card = {"organization": str(alice.organization.pk), "name": "lost", "stage": "dev", "plan_type": "small"}
-    card |= {"channel": "stable", "release": "1.0.0", "partitions": "1", "data_epoch": "0", **change}
-    find = Find(uuid4(), card={key: value for key, value in card.items() if value is not None})
-    leftovers.note_finds(place, [find])
-    entry = Leftover.objects.get(cluster_id=find.cluster_id)
-    with pytest.raises(Conflict, match=sentence):
+    manifest = {"organization": str(alice.organization.pk), "name": "lost", "stage": "dev", "plan_type": "small"}
+    manifest |= {"channel": "stable", "release": "1.0.0", "partitions": "1", "data_epoch": "0", **change}
+    found = Find(uuid4(), card={key: value for key, value in manifest.items() if value is not None})
+    leftovers.note_finds(place, [found])
+    entry = Leftover.objects.get(cluster_id=found.cluster_id)
+    with pytest.raises(Conflict, match=message):
         leftovers.adopt(actor=OPERATOR, leftover_id=entry.pk)
-    assert not Cluster.objects.filter(pk=find.cluster_id).exists()
+    assert not Cluster.objects.filter(pk=found.cluster_id).exists()
 
 
-def test_what_was_deleted_here_is_never_adopted(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_deleted_cluster_is_never_adopted(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     kept = region.clusters[healthy.pk]
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
     turn_until_rest(healthy)
     region.clusters[healthy.pk] = kept
     sweeper.take_inventories()
     entry = Leftover.objects.get(cluster_id=healthy.pk)
-    with pytest.raises(Conflict, match="was deleted here"):
+    with pytest.raises(Conflict, match="with this id was deleted"):
         leftovers.adopt(actor=OPERATOR, leftover_id=entry.pk)
 
 
-# --- removals that nobody asked for -----------------------------------------------------------------------------------
+# --- unrequested deletions --------------------------------------------------------------------------------------------
 
 
 def mark_deleted(region: PretendRegion, count: int) -> list[Cluster]:
-    """Clusters that a mistake of ours wishes away."""
-    people = [services.create_cluster(actor=person.actor, request=ask()).cluster for person in make_people(count)]
-    for cluster in people:
+    """Create clusters and mark them for deletion without a request, as a bug might."""
+    clusters = [services.create_cluster(actor=person.actor, request=ask()).cluster for person in make_people(count)]
+    for cluster in clusters:
         turn_until_rest(cluster)
-    Cluster.objects.filter(pk__in=[one.pk for one in people]).update(lifecycle="deleted", delete_after=Now())
-    return people
+    Cluster.objects.filter(pk__in=[row.pk for row in clusters]).update(lifecycle="deleted", delete_after=Now())
+    return clusters
 
 
 def make_people(count: int) -> list[Person]:
     return [make_person() for _ in range(count)]
 
 
-def test_more_removals_than_ever_should_be_stop_before_the_first(plans: None, region: PretendRegion) -> None:
+def test_too_many_unrequested_deletions_are_all_paused(plans: None, region: PretendRegion) -> None:
     lost = mark_deleted(region, 4)
     region.calls.clear()
     for cluster in lost:
@@ -240,7 +240,7 @@ def test_more_removals_than_ever_should_be_stop_before_the_first(plans: None, re
 
 
 @pytest.mark.parametrize(("live", "mistaken", "are_removed"), [(399, 4, False), (400, 4, True)])
-def test_of_a_large_region_one_in_a_hundred_may_be_removed_unasked(
+def test_large_region_allows_one_percent_unrequested_deletions(
     alice: Person, plans: None, region: PretendRegion, *, live: int, mistaken: int, are_removed: bool
 ) -> None:
     lost = mark_deleted(region, mistaken)
@@ -251,7 +251,7 @@ def test_of_a_large_region_one_in_a_hundred_may_be_removed_unasked(
     assert region.verbs().count("delete") == (mistaken if are_removed else 0)
 
 
-def test_what_people_ask_for_is_removed_however_many_they_are(plans: None, region: PretendRegion) -> None:
+def test_requested_deletions_are_not_limited(plans: None, region: PretendRegion) -> None:
     people = make_people(6)
     clusters = [services.create_cluster(actor=person.actor, request=ask()).cluster for person in people]
     for cluster, person in zip(clusters, people, strict=True):
@@ -262,7 +262,7 @@ def test_what_people_ask_for_is_removed_however_many_they_are(plans: None, regio
     assert region.clusters == {}
 
 
-def test_an_unexplained_removal_is_an_operators_to_look_at(alice: Person, plans: None, region: PretendRegion) -> None:
+def test_paused_deletion_can_be_reverted_by_an_operator(alice: Person, plans: None, region: PretendRegion) -> None:
     lost = mark_deleted(region, 4)
     turn(lost[0])
     row = fresh(lost[0])
@@ -274,69 +274,69 @@ def test_an_unexplained_removal_is_an_operators_to_look_at(alice: Person, plans:
     assert region.is_running(lost[0].pk)
 
 
-# --- what is missing --------------------------------------------------------------------------------------------------
+# --- missing clusters -------------------------------------------------------------------------------------------------
 
 
 @pytest.fixture
 def suspended(alice: Person, healthy: Cluster, region: PretendRegion) -> Cluster:
-    """A cluster at rest, made long ago: no turn looks whether it is still there."""
+    """An old, suspended cluster. No reconciliation checks whether it still exists."""
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
     turn_until_rest(healthy)
     Cluster.objects.filter(pk=healthy.pk).update(created_at=Now() - timedelta(days=1))
     return fresh(healthy)
 
 
-def test_a_cluster_that_is_wished_and_gone_is_entered_once_and_ends_when_it_is_back(
+def test_missing_cluster_is_recorded_once_and_resolved_when_it_returns(
     suspended: Cluster, region: PretendRegion
 ) -> None:
     sweeper.take_inventories()
     assert not Leftover.objects.exists()
-    there = region.clusters.pop(suspended.pk)
+    resources = region.clusters.pop(suspended.pk)
     for _ in range(2):
         sweeper.take_inventories()
     entry = Leftover.objects.get()
     assert (entry.kind, entry.state, entry.cluster_id) == ("loss", LeftoverState.MISSING, suspended.pk)
     assert (entry.organization_id, entry.ended_at, entry.due_at) == (suspended.organization_id, None, None)
-    for decide in (leftovers.adopt, leftovers.remove):
-        with pytest.raises(Conflict, match="nothing to adopt or to remove"):
-            decide(actor=OPERATOR, leftover_id=entry.pk)
-    region.clusters[suspended.pk] = there
+    for action in (leftovers.adopt, leftovers.remove):
+        with pytest.raises(Conflict, match="nothing to adopt or delete"):
+            action(actor=OPERATOR, leftover_id=entry.pk)
+    region.clusters[suspended.pk] = resources
     sweeper.take_inventories()
     entry.refresh_from_db()
     assert (entry.state, entry.ended_at is not None) == (LeftoverState.SETTLED, True)
     assert region.verbs().count("start") == 1
 
 
-def test_what_is_being_deleted_was_never_there_or_is_of_a_silent_region_is_not_missing(
+def test_new_deleted_or_unreachable_clusters_are_not_missing(
     alice: Person, suspended: Cluster, region: PretendRegion
 ) -> None:
-    asked_for = services.create_cluster(actor=alice.actor, request=ask(name="asked-for")).cluster
-    Cluster.objects.filter(pk=asked_for.pk).update(created_at=Now() - timedelta(days=1))
-    there = region.clusters.pop(suspended.pk)
-    region.faults["inventory"] = [RegionUnreachable("The region does not answer.")]
+    pending = services.create_cluster(actor=alice.actor, request=ask(name="asked-for")).cluster
+    Cluster.objects.filter(pk=pending.pk).update(created_at=Now() - timedelta(days=1))
+    resources = region.clusters.pop(suspended.pk)
+    region.faults["inventory"] = [RegionUnreachable("The region is unreachable.")]
     sweeper.take_inventories()
-    assert not Leftover.objects.exists(), "silence reads as absent"
+    assert not Leftover.objects.exists(), "an unreachable region was treated as empty"
     Cluster.objects.filter(pk=suspended.pk).update(created_at=Now())
     sweeper.take_inventories()
-    assert not Leftover.objects.exists(), "it may have been made after the look"
+    assert not Leftover.objects.exists(), "the cluster may have been created after the inventory"
     Cluster.objects.filter(pk=suspended.pk).update(created_at=Now() - timedelta(days=1), lifecycle="deleted")
     sweeper.take_inventories()
     assert not Leftover.objects.exists()
-    region.clusters[suspended.pk] = there
+    region.clusters[suspended.pk] = resources
 
 
-def test_only_backups_of_it_in_the_store_are_not_the_cluster(suspended: Cluster, region: PretendRegion) -> None:
+def test_cluster_with_only_backups_left_is_missing(suspended: Cluster, region: PretendRegion) -> None:
     del region.clusters[suspended.pk]
     region.strays.append(Find(suspended.pk, card={}, parts=(leftovers.IN_STORE,)))
     sweeper.take_inventories()
     assert Leftover.objects.get().state == LeftoverState.MISSING
 
 
-# --- a database set back ----------------------------------------------------------------------------------------------
+# --- stale database ---------------------------------------------------------------------------------------------------
 
 
 def set_back(region: PretendRegion) -> None:
-    """A region remembers more beats than this database has sent there."""
+    """Give the region a higher sequence number than this database has sent to it."""
     if not region.register:
         sweeper.keep_registers()
     later = int(region.register["beat"]) + 100
@@ -344,7 +344,7 @@ def set_back(region: PretendRegion) -> None:
     sweeper.keep_registers()
 
 
-def test_a_database_that_counts_on_holds_nothing_back(healthy: Cluster, region: PretendRegion) -> None:
+def test_current_database_pauses_nothing(healthy: Cluster, region: PretendRegion) -> None:
     for _ in range(3):
         sweeper.keep_registers()
     assert not installation.is_set_back()
@@ -353,14 +353,14 @@ def test_a_database_that_counts_on_holds_nothing_back(healthy: Cluster, region: 
 
 @pytest.fixture
 def rested(healthy: Cluster, region: PretendRegion, monkeypatch: pytest.MonkeyPatch) -> Cluster:
-    """A healthy cluster, and nothing has happened since the last beat; no change takes any time."""
+    """A healthy cluster with no changes since the last sync, and no allowance for long transactions."""
     monkeypatch.setattr(installation, "LONGEST_CHANGE", timedelta(0))
     sweeper.keep_registers()
     region.calls.clear()
     return healthy
 
 
-def test_while_nothing_happens_no_region_is_written_to(rested: Cluster, region: PretendRegion) -> None:
+def test_region_record_is_not_rewritten_while_idle(rested: Cluster, region: PretendRegion) -> None:
     before = region.register
     turn(rested)
     sweeper.keep_registers()
@@ -368,24 +368,22 @@ def test_while_nothing_happens_no_region_is_written_to(rested: Cluster, region: 
     assert region.register is before
 
 
-def test_what_anybody_changes_and_what_a_turn_heals_makes_the_next_beat_count(
-    alice: Person, rested: Cluster, region: PretendRegion
-) -> None:
-    beats = [region.register["beat"]]
+def test_repairs_and_requests_advance_the_sequence(alice: Person, rested: Cluster, region: PretendRegion) -> None:
+    sequences = [region.register["beat"]]
     region.clusters[rested.pk].brokers[0].running = False
     turn(rested)
-    assert region.verbs() == ["start"], "nobody has asked for it, so nothing is audited"
+    assert region.verbs() == ["start"], "expected a repair, which has no audit event"
     for _ in range(2):
         sweeper.keep_registers()
-        beats.append(region.register["beat"])
+        sequences.append(region.register["beat"])
     services.suspend_cluster(actor=alice.actor, cluster_id=rested.pk)
     for _ in range(2):
         sweeper.keep_registers()
-        beats.append(region.register["beat"])
-    assert [beat - beats[0] for beat in beats] == [0, 1, 1, 2, 2]
+        sequences.append(region.register["beat"])
+    assert [sequence - sequences[0] for sequence in sequences] == [0, 1, 1, 2, 2]
 
 
-def test_what_was_audited_by_a_transaction_that_lasted_counts_although_it_is_seen_late(
+def test_late_commit_of_a_long_transaction_advances_the_sequence(
     alice: Person, rested: Cluster, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     services.suspend_cluster(actor=alice.actor, cluster_id=rested.pk)
@@ -398,16 +396,16 @@ def test_what_was_audited_by_a_transaction_that_lasted_counts_although_it_is_see
     assert region.register["beat"] == before + 1
 
 
-def test_a_region_that_has_forgotten_is_told_again(rested: Cluster, region: PretendRegion) -> None:
+def test_lost_region_record_is_rewritten(rested: Cluster, region: PretendRegion) -> None:
     before, region.register = region.register, {}
     sweeper.keep_registers()
     assert region.register["beat"] == before["beat"]
 
 
-def test_a_copy_that_has_caught_up_while_the_region_was_silent_is_known_all_the_same(
+def test_stale_copy_is_detected_after_catching_up_while_the_region_was_unreachable(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
-    """What it counts by itself says nothing of what a newer database has had the region remember."""
+    """The copy's own sequence number is unrelated to the one that a newer database stored in the region."""
     sweeper.keep_registers()
     copy, sent = Installation.objects.get(pk=1).beat, RegionRow.objects.get(pk="pretend").beat
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
@@ -415,7 +413,7 @@ def test_a_copy_that_has_caught_up_while_the_region_was_silent_is_known_all_the_
     newer = region.register
     Installation.objects.update(beat=copy)
     RegionRow.objects.filter(pk="pretend").update(beat=sent)
-    region.faults["read_register"] = [RegionUnreachable("The region does not answer.")] * 3
+    region.faults["read_register"] = [RegionUnreachable("The region is unreachable.")] * 3
     services.create_cluster(actor=alice.actor, request=ask(name="beside"))
     for _ in range(3):
         sweeper.keep_registers()
@@ -427,26 +425,26 @@ def test_a_copy_that_has_caught_up_while_the_region_was_silent_is_known_all_the_
     installation.acknowledge(actor=OPERATOR)
     for _ in range(2):
         sweeper.keep_registers()
-    assert not installation.is_set_back(), "it was found out twice"
+    assert not installation.is_set_back(), "the stale database was detected twice"
 
 
 @pytest.mark.parametrize(
-    ("sent", "told"),
+    ("sent", "record"),
     [(0, {"sent_to": ["pretend"]}), (1, {}), (1, {"sent_to": ["its-other-name"]})],
-    ids=["the region is entered anew", "by a release before", "to another row that leads there"],
+    ids=["region added again", "sent by an earlier release", "sent through another row for the same region"],
 )
-def test_what_was_not_put_down_as_sent_is_compared_with_what_was_counted(
-    healthy: Cluster, region: PretendRegion, sent: int, told: dict[str, Any]
+def test_untracked_region_record_is_compared_with_the_current_sequence(
+    healthy: Cluster, region: PretendRegion, sent: int, record: dict[str, Any]
 ) -> None:
     sweeper.keep_registers()
     RegionRow.objects.update(beat=sent)
-    counted = Installation.objects.get(pk=1).beat
-    for beat, is_later in ((counted, False), (counted + 1, True)):
-        region.register = {"beat": beat} | told
+    current = Installation.objects.get(pk=1).beat
+    for sequence, is_later in ((current, False), (current + 1, True)):
+        region.register = {"beat": sequence} | record
         assert installation.compare(RegionRow.objects.get(pk="pretend"), region.register) is is_later
 
 
-def test_a_database_set_back_touches_nothing_that_differs_and_lets_the_rest_go_on(
+def test_stale_database_keeps_only_differing_clusters_paused(
     alice: Person, bob: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     other = services.create_cluster(actor=bob.actor, request=ask(name="other")).cluster
@@ -467,7 +465,7 @@ def test_a_database_set_back_touches_nothing_that_differs_and_lets_the_rest_go_o
     assert region.verbs() == ["stop"]
 
 
-def test_a_database_set_back_deletes_nothing(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_stale_database_deletes_nothing(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     services.back_up_cluster(actor=alice.actor, cluster_id=healthy.pk)
     turn_until_rest(healthy)
     services.delete_backup(actor=alice.actor, backup_id=Backup.objects.get(cluster=healthy).pk)
@@ -503,14 +501,16 @@ def test_credentials_issued_since_the_copy_are_reported(alice: Person, healthy: 
     set_back(region)
     row = Installation.objects.get(pk=1)
     assert row.set_back_at is not None
-    named = {(one["client_id"], one["state"]) for one in row.report["credentials"]}
-    assert named == {(lost.client_id, "lost"), (revoked.client_id, "live again"), (kept.client_id, "lost")}
+    reported = {(entry["client_id"], entry["state"]) for entry in row.report["credentials"]}
+    assert reported == {(lost.client_id, "lost"), (revoked.client_id, "live again"), (kept.client_id, "lost")}
     assert AuditEvent.objects.filter(action="installation.set_back").count() == 1
     sweeper.keep_registers()
-    assert AuditEvent.objects.filter(action="installation.set_back").count() == 1, "it was found out twice"
+    assert AuditEvent.objects.filter(action="installation.set_back").count() == 1, (
+        "the stale database was detected twice"
+    )
 
 
-def test_a_region_that_has_seen_later_turns_holds_its_cluster(
+def test_higher_fencing_token_in_the_region_pauses_the_cluster(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     region.epochs[healthy.pk] = 10**6
@@ -521,23 +521,21 @@ def test_a_region_that_has_seen_later_turns_holds_its_cluster(
     assert latest(healthy, alice).error_code == "held_back"
     installation.release_hold(actor=OPERATOR, cluster=fresh(healthy))
     turn_until_rest(healthy)
-    assert not region.is_running(healthy.pk), "the operator's word counts for more than the turns we know nothing of"
+    assert not region.is_running(healthy.pk), "unpausing must move past the region's fencing token"
 
 
-def test_a_database_set_back_overtakes_the_turns_it_has_forgotten(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
+def test_stale_database_skips_past_lost_fencing_tokens(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     region.epochs[healthy.pk] = 10**6
     set_back(region)
     turn_until_rest(healthy)
-    assert fresh(healthy).hold == "", "wish and region agree"
+    assert fresh(healthy).hold == "", "the observed state matches the desired state"
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
     turn_until_rest(healthy)
     assert not region.is_running(healthy.pk)
 
 
-def test_a_region_that_does_not_answer_is_compared_later(healthy: Cluster, region: PretendRegion) -> None:
-    region.faults["read_register"] = [RegionUnreachable("The region does not answer.")]
+def test_unreachable_region_is_compared_later(healthy: Cluster, region: PretendRegion) -> None:
+    region.faults["read_register"] = [RegionUnreachable("The region is unreachable.")]
     sweeper.keep_registers()
     assert region.register == {}
     sweeper.keep_registers()

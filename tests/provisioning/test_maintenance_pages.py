@@ -1,4 +1,4 @@
-"""In the console, planned maintenance does not look like a breakdown."""
+"""The console does not present planned maintenance as a failure."""
 
 from __future__ import annotations
 
@@ -14,23 +14,21 @@ from tests.provisioning.pretend import PretendRegion
 from tests.provisioning.test_regions import work
 
 
-def test_each_page_gives_the_notice_once_and_nothing_is_red(
-    browser: Browser, alice: Person, region: PretendRegion
-) -> None:
+def test_each_page_shows_one_notice_and_no_error(browser: Browser, alice: Person, region: PretendRegion) -> None:
     session, cluster = browser(alice), services.create_cluster(actor=alice.actor, request=ask()).cluster
 
-    def require_calm(*addresses: str) -> None:
-        for address in addresses:
-            text = text_of(session, address)
-            assert text.count("The region “Pretend” has been in maintenance") == 1, address
-            assert "hue-bad" not in text, address
-            assert "/retry" not in text, address
+    def assert_notice_only(*urls: str) -> None:
+        for url in urls:
+            text = text_of(session, url)
+            assert text.count("The region “Pretend” has been in maintenance") == 1, url
+            assert "hue-bad" not in text, url
+            assert "/retry" not in text, url
 
     work(cluster)
     regions.begin_maintenance(actor=SYSTEM, slug="pretend")
-    region.faults["observe"] = [RegionUnreachable("No answer.")]
-    work(cluster, turns=1)
-    require_calm(page("clusters"), page("cluster", cluster.pk), page("cluster_backups", cluster.pk))
+    region.faults["observe"] = [RegionUnreachable("No response.")]
+    work(cluster, times=1)
+    assert_notice_only(page("clusters"), page("cluster", cluster.pk), page("cluster_backups", cluster.pk))
     deletion = services.request_deletion(actor=alice.actor, cluster_id=cluster.pk)
-    work(cluster, turns=2)
-    require_calm(page("cluster", cluster.pk), page("operation", deletion.pk))
+    work(cluster, times=2)
+    assert_notice_only(page("cluster", cluster.pk), page("operation", deletion.pk))

@@ -1,4 +1,4 @@
-"""Regions: which takes a new cluster, what maintenance and draining mean for those that are there, who is silent."""
+"""Regions: capacity, placement, maintenance, draining and reachability."""
 
 from __future__ import annotations
 
@@ -37,15 +37,15 @@ Make = Callable[..., PretendRegion]
 
 @pytest.fixture
 def make_region(region: PretendRegion) -> Make:
-    """Another region in memory; the first one is there under the name `pretend`."""
-    made: dict[str, PretendRegion] = {"pretend": region}
-    executor.BACKENDS["pretend"] = made.__getitem__
+    """A factory for additional in-memory regions, next to the default `pretend` region."""
+    backends: dict[str, PretendRegion] = {"pretend": region}
+    executor.BACKENDS["pretend"] = backends.__getitem__
 
     def make(slug: str, **fields: Any) -> PretendRegion:
         Region.objects.create(
             slug=slug, **{"name": slug.title(), "backend": "pretend", "domain": f"{slug}.example", **fields}
         )
-        return made.setdefault(slug, PretendRegion(release=ReleaseState.READY))
+        return backends.setdefault(slug, PretendRegion(release=ReleaseState.READY))
 
     Region.objects.exclude(slug="pretend").update(is_open=False)
     return make
@@ -53,7 +53,7 @@ def make_region(region: PretendRegion) -> Make:
 
 @pytest.fixture
 def team(alice: Person) -> Person:
-    """Somebody whose plan is not the limit."""
+    """A user whose plan allows enough clusters for these tests."""
     put_on_plan(alice, "team")
     return alice
 
@@ -70,36 +70,36 @@ def create(person: Person, **overrides: Any) -> Operation:
     return services.create_cluster(actor=person.actor, request=ask(**overrides))
 
 
-def work(cluster: Cluster, turns: int = 12) -> None:
-    for _ in range(turns):
+def work(cluster: Cluster, times: int = 12) -> None:
+    for _ in range(times):
         Cluster.objects.filter(pk=cluster.pk).update(due_at=Now(), lease_expires_at=None)
         reconciler.turn(cluster.pk)
     cluster.refresh_from_db()
 
 
-# --- How many there are ----------------------------------------------------------------------------------------------
+# --- Capacity --------------------------------------------------------------------------------------------------------
 
 
-def test_the_database_counts_whoever_writes(team: Person, region: PretendRegion) -> None:
-    made = [create(team, name=name).cluster for name in "abc"]
+def test_cluster_count_follows_every_kind_of_write(team: Person, region: PretendRegion) -> None:
+    clusters = [create(team, name=name).cluster for name in "abc"]
     assert named().placed == 3
     make_clusters(team.organization, 4)
     assert named().placed == 7
-    Cluster.objects.filter(pk=made[0].pk).update(deleted_at=Now())
+    Cluster.objects.filter(pk=clusters[0].pk).update(deleted_at=Now())
     assert named().placed == 6
-    Cluster.objects.filter(pk=made[0].pk).update(deleted_at=Now())
-    assert named().placed == 6, "a tombstone is counted off once"
+    Cluster.objects.filter(pk=clusters[0].pk).update(deleted_at=Now())
+    assert named().placed == 6, "a soft-deleted cluster must be subtracted only once"
     Operation.objects.filter(cluster__region="pretend").delete()
     Cluster.objects.filter(region="pretend").delete()
     assert named().placed == 0
 
 
-def test_a_dry_run_takes_no_place(team: Person, region: PretendRegion) -> None:
+def test_dry_run_uses_no_capacity(team: Person, region: PretendRegion) -> None:
     services.preview(services.create_cluster, actor=team.actor, request=ask())
     assert named().placed == 0
 
 
-def test_a_cluster_takes_its_place_until_nothing_is_left_of_it(team: Person, region: PretendRegion) -> None:
+def test_cluster_uses_capacity_until_fully_deleted(team: Person, region: PretendRegion) -> None:
     say(max_clusters=1)
     cluster = create(team).cluster
     work(cluster)
@@ -113,7 +113,7 @@ def test_a_cluster_takes_its_place_until_nothing_is_left_of_it(team: Person, reg
     create(team, name="next")
 
 
-def test_a_deletion_ended_by_force_gives_its_place_back(team: Person, region: PretendRegion) -> None:
+def test_forced_deletion_frees_capacity(team: Person, region: PretendRegion) -> None:
     cluster = create(team).cluster
     work(cluster)
     operation = services.request_deletion(actor=team.actor, cluster_id=cluster.pk, purge=True)
@@ -122,7 +122,7 @@ def test_a_deletion_ended_by_force_gives_its_place_back(team: Person, region: Pr
     assert named().placed == 0
 
 
-def test_a_drill_needs_a_place_too(team: Person, region: PretendRegion) -> None:
+def test_drill_needs_capacity(team: Person, region: PretendRegion) -> None:
     backup = make_backup(make_healthy(create(team).cluster))
     say(max_clusters=1)
     with pytest.raises(NoPlace, match="full"):
@@ -132,60 +132,58 @@ def test_a_drill_needs_a_place_too(team: Person, region: PretendRegion) -> None:
     assert named().placed == 2
 
 
-# --- Where a new one goes --------------------------------------------------------------------------------------------
+# --- Placement -------------------------------------------------------------------------------------------------------
 
 
-def test_a_named_region_costs_no_statement_more_than_before(team: Person, region: PretendRegion) -> None:
+def test_automatic_placement_costs_one_extra_query(team: Person, region: PretendRegion) -> None:
     say(max_clusters=9)
-    create(team, name="first")  # what is read once in a process
+    create(team, name="first")  # warm up: some queries run only once per process
 
-    def cost(**overrides: Any) -> int:
+    def count_queries(**overrides: Any) -> int:
         with CaptureQueriesContext(connection) as queries:
             create(team, **overrides)
-        return len([one for one in queries if "SAVEPOINT" not in (one["sql"] or "")])
+        return len([query for query in queries if "SAVEPOINT" not in (query["sql"] or "")])
 
-    assert (cost(name="second"), cost(name="third", region="")) == (10, 11)
+    assert (count_queries(name="second"), count_queries(name="third", region="")) == (10, 11)
 
 
-def test_without_a_name_the_emptiest_in_proportion_is_taken(team: Person, make_region: Make) -> None:
+def test_least_utilized_region_is_the_default(team: Person, make_region: Make) -> None:
     say(max_clusters=4)
     make_region("berlin", max_clusters=2)
     found = [create(team, name=f"c{number}", region="").cluster.region_id for number in range(6)]
     assert found == ["berlin", "pretend", "pretend", "berlin", "pretend", "pretend"]
-    with pytest.raises(NoPlace) as refused:
+    with pytest.raises(NoPlace) as caught:
         create(team, name="one more", region="")
-    assert "berlin: it is full" in refused.value.message
-    assert "pretend: it is full" in refused.value.message
-    assert "local: it takes no new clusters" in refused.value.message
+    assert "berlin: it is full" in caught.value.message
+    assert "pretend: it is full" in caught.value.message
+    assert "local: it takes no new clusters" in caught.value.message
 
 
-def test_labels_choose_and_a_named_region_must_have_them(team: Person, make_region: Make) -> None:
+def test_labels_select_a_region_and_a_named_region_must_have_them(team: Person, make_region: Make) -> None:
     make_region("berlin", labels=["country=de", "class=gold"], max_clusters=10)
     make_region("munich", labels=["country=de"], max_clusters=100)
     assert create(team, name="a", region="", labels=("class=gold",)).cluster.region_id == "berlin"
     assert create(team, name="b", region="", labels=("country=de",)).cluster.region_id == "munich"
-    with pytest.raises(InvalidSpec, match="cannot take this cluster: it is not class=gold"):
+    with pytest.raises(InvalidSpec, match="cannot accept this cluster: it is not class=gold"):
         create(team, name="c", region="munich", labels=("class=gold",))
     with pytest.raises(NoPlace, match="munich: it is not class=silver"):
         create(team, name="c", region="", labels=("class=silver",))
-    with pytest.raises(InvalidSpec, match="is no label"):
+    with pytest.raises(InvalidSpec, match="is not a valid label"):
         create(team, name="c", region="", labels=("gold",))
 
 
-def test_a_region_that_is_silent_or_in_maintenance_is_passed_over_and_can_be_named(
-    team: Person, make_region: Make
-) -> None:
+def test_region_that_is_unreachable_or_in_maintenance_is_skipped_unless_named(team: Person, make_region: Make) -> None:
     make_region("berlin")
     regions.begin_maintenance(actor=SYSTEM, slug="pretend")
     assert create(team, name="a", region="").cluster.region_id == "berlin"
-    regions.note_silence("berlin", "No answer.")
+    regions.note_silence("berlin", "No response.")
     with pytest.raises(NoPlace, match=r"berlin: it has not answered since .* pretend: it has been in maintenance"):
         create(team, name="b", region="")
     assert create(team, name="b").cluster.region_id == "pretend"
     assert create(team, name="c", region="berlin").cluster.region_id == "berlin"
 
 
-def test_a_backup_is_started_in_its_own_region_or_in_any_other(team: Person, make_region: Make) -> None:
+def test_clone_defaults_to_the_backups_region_and_can_use_another(team: Person, make_region: Make) -> None:
     berlin = make_region("berlin", max_clusters=100)
     source = create(team).cluster
     work(source)
@@ -194,7 +192,7 @@ def test_a_backup_is_started_in_its_own_region_or_in_any_other(team: Person, mak
     far = create(team, name="far", region="berlin", from_backup=backup.pk).cluster
     say(is_open=False)
     elsewhere = create(team, name="elsewhere", region="", from_backup=backup.pk).cluster
-    assert [one.region_id for one in (near, far, elsewhere)] == ["pretend", "berlin", "berlin"]
+    assert [cluster.region_id for cluster in (near, far, elsewhere)] == ["pretend", "berlin", "berlin"]
     work(far)
     assert far.was_healthy
     assert "restore" in berlin.verbs()
@@ -203,23 +201,23 @@ def test_a_backup_is_started_in_its_own_region_or_in_any_other(team: Person, mak
 # --- Maintenance -----------------------------------------------------------------------------------------------------
 
 
-def test_in_maintenance_wishes_wait_with_a_sentence_and_nothing_is_touched(team: Person, region: PretendRegion) -> None:
+def test_changes_wait_during_maintenance_and_the_region_is_not_touched(team: Person, region: PretendRegion) -> None:
     steady = create(team, name="steady").cluster
     work(steady)
-    regions.begin_maintenance(actor=SYSTEM, slug="pretend", note="Kubernetes is renewed.")
+    regions.begin_maintenance(actor=SYSTEM, slug="pretend", note="Kubernetes is being upgraded.")
     region.calls.clear()
     waiting = create(team, name="waiting")
     for cluster in (waiting.cluster, steady):
-        work(cluster, turns=3)
+        work(cluster, times=3)
     services.suspend_cluster(actor=team.actor, cluster_id=steady.pk)
-    work(steady, turns=3)
+    work(steady, times=3)
     view = selectors.operation(team.actor, waiting.pk)
     assert (view.state, view.error_code) == (OperationState.RUNNING, "in_maintenance")
     since = f"{named().maintenance_since:%Y-%m-%d %H:%M}"
     assert view.waits_for.startswith(f"The region “Pretend” has been in maintenance since {since} UTC. Kubernetes is")
     assert region.is_running(steady.pk)
-    for chore in (sweeper.keep_registers, sweeper.publish_keys, sweeper.tidy_stores, sweeper.take_inventories):
-        chore()
+    for task in (sweeper.keep_registers, sweeper.publish_keys, sweeper.tidy_stores, sweeper.take_inventories):
+        task()
     assert region.verbs() == []
     assert region.register == {}
 
@@ -234,42 +232,42 @@ def test_in_maintenance_wishes_wait_with_a_sentence_and_nothing_is_touched(team:
     assert waiting.state == OperationState.SUCCEEDED
 
 
-def test_what_a_region_in_maintenance_says_wrongly_fails_nobody(team: Person, region: PretendRegion) -> None:
+def test_region_errors_during_maintenance_do_not_fail_operations(team: Person, region: PretendRegion) -> None:
     operation = create(team)
     regions.begin_maintenance(actor=SYSTEM, slug="pretend")
-    region.faults["observe"] = [Permanent("Half an API server."), RegionUnreachable("No answer.")]
+    region.faults["observe"] = [Permanent("Half an API server."), RegionUnreachable("No response.")]
     for _ in range(2):
-        work(operation.cluster, turns=1)
+        work(operation.cluster, times=1)
         view = selectors.operation(team.actor, operation.pk)
         assert (view.is_open, view.error_code, view.can_force) == (True, "in_maintenance", False)
 
 
-def test_a_deletion_waits_as_well_and_cannot_be_ended_by_force(team: Person, region: PretendRegion) -> None:
+def test_deletion_waits_during_maintenance_and_cannot_be_forced(team: Person, region: PretendRegion) -> None:
     cluster = create(team).cluster
     work(cluster)
     regions.begin_maintenance(actor=SYSTEM, slug="pretend")
     operation = services.request_deletion(actor=team.actor, cluster_id=cluster.pk, purge=True)
-    work(cluster, turns=3)
+    work(cluster, times=3)
     assert cluster.pk in region.clusters
     assert not selectors.operation(team.actor, operation.pk).can_force
 
 
-def test_a_stalled_cluster_stays_stalled_and_its_broker_is_not_started(team: Person, region: PretendRegion) -> None:
+def test_stalled_cluster_stays_stalled_and_stopped_during_maintenance(team: Person, region: PretendRegion) -> None:
     cluster = create(team).cluster
     work(cluster)
     region.faults["start"] = [Permanent("Refused.")]
     region.kill(cluster.pk)
     services.resize_cluster(actor=team.actor, cluster_id=cluster.pk, plan_type="small-plus")
-    work(cluster, turns=3)
+    work(cluster, times=3)
     regions.begin_maintenance(actor=SYSTEM, slug="pretend")
     region.calls.clear()
-    work(cluster, turns=3)
+    work(cluster, times=3)
     assert region.verbs() == []
-    stalled = [fact["status"] for fact in cluster.conditions if fact["type"] == ConditionType.STALLED]
+    stalled = [condition["status"] for condition in cluster.conditions if condition["type"] == ConditionType.STALLED]
     assert stalled == ["True"]
 
 
-def test_scheduled_backups_wait_for_the_end(team: Person, region: PretendRegion) -> None:
+def test_scheduled_backups_wait_until_maintenance_ends(team: Person, region: PretendRegion) -> None:
     cluster = make_healthy(create(team).cluster)
     services.update_cluster(actor=team.actor, cluster_id=cluster.pk, backup_every_hours=1)
     regions.begin_maintenance(actor=SYSTEM, slug="pretend")
@@ -279,27 +277,27 @@ def test_scheduled_backups_wait_for_the_end(team: Person, region: PretendRegion)
 
 
 @pytest.mark.parametrize(
-    ("acts", "states"),
+    ("actions", "states"),
     [
         ((regions.begin_maintenance, regions.end_maintenance), (RegionState.MAINTENANCE, RegionState.OPEN)),
         ((regions.begin_draining, regions.end_draining), (RegionState.DRAINING, RegionState.OPEN)),
     ],
 )
-def test_each_act_is_done_once(
-    region: PretendRegion, acts: tuple[Callable[..., Region], ...], states: tuple[RegionState, ...]
+def test_repeating_a_state_change_is_a_conflict(
+    region: PretendRegion, actions: tuple[Callable[..., Region], ...], states: tuple[RegionState, ...]
 ) -> None:
     with pytest.raises(Conflict):
-        acts[1](actor=SYSTEM, slug="pretend")
-    for act, state in zip(acts, states, strict=True):
-        assert act(actor=SYSTEM, slug="pretend").state is state
+        actions[1](actor=SYSTEM, slug="pretend")
+    for action, state in zip(actions, states, strict=True):
+        assert action(actor=SYSTEM, slug="pretend").state is state
         with pytest.raises(Conflict):
-            act(actor=SYSTEM, slug="pretend")
+            action(actor=SYSTEM, slug="pretend")
 
 
 # --- Draining --------------------------------------------------------------------------------------------------------
 
 
-def test_a_draining_region_takes_nothing_new_and_serves_what_is_there(team: Person, region: PretendRegion) -> None:
+def test_draining_region_rejects_new_clusters_and_manages_existing_ones(team: Person, region: PretendRegion) -> None:
     cluster = create(team).cluster
     work(cluster)
     regions.begin_draining(actor=SYSTEM, slug="pretend")
@@ -312,59 +310,60 @@ def test_a_draining_region_takes_nothing_new_and_serves_what_is_there(team: Pers
     assert region.is_running(cluster.pk)
 
 
-def test_a_region_that_was_closed_is_so_after_it_was_emptied(region: PretendRegion) -> None:
+def test_closed_region_stays_closed_after_draining(region: PretendRegion) -> None:
     say(is_open=False)
     regions.begin_draining(actor=SYSTEM, slug="pretend")
     assert regions.end_draining(actor=SYSTEM, slug="pretend").state is RegionState.CLOSED
 
 
-def test_each_cluster_has_its_way_out(team: Person, make_region: Make, monkeypatch: pytest.MonkeyPatch) -> None:
-    names = ("plain", "backed up", "going", "resting")
-    plain, kept, going, resting = (make_healthy(create(team, name=name).cluster) for name in names)
+def test_each_cluster_gets_relocation_instructions(
+    team: Person, make_region: Make, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    names = ("plain", "backed up", "deleting", "suspended")
+    plain, kept, deleting, suspended = (make_healthy(create(team, name=name).cluster) for name in names)
     backup = make_backup(kept)
     services.drill_backup(actor=team.actor, backup_id=backup.pk)
-    services.request_deletion(actor=team.actor, cluster_id=going.pk)
-    services.suspend_cluster(actor=team.actor, cluster_id=resting.pk)
+    services.request_deletion(actor=team.actor, cluster_id=deleting.pk)
+    services.suspend_cluster(actor=team.actor, cluster_id=suspended.pk)
     monkeypatch.setattr(settings, "BACKUP_STORE", {})
     assert "no backup store" in ways()["plain"]
     monkeypatch.setattr(settings, "BACKUP_STORE", {"bucket": "ours"})
-    assert ways()["plain"] == "Not before another region takes new clusters."
+    assert ways()["plain"] == "It cannot be moved until another region accepts new clusters."
     make_region("berlin")
     with CaptureQueriesContext(connection) as queries:
         found = ways()
-    assert len(queries) == 3, "one of them is this test's own"
-    assert found["plain"].startswith("Its owner backs it up, starts a new cluster on the backup in berlin")
-    assert "once more" in found["backed up"]
-    assert found["going"].startswith("By itself: it is removed after")
-    assert found["resting"].startswith("Its owner resumes it, backs it up")
-    assert next(way for name, way in found.items() if name.startswith("drill")).startswith("By itself: it is a copy")
+    assert len(queries) == 3, "two queries, plus one by this test"
+    assert found["plain"].startswith("The owner must back it up, create a cluster from the backup in berlin")
+    assert "take a new backup" in found["backed up"]
+    assert found["deleting"].startswith("No action needed: it will be deleted after")
+    assert found["suspended"].startswith("The owner must resume it, back it up")
+    drill = next(text for name, text in found.items() if name.startswith("drill"))
+    assert drill.startswith("No action needed: it is a temporary copy")
     assert plain.region_id == "pretend"
 
 
 def ways() -> dict[str, str]:
-    return {one.row.name: one.way for one in regions.departures(named(), 10)}
+    return {relocation.row.name: relocation.instructions for relocation in regions.departures(named(), 10)}
 
 
-# --- Silence ---------------------------------------------------------------------------------------------------------
+# --- Reachability ----------------------------------------------------------------------------------------------------
 
 
-def test_a_region_that_does_not_answer_is_noted_with_the_reason_and_comes_back(
-    team: Person, region: PretendRegion
-) -> None:
+def test_unreachable_region_is_recorded_with_its_reason_and_recovers(team: Person, region: PretendRegion) -> None:
     cluster = create(team).cluster
-    region.faults["read_register"] = [RegionUnreachable("The region does not answer.")] * 2
-    region.faults["observe"] = [RegionUnreachable("The region does not answer.")] * 2
+    region.faults["read_register"] = [RegionUnreachable("The region is unreachable.")] * 2
+    region.faults["observe"] = [RegionUnreachable("The region is unreachable.")] * 2
     sweeper.keep_registers()
     since = named().silent_since
     assert since is not None
-    assert named().silence == "The region does not answer."
+    assert named().silence == "The region is unreachable."
     region.calls.clear()
     sweeper.publish_keys()
     sweeper.take_inventories()
-    assert region.verbs() == ["publish_keys"], "of a silent region only its register is asked for, and keys are tried"
-    work(cluster, turns=1)
+    assert region.verbs() == ["publish_keys"], "an unreachable region only gets record reads and key updates"
+    work(cluster, times=1)
     message = selectors.operation(team.actor, cluster.operations.get().pk).error_message
-    assert message == f"The region does not answer. This has been so since {since:%Y-%m-%d %H:%M} UTC."
+    assert message == f"The region is unreachable. This has been so since {since:%Y-%m-%d %H:%M} UTC."
     sweeper.keep_registers()
     assert named().silent_since == since
     Cluster.objects.filter(pk=cluster.pk).update(due_at=Now() + timedelta(minutes=5))
@@ -377,14 +376,14 @@ def test_a_region_that_does_not_answer_is_noted_with_the_reason_and_comes_back(
     assert Cluster.objects.filter(pk=cluster.pk, due_at__lt=Now() + timedelta(seconds=1)).exists()
 
 
-def test_an_answer_is_written_only_when_it_is_news(region: PretendRegion) -> None:
+def test_response_time_is_not_rewritten_on_every_response(region: PretendRegion) -> None:
     regions.note_answer(named())
     before = named().answered_at
     regions.note_answer(named())
     assert named().answered_at == before
 
 
-def test_a_region_that_says_something_unexpected_is_no_trouble_of_the_others(make_region: Make) -> None:
+def test_unexpected_error_in_one_region_does_not_affect_others(make_region: Make) -> None:
     berlin = make_region("berlin")
     region = executor.backend_of("pretend", "pretend")
     assert isinstance(region, PretendRegion)
@@ -395,44 +394,42 @@ def test_a_region_that_says_something_unexpected_is_no_trouble_of_the_others(mak
     assert berlin.register["beat"]
 
 
-def test_who_is_late_counts_as_silent_and_is_not_asked_again_before(make_region: Make) -> None:
+def test_slow_region_is_unreachable_and_not_called_again_until_it_responds(make_region: Make) -> None:
     make_region("berlin")
-    may_answer, has_answered = threading.Event(), threading.Event()
-    asked = []
+    may_respond, has_responded = threading.Event(), threading.Event()
+    calls = []
 
-    def question(backend: ClusterBackend) -> str:
+    def probe(backend: ClusterBackend) -> str:
         if backend is executor.backend_of("pretend", "pretend"):
-            asked.append(backend)
-            may_answer.wait(60)
-            has_answered.set()
+            calls.append(backend)
+            may_respond.wait(60)
+            has_responded.set()
         return "here"
 
-    def answers(seconds: float) -> dict[str, object]:
-        found = sweeper.ask_all([named(), named("berlin")], question, seconds)
-        return {region.slug: answer for region, answer in found}
+    def responses(seconds: float) -> dict[str, object]:
+        found = sweeper.ask_all([named(), named("berlin")], probe, seconds)
+        return {region.slug: response for region, response in found}
 
     for _ in range(2):
-        found = answers(5)
+        found = responses(5)
         assert isinstance(found["pretend"], RegionUnreachable)
         assert found["berlin"] == "here"
-    assert len(asked) == 1
-    may_answer.set()
-    assert has_answered.wait(60)
-    while isinstance(answers(60)["pretend"], RegionUnreachable):
-        pass  # its thread is ending
-    assert answers(60) == {"pretend": "here", "berlin": "here"}
+    assert len(calls) == 1
+    may_respond.set()
+    assert has_responded.wait(60)
+    while isinstance(responses(60)["pretend"], RegionUnreachable):
+        pass  # the earlier call's thread is still exiting
+    assert responses(60) == {"pretend": "here", "berlin": "here"}
 
 
-def test_a_register_of_nonsense_is_no_trouble_of_the_others(make_region: Make) -> None:
+def test_malformed_region_record_does_not_affect_other_regions(make_region: Make) -> None:
     berlin = make_region("berlin")
     berlin.register = {"beat": "many"}
     sweeper.keep_registers()
     assert executor.backend_of("pretend", "pretend").read_register()["beat"]
 
 
-def test_the_command_says_of_each_region_whether_it_can_be_used(
-    make_region: Make, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_check_regions_reports_each_regions_status(make_region: Make, capsys: pytest.CaptureFixture[str]) -> None:
     make_region("berlin")
     check = partial(call_command, "check_regions", "pretend", "berlin")
     check()
@@ -447,10 +444,10 @@ def test_the_command_says_of_each_region_whether_it_can_be_used(
         call_command("check_regions", "mars")
 
 
-def test_a_deletion_in_a_region_that_is_silent_can_still_be_ended_by_force(team: Person, region: PretendRegion) -> None:
+def test_deletion_in_an_unreachable_region_can_be_forced(team: Person, region: PretendRegion) -> None:
     cluster = create(team).cluster
     work(cluster)
     operation = services.request_deletion(actor=team.actor, cluster_id=cluster.pk, purge=True)
-    region.faults["observe"] = [RegionUnreachable("No answer.")]
-    work(cluster, turns=1)
+    region.faults["observe"] = [RegionUnreachable("No response.")]
+    work(cluster, times=1)
     assert selectors.operation(team.actor, operation.pk).can_force

@@ -1,4 +1,4 @@
-"""Wishes: what is accepted, what is refused and with which sentence, and that a refusal leaves nothing half-made."""
+"""Cluster services: accepted changes, error messages, and that a rejected change writes nothing."""
 
 from __future__ import annotations
 
@@ -37,12 +37,12 @@ def cluster(alice: Person, region: PretendRegion) -> Cluster:
 
 
 def rows_of(person: Person) -> list[int]:
-    """How much an organization has of everything a wish writes."""
+    """Return the organization's row count for each model that a change writes."""
     models = (Cluster, Operation, OperationStep, Audience, AuditEvent)
     return [model.objects.filter(organization=person.organization).count() for model in models]
 
 
-def test_an_accepted_wish_has_an_operation_steps_and_an_audit_event(alice: Person, region: PretendRegion) -> None:
+def test_accepted_change_has_an_operation_steps_and_an_audit_event(alice: Person, region: PretendRegion) -> None:
     operation = services.create_cluster(actor=alice.actor, request=ask())
     kinds = list(operation.steps.values_list("kind", flat=True))
     assert kinds == [StepKind.PREPARE_RELEASE, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY]
@@ -71,7 +71,7 @@ def test_an_accepted_wish_has_an_operation_steps_and_an_audit_event(alice: Perso
         ({"name": "tab\there"}, InvalidName, "name"),
     ],
 )
-def test_a_wish_that_cannot_be_met_is_refused_whole(
+def test_invalid_request_is_rejected_and_writes_nothing(
     alice: Person,
     region: PretendRegion,
     overrides: dict[str, str],
@@ -86,12 +86,12 @@ def test_a_wish_that_cannot_be_met_is_refused_whole(
     assert rows_of(alice) == before
 
 
-def test_a_refusal_names_what_is_on_offer(alice: Person, region: PretendRegion) -> None:
-    with pytest.raises(InvalidSpec, match=r"On offer: .*small"):
+def test_error_lists_the_available_sizes(alice: Person, region: PretendRegion) -> None:
+    with pytest.raises(InvalidSpec, match=r"Unknown size “huge”\. Available: .*small"):
         services.create_cluster(actor=alice.actor, request=ask(plan_type="huge"))
 
 
-def test_a_closed_region_and_a_withdrawn_size_are_not_on_offer(alice: Person, region: PretendRegion) -> None:
+def test_closed_region_and_unavailable_size_are_rejected(alice: Person, region: PretendRegion) -> None:
     PlanType.objects.filter(slug="medium").update(is_offered=False)
     with pytest.raises(InvalidSpec):
         services.create_cluster(actor=alice.actor, request=ask(plan_type="medium"))
@@ -100,18 +100,20 @@ def test_a_closed_region_and_a_withdrawn_size_are_not_on_offer(alice: Person, re
         services.create_cluster(actor=alice.actor, request=ask())
 
 
-def test_the_plan_limits_clusters_and_a_deletion_frees_its_place_at_once(alice: Person, region: PretendRegion) -> None:
-    made = [services.create_cluster(actor=alice.actor, request=ask(name=f"c{n}")) for n in range(FREE.max_clusters)]
+def test_plan_limits_clusters_and_deletion_frees_the_quota_immediately(alice: Person, region: PretendRegion) -> None:
+    operations = [
+        services.create_cluster(actor=alice.actor, request=ask(name=f"c{n}")) for n in range(FREE.max_clusters)
+    ]
     with pytest.raises(LimitReached) as caught:
         services.create_cluster(actor=alice.actor, request=ask(name="one more"))
     assert caught.value.details == {"limit": FREE.max_clusters, "used": FREE.max_clusters}
-    services.request_deletion(actor=alice.actor, cluster_id=made[0].cluster_id)
+    services.request_deletion(actor=alice.actor, cluster_id=operations[0].cluster_id)
     services.create_cluster(actor=alice.actor, request=ask(name="one more"))
     with pytest.raises(LimitReached):
-        services.restore_cluster(actor=alice.actor, cluster_id=made[0].cluster_id)
+        services.restore_cluster(actor=alice.actor, cluster_id=operations[0].cluster_id)
 
 
-def test_a_name_is_taken_only_while_its_cluster_is_wished(alice: Person, cluster: Cluster) -> None:
+def test_requesting_deletion_frees_the_name(alice: Person, cluster: Cluster) -> None:
     with pytest.raises(NameTaken, match="already"):
         services.create_cluster(actor=alice.actor, request=ask())
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk)
@@ -129,7 +131,7 @@ def test_a_name_is_taken_only_while_its_cluster_is_wished(alice: Person, cluster
         services.restore_cluster,
     ],
 )
-def test_another_organizations_cluster_is_not_there(
+def test_another_organizations_cluster_is_not_found(
     charlie: Person, cluster: Cluster, change: Callable[..., Any]
 ) -> None:
     with pytest.raises(NotFound):
@@ -137,7 +139,7 @@ def test_another_organizations_cluster_is_not_there(
 
 
 @pytest.mark.parametrize("role", [Role.VIEWER, Role.BILLING])
-def test_a_role_that_only_reads_changes_nothing(cluster: Cluster, role: Role) -> None:
+def test_read_only_role_cannot_change_a_cluster(cluster: Cluster, role: Role) -> None:
     person = make_person(cluster.organization, role=role)
     before = rows_of(person)
     with pytest.raises(NotPermitted):
@@ -158,17 +160,17 @@ def test_a_stale_generation_is_refused(alice: Person, cluster: Cluster) -> None:
     assert Cluster.objects.get(pk=cluster.pk).name == "renamed"
 
 
-def test_a_change_that_changes_nothing_is_no_change(alice: Person, cluster: Cluster) -> None:
+def test_noop_change_keeps_the_generation(alice: Person, cluster: Cluster) -> None:
     before = rows_of(alice)
-    answer = services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name=cluster.name)
+    operation = services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name=cluster.name)
     services.resume_cluster(actor=alice.actor, cluster_id=cluster.pk)
-    assert answer.changes == {}
-    answer.delete()
+    assert operation.changes == {}
+    operation.delete()
     assert rows_of(alice) == before
     assert Cluster.objects.get(pk=cluster.pk).spec_generation == 1
 
 
-def test_protection_holds_until_it_is_switched_off(alice: Person, cluster: Cluster) -> None:
+def test_protection_blocks_deletion_until_turned_off(alice: Person, cluster: Cluster) -> None:
     services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, is_protected=True)
     with pytest.raises(DeletionProtected):
         services.request_deletion(actor=alice.actor, cluster_id=cluster.pk)
@@ -176,7 +178,7 @@ def test_protection_holds_until_it_is_switched_off(alice: Person, cluster: Clust
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk)
 
 
-def test_nothing_but_a_restore_is_accepted_during_a_deletion(alice: Person, cluster: Cluster) -> None:
+def test_only_undo_is_accepted_during_a_deletion(alice: Person, cluster: Cluster) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk)
     for change in (services.suspend_cluster, services.request_deletion, services.revoke_access):
         with pytest.raises(AlreadyDeleting):
@@ -200,7 +202,7 @@ def test_a_purge_cannot_be_undone(alice: Person, cluster: Cluster) -> None:
         (services.request_deletion, {"purge": True}, False),
     ],
 )
-def test_a_dry_run_tells_and_writes_nothing(
+def test_dry_run_returns_a_preview_and_writes_nothing(
     alice: Person, cluster: Cluster, change: Callable[..., Any], arguments: dict[str, Any], reversible: bool
 ) -> None:
     before, row = rows_of(alice), Cluster.objects.filter(pk=cluster.pk).values().get()
@@ -211,7 +213,7 @@ def test_a_dry_run_tells_and_writes_nothing(
     assert Cluster.objects.filter(pk=cluster.pk).values().get() == row
 
 
-def test_a_dry_run_of_a_creation_tells_its_steps(alice: Person, region: PretendRegion) -> None:
+def test_dry_run_of_a_creation_lists_its_steps(alice: Person, region: PretendRegion) -> None:
     before = rows_of(alice)
     preview = services.preview(services.create_cluster, actor=alice.actor, request=ask())
     assert preview.steps == [StepKind.PREPARE_RELEASE, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY]
@@ -222,7 +224,7 @@ def test_a_dry_run_of_a_creation_tells_its_steps(alice: Person, region: PretendR
         services.preview(services.create_cluster, actor=alice.actor, request=ask(region="mars"))
 
 
-def test_what_is_well_or_over_is_neither_retried_nor_cancelled(alice: Person, cluster: Cluster) -> None:
+def test_retry_and_cancel_are_rejected_when_not_applicable(alice: Person, cluster: Cluster) -> None:
     created = Operation.objects.get(cluster=cluster)
     with pytest.raises(NotRetryable):
         services.retry_operation(actor=alice.actor, operation_id=created.pk)
@@ -234,7 +236,7 @@ def test_what_is_well_or_over_is_neither_retried_nor_cancelled(alice: Person, cl
         services.cancel_operation(actor=alice.actor, operation_id=latest.pk)
 
 
-def test_another_organizations_operation_is_not_there(charlie: Person, cluster: Cluster) -> None:
+def test_another_organizations_operation_is_not_found(charlie: Person, cluster: Cluster) -> None:
     operation = Operation.objects.get(cluster=cluster)
     for change in (services.retry_operation, services.cancel_operation):
         with pytest.raises(NotFound):
@@ -243,7 +245,7 @@ def test_another_organizations_operation_is_not_there(charlie: Person, cluster: 
         selectors.operation(charlie.actor, operation.pk)
 
 
-def test_the_preview_of_what_is_so_already_is_empty(alice: Person, cluster: Cluster) -> None:
+def test_preview_of_a_noop_is_empty(alice: Person, cluster: Cluster) -> None:
     services.suspend_cluster(actor=alice.actor, cluster_id=cluster.pk)
     preview = services.preview(services.suspend_cluster, actor=alice.actor, cluster_id=cluster.pk)
     assert (list(preview.steps), dict(preview.changes)) == ([], {})

@@ -1,4 +1,4 @@
-"""While a new release or restored data is on trial: the way back stays known, and healing goes on."""
+"""During an upgrade or restore, the rollback state is preserved and repairs continue."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def code_of(change: Callable[..., Any], **arguments: Any) -> str:
 
 
 def restoring(person: Person, cluster: Cluster, region: PretendRegion) -> Operation:
-    """A restore that is still fetching."""
+    """Start a restore and leave it fetching data."""
     backup = backed_up(person, cluster)
     region.slow = True
     operation = services.restore_backup(actor=person.actor, cluster_id=cluster.pk, backup_id=backup.pk)
@@ -48,18 +48,16 @@ def restoring(person: Person, cluster: Cluster, region: PretendRegion) -> Operat
     return operation
 
 
-def test_nothing_else_is_changed_while_a_restore_is_on_trial(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
+def test_engine_changes_are_rejected_during_a_restore(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     operation = restoring(alice, healthy, region)
     backup = Backup.objects.get(cluster=healthy)
-    named: dict[str, Any] = {"actor": alice.actor, "cluster_id": healthy.pk}
+    arguments: dict[str, Any] = {"actor": alice.actor, "cluster_id": healthy.pk}
     for change in (services.suspend_cluster, services.resume_cluster, services.revoke_access, services.back_up_cluster):
-        assert code_of(change, **named) == "change_under_way"
-    assert code_of(services.resize_cluster, **named, plan_type="small-plus") == "change_under_way"
-    assert code_of(services.upgrade_cluster, **named, release="1.0.1") == "change_under_way"
-    assert code_of(services.restore_backup, **named, backup_id=backup.pk) == "change_under_way"
-    services.update_cluster(**named, name="renamed")
+        assert code_of(change, **arguments) == "change_under_way"
+    assert code_of(services.resize_cluster, **arguments, plan_type="small-plus") == "change_under_way"
+    assert code_of(services.upgrade_cluster, **arguments, release="1.0.1") == "change_under_way"
+    assert code_of(services.restore_backup, **arguments, backup_id=backup.pk) == "change_under_way"
+    services.update_cluster(**arguments, name="renamed")
     services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
     region.slow = False
     region.finish()
@@ -67,7 +65,7 @@ def test_nothing_else_is_changed_while_a_restore_is_on_trial(
     assert (fresh(healthy).data_epoch, fresh(healthy).is_on_trial) == (0, False)
 
 
-def test_a_second_restore_from_the_same_backup_goes_back_to_the_first(
+def test_failed_second_restore_of_the_same_backup_rolls_back_to_the_first(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     backup = backed_up(alice, healthy)
@@ -84,7 +82,7 @@ def test_a_second_restore_from_the_same_backup_goes_back_to_the_first(
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_a_deletion_takes_the_trial_back_and_undoing_it_finds_what_was_before(
+def test_deletion_rolls_back_the_rollout_and_undo_returns_the_previous_state(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     region.slow = True
@@ -103,12 +101,12 @@ def test_a_deletion_takes_the_trial_back_and_undoing_it_finds_what_was_before(
 
 
 @pytest.mark.parametrize("kind", ["restore", "upgrade"])
-def test_there_is_no_way_back_once_what_was_kept_for_it_may_be_gone(
+def test_rollout_cannot_be_cancelled_once_rollback_data_may_be_deleted(
     alice: Person, healthy: Cluster, region: PretendRegion, kind: str
 ) -> None:
     backup = backed_up(alice, healthy)
-    # The region lets go, and its answer is lost.
-    region.after["let_go"] = [Temporary("The answer was lost.")]
+    # The region deletes the rollback data, but its response is lost.
+    region.after["let_go"] = [Temporary("The response was lost.")]
     if kind == "restore":
         services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
     else:
@@ -125,7 +123,7 @@ def test_there_is_no_way_back_once_what_was_kept_for_it_may_be_gone(
     assert (row.former_release_id, row.is_on_trial) == (None, False)
 
 
-def test_a_backup_that_fails_does_not_end_the_healing(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_failed_backup_does_not_stop_repairs(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     region.failing.add("backup")
     operation = services.back_up_cluster(actor=alice.actor, cluster_id=healthy.pk)
     turn(healthy, 3)
@@ -139,7 +137,7 @@ def test_a_backup_that_fails_does_not_end_the_healing(alice: Person, healthy: Cl
 
 
 def half_upgraded(person: Person, three: Cluster, region: PretendRegion) -> Operation:
-    """One broker of three is on the new release and does not get well there: no way back, and no way on."""
+    """Fail a rolling upgrade after one of three nodes is replaced, so that it can neither finish nor roll back."""
     operation = services.upgrade_cluster(actor=person.actor, cluster_id=three.pk, release="1.0.1")
     while region.clusters[three.pk].brokers[2].release != "1.0.1":
         turn(three)
@@ -151,37 +149,37 @@ def half_upgraded(person: Person, three: Cluster, region: PretendRegion) -> Oper
     return operation
 
 
-def test_a_failed_upgrade_still_has_its_ended_brokers_started_again(
+def test_exited_nodes_are_restarted_after_a_failed_upgrade(
     alice: Person, three: Cluster, region: PretendRegion
 ) -> None:
     half_upgraded(alice, three, region)
     region.crashing_release = ""
-    brokers = region.clusters[three.pk].brokers
-    for broker in brokers.values():
-        broker.running = broker.running and broker is not brokers[1]
+    nodes = region.clusters[three.pk].brokers
+    for node in nodes.values():
+        node.running = node.running and node is not nodes[1]
     Cluster.objects.filter(pk=three.pk).update(start_after=None)
     turn(three, 2)
-    assert brokers[1].running
+    assert nodes[1].running
     view = selectors.cluster(alice.actor, three.pk)
-    assert any(fact.type == "Stalled" and fact.status == "True" for fact in view.conditions), "the change was resumed"
+    assert any(condition.type == "Stalled" and condition.status == "True" for condition in view.conditions), (
+        "the change was resumed"
+    )
 
 
-def test_what_lies_around_an_engine_that_is_not_well_is_put_right_after_a_failure_too(
+def test_supporting_resources_are_repaired_after_a_failed_upgrade(
     alice: Person, three: Cluster, region: PretendRegion
 ) -> None:
-    """Who may reach it, above all; no broker is touched for that."""
+    """This matters most for network rules. The repair restarts no node."""
     half_upgraded(alice, three, region)
-    known = region.clusters[three.pk]
-    for broker in known.brokers.values():
-        broker.healthy = False
-    known.entrance, starts = False, known.starts
+    resources = region.clusters[three.pk]
+    for node in resources.brokers.values():
+        node.healthy = False
+    resources.entrance, starts = False, resources.starts
     turn(three)
-    assert (known.entrance, known.starts) == (True, starts)
+    assert (resources.entrance, resources.starts) == (True, starts)
 
 
-def test_an_entrance_that_is_opened_again_is_no_start_of_the_engine(
-    alice: Person, three: Cluster, region: PretendRegion
-) -> None:
+def test_proxy_repair_does_not_count_as_an_engine_start(alice: Person, three: Cluster, region: PretendRegion) -> None:
     region.slow = True
     services.upgrade_cluster(actor=alice.actor, cluster_id=three.pk, release="1.0.1", without_backup=True)
     region.release = ReleaseState.PREPARING
@@ -192,7 +190,7 @@ def test_an_entrance_that_is_opened_again_is_no_start_of_the_engine(
     assert (row.start_attempts, row.start_after, row.trial_ends_at) == (0, None, None)
 
 
-def test_a_failed_upgrade_can_be_retried_with_a_new_limit_or_left_by_a_restore(
+def test_failed_upgrade_can_be_retried_with_a_new_deadline_or_replaced_by_a_restore(
     alice: Person, three: Cluster, region: PretendRegion
 ) -> None:
     operation = half_upgraded(alice, three, region)
@@ -206,15 +204,15 @@ def test_a_failed_upgrade_can_be_retried_with_a_new_limit_or_left_by_a_restore(
     turn_until_rest(three)
     row = fresh(three)
     assert (row.release_id, row.former_release_id, row.is_on_trial) == ("1.0.1", None, False)
-    assert {one.data_epoch for one in region.clusters[three.pk].brokers.values()} == {row.data_epoch}
+    assert {node.data_epoch for node in region.clusters[three.pk].brokers.values()} == {row.data_epoch}
 
 
-def test_a_rolling_upgrade_that_waits_for_a_sick_broker_can_be_called_off(
+def test_rolling_upgrade_waiting_for_an_unhealthy_node_can_be_cancelled(
     alice: Person, three: Cluster, region: PretendRegion
 ) -> None:
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=three.pk, release="1.0.1", without_backup=True)
-    for broker in region.clusters[three.pk].brokers.values():
-        broker.healthy = False
+    for node in region.clusters[three.pk].brokers.values():
+        node.healthy = False
     region.slow = True
     turn(three, 3)
     step = operation.steps.get(kind=StepKind.ROLL_BROKERS)
@@ -223,7 +221,7 @@ def test_a_rolling_upgrade_that_waits_for_a_sick_broker_can_be_called_off(
     assert fresh(three).release_id == "1.0.0"
 
 
-def test_a_parked_upgrade_is_retried_with_its_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_quarantined_upgrade_is_retried_with_its_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     region.slow = True
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     past = Now() - timedelta(seconds=1)
@@ -238,14 +236,14 @@ def test_a_parked_upgrade_is_retried_with_its_backup(alice: Person, healthy: Clu
     assert region.clusters[healthy.pk].brokers[0].release == "1.0.1"
 
 
-# --- force and the breaker --------------------------------------------------------------------------------------------
+# --- force and the deletion limit -------------------------------------------------------------------------------------
 
 
 def test_force_waits_for_the_undo_window_and_for_the_operator(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     operation = services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
-    region.faults["stop"] = [Temporary("It does not answer.") for _ in range(9)]
+    region.faults["stop"] = [Temporary("No response.") for _ in range(9)]
     turn(healthy)
     assert code_of(services.force_operation, actor=alice.actor, operation_id=operation.pk) == "not_forceable"
     operation.steps.update(state="done")
@@ -254,17 +252,17 @@ def test_force_waits_for_the_undo_window_and_for_the_operator(
     assert not selectors.operation(alice.actor, operation.pk).can_force
 
 
-def test_an_operators_word_explains_a_removal_that_nobody_asked_for(
+def test_unpausing_approves_an_unrequested_deletion(
     alice: Person, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(selectors, "MAX_UNEXPLAINED_REMOVALS", 1)
     lost = [made(alice, ask(name=name)) for name in ("first", "second")]
     for cluster in lost:
-        # That it was once to be deleted, and then was not, explains nothing today.
+        # An earlier deletion request that was undone must not authorize this deletion.
         services.request_deletion(actor=alice.actor, cluster_id=cluster.pk)
         services.restore_cluster(actor=alice.actor, cluster_id=cluster.pk)
         turn_until_rest(cluster)
-    Cluster.objects.filter(pk__in=[one.pk for one in lost]).update(lifecycle="deleted", delete_after=None)
+    Cluster.objects.filter(pk__in=[row.pk for row in lost]).update(lifecycle="deleted", delete_after=None)
     first, second = lost
     turn(first, 2)
     assert (fresh(first).hold, first.pk in region.clusters) == (Hold.UNEXPLAINED, True)
@@ -276,9 +274,7 @@ def test_an_operators_word_explains_a_removal_that_nobody_asked_for(
     assert (fresh(second).hold, second.pk in region.clusters) == (Hold.UNEXPLAINED, True)
 
 
-def test_a_held_cluster_is_not_closed_before_the_operator_has_looked(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
+def test_paused_cluster_is_not_deleted_until_unpaused(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     operation = services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
     del region.clusters[healthy.pk]
     Cluster.objects.filter(pk=healthy.pk).update(hold=Hold.SET_BACK)
@@ -292,7 +288,7 @@ def test_a_held_cluster_is_not_closed_before_the_operator_has_looked(
     assert operation.state == OperationState.SUCCEEDED
 
 
-def test_a_mistake_that_was_mended_is_released_without_a_removal(
+def test_unpausing_a_corrected_cluster_does_not_delete_it(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     Cluster.objects.filter(pk=healthy.pk).update(hold=Hold.UNEXPLAINED)
@@ -302,26 +298,26 @@ def test_a_mistake_that_was_mended_is_released_without_a_removal(
     assert region.is_running(healthy.pk)
 
 
-def test_an_engine_on_a_later_release_than_is_wished_goes_on(
+def test_engine_on_a_later_release_than_desired_keeps_running(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     turn_until_rest(healthy)
     region.calls.clear()
-    # What a restore of an older account database makes of it, and an operator who releases it without a look.
+    # Simulate a database restored from before the upgrade, and an operator who unpauses without a review.
     Cluster.objects.filter(pk=healthy.pk).update(release="1.0.0", hold=Hold.SET_BACK)
     installation.release_hold(actor=OPERATOR, cluster=fresh(healthy))
     turn(healthy, 3)
     assert region.calls == []
     assert region.is_running(healthy.pk)
     _, _, action = reconciler.show_plan(healthy.pk)
-    assert isinstance(action, planner.StopEngine), "it is wished, and not done"
+    assert isinstance(action, planner.StopEngine), "the stop is planned but must not be executed"
 
 
-# --- who may, and what follows ----------------------------------------------------------------------------------------
+# --- permissions and edge cases ---------------------------------------------------------------------------------------
 
 
-def test_ending_a_change_needs_the_right_to_begin_it(
+def test_cancel_and_retry_require_the_permission_to_start_the_operation(
     alice: Person, bob: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     operation = restoring(alice, healthy, region)
@@ -331,7 +327,7 @@ def test_ending_a_change_needs_the_right_to_begin_it(
     assert code_of(services.retry_operation, actor=bob.actor, operation_id=deletion.pk) == "not_permitted"
 
 
-def test_undoing_a_deletion_finds_a_suspended_cluster_suspended(
+def test_undoing_a_deletion_keeps_a_suspended_cluster_suspended(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     backup = backed_up(alice, healthy)
@@ -344,46 +340,44 @@ def test_undoing_a_deletion_finds_a_suspended_cluster_suspended(
     assert (row.lifecycle, row.data_epoch) == ("suspended", 0)
 
 
-def test_a_dry_run_of_calling_a_backup_off_says_that_it_would_end(
+def test_dry_run_of_cancelling_a_backup_shows_the_state_change(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     operation = services.back_up_cluster(actor=alice.actor, cluster_id=healthy.pk)
-    foreseen = services.preview(services.cancel_operation, actor=alice.actor, operation_id=operation.pk)
-    assert (foreseen.changes, foreseen.is_reversible) == ({"state": ["pending", "cancelled"]}, False)
+    preview = services.preview(services.cancel_operation, actor=alice.actor, operation_id=operation.pk)
+    assert (preview.changes, preview.is_reversible) == ({"state": ["pending", "cancelled"]}, False)
     operation.refresh_from_db()
     assert operation.state == OperationState.PENDING
 
 
-def test_a_cluster_of_which_nothing_was_asked_answers_a_change_that_changes_nothing(
-    alice: Person, healthy: Cluster
-) -> None:
-    """As one that was adopted."""
+def test_noop_change_works_on_a_cluster_without_operations(alice: Person, healthy: Cluster) -> None:
+    """An adopted cluster has no operations."""
     Operation.objects.filter(cluster=healthy).delete()
-    told = services.resume_cluster(actor=alice.actor, cluster_id=healthy.pk)
-    assert (told.state, told.kind) == (OperationState.SUCCEEDED, "update")
+    operation = services.resume_cluster(actor=alice.actor, cluster_id=healthy.pk)
+    assert (operation.state, operation.kind) == (OperationState.SUCCEEDED, "update")
 
 
-def test_a_backup_that_a_wish_needs_is_not_removed_meanwhile(alice: Person, healthy: Cluster) -> None:
+def test_restore_locks_its_backup_against_deletion(alice: Person, healthy: Cluster) -> None:
     backup = backed_up(alice, healthy)
     with CaptureQueriesContext(connection) as queries:
         services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
-    assert any("provisioning_backup" in one["sql"] and "FOR NO KEY UPDATE" in one["sql"] for one in queries)
+    assert any("provisioning_backup" in query["sql"] and "FOR NO KEY UPDATE" in query["sql"] for query in queries)
 
 
-def test_one_cluster_that_cannot_be_served_by_the_schedule_keeps_nobody_back(
+def test_schedule_error_in_one_cluster_does_not_block_others(
     alice: Person, bob: Person, healthy: Cluster, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     other = made(alice, ask(name="other", channel="next", release="1.0.0"))
     Cluster.objects.filter(pk=healthy.pk).update(backup_every_hours=1, backup_due_at=Now() - timedelta(hours=2))
     Cluster.objects.filter(pk=other.pk).update(backup_every_hours=1, backup_due_at=Now())
-    begin = services.back_up_cluster
+    back_up = services.back_up_cluster
 
-    def stumble(**arguments: Any) -> Any:
+    def fail_for_first(**arguments: Any) -> Any:
         if arguments["cluster_id"] == healthy.pk:
-            raise RuntimeError("nobody thought of this")
-        return begin(**arguments)
+            raise RuntimeError("unexpected error")
+        return back_up(**arguments)
 
-    monkeypatch.setattr(schedules, "back_up_cluster", stumble)
+    monkeypatch.setattr(schedules, "back_up_cluster", fail_for_first)
     assert schedules.start_due_backups() == 1
-    assert schedules.start_due_backups() == 0, "it is first in line for ever"
+    assert schedules.start_due_backups() == 0, "the failing cluster must not stay first in the queue"
     assert Operation.objects.filter(cluster=other, kind="back_up").count() == 1

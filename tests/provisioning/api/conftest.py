@@ -1,4 +1,4 @@
-"""Fixtures of the REST door's tests: a cluster, and the body that asks for one."""
+"""Fixtures and helpers for the REST API tests."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ PROBLEM = "application/problem+json"
 
 @pytest.fixture
 def cluster(alice: Person, region: PretendRegion) -> Cluster:
-    """A cluster of Acorn's, just asked for."""
+    """A newly requested cluster of the Acorn organization."""
     return services.create_cluster(actor=alice.actor, request=ask()).cluster
 
 
 def wish(**overrides: Any) -> dict[str, Any]:
-    """The body that asks for a small cluster."""
+    """Return the request body for creating a small cluster."""
     body = {"name": "orders", "stage": "dev", "region": "pretend", "plan_type": "small", "channel": "stable"}
     return {**body, **overrides}
 
 
 def place(cluster: Cluster) -> None:
-    """Give a cluster the address that its engine would have."""
+    """Set the endpoints that a running engine would have."""
     Cluster.objects.filter(pk=cluster.pk).update(
         endpoint_grpc="localhost:26500", endpoint_rest="https://localhost:26503"
     )

@@ -1,4 +1,4 @@
-"""What the API tells a program about waiting, about changes without effect, and about its input."""
+"""API responses for delayed changes, no-op changes and unusual input."""
 
 import json
 
@@ -23,46 +23,46 @@ def rest(api, alice, region):
 
 
 @pytest.mark.parametrize(("column", "word"), [("maintenance_since", "maintenance"), ("silent_since", "unreachable")])
-def test_a_dry_run_says_what_it_would_wait_for(rest, cluster, column, word):
-    address = f"{CLUSTERS}/{cluster.pk}?dry_run=true"
-    assert rest.delete(address).json()["waits_for"] == ""
+def test_dry_run_reports_what_it_would_wait_for(rest, cluster, column, word):
+    url = f"{CLUSTERS}/{cluster.pk}?dry_run=true"
+    assert rest.delete(url).json()["waits_for"] == ""
     Region.objects.update(**{column: Now()})
-    assert word in rest.delete(address).json()["waits_for"]
+    assert word in rest.delete(url).json()["waits_for"]
     assert word in rest.post(f"{CLUSTERS}?dry_run=true", wish(name="new"), format="json").json()["waits_for"]
-    assert rest.patch(address, {"name": "renamed"}, format="json").json()["waits_for"] == ""
+    assert rest.patch(url, {"name": "renamed"}, format="json").json()["waits_for"] == ""
 
 
-def test_an_operation_that_has_not_begun_names_the_cause(rest, cluster):
+def test_queued_operation_reports_why_it_waits(rest, cluster):
     location = rest.delete(f"{CLUSTERS}/{cluster.pk}")["Location"]
     Operation.objects.update(error_code="in_maintenance", error_message="The region is in maintenance.")
     assert rest.get(location).json()["waits_for"] == "The region is in maintenance."
 
 
-def test_a_change_without_effect_never_answers_with_an_unrelated_operation(rest, cluster):
-    address = f"{CLUSTERS}/{cluster.pk}"
-    suspension = rest.post(f"{address}/suspend").json()
-    first, again = (rest.patch(address, {"name": cluster.name}, format="json").json() for _ in range(2))
+def test_noop_change_never_returns_an_unrelated_operation(rest, cluster):
+    url = f"{CLUSTERS}/{cluster.pk}"
+    suspension = rest.post(f"{url}/suspend").json()
+    first, again = (rest.patch(url, {"name": cluster.name}, format="json").json() for _ in range(2))
     assert (first["kind"], first["state"], first["changes"], first["id"]) == ("update", "succeeded", {}, again["id"])
-    assert rest.post(f"{address}/suspend").json()["id"] == suspension["id"]
+    assert rest.post(f"{url}/suspend").json()["id"] == suspension["id"]
 
 
 @pytest.mark.parametrize("change", [{}, {"name": "renamed"}])
 def test_an_update_does_not_hide_a_failure(rest, cluster, client, alice, change):
-    address = f"{CLUSTERS}/{cluster.pk}"
-    failed = Operation.objects.filter(pk=rest.post(f"{address}/suspend").json()["id"])
+    url = f"{CLUSTERS}/{cluster.pk}"
+    failed = Operation.objects.filter(pk=rest.post(f"{url}/suspend").json()["id"])
     failed.update(state="failed", error_code="engine_failed", error_message="It failed.", finished_at=Now())
-    assert rest.patch(address, change, format="json").status_code == 202
+    assert rest.patch(url, change, format="json").status_code == 202
     assert list(unfinished(Operation.objects.all())) == [failed.get()]
     client.force_login(alice.user)
     assert client.get(f"/clusters/{cluster.pk}").context["operation"].id == failed.get().pk
 
 
 def test_a_taken_name_is_a_conflict(rest, cluster):
-    answer = rest.post(CLUSTERS, wish(name=cluster.name), format="json")
-    assert (answer.status_code, answer.json()["code"], answer.json()["field"]) == (409, "name_taken", "name")
+    response = rest.post(CLUSTERS, wish(name=cluster.name), format="json")
+    assert (response.status_code, response.json()["code"], response.json()["field"]) == (409, "name_taken", "name")
 
 
-def test_a_quoted_key_is_the_same_key_and_both_answers_say_when_to_poll(rest):
+def test_quoted_idempotency_key_is_equivalent_and_replay_keeps_retry_after(rest):
     first, again = (rest.post(CLUSTERS, wish(), format="json", headers={"Idempotency-Key": k}) for k in ("a", '"a"'))
     assert (first["Retry-After"], again["Retry-After"], again["Idempotent-Replay"]) == ("1", "1", "true")
     IdempotencyRecord.objects.update(key='"old"')
@@ -70,17 +70,17 @@ def test_a_quoted_key_is_the_same_key_and_both_answers_say_when_to_poll(rest):
 
 
 def test_a_dry_run_refuses_a_bad_key(rest):
-    answer = rest.post(f"{CLUSTERS}?dry_run=true", wish(), format="json", headers={"Idempotency-Key": "k" * 256})
-    assert answer.json()["field"] == "Idempotency-Key"
+    response = rest.post(f"{CLUSTERS}?dry_run=true", wish(), format="json", headers={"Idempotency-Key": "k" * 256})
+    assert response.json()["field"] == "Idempotency-Key"
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_a_body_is_read_as_windows_saves_it(rest, encoding):
+def test_body_in_a_windows_encoding_is_accepted(rest, encoding):
     body = json.dumps(wish(name="Aufträge"), ensure_ascii=False).encode(encoding)
     assert rest.post(CLUSTERS, body, content_type=JSON).json()["cluster"]["name"] == "Aufträge"
 
 
-def test_bad_json_gets_its_cause(rest):
+def test_invalid_json_error_names_the_cause(rest):
     causes = {'{"a":1,"a":2}': "more than once", "```json\n{}": "Markdown", "// x\n{}": "comment", '{"a":1,}': "comma"}
     for body, cause in causes.items():
         assert cause in rest.post(CLUSTERS, body, content_type=JSON).json()["detail"]
@@ -98,10 +98,10 @@ def test_a_plain_date_is_valid_through_that_day(rest, cluster):
     assert create("9999-12-31")["expires_at"] == "9999-12-31T00:00:00Z"
 
 
-def names_on_pages(rest, address, **filters):
+def names_on_pages(rest, url, **filters):
     pages, cursor = [], ""
     while cursor is not None:
-        page = rest.get(address, {"limit": 1, "cursor": cursor, **filters}).json()
+        page = rest.get(url, {"limit": 1, "cursor": cursor, **filters}).json()
         pages.append([item["name"] for item in page["items"]])
         cursor = page["next_cursor"]
     return pages
@@ -111,9 +111,9 @@ def test_the_filter_by_phase_looks_past_the_first_batch(rest, alice, monkeypatch
     monkeypatch.setattr(selectors, "MAX_LIMIT", 1)
     Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
     for name in "abcd":
-        made = services.create_cluster(actor=alice.actor, request=ask(name=name))
+        operation = services.create_cluster(actor=alice.actor, request=ask(name=name))
         if name in "cd":
-            services.request_deletion(actor=alice.actor, cluster_id=made.cluster_id)
+            services.request_deletion(actor=alice.actor, cluster_id=operation.cluster_id)
     assert names_on_pages(rest, CLUSTERS, phase="creating") == [["b"], ["a"]]
 
 
@@ -122,7 +122,7 @@ def test_organizations_are_paged_like_every_list(rest):
     assert names_on_pages(rest, "/api/v1/organizations") == [["Acorn"], ["Elm"]]
 
 
-def test_an_empty_form_switches_nothing_off(rest, cluster):
-    address = f"{CLUSTERS}/{cluster.pk}"
-    rest.patch(address, {"is_protected": True}, format="json")
-    assert rest.generic("PATCH", address, content_type="application/x-www-form-urlencoded").json()["changes"] == {}
+def test_empty_form_body_changes_nothing(rest, cluster):
+    url = f"{CLUSTERS}/{cluster.pk}"
+    rest.patch(url, {"is_protected": True}, format="json")
+    assert rest.generic("PATCH", url, content_type="application/x-www-form-urlencoded").json()["changes"] == {}

@@ -1,4 +1,4 @@
-"""Backups at the REST door: taken, listed, restored, copied, proven, deleted; and schedules."""
+"""The REST API for backups: taking, listing, scheduling, restoring, cloning, testing and deleting them."""
 
 from __future__ import annotations
 
@@ -31,40 +31,40 @@ BACKUPS = "/api/v1/backups"
 
 @pytest.fixture
 def healthy(alice: Person, region: PretendRegion) -> Cluster:
-    """A healthy cluster on 1.0.0, on a channel that goes on to 1.0.1."""
+    """A healthy cluster on 1.0.0, in a channel that also has 1.0.1."""
     request = ask(channel="next", release="1.0.0")
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
 @pytest.fixture
 def backup(healthy: Cluster) -> Backup:
-    """A complete backup of it."""
+    """A completed backup of the healthy cluster."""
     return make_backup(healthy)
 
 
-def refusal_of(answer: Any) -> tuple[int, str, str]:
-    assert answer.json()["detail"].endswith("."), answer.content
-    return answer.status_code, answer.json()["code"], answer.json().get("field", "")
+def refusal_of(response: Any) -> tuple[int, str, str]:
+    assert response.json()["detail"].endswith("."), response.content
+    return response.status_code, response.json()["code"], response.json().get("field", "")
 
 
-def test_a_backup_is_taken_and_found(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_backup_is_taken_and_listed(api: Api, alice: Person, region: PretendRegion) -> None:
     cluster = services.create_cluster(actor=alice.actor, request=ask()).cluster
     turn_until_rest(cluster)
     client, url = api(alice), f"{CLUSTERS}/{cluster.pk}"
-    answer = client.post(f"{url}/backups")
-    assert answer.status_code == 202, answer.content
-    assert [step["kind"] for step in answer.json()["steps"]] == ["take_backup"]
-    (wanted,) = client.get(f"{url}/backups").json()["items"]
-    assert (wanted["state"], wanted["reason"], wanted["finished_at"]) == ("wanted", "asked_for", None)
+    response = client.post(f"{url}/backups")
+    assert response.status_code == 202, response.content
+    assert [step["kind"] for step in response.json()["steps"]] == ["take_backup"]
+    (pending,) = client.get(f"{url}/backups").json()["items"]
+    assert (pending["state"], pending["reason"], pending["finished_at"]) == ("wanted", "asked_for", None)
     turn_until_rest(cluster)
-    taken = client.get(f"{BACKUPS}/{wanted['id']}").json()
+    taken = client.get(f"{BACKUPS}/{pending['id']}").json()
     assert (taken["state"], taken["cluster_name"], taken["release"]) == ("completed", "orders", "1.0.0")
     assert (taken["brokers"], taken["partitions"], taken["replication_factor"]) == (1, 1, 1)
     assert client.get(url).json()["last_backup_at"] == taken["created_at"]
-    assert client.get(answer["Location"]).json()["state"] == "succeeded"
+    assert client.get(response["Location"]).json()["state"] == "succeeded"
 
 
-def test_no_backup_takes_another_changes_place(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_backup_does_not_supersede_another_operation(api: Api, alice: Person, healthy: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
     first = client.post(f"{url}/backups").json()
     assert refusal_of(client.post(f"{url}/backups")) == (409, "change_under_way", "")
@@ -75,7 +75,7 @@ def test_no_backup_takes_another_changes_place(api: Api, alice: Person, healthy:
     assert "resize" in client.post(f"{url}/backups").json()["detail"]
 
 
-def test_backups_of_clusters_that_are_gone_are_found(api: Api, alice: Person, backup: Backup) -> None:
+def test_backups_of_deleted_clusters_are_listed(api: Api, alice: Person, backup: Backup) -> None:
     Cluster.objects.filter(pk=backup.cluster_id).update(deleted_at=Now(), due_at=None)
     client = api(alice)
     assert client.get(f"{CLUSTERS}/{backup.cluster_id}/backups").status_code == 404
@@ -83,40 +83,38 @@ def test_backups_of_clusters_that_are_gone_are_found(api: Api, alice: Person, ba
     assert (found["id"], found["cluster_is_gone"]) == (str(backup.pk), True)
 
 
-def cost_of(client: APIClient, address: str) -> int:
-    """How many statements about our rows an answer takes; prepared ones, which all are, come without their text."""
+def cost_of(client: APIClient, url: str) -> int:
+    """Count a request's queries on provisioning tables. Prepared statements are captured without SQL, and all count."""
     with CaptureQueriesContext(connection) as queries:
-        assert client.get(address).status_code == 200
+        assert client.get(url).status_code == 200
     return sum(query["sql"] is None or "provisioning_" in query["sql"] for query in queries)
 
 
-def test_lists_come_in_pages_at_the_same_cost(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_backup_list_is_paged_with_a_constant_query_count(api: Api, alice: Person, healthy: Cluster) -> None:
     for age in range(3):
         row = make_backup(healthy)
         Backup.objects.filter(pk=row.pk).update(created_at=Now() - timedelta(hours=age))
     make_backup(healthy, state=BackupState.REMOVED)
     client = api(alice)
     assert [cost_of(client, f"{BACKUPS}?limit={limit}") for limit in (1, 3)] == [1, 1]
-    seen, cursor = [], ""
+    numbers, cursor = [], ""
     for _ in range(3):
         page = client.get(f"{BACKUPS}?limit=1&cursor={cursor}").json()
-        seen += [item["number"] for item in page["items"]]
+        numbers += [item["number"] for item in page["items"]]
         cursor = page["next_cursor"]
-    assert seen == [1, 2, 3]
+    assert numbers == [1, 2, 3]
     assert cursor is None
 
 
-def test_drills_and_proofs_cost_no_statement_each(
-    api: Api, alice: Person, backup: Backup, region: PretendRegion
-) -> None:
-    client, addresses = api(alice), (CLUSTERS, "/api/v1/operations", BACKUPS)
+def test_drills_add_no_queries_to_lists(api: Api, alice: Person, backup: Backup, region: PretendRegion) -> None:
+    client, urls = api(alice), (CLUSTERS, "/api/v1/operations", BACKUPS)
     services.drill_backup(actor=alice.actor, backup_id=backup.pk)
-    before = [cost_of(client, address) for address in addresses]
+    before = [cost_of(client, url) for url in urls]
     other = make_healthy(services.create_cluster(actor=alice.actor, request=ask(name="other")).cluster)
-    proven = make_backup(other, verified_at=Now(), recovery_seconds=40.0, loss_seconds=3600.0)
-    Cluster.objects.filter(drill_of=backup).update(deleted_at=Now())  # an organization has one drill at a time
-    services.drill_backup(actor=alice.actor, backup_id=proven.pk)
-    assert [cost_of(client, address) for address in addresses] == before == [1, 3, 1]
+    verified = make_backup(other, verified_at=Now(), recovery_seconds=40.0, loss_seconds=3600.0)
+    Cluster.objects.filter(drill_of=backup).update(deleted_at=Now())  # only one restore test may run at a time
+    services.drill_backup(actor=alice.actor, backup_id=verified.pk)
+    assert [cost_of(client, url) for url in urls] == before == [1, 3, 1]
 
 
 # --- schedule ---------------------------------------------------------------------------------------------------------
@@ -126,8 +124,8 @@ def test_a_schedule_is_set_and_shown(api: Api, alice: Person, healthy: Cluster) 
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
     assert client.get(url).json()["next_backup_at"] is None
     body = {"backup_every_hours": 6, "backups_kept": 10, "drill_every_days": 7}
-    answer = client.patch(url, body, format="json")
-    assert (answer.status_code, answer.json()["state"]) == (202, "succeeded"), answer.content
+    response = client.patch(url, body, format="json")
+    assert (response.status_code, response.json()["state"]) == (202, "succeeded"), response.content
     shown = client.get(url).json()
     assert {name: shown[name] for name in body} == body
     assert shown["next_backup_at"] is not None
@@ -147,33 +145,35 @@ def test_a_schedule_is_set_and_shown(api: Api, alice: Person, healthy: Cluster) 
     ],
 )
 def test_a_schedule_has_bounds(api: Api, alice: Person, healthy: Cluster, body: Any, field: str) -> None:
-    answer = refusal_of(api(alice).patch(f"{CLUSTERS}/{healthy.pk}", body, format="json"))
-    assert (answer[0], answer[2]) == (400, field)
+    response = refusal_of(api(alice).patch(f"{CLUSTERS}/{healthy.pk}", body, format="json"))
+    assert (response[0], response[2]) == (400, field)
 
 
 # --- restoring and copying --------------------------------------------------------------------------------------------
 
 
-def test_a_backup_is_put_in_place_of_the_data(api: Api, alice: Person, backup: Backup) -> None:
+def test_restore_replaces_the_clusters_data(api: Api, alice: Person, backup: Backup) -> None:
     client, url = api(alice), f"{CLUSTERS}/{backup.cluster_id}"
     body = {"backup": str(backup.pk)}
-    foreseen = client.post(f"{url}/restore-backup?dry_run=true", body, format="json").json()
-    assert foreseen["reversible"] is False
-    assert "is gone for good" in foreseen["way_back"]
-    assert "restore_data" in [step["kind"] for step in foreseen["steps"]]
-    answer = client.post(f"{url}/restore-backup", body, format="json")
-    assert (answer.status_code, answer.json()["kind"]) == (202, "restore_backup"), answer.content
-    assert answer.json()["can_cancel"] is True
+    preview = client.post(f"{url}/restore-backup?dry_run=true", body, format="json").json()
+    assert preview["reversible"] is False
+    assert "is permanently lost" in preview["way_back"]
+    assert "restore_data" in [step["kind"] for step in preview["steps"]]
+    response = client.post(f"{url}/restore-backup", body, format="json")
+    assert (response.status_code, response.json()["kind"]) == (202, "restore_backup"), response.content
+    assert response.json()["can_cancel"] is True
     source = {"backup": str(backup.pk), "cluster_id": str(backup.cluster_id)}
     assert client.get(url).json()["data_source"] == source
-    undone = client.post(f"/api/v1/operations/{answer.json()['id']}/cancel").json()
+    undone = client.post(f"/api/v1/operations/{response.json()['id']}/cancel").json()
     assert undone["can_cancel"] is False
     assert client.get(url).json()["data_source"] is None
 
 
-def test_a_restore_needs_the_right_to_delete(api: Api, bob: Person, backup: Backup) -> None:
-    answer = api(bob).post(f"{CLUSTERS}/{backup.cluster_id}/restore-backup", {"backup": str(backup.pk)}, format="json")
-    assert refusal_of(answer) == (403, "not_permitted", "")
+def test_restore_requires_the_delete_permission(api: Api, bob: Person, backup: Backup) -> None:
+    response = api(bob).post(
+        f"{CLUSTERS}/{backup.cluster_id}/restore-backup", {"backup": str(backup.pk)}, format="json"
+    )
+    assert refusal_of(response) == (403, "not_permitted", "")
 
 
 @pytest.mark.parametrize(
@@ -185,31 +185,29 @@ def test_a_restore_needs_the_right_to_delete(api: Api, bob: Person, backup: Back
         ({"release_id": "1.0.1"}, "backup_not_usable"),
     ],
 )
-def test_a_backup_that_does_not_fit_is_refused(
-    api: Api, alice: Person, healthy: Cluster, overrides: Any, code: str
-) -> None:
+def test_unusable_backup_is_rejected(api: Api, alice: Person, healthy: Cluster, overrides: Any, code: str) -> None:
     backup = make_backup(healthy, **overrides)
     body = {"backup": str(backup.pk)}
-    answer = api(alice).post(f"{CLUSTERS}/{healthy.pk}/restore-backup", body, format="json")
-    assert refusal_of(answer)[:2] == (409, code)
+    response = api(alice).post(f"{CLUSTERS}/{healthy.pk}/restore-backup", body, format="json")
+    assert refusal_of(response)[:2] == (409, code)
 
 
-def test_a_backup_that_is_none_is_refused(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_unknown_or_malformed_backup_id_is_rejected(api: Api, alice: Person, healthy: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}/restore-backup"
     assert refusal_of(client.post(url, {"backup": str(uuid4())}, format="json"))[:2] == (404, "not_found")
     assert refusal_of(client.post(url, {"backup": "last"}, format="json")) == (400, "invalid_request", "backup")
     assert refusal_of(client.post(url, {}, format="json")) == (400, "invalid_request", "backup")
 
 
-def test_a_new_cluster_starts_on_a_backup(api: Api, alice: Person, backup: Backup) -> None:
+def test_cluster_is_created_from_a_backup(api: Api, alice: Person, backup: Backup) -> None:
     body = wish(name="copy", channel="next", from_backup=str(backup.pk))
-    foreseen = api(alice).post(f"{CLUSTERS}?dry_run=true", body, format="json").json()
-    assert foreseen["changes"]["data_source"] == [None, str(backup.pk)]
-    answer = api(alice).post(CLUSTERS, body, format="json")
-    assert answer.status_code == 202, answer.content
-    copy = answer.json()["cluster"]
+    preview = api(alice).post(f"{CLUSTERS}?dry_run=true", body, format="json").json()
+    assert preview["changes"]["data_source"] == [None, str(backup.pk)]
+    response = api(alice).post(CLUSTERS, body, format="json")
+    assert response.status_code == 202, response.content
+    copy = response.json()["cluster"]
     assert (copy["release"], copy["data_source"]["cluster_id"]) == ("1.0.0", str(backup.cluster_id))
-    assert "restore_data" in [step["kind"] for step in answer.json()["operation"]["steps"]]
+    assert "restore_data" in [step["kind"] for step in response.json()["operation"]["steps"]]
 
 
 @pytest.mark.parametrize(
@@ -220,63 +218,63 @@ def test_a_new_cluster_starts_on_a_backup(api: Api, alice: Person, backup: Backu
         ({"from_backup": str(uuid4())}, (404, "not_found", "")),
     ],
 )
-def test_a_copy_that_cannot_be_is_refused(
+def test_invalid_clone_request_is_rejected(
     api: Api, alice: Person, backup: Backup, overrides: Any, expected: tuple[int, str, str]
 ) -> None:
     body = wish(**{"name": "copy", "channel": "next", "from_backup": str(backup.pk), **overrides})
     assert refusal_of(api(alice).post(CLUSTERS, body, format="json")) == expected
 
 
-# --- drills -----------------------------------------------------------------------------------------------------------
+# --- restore tests ----------------------------------------------------------------------------------------------------
 
 
-def test_a_drill_is_an_operation_of_the_backups_cluster_by_name(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_drill_runs_as_an_operation_and_records_its_result(api: Api, alice: Person, region: PretendRegion) -> None:
     cluster = services.create_cluster(actor=alice.actor, request=ask()).cluster
     turn_until_rest(cluster)
     services.back_up_cluster(actor=alice.actor, cluster_id=cluster.pk)
     turn_until_rest(cluster)
     client = api(alice)
     (backup,) = client.get(BACKUPS).json()["items"]
-    foreseen = client.post(f"{BACKUPS}/{backup['id']}/drill?dry_run=true").json()
-    assert [step["kind"] for step in foreseen["steps"]][-1] == "await_healthy"
-    answer = client.post(f"{BACKUPS}/{backup['id']}/drill")
-    assert answer.status_code == 202, answer.content
-    drill = answer.json()
+    preview = client.post(f"{BACKUPS}/{backup['id']}/drill?dry_run=true").json()
+    assert [step["kind"] for step in preview["steps"]][-1] == "await_healthy"
+    response = client.post(f"{BACKUPS}/{backup['id']}/drill")
+    assert response.status_code == 202, response.content
+    drill = response.json()
     assert drill["drill_of"] == backup["id"]
     assert client.get(f"{BACKUPS}/{backup['id']}").json()["current_drill"] == drill["id"]
-    assert drill["id"] in [one["id"] for one in client.get("/api/v1/operations").json()["items"]]
-    assert [one["id"] for one in client.get(CLUSTERS).json()["items"]] == [str(cluster.pk)]
+    assert drill["id"] in [item["id"] for item in client.get("/api/v1/operations").json()["items"]]
+    assert [item["id"] for item in client.get(CLUSTERS).json()["items"]] == [str(cluster.pk)]
     assert refusal_of(client.post(f"{BACKUPS}/{backup['id']}/drill")) == (409, "change_under_way", "")
     copy = Cluster.objects.get(pk=drill["cluster_id"])
     for _ in range(3):
         turn_until_rest(copy)
-    proven = client.get(f"{BACKUPS}/{backup['id']}").json()
-    assert proven["current_drill"] is None
-    assert proven["recovery_seconds"] > 0
+    verified = client.get(f"{BACKUPS}/{backup['id']}").json()
+    assert verified["current_drill"] is None
+    assert verified["recovery_seconds"] > 0
     assert client.get(f"{CLUSTERS}/{cluster.pk}").json()["last_verified_backup"] == {
         "backup": backup["id"],
-        "verified_at": proven["verified_at"],
-        "recovery_seconds": proven["recovery_seconds"],
-        "loss_seconds": proven["loss_seconds"],
+        "verified_at": verified["verified_at"],
+        "recovery_seconds": verified["recovery_seconds"],
+        "loss_seconds": verified["loss_seconds"],
     }
 
 
-def test_a_drills_copy_is_nobodys_to_change(api: Api, alice: Person, backup: Backup) -> None:
+def test_temporary_copy_cannot_be_changed(api: Api, alice: Person, backup: Backup) -> None:
     client = api(alice)
     drill = client.post(f"{BACKUPS}/{backup.pk}/drill").json()
     url = f"{CLUSTERS}/{drill['cluster_id']}"
     assert client.get(url).json()["drill_of"] == str(backup.pk)
-    for answer in (
+    for response in (
         client.post(f"{url}/suspend"),
         client.delete(url),
         client.patch(url, {"name": "mine"}, format="json"),
         client.post(f"{url}/backups"),
         client.post(f"{url}/credentials", {"name": "mine"}, format="json"),
     ):
-        assert refusal_of(answer) == (409, "throw_away_copy", "")
+        assert refusal_of(response) == (409, "throw_away_copy", "")
 
 
-def test_a_drill_is_called_off_and_its_copy_removed(api: Api, alice: Person, bob: Person, backup: Backup) -> None:
+def test_cancelling_a_drill_deletes_its_copy(api: Api, alice: Person, bob: Person, backup: Backup) -> None:
     client = api(bob)
     drill = client.post(f"{BACKUPS}/{backup.pk}/drill").json()
     assert drill["can_cancel"] is True
@@ -289,7 +287,7 @@ def test_a_drill_is_called_off_and_its_copy_removed(api: Api, alice: Person, bob
 
 
 @pytest.mark.parametrize("state", [BackupState.WANTED, BackupState.FAILED, BackupState.REMOVED])
-def test_only_a_complete_backup_is_proven(api: Api, alice: Person, healthy: Cluster, state: BackupState) -> None:
+def test_drill_requires_a_completed_backup(api: Api, alice: Person, healthy: Cluster, state: BackupState) -> None:
     backup = make_backup(healthy, state=state)
     assert refusal_of(api(alice).post(f"{BACKUPS}/{backup.pk}/drill")) == (409, "backup_not_usable", "")
 
@@ -299,12 +297,12 @@ def test_only_a_complete_backup_is_proven(api: Api, alice: Person, healthy: Clus
 
 def test_a_backup_is_deleted(api: Api, alice: Person, backup: Backup) -> None:
     client, url = api(alice), f"{BACKUPS}/{backup.pk}"
-    foreseen = client.delete(f"{url}?dry_run=true")
-    assert foreseen.status_code == 200, foreseen.content
-    assert (foreseen.json()["reversible"], foreseen.json()["changes"]) == (False, {"backup": [backup.number, None]})
+    preview = client.delete(f"{url}?dry_run=true")
+    assert preview.status_code == 200, preview.content
+    assert (preview.json()["reversible"], preview.json()["changes"]) == (False, {"backup": [backup.number, None]})
     assert client.get(url).json()["state"] == "completed"
-    answer = client.delete(url)
-    assert (answer.status_code, answer.json()["state"]) == (202, "removing")
+    response = client.delete(url)
+    assert (response.status_code, response.json()["state"]) == (202, "removing")
     assert AuditEvent.objects.filter(action="backup.deletion_requested", target_id=str(backup.pk)).exists()
     assert refusal_of(client.delete(url)) == (409, "backup_not_usable", "")
     Backup.objects.filter(pk=backup.pk).update(state=BackupState.REMOVED)
@@ -312,38 +310,38 @@ def test_a_backup_is_deleted(api: Api, alice: Person, backup: Backup) -> None:
     assert client.get(BACKUPS).json()["items"] == []
 
 
-def test_a_backup_that_is_needed_is_not_deleted(api: Api, alice: Person, backup: Backup) -> None:
+def test_backup_in_use_cannot_be_deleted(api: Api, alice: Person, backup: Backup) -> None:
     client = api(alice)
     client.post(CLUSTERS, wish(name="copy", channel="next", from_backup=str(backup.pk)), format="json")
-    answer = client.delete(f"{BACKUPS}/{backup.pk}")
-    assert refusal_of(answer) == (409, "backup_not_usable", "")
-    assert "is being started on this backup" in answer.json()["detail"]
+    response = client.delete(f"{BACKUPS}/{backup.pk}")
+    assert refusal_of(response) == (409, "backup_not_usable", "")
+    assert "is being restored from this backup" in response.json()["detail"]
 
 
-def test_a_developer_takes_and_proves_but_does_not_delete(api: Api, bob: Person, backup: Backup) -> None:
+def test_developer_can_take_and_test_backups_but_not_delete_them(api: Api, bob: Person, backup: Backup) -> None:
     client = api(bob)
     assert client.post(f"{CLUSTERS}/{backup.cluster_id}/backups").status_code == 202
     assert client.post(f"{BACKUPS}/{backup.pk}/drill").status_code == 202
     assert refusal_of(client.delete(f"{BACKUPS}/{backup.pk}")) == (403, "not_permitted", "")
 
 
-def test_another_organizations_backup_is_not_there(api: Api, charlie: Person, backup: Backup) -> None:
+def test_another_organizations_backup_is_not_found(api: Api, charlie: Person, backup: Backup) -> None:
     client = api(charlie)
-    for answer in (
+    for response in (
         client.get(f"{BACKUPS}/{backup.pk}"),
         client.delete(f"{BACKUPS}/{backup.pk}"),
         client.post(f"{BACKUPS}/{backup.pk}/drill"),
         client.get(f"{CLUSTERS}/{backup.cluster_id}/backups"),
         client.post(CLUSTERS, wish(from_backup=str(backup.pk)), format="json"),
     ):
-        assert refusal_of(answer)[:2] == (404, "not_found")
+        assert refusal_of(response)[:2] == (404, "not_found")
     assert client.get(BACKUPS).json()["items"] == []
 
 
-def test_a_failed_backup_says_why(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_failed_backup_reports_its_error(api: Api, alice: Person, healthy: Cluster) -> None:
     backup = make_backup(
-        healthy, state=BackupState.FAILED, reason=BackupReason.SCHEDULED, error_message="The store does not answer."
+        healthy, state=BackupState.FAILED, reason=BackupReason.SCHEDULED, error_message="The store is unreachable."
     )
     shown = api(alice).get(f"{BACKUPS}/{backup.pk}").json()
-    assert (shown["state"], shown["error_message"]) == ("failed", "The store does not answer.")
+    assert (shown["state"], shown["error_message"]) == ("failed", "The store is unreachable.")
     assert Operation.objects.filter(cluster=healthy, state=OperationState.FAILED).count() == 0

@@ -1,4 +1,4 @@
-"""Another size, a later release, an end by force: what the REST door accepts, foresees and refuses."""
+"""The REST API for resizing, upgrading and force deleting clusters."""
 
 from __future__ import annotations
 
@@ -25,33 +25,33 @@ Api = Callable[[Person], APIClient]
 
 @pytest.fixture
 def healthy(alice: Person, region: PretendRegion) -> Cluster:
-    """A healthy cluster on 1.0.0, on a channel that goes on to 1.0.1."""
+    """A healthy cluster on 1.0.0, in a channel that also has 1.0.1."""
     request = ask(channel="next", release="1.0.0")
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
-def refusal_of(client: APIClient, address: str, body: Any = None) -> tuple[int, str, str]:
-    answer = client.post(address, body, format="json")
-    assert answer.json()["detail"].endswith("."), answer.content
-    return answer.status_code, answer.json()["code"], answer.json().get("field", "")
+def refusal_of(client: APIClient, url: str, body: Any = None) -> tuple[int, str, str]:
+    response = client.post(url, body, format="json")
+    assert response.json()["detail"].endswith("."), response.content
+    return response.status_code, response.json()["code"], response.json().get("field", "")
 
 
 @pytest.mark.parametrize("backend", ["local", "kubernetes"])
 def test_a_size_of_several_partitions_is_refused(api: Api, alice: Person, healthy: Cluster, backend: str) -> None:
     Region.objects.filter(pk=healthy.region_id).update(backend=backend)
-    refusal = refusal_of(api(alice), f"{CLUSTERS}/{healthy.pk}/resize", {"plan_type": "medium"})
-    assert refusal[:2] == (409, "not_available_yet")
+    error = refusal_of(api(alice), f"{CLUSTERS}/{healthy.pk}/resize", {"plan_type": "medium"})
+    assert error[:2] == (409, "not_available_yet")
 
 
-def test_another_size_is_accepted(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_resize_is_accepted(api: Api, alice: Person, healthy: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
-    answer = client.post(f"{url}/resize", {"plan_type": "small-plus"}, format="json")
-    assert answer.status_code == 202, answer.content
-    assert (answer.json()["kind"], answer.json()["changes"]) == ("resize", {"plan_type": ["small", "small-plus"]})
-    assert answer.json()["can_cancel"] is True
+    response = client.post(f"{url}/resize", {"plan_type": "small-plus"}, format="json")
+    assert response.status_code == 202, response.content
+    assert (response.json()["kind"], response.json()["changes"]) == ("resize", {"plan_type": ["small", "small-plus"]})
+    assert response.json()["can_cancel"] is True
     assert client.get(url).json()["size"]["memory_mib"] == PlanType.objects.get(pk="small-plus").memory_mib
     again = client.post(f"{url}/resize", {"plan_type": "small-plus"}, format="json")
-    assert again.json()["id"] == answer.json()["id"], "what is so already is no further change"
+    assert again.json()["id"] == response.json()["id"], "repeating the request must not create another operation"
 
 
 @pytest.mark.parametrize(
@@ -64,58 +64,58 @@ def test_another_size_is_accepted(api: Api, alice: Person, healthy: Cluster) -> 
         ({"size": "small"}, (400, "invalid_request", "size")),
     ],
 )
-def test_a_size_that_cannot_be_is_refused(
+def test_invalid_size_is_rejected(
     api: Api, alice: Person, healthy: Cluster, body: Any, expected: tuple[int, str, str]
 ) -> None:
     assert refusal_of(api(alice), f"{CLUSTERS}/{healthy.pk}/resize", body) == expected
 
 
-def test_an_upgrade_is_foreseen_with_its_backup_and_its_way_back(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_upgrade_preview_shows_the_backup_and_how_to_undo(api: Api, alice: Person, healthy: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
     assert client.get(url).json()["upgrades"] == ["1.0.1"]
-    foreseen = client.post(f"{url}/upgrade?dry_run=true", {"release": "1.0.1"}, format="json").json()
-    assert [step["kind"] for step in foreseen["steps"]][:2] == ["take_backup", "prepare_release"]
-    assert foreseen["interrupts_engine"] is True
-    assert foreseen["reversible"] is False
-    assert "goes back by itself to the former release" in foreseen["way_back"]
-    assert "can be started from the backup" in foreseen["way_back"]
+    preview = client.post(f"{url}/upgrade?dry_run=true", {"release": "1.0.1"}, format="json").json()
+    assert [step["kind"] for step in preview["steps"]][:2] == ["take_backup", "prepare_release"]
+    assert preview["interrupts_engine"] is True
+    assert preview["reversible"] is False
+    assert "rolls back automatically to the previous release" in preview["way_back"]
+    assert "from the backup taken before the upgrade" in preview["way_back"]
     bare = {"release": "1.0.1", "without_backup": True}
-    foreseen = client.post(f"{url}/upgrade?dry_run=true", bare, format="json").json()
-    assert "take_backup" not in [step["kind"] for step in foreseen["steps"]]
-    assert "can be started from the backup" not in foreseen["way_back"]
+    preview = client.post(f"{url}/upgrade?dry_run=true", bare, format="json").json()
+    assert "take_backup" not in [step["kind"] for step in preview["steps"]]
+    assert "from the backup taken before the upgrade" not in preview["way_back"]
     assert client.get(url).json()["release"] == "1.0.0"
 
 
-def test_an_upgrade_broker_by_broker_says_that_it_only_goes_forward(
+def test_rolling_upgrade_preview_warns_that_it_cannot_be_rolled_back(
     api: Api, alice: Person, region: PretendRegion
 ) -> None:
     Release.objects.filter(pk="1.0.1").update(rolls_from=["1.0.0"])
     request = ask(name="three", plan_type="resilient", channel="next", release="1.0.0")
     cluster = make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
     url = f"{CLUSTERS}/{cluster.pk}/upgrade?dry_run=true"
-    foreseen = api(alice).post(url, {"release": "1.0.1"}, format="json").json()
-    assert "roll_brokers" in [step["kind"] for step in foreseen["steps"]]
-    assert foreseen["interrupts_engine"] is False
-    assert "it only goes forward" in foreseen["way_back"]
+    preview = api(alice).post(url, {"release": "1.0.1"}, format="json").json()
+    assert "roll_brokers" in [step["kind"] for step in preview["steps"]]
+    assert preview["interrupts_engine"] is False
+    assert "it cannot be rolled back" in preview["way_back"]
 
 
-def test_a_purge_is_not_called_off(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_purge_cannot_be_cancelled(api: Api, alice: Person, healthy: Cluster) -> None:
     client = api(alice)
     purge = client.delete(f"{CLUSTERS}/{healthy.pk}?purge=true").json()
     assert purge["can_cancel"] is False
     assert refusal_of(client, f"/api/v1/operations/{purge['id']}/cancel") == (409, "not_cancellable", "")
 
 
-def test_an_upgrade_that_is_called_off_cannot_be_called_on_again(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_rollback_of_a_cancelled_upgrade_cannot_be_cancelled(api: Api, alice: Person, healthy: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
     upgrade = client.post(f"{url}/upgrade", {"release": "1.0.1"}, format="json").json()
     assert upgrade["can_cancel"] is True
-    assert client.get(url).json()["upgrades"] == [], "one at a time"
+    assert client.get(url).json()["upgrades"] == [], "only one upgrade may run at a time"
     undone = client.post(f"/api/v1/operations/{upgrade['id']}/cancel").json()
     assert undone["changes"] == {"release": ["1.0.1", "1.0.0"]}
     assert undone["can_cancel"] is False
     assert client.get(url).json()["release"] == "1.0.0"
-    assert [one["state"] for one in client.get(f"{url}/backups").json()["items"]] == ["failed"]
+    assert [item["state"] for item in client.get(f"{url}/backups").json()["items"]] == ["failed"]
 
 
 @pytest.mark.parametrize(
@@ -126,13 +126,13 @@ def test_an_upgrade_that_is_called_off_cannot_be_called_on_again(api: Api, alice
         ({"release": "1.0.1", "without_backup": "perhaps"}, (400, "invalid_request", "without_backup")),
     ],
 )
-def test_a_release_that_cannot_be_is_refused(
+def test_invalid_upgrade_request_is_rejected(
     api: Api, alice: Person, healthy: Cluster, body: Any, expected: tuple[int, str, str]
 ) -> None:
     assert refusal_of(api(alice), f"{CLUSTERS}/{healthy.pk}/upgrade", body) == expected
 
 
-def test_a_path_that_is_blocked_is_refused(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_unsupported_upgrade_path_is_rejected(api: Api, alice: Person, healthy: Cluster) -> None:
     later = Release.objects.get(pk="1.0.1")
     later.pk, later.upgrades_from = "1.0.10", ["1.0.1"]
     later.save(force_insert=True)
@@ -148,8 +148,8 @@ def test_a_path_that_is_blocked_is_refused(api: Api, alice: Person, healthy: Clu
 
 def test_only_a_healthy_engine_is_upgraded(api: Api, alice: Person, cluster: Cluster) -> None:
     Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk="1.0.1"))
-    answer = refusal_of(api(alice), f"{CLUSTERS}/{cluster.pk}/upgrade", {"release": "1.0.1"})
-    assert answer == (409, "not_available", "")
+    response = refusal_of(api(alice), f"{CLUSTERS}/{cluster.pk}/upgrade", {"release": "1.0.1"})
+    assert response == (409, "not_available", "")
 
 
 @pytest.mark.parametrize(
@@ -174,10 +174,10 @@ def test_every_change_has_a_dry_run_and_a_precondition(
     assert Operation.objects.filter(cluster=healthy).count() == 2
 
 
-def test_the_catalogue_says_what_follows_what(api: Api, alice: Person, region: PretendRegion) -> None:
-    offer = api(alice).get("/api/v1/catalogue").json()
-    following = next(channel for channel in offer["channels"] if channel["slug"] == "next")
-    assert {release["version"]: release["upgrades_from"] for release in following["releases"]} == {
+def test_catalogue_lists_upgrade_paths(api: Api, alice: Person, region: PretendRegion) -> None:
+    catalogue = api(alice).get("/api/v1/catalogue").json()
+    next_channel = next(channel for channel in catalogue["channels"] if channel["slug"] == "next")
+    assert {release["version"]: release["upgrades_from"] for release in next_channel["releases"]} == {
         "1.0.0": [],
         "1.0.1": ["1.0.0"],
     }
@@ -186,13 +186,13 @@ def test_the_catalogue_says_what_follows_what(api: Api, alice: Person, region: P
 # --- force ------------------------------------------------------------------------------------------------------------
 
 
-def test_a_deletion_that_does_not_get_on_is_ended_by_force(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_stuck_deletion_can_be_forced(api: Api, alice: Person, healthy: Cluster) -> None:
     backup = make_backup(healthy)
     client = api(alice)
     operation = client.delete(f"{CLUSTERS}/{healthy.pk}?purge=true").json()
     assert operation["can_force"] is False
     assert refusal_of(client, f"/api/v1/operations/{operation['id']}/force") == (409, "not_forceable", "")
-    Operation.objects.filter(pk=operation["id"]).update(error_code="region_unreachable", error_message="No answer.")
+    Operation.objects.filter(pk=operation["id"]).update(error_code="region_unreachable", error_message="No response.")
     assert client.get(f"/api/v1/operations/{operation['id']}").json()["can_force"] is True
     forced = client.post(f"/api/v1/operations/{operation['id']}/force")
     assert forced.status_code == 202, forced.content
@@ -203,17 +203,17 @@ def test_a_deletion_that_does_not_get_on_is_ended_by_force(api: Api, alice: Pers
     assert (entry.state, alice.user.email in entry.reason) == (LeftoverState.REMOVING, True)
     assert AuditEvent.objects.filter(action="cluster.deletion_forced", target_id=str(healthy.pk)).exists()
     backup.refresh_from_db()
-    assert backup.state == "removing", "a purge takes its backups along, by force or not"
+    assert backup.state == "removing", "a forced purge must also delete the backups"
 
 
-def test_force_needs_the_right_to_delete(api: Api, alice: Person, bob: Person, healthy: Cluster) -> None:
+def test_force_requires_the_delete_permission(api: Api, alice: Person, bob: Person, healthy: Cluster) -> None:
     operation = services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
     Operation.objects.filter(pk=operation.pk).update(state=OperationState.FAILED, error_code="internal")
     assert refusal_of(api(bob), f"/api/v1/operations/{operation.pk}/force") == (403, "not_permitted", "")
     assert api(alice).post(f"/api/v1/operations/{operation.pk}/force").status_code == 202
 
 
-def test_what_a_deletion_replaced_cannot_be_forced(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_only_a_deletion_can_be_forced(api: Api, alice: Person, healthy: Cluster) -> None:
     operation = services.resize_cluster(actor=alice.actor, cluster_id=healthy.pk, plan_type="small-plus")
     Operation.objects.filter(pk=operation.pk).update(error_code="no_capacity")
     Cluster.objects.filter(pk=healthy.pk).update(failures=F("failures") + 1)
@@ -221,25 +221,25 @@ def test_what_a_deletion_replaced_cannot_be_forced(api: Api, alice: Person, heal
     assert refusal_of(api(alice), f"/api/v1/operations/{operation.pk}/force") == (409, "not_forceable", "")
 
 
-def test_what_has_no_dry_run_is_not_done_instead(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_retry_and_force_reject_dry_run(api: Api, alice: Person, healthy: Cluster) -> None:
     client = api(alice)
     operation = Operation.objects.filter(cluster=healthy).latest("created_at")
     for verb in ("retry", "force"):
-        refused = refusal_of(client, f"/api/v1/operations/{operation.pk}/{verb}?dry_run=true")
-        assert refused == (400, "invalid_request", "dry_run")
+        error = refusal_of(client, f"/api/v1/operations/{operation.pk}/{verb}?dry_run=true")
+        assert error == (400, "invalid_request", "dry_run")
 
 
-def test_calling_off_can_be_tried_out(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_cancel_supports_dry_run(api: Api, alice: Person, healthy: Cluster) -> None:
     client = api(alice)
     operation = client.post(f"{CLUSTERS}/{healthy.pk}/resize", {"plan_type": "small-plus"}, format="json").json()
-    foreseen = client.post(f"/api/v1/operations/{operation['id']}/cancel?dry_run=true")
-    assert foreseen.status_code == 200, foreseen.content
-    assert foreseen.json()["changes"] == {"plan_type": ["small-plus", "small"]}
+    preview = client.post(f"/api/v1/operations/{operation['id']}/cancel?dry_run=true")
+    assert preview.status_code == 200, preview.content
+    assert preview.json()["changes"] == {"plan_type": ["small-plus", "small"]}
     assert client.get(f"/api/v1/operations/{operation['id']}").json()["state"] == "pending"
 
 
-def test_a_write_that_has_no_dry_run_is_refused_before_it_is_done(api: Api, alice: Person, healthy: Cluster) -> None:
+def test_writes_without_dry_run_support_reject_the_parameter(api: Api, alice: Person, healthy: Cluster) -> None:
     client = api(alice)
-    for address in (f"{CLUSTERS}/{healthy.pk}/credentials", "/api/v1/api-credentials", "/api/v1/invitations"):
+    for url in (f"{CLUSTERS}/{healthy.pk}/credentials", "/api/v1/api-credentials", "/api/v1/invitations"):
         body = {"name": "x", "email": "x@example.com", "role": "viewer", "scopes": []}
-        assert refusal_of(client, f"{address}?dry_run=true", body) == (400, "invalid_request", "dry_run")
+        assert refusal_of(client, f"{url}?dry_run=true", body) == (400, "invalid_request", "dry_run")

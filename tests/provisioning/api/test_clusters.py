@@ -1,4 +1,4 @@
-"""Clusters at the REST door: accepted changes, previews, preconditions, pages, and refusals that leave nothing."""
+"""The REST API for clusters: changes, previews, preconditions, paging and validation."""
 
 from __future__ import annotations
 
@@ -22,26 +22,24 @@ pytestmark = pytest.mark.django_db
 Api = Callable[[Person], APIClient]
 
 
-def test_a_wish_is_accepted_with_its_operation_and_where_to_follow_it(
-    api: Api, alice: Person, region: PretendRegion
-) -> None:
-    answer = api(alice).post(CLUSTERS, wish(), format="json")
-    assert answer.status_code == 202, answer.content
-    cluster, operation = answer.json()["cluster"], answer.json()["operation"]
+def test_create_returns_the_operation_and_its_location(api: Api, alice: Person, region: PretendRegion) -> None:
+    response = api(alice).post(CLUSTERS, wish(), format="json")
+    assert response.status_code == 202, response.content
+    cluster, operation = response.json()["cluster"], response.json()["operation"]
     assert cluster["phase"] == "creating"
     assert cluster["release"] == "1.0.0"
     assert cluster["current_operation"] == operation["id"]
     assert [step["kind"] for step in operation["steps"]] == ["prepare_release", "start_engine", "await_healthy"]
-    assert answer["Location"] == f"/api/v1/operations/{operation['id']}"
-    assert answer["ETag"] == '"1"'
-    assert api(alice).get(answer["Location"]).json()["cluster_id"] == cluster["id"]
+    assert response["Location"] == f"/api/v1/operations/{operation['id']}"
+    assert response["ETag"] == '"1"'
+    assert api(alice).get(response["Location"]).json()["cluster_id"] == cluster["id"]
 
 
-def test_a_dry_run_says_what_would_happen_and_does_nothing(api: Api, alice: Person, region: PretendRegion) -> None:
-    answer = api(alice).post(f"{CLUSTERS}?dry_run=true", wish(), format="json")
-    assert answer.status_code == 200
-    assert [step["kind"] for step in answer.json()["steps"]][-1] == "await_healthy"
-    assert answer.json()["changes"]["name"] == [None, "orders"]
+def test_dry_run_returns_a_preview_and_writes_nothing(api: Api, alice: Person, region: PretendRegion) -> None:
+    response = api(alice).post(f"{CLUSTERS}?dry_run=true", wish(), format="json")
+    assert response.status_code == 200
+    assert [step["kind"] for step in response.json()["steps"]][-1] == "await_healthy"
+    assert response.json()["changes"]["name"] == [None, "orders"]
     assert not Cluster.objects.filter(organization=alice.organization).exists()
     assert not AuditEvent.objects.filter(organization=alice.organization, target_kind="cluster").exists()
 
@@ -65,8 +63,8 @@ def test_every_change_has_a_dry_run_and_a_precondition(
     assert stale.json()["spec_generation"] == 1
     dry = call(f"{url}?dry_run=true", body, format="json", headers={"If-Match": '"1"'})
     assert dry.status_code == 200, dry.content
-    members = {"steps", "changes", "reversible", "way_back", "expected_seconds", "waits_for", "interrupts_engine"}
-    assert set(dry.json()) == members
+    fields = {"steps", "changes", "reversible", "way_back", "expected_seconds", "waits_for", "interrupts_engine"}
+    assert set(dry.json()) == fields
     assert Operation.objects.filter(cluster=cluster).count() == 1
     real = call(url, body, format="json", headers={"If-Match": '"1"'})
     assert real.status_code == 202, real.content
@@ -83,9 +81,9 @@ def test_the_etag_of_a_cluster_is_its_generation(api: Api, alice: Person, cluste
 
 
 @pytest.mark.parametrize("given", ['W/"1"', "1", '"one"', '"1", "2"', '"99999999999"'])
-def test_an_etag_that_is_none_of_ours_is_refused(api: Api, alice: Person, cluster: Cluster, given: str) -> None:
-    answer = api(alice).patch(f"{CLUSTERS}/{cluster.pk}", {"name": "x"}, format="json", headers={"If-Match": given})
-    assert (answer.status_code, answer.json()["field"]) == (400, "If-Match")
+def test_malformed_etag_is_rejected(api: Api, alice: Person, cluster: Cluster, given: str) -> None:
+    response = api(alice).patch(f"{CLUSTERS}/{cluster.pk}", {"name": "x"}, format="json", headers={"If-Match": given})
+    assert (response.status_code, response.json()["field"]) == (400, "If-Match")
 
 
 def test_deletion_can_be_undone_and_a_purge_cannot(api: Api, alice: Person, cluster: Cluster) -> None:
@@ -100,7 +98,7 @@ def test_deletion_can_be_undone_and_a_purge_cannot(api: Api, alice: Person, clus
     assert (again.status_code, again.json()["code"]) == (409, "already_deleting")
 
 
-def test_a_deletion_tells_what_it_removed(api: Api, alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_deletion_reports_what_it_removed(api: Api, alice: Person, cluster: Cluster, region: PretendRegion) -> None:
     client = api(alice)
     turn_until_rest(cluster)
     deletion = client.delete(f"{CLUSTERS}/{cluster.pk}?purge=true").json()
@@ -113,12 +111,12 @@ def test_a_deletion_tells_what_it_removed(api: Api, alice: Person, cluster: Clus
 def test_a_protected_cluster_is_not_deleted(api: Api, alice: Person, cluster: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{cluster.pk}"
     client.patch(url, {"is_protected": True}, format="json")
-    answer = client.delete(url)
-    assert (answer.status_code, answer.json()["code"]) == (409, "deletion_protected")
-    assert "protection" in answer.json()["detail"]
+    response = client.delete(url)
+    assert (response.status_code, response.json()["code"]) == (409, "deletion_protected")
+    assert "protection" in response.json()["detail"]
 
 
-def test_deleting_while_creating_is_accepted_and_ends_the_creation(api: Api, alice: Person, cluster: Cluster) -> None:
+def test_deleting_during_creation_cancels_the_creation(api: Api, alice: Person, cluster: Cluster) -> None:
     client = api(alice)
     deletion = client.delete(f"{CLUSTERS}/{cluster.pk}?purge=true").json()
     creation = client.get(f"{CLUSTERS}/{cluster.pk}/operations").json()["items"][1]
@@ -145,7 +143,7 @@ def test_deleting_while_creating_is_accepted_and_ends_the_creation(api: Api, ali
         ({"spec_generation": 7}, 400, "invalid_request", "spec_generation"),
     ],
 )
-def test_a_bad_wish_is_refused_with_a_sentence_and_leaves_nothing(
+def test_invalid_request_is_rejected_with_a_message_and_creates_nothing(
     api: Api,
     alice: Person,
     region: PretendRegion,
@@ -154,36 +152,34 @@ def test_a_bad_wish_is_refused_with_a_sentence_and_leaves_nothing(
     code: str,
     field: str | None,
 ) -> None:
-    answer = api(alice).post(CLUSTERS, wish(**overrides), format="json")
-    assert (answer.status_code, answer.json()["code"]) == (status, code), answer.content
-    assert answer["Content-Type"] == PROBLEM
-    assert answer.json().get("field") == field
-    assert answer.json()["detail"].endswith((".", "!"))
+    response = api(alice).post(CLUSTERS, wish(**overrides), format="json")
+    assert (response.status_code, response.json()["code"]) == (status, code), response.content
+    assert response["Content-Type"] == PROBLEM
+    assert response.json().get("field") == field
+    assert response.json()["detail"].endswith((".", "!"))
     assert not Cluster.objects.filter(organization=alice.organization).exists()
 
 
-def test_a_missing_member_is_named(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_missing_field_is_named_in_the_error(api: Api, alice: Person, region: PretendRegion) -> None:
     body = wish()
     del body["plan_type"]
-    answer = api(alice).post(CLUSTERS, body, format="json")
-    assert (answer.status_code, answer.json()["field"]) == (400, "plan_type")
+    response = api(alice).post(CLUSTERS, body, format="json")
+    assert (response.status_code, response.json()["field"]) == (400, "plan_type")
 
 
-def test_a_cluster_goes_where_the_labels_are_when_no_region_is_named(
-    api: Api, alice: Person, region: PretendRegion
-) -> None:
+def test_labels_select_the_region_when_none_is_named(api: Api, alice: Person, region: PretendRegion) -> None:
     Region.objects.exclude(slug="pretend").update(is_open=False)
     Region.objects.filter(slug="pretend").update(labels=["country=de"], max_clusters=1)
     body = wish(labels=["country=de"])
     del body["region"]
-    made = api(alice).post(CLUSTERS, body, format="json")
-    assert (made.status_code, made.json()["cluster"]["region"]) == (202, "pretend")
+    created = api(alice).post(CLUSTERS, body, format="json")
+    assert (created.status_code, created.json()["cluster"]["region"]) == (202, "pretend")
     refused = api(alice).post(CLUSTERS, {**body, "name": "next"}, format="json")
     assert (refused.status_code, refused.json()["code"], refused.json()["field"]) == (409, "no_place", "region")
     assert "pretend: it is full" in refused.json()["detail"]
     for labels in (["gold"], [f"a=b{number}" for number in range(21)]):
-        answer = api(alice).post(CLUSTERS, {**body, "labels": labels}, format="json")
-        assert (answer.status_code, answer.json()["field"]) == (400, "labels")
+        response = api(alice).post(CLUSTERS, {**body, "labels": labels}, format="json")
+        assert (response.status_code, response.json()["field"]) == (400, "labels")
 
 
 def test_more_clusters_than_the_plan_allows_are_refused(api: Api, alice: Person, region: PretendRegion) -> None:
@@ -194,7 +190,7 @@ def test_more_clusters_than_the_plan_allows_are_refused(api: Api, alice: Person,
     assert (refused["code"], refused["limit"], refused["used"]) == ("entitlement_exceeded", 2, 2)
 
 
-def test_a_list_comes_in_pages(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_cluster_list_is_paged(api: Api, alice: Person, region: PretendRegion) -> None:
     for name in ("one", "two"):
         services.create_cluster(actor=alice.actor, request=ask(name=name))
     client = api(alice)
@@ -205,12 +201,12 @@ def test_a_list_comes_in_pages(api: Api, alice: Person, region: PretendRegion) -
 
 
 @pytest.mark.parametrize("query", ["limit=0", "limit=101", "limit=x", "cursor=x", "cursor=%00", "limit=%F0%9F%92%A9"])
-def test_a_page_that_cannot_be_is_refused(api: Api, alice: Person, query: str) -> None:
-    answer = api(alice).get(f"{CLUSTERS}?{query}")
-    assert (answer.status_code, answer.json()["field"]) == (400, query.split("=")[0])
+def test_invalid_paging_parameters_are_rejected(api: Api, alice: Person, query: str) -> None:
+    response = api(alice).get(f"{CLUSTERS}?{query}")
+    assert (response.status_code, response.json()["field"]) == (400, query.split("=")[0])
 
 
-def test_an_operation_is_retried_and_called_off_only_when_it_can_be(api: Api, alice: Person, cluster: Cluster) -> None:
+def test_pending_operation_can_be_cancelled_but_not_retried(api: Api, alice: Person, cluster: Cluster) -> None:
     client = api(alice)
     operation = client.get(f"{CLUSTERS}/{cluster.pk}/operations").json()["items"][0]
     retry = client.post(f"/api/v1/operations/{operation['id']}/retry")
@@ -221,50 +217,50 @@ def test_an_operation_is_retried_and_called_off_only_when_it_can_be(api: Api, al
     assert client.get(f"/api/v1/operations/{operation['id']}").json()["state"] == "cancelled"
 
 
-def test_a_viewer_reads_and_changes_nothing(api: Api, alice: Person, cluster: Cluster) -> None:
+def test_viewer_can_read_but_not_change(api: Api, alice: Person, cluster: Cluster) -> None:
     viewer = api(make_person(alice.organization, role=Role.VIEWER))
     assert viewer.get(f"{CLUSTERS}/{cluster.pk}").status_code == 200
-    answer = viewer.post(f"{CLUSTERS}/{cluster.pk}/suspend")
-    assert (answer.status_code, answer.json()["code"]) == (403, "not_permitted")
+    response = viewer.post(f"{CLUSTERS}/{cluster.pk}/suspend")
+    assert (response.status_code, response.json()["code"]) == (403, "not_permitted")
 
 
-def test_a_developer_does_not_delete(api: Api, alice: Person, bob: Person, cluster: Cluster) -> None:
+def test_developer_cannot_delete(api: Api, alice: Person, bob: Person, cluster: Cluster) -> None:
     assert api(bob).delete(f"{CLUSTERS}/{cluster.pk}").status_code == 403
     assert api(bob).post(f"{CLUSTERS}/{cluster.pk}/suspend").status_code == 202
 
 
-def test_a_token_does_what_its_scopes_say(bearer: Callable[..., APIClient], alice: Person, cluster: Cluster) -> None:
+def test_token_is_limited_to_its_scopes(bearer: Callable[..., APIClient], alice: Person, cluster: Cluster) -> None:
     reader = bearer(alice, "clusters:read")
     assert reader.get(f"{CLUSTERS}/{cluster.pk}").status_code == 200
     assert reader.post(f"{CLUSTERS}/{cluster.pk}/suspend").status_code == 403
 
 
-def test_nobody_gets_in_without_signing_in(anonymous: APIClient, cluster: Cluster) -> None:
-    answer = anonymous.get(f"{CLUSTERS}/{cluster.pk}")
-    assert (answer.status_code, answer.json()["code"]) == (401, "not_authenticated")
-    assert answer["WWW-Authenticate"].startswith("Bearer")
+def test_anonymous_request_is_rejected(anonymous: APIClient, cluster: Cluster) -> None:
+    response = anonymous.get(f"{CLUSTERS}/{cluster.pk}")
+    assert (response.status_code, response.json()["code"]) == (401, "not_authenticated")
+    assert response["WWW-Authenticate"].startswith("Bearer")
 
 
-def test_the_catalogue_says_what_there_is_to_choose(api: Api, alice: Person, region: PretendRegion) -> None:
-    offer = api(alice).get("/api/v1/catalogue").json()
-    place = next(place for place in offer["regions"] if place["slug"] == "pretend")
-    assert place == {
+def test_catalogue_lists_the_available_options(api: Api, alice: Person, region: PretendRegion) -> None:
+    catalogue = api(alice).get("/api/v1/catalogue").json()
+    entry = next(entry for entry in catalogue["regions"] if entry["slug"] == "pretend")
+    assert entry == {
         "slug": "pretend", "name": "Pretend", "labels": [], "maintenance_since": None, "silent_since": None,
     }  # fmt: skip
-    stable = next(channel for channel in offer["channels"] if channel["slug"] == "stable")
+    stable = next(channel for channel in catalogue["channels"] if channel["slug"] == "stable")
     assert stable["default_release"] == "1.0.0"
     assert stable["releases"][0]["licence"] == "apache-2.0"
-    assert all(size["is_available"] for size in offer["plan_types"])
-    assert offer["stages"] == ["dev", "test", "stage", "prod"]
+    assert all(size["is_available"] for size in catalogue["plan_types"])
+    assert catalogue["stages"] == ["dev", "test", "stage", "prod"]
 
 
 @pytest.mark.usefixtures("region")
-def test_what_this_machine_cannot_do_yet_is_told_and_refused_with_one_code(api: Api, alice: Person) -> None:
+def test_size_unsupported_by_the_local_region_is_marked_unavailable_and_rejected(api: Api, alice: Person) -> None:
     client = api(alice)
     Region.objects.exclude(slug="local").delete()
     sizes = {size["slug"]: size["is_available"] for size in client.get("/api/v1/catalogue").json()["plan_types"]}
     assert (sizes["small"], sizes["resilient"]) == (True, False)
-    wish = {"name": "orders", "stage": "dev", "region": "local", "plan_type": "resilient", "channel": "stable"}
-    answer = client.post("/api/v1/clusters", wish, format="json")
-    assert (answer.status_code, answer.json()["code"]) == (409, "not_available_yet")
-    assert answer.json()["detail"] == "Sizes with several nodes or partitions are not available yet."
+    body = {"name": "orders", "stage": "dev", "region": "local", "plan_type": "resilient", "channel": "stable"}
+    response = client.post("/api/v1/clusters", body, format="json")
+    assert (response.status_code, response.json()["code"]) == (409, "not_available_yet")
+    assert response.json()["detail"] == "Sizes with several nodes or partitions are not available yet."

@@ -1,4 +1,4 @@
-"""Idempotency keys: once, however often it is sent."""
+"""A request with an idempotency key is executed once, however often it is sent."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ Api = Callable[[Person], APIClient]
 KEY = {"Idempotency-Key": "order-7"}
 
 
-def test_a_repeated_request_is_answered_and_not_done_again(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_repeated_request_is_replayed_not_executed(api: Api, alice: Person, region: PretendRegion) -> None:
     client = api(alice)
     first = client.post(CLUSTERS, wish(), format="json", headers=KEY)
     again = client.post(CLUSTERS, wish(), format="json", headers=KEY)
@@ -33,37 +33,37 @@ def test_a_repeated_request_is_answered_and_not_done_again(api: Api, alice: Pers
     assert Cluster.objects.filter(organization=alice.organization).count() == 1
 
 
-def test_the_spelling_of_a_body_does_not_matter(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_field_order_in_the_body_does_not_matter(api: Api, alice: Person, region: PretendRegion) -> None:
     client = api(alice)
     client.post(CLUSTERS, wish(), format="json", headers=KEY)
-    turned = dict(reversed(wish().items()))
-    assert client.post(CLUSTERS, turned, format="json", headers=KEY)["Idempotent-Replay"] == "true"
+    reordered = dict(reversed(wish().items()))
+    assert client.post(CLUSTERS, reordered, format="json", headers=KEY)["Idempotent-Replay"] == "true"
 
 
 @pytest.mark.parametrize("path", [CLUSTERS, f"{CLUSTERS}?dry_run=false"])
-def test_a_key_for_another_request_is_refused(api: Api, alice: Person, region: PretendRegion, path: str) -> None:
+def test_key_reused_for_another_request_is_rejected(api: Api, alice: Person, region: PretendRegion, path: str) -> None:
     client = api(alice)
     client.post(CLUSTERS, wish(), format="json", headers=KEY)
     other = wish(name="other") if path == CLUSTERS else wish()
-    answer = client.post(path, other, format="json", headers=KEY)
-    assert (answer.status_code, answer.json()["code"]) == (422, "idempotency_key_reused")
+    response = client.post(path, other, format="json", headers=KEY)
+    assert (response.status_code, response.json()["code"]) == (422, "idempotency_key_reused")
     assert Cluster.objects.filter(organization=alice.organization).count() == 1
 
 
-def test_a_request_that_failed_may_be_corrected_under_its_key(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_failed_request_can_be_corrected_with_the_same_key(api: Api, alice: Person, region: PretendRegion) -> None:
     client = api(alice)
     assert client.post(CLUSTERS, wish(region="mars"), format="json", headers=KEY).status_code == 400
     assert not IdempotencyRecord.objects.filter(principal_id=str(alice.user.pk)).exists()
     assert client.post(CLUSTERS, wish(), format="json", headers=KEY).status_code == 202
 
 
-def test_a_dry_run_uses_no_key_up(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_dry_run_does_not_consume_the_key(api: Api, alice: Person, region: PretendRegion) -> None:
     client = api(alice)
     assert client.post(f"{CLUSTERS}?dry_run=true", wish(), format="json", headers=KEY).status_code == 200
     assert client.post(CLUSTERS, wish(), format="json", headers=KEY).status_code == 202
 
 
-def test_a_repeated_deletion_is_answered_alike(api: Api, alice: Person, cluster: Cluster) -> None:
+def test_repeated_deletion_gets_the_same_response(api: Api, alice: Person, cluster: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{cluster.pk}"
     first = client.delete(url, headers=KEY)
     again = client.delete(url, headers=KEY)
@@ -71,7 +71,9 @@ def test_a_repeated_deletion_is_answered_alike(api: Api, alice: Person, cluster:
     assert Operation.objects.filter(cluster=cluster, kind="delete").count() == 1
 
 
-def test_keys_of_others_do_not_meet(api: Api, alice: Person, charlie: Person, region: PretendRegion) -> None:
+def test_keys_of_different_users_do_not_collide(
+    api: Api, alice: Person, charlie: Person, region: PretendRegion
+) -> None:
     first = api(alice).post(CLUSTERS, wish(), format="json", headers=KEY)
     theirs = api(charlie).post(CLUSTERS, wish(), format="json", headers=KEY)
     assert theirs.status_code == 202
@@ -79,16 +81,16 @@ def test_keys_of_others_do_not_meet(api: Api, alice: Person, charlie: Person, re
 
 
 @pytest.mark.parametrize("key", ["", "x" * 256, "naïve", "a\tb"])
-def test_a_key_that_is_none_is_refused(api: Api, alice: Person, region: PretendRegion, key: str) -> None:
-    answer = api(alice).post(CLUSTERS, wish(), format="json", headers={"Idempotency-Key": key})
-    assert (answer.status_code, answer.json()["field"]) == (400, "Idempotency-Key")
+def test_malformed_key_is_rejected(api: Api, alice: Person, region: PretendRegion, key: str) -> None:
+    response = api(alice).post(CLUSTERS, wish(), format="json", headers={"Idempotency-Key": key})
+    assert (response.status_code, response.json()["field"]) == (400, "Idempotency-Key")
 
 
-def test_old_keys_are_forgotten(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_expired_keys_are_deleted(api: Api, alice: Person, region: PretendRegion) -> None:
     api(alice).post(CLUSTERS, wish(), format="json", headers=KEY)
-    mine = IdempotencyRecord.objects.filter(principal_id=str(alice.user.pk))
+    records = IdempotencyRecord.objects.filter(principal_id=str(alice.user.pk))
     idempotency.forget_old()
-    assert mine.count() == 1
-    mine.update(created_at=Now() - idempotency.KEEP_FOR - timedelta(minutes=1))
+    assert records.count() == 1
+    records.update(created_at=Now() - idempotency.KEEP_FOR - timedelta(minutes=1))
     assert idempotency.forget_old() >= 1
-    assert not mine.exists()
+    assert not records.exists()

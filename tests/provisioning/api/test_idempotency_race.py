@@ -1,4 +1,4 @@
-"""The same request from a hundred connections at once: one of them does it, and all are answered alike."""
+"""A hundred concurrent requests with one idempotency key are executed once and all get the same response."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ AT_ONCE = 100
 
 
 def at_once(request: Callable[[], Any]) -> list[Any]:
-    """Every thread's answer; each has a connection of its own, as the web process's threads do."""
-    answers: list[Any] = []
-    gate = threading.Barrier(AT_ONCE)
+    """Send the request from many threads and return the responses. Each thread has its own database connection."""
+    responses: list[Any] = []
+    barrier = threading.Barrier(AT_ONCE)
 
     def run() -> None:
         try:
-            gate.wait(timeout=120)
-            answers.append(request())
+            barrier.wait(timeout=120)
+            responses.append(request())
         finally:
             connection.close()
 
@@ -37,15 +37,15 @@ def at_once(request: Callable[[], Any]) -> list[Any]:
         thread.start()
     for thread in threads:
         thread.join()
-    assert len(answers) == AT_ONCE
-    return answers
+    assert len(responses) == AT_ONCE
+    return responses
 
 
 def headers_of(person: Person, key: str) -> dict[str, str]:
     return {"X-Organization": str(person.organization.pk), "Idempotency-Key": key}
 
 
-def test_a_key_used_a_hundred_times_at_once_makes_one_cluster(committed: Person) -> None:
+def test_concurrent_requests_with_one_key_create_one_cluster(committed: Person) -> None:
     region = Region.objects.get(slug="local")
     signed_in = Client()
     signed_in.force_login(committed.user)
@@ -57,9 +57,9 @@ def test_a_key_used_a_hundred_times_at_once_makes_one_cluster(committed: Person)
         client.cookies["sessionid"] = cookie
         return client.post(CLUSTERS, body, content_type="application/json", headers=headers)
 
-    answers = at_once(send)
-    assert {answer.status_code for answer in answers} == {202}, [answer.content for answer in answers]
-    assert len({answer.content for answer in answers}) == 1
-    assert sum("Idempotent-Replay" not in answer for answer in answers) == 1
+    responses = at_once(send)
+    assert {response.status_code for response in responses} == {202}, [response.content for response in responses]
+    assert len({response.content for response in responses}) == 1
+    assert sum("Idempotent-Replay" not in response for response in responses) == 1
     assert Cluster.objects.filter(organization=committed.organization).count() == 1
     assert IdempotencyRecord.objects.filter(organization=committed.organization).count() == 1
