@@ -74,7 +74,7 @@ class ReleaseForm(OfferedForm):
 
     class Meta:
         help_texts: ClassVar = {
-            "version": "Regions look up the engine’s program or image by this version. Install it in each region first.",
+            "version": "Regions find the engine’s program or image by this version. Install it in each region first.",
             "upgrades_from": "Earlier releases whose data this release can open, separated by commas.",
         }
 

@@ -223,8 +223,7 @@ class InstallationAdmin(OperatorAdmin):
 
     @admin.display(description="affected credentials")
     def credential_table(self, row: Installation) -> SafeString | str:
-        rows = [[credential.get(name, "") for name in names] for credential in lost]
-        return _html_table(rows, head=names) or "None."
+        """List the affected credentials. Lost ones must be replaced, and reactivated ones must be revoked again."""
         names = ("state", "client_id", "secret", "name", "organization", "cluster", "created_at", "revoked_at")
         lost = row.report.get("credentials", ())
         return _html_table([[credential.get(name, "") for name in names] for credential in lost], head=names) or "None."
