@@ -1,1 +1,1 @@
-"""What an organization may have: plans and entitlements. Knows nothing of engine clusters."""
+"""Plans and entitlements of organizations. This package does not depend on clusters."""

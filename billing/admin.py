@@ -1,4 +1,4 @@
-"""The operator site's pages about plans and who is on which."""
+"""Operator site pages for plans and subscriptions."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from tenants.admin.base import ChangeForm, OperatorAdmin
 
 
 class PlanForm(ChangeForm):
-    """Refuses limits under which no organization could work."""
+    """Rejects limits that would make a plan unusable."""
 
     def clean(self) -> None:
-        """A plan without clusters is allowed: it keeps new organizations waiting until an operator admits them."""
+        """Validate the limits. Zero clusters is valid: it lets operators approve new organizations first."""
         super().clean()
         if self.changes("max_members") and not self.value_of("max_members"):
             self.refuse("max_members", "Allow at least 1: the owner is a member.")
@@ -30,7 +30,7 @@ class PlanForm(ChangeForm):
 
 @admin.register(Plan)
 class PlanAdmin(OperatorAdmin):
-    """What organizations may have."""
+    """Plans and their limits."""
 
     list_display = ("name", "slug", "max_clusters", "max_members", "max_credentials_per_cluster")
     ordering = ("max_clusters",)
@@ -38,11 +38,11 @@ class PlanAdmin(OperatorAdmin):
     may_add = may_change = may_delete = True
 
     def has_delete_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
-        """Every organization without a subscription uses the free plan."""
+        """Protect the free plan, which applies to every organization without a subscription."""
         return (obj is None or obj.pk != FREE.slug) and super().has_delete_permission(request, obj)
 
     def get_readonly_fields(self, request: HttpRequest, obj: Plan | None = None) -> tuple[str, ...]:
-        """The key stays: rows point at it."""
+        """Make an existing slug read-only, because other rows reference it."""
         return ("slug",) if obj else ()
 
 
@@ -58,5 +58,5 @@ class SubscriptionAdmin(OperatorAdmin):
     may_add = may_change = may_delete = True
 
     def get_readonly_fields(self, request: HttpRequest, obj: Subscription | None = None) -> tuple[str, ...]:
-        """A subscription does not move to another organization."""
+        """Prevent moving a subscription to another organization."""
         return ("organization", "created_at") if obj else ()

@@ -1,4 +1,4 @@
-"""May an organization have one more of something?"""
+"""Checks of an organization's usage against its plan."""
 
 from __future__ import annotations
 
@@ -10,19 +10,20 @@ from billing.plans import FREE
 
 
 def plan_of(organization_id: UUID) -> Plan:
-    """The plan in force. One query; no subscription means the free plan."""
+    """Return the organization's plan, or the free plan if it has no subscription. One query."""
     subscription = Subscription.objects.for_organization(organization_id).select_related("plan").first()
     return subscription.plan if subscription else Plan.objects.get(slug=FREE.slug)
 
 
 def require_below(limit: int, *, used: int, what: str) -> None:
-    """Let one more pass, or raise `LimitReached`.
+    """Raise `LimitReached` unless the limit allows one more resource.
 
-    The caller holds the lock that keeps `used` true until its own row is inserted.
+    The caller must hold a lock that keeps `used` accurate until it has inserted its row.
     """
     if used >= limit:
         raise LimitReached(
-            f"Your plan includes {limit} {what} and all of them are used. Delete one, or ask for a larger plan.",
+            f"Your plan includes {limit} {what}, and you have reached that limit. Delete one, or request a larger "
+            "plan.",
             limit=limit,
             used=used,
         )

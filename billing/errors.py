@@ -1,4 +1,4 @@
-"""What can go wrong when a plan is asked."""
+"""Billing errors."""
 
 from __future__ import annotations
 
@@ -6,4 +6,4 @@ from common.errors import EntitlementExceeded
 
 
 class LimitReached(EntitlementExceeded):
-    """The plan's limit is used up; `limit` and `used` are in the details."""
+    """A plan limit has been reached. The details contain `limit` and `used`."""

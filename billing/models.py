@@ -1,4 +1,4 @@
-"""Rows about plans and who is on which."""
+"""Plans and subscriptions."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tenants.models import OwnedByOrganization
 
 
 class Plan(models.Model):
-    """What an organization on this plan may have. No subscription row means the plan `free`."""
+    """The limits for organizations on this plan. Organizations without a subscription use the `free` plan."""
 
     slug = models.SlugField(primary_key=True, max_length=32)
     name = models.CharField(max_length=50)

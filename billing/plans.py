@@ -1,4 +1,4 @@
-"""The plans an installation starts with, as data. Pure."""
+"""The default plans of a new installation. Pure."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class PlanTerms:
-    """What an organization on this plan may have."""
+    """A plan's name and limits."""
 
     slug: str
     name: str

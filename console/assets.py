@@ -1,4 +1,4 @@
-"""Static files, compressed and cached for good, with no build step and no writable folder."""
+"""Serves static files with compression and long-term caching, without a build step or a writable directory."""
 
 from __future__ import annotations
 
@@ -24,19 +24,19 @@ class FingerprintedStorage(StaticFilesStorage):
     """Puts a hash of each file's content into its URL."""
 
     def url(self, name: str | None) -> str:
-        """The URL, which changes whenever the file does."""
+        """Return a URL that changes whenever the file does."""
         fingerprint = _fingerprint(name) if name else ""
         return super().url(name) + (f"?v={fingerprint}" if fingerprint else "")
 
 
 class StaticFilesMiddleware(WhiteNoiseMiddleware):
-    """Adds what WhiteNoise itself only does after `collectstatic`."""
+    """Adds the compression and caching that WhiteNoise only provides after `collectstatic`."""
 
     def serve(self, static_file: Any, request: HttpRequest) -> FileResponse:  # type: ignore[override]
-        """Answer a request for a file that exists."""
+        """Serve an existing file."""
         response: FileResponse = super().serve(static_file, request)  # type: ignore[no-untyped-call]
         name = request.path_info.removeprefix(self.static_prefix)
-        # During a rolling upgrade, a page of one release may get the file of another. A browser must not keep that.
+        # During a rolling upgrade, a page of one release may get the file of another. A browser must not cache that.
         if response.has_header("Cache-Control") and request.GET.get("v") == _fingerprint(name):
             response["Cache-Control"] = "public, max-age=31536000, immutable"
         if not name.endswith(_COMPRESSIBLE):

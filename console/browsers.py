@@ -1,8 +1,8 @@
-"""A short name for a browser, by which people recognize their own sessions."""
+"""Short browser names that help users recognize their sessions."""
 
 from __future__ import annotations
 
-# The first match counts: Edge also names Chrome, Chrome names Safari, and Android names Linux.
+# Order matters: Edge's User-Agent also contains Chrome, Chrome's contains Safari, and Android's contains Linux.
 _BROWSERS = {
     "Edg": "Edge",
     "OPR/": "Opera",
@@ -24,7 +24,7 @@ _SYSTEMS = {
 
 
 def browser_name(user_agent: str) -> str:
-    """For example "Firefox on Linux". Any other program is named by the first word of its User-Agent header."""
+    """Return a name such as "Firefox on Linux". Unknown clients get the first word of their User-Agent."""
     browser, system = (
         next((name for mark, name in names.items() if mark in user_agent), "") for names in (_BROWSERS, _SYSTEMS)
     )

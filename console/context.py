@@ -1,4 +1,4 @@
-"""What every page shows around its content: who is signed in, in which organization, and where one can go."""
+"""Template context shared by all pages: the current user, their organization and the navigation."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tenants.roles import Permission
 
 @dataclass(frozen=True, slots=True)
 class Destination:
-    """A line of the navigation."""
+    """A link in the sidebar."""
 
     title: str
     icon: str
@@ -30,7 +30,7 @@ class Destination:
     is_current: bool
 
 
-# Title, icon, page, permission it needs, and the words its pages' names begin with.
+# Title, icon, URL name, required permission, and the URL name prefixes that mark the item as current.
 _NAVIGATION = (
     ("Clusters", "clusters", "console:clusters", Permission.CLUSTERS_READ, ("cluster", "credential", "secret")),
     ("Backups", "backups", "console:backups", Permission.CLUSTERS_READ, ("backup",)),
@@ -43,39 +43,39 @@ _NAVIGATION = (
 
 
 class Frame:
-    """Asks for what surrounds a page only when a template uses it: fragments and the operator site ask nothing."""
+    """Data for the page layout. Created lazily, so fragments and the operator site run no queries for it."""
 
     def __init__(self, request: HttpRequest) -> None:
         self._request = request
-        # allauth's pages are rendered after the request's transaction has ended, and with it who asks.
+        # allauth renders its pages after the request's transaction, and so its row-level security scope, has ended.
         with transaction.atomic():
             self.actor = actor_of(request)
-            self.organizations = _tell_apart(selectors.organizations_of(self.actor))
+            self.organizations = _disambiguate_names(selectors.organizations_of(self.actor))
 
     @property
     def organization(self) -> Any:
-        """The organization the person acts in, or None."""
+        """The current organization, or None."""
         return next((row for row in self.organizations if row.id == self.actor.organization_id), None)
 
     @property
     def announcements(self) -> Sequence[str]:
-        """What operators are telling everybody."""
+        """Operator announcements shown to all users."""
         return fleet.announcements()
 
     @property
     def navigation(self) -> Sequence[Destination]:
-        """The pages this person's role opens."""
+        """The pages that the user's role can access."""
         match = self._request.resolver_match
-        here = match.url_name or "" if match and match.namespace == "console" else ""
+        current = match.url_name or "" if match and match.namespace == "console" else ""
         return [
-            Destination(title, icon, reverse(page), here.startswith(prefixes))
+            Destination(title, icon, reverse(page), current.startswith(prefixes))
             for title, icon, page, permission, prefixes in _NAVIGATION
             if permission in self.actor.permissions
         ]
 
 
-def _tell_apart(organizations: list[selectors.OrganizationEntry]) -> list[selectors.OrganizationEntry]:
-    """Add the person's role and the start of the id to names that occur twice."""
+def _disambiguate_names(organizations: list[selectors.OrganizationEntry]) -> list[selectors.OrganizationEntry]:
+    """Add the user's role and the start of the id to names that occur twice."""
     counts = Counter(row.name.casefold() for row in organizations)
     return [
         replace(row, name=f"{row.name} ({row.role}, {row.id.hex[:6]})") if counts[row.name.casefold()] > 1 else row
@@ -84,7 +84,7 @@ def _tell_apart(organizations: list[selectors.OrganizationEntry]) -> list[select
 
 
 def frame(request: HttpRequest) -> dict[str, Any]:
-    """Context processor: `frame` for signed-in people, the time, and whether second factors and a mailbox are on."""
+    """Return the page frame for signed-in users, the current time, and whether MFA and the mailbox are enabled."""
     user = getattr(request, "user", None)
     return {
         "frame": SimpleLazyObject(lambda: Frame(request)) if user and user.is_authenticated else None,

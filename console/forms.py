@@ -1,4 +1,4 @@
-"""Shapes of what people type. Rules live in the services; a form only sees to it that their arguments are there."""
+"""Console forms. They only parse arguments for the services, which own the validation rules."""
 
 from __future__ import annotations
 
@@ -15,33 +15,33 @@ from provisioning.spec import ClusterRequest
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.roles import Permission, Role
 
-# Longer than any name may be, so that the service's own sentence about length is reached.
-_TYPED_LENGTH = 10 * MAX_NAME_LENGTH
+# Longer than any valid name, so that users see the service's length error instead of Django's.
+_MAX_INPUT_LENGTH = 10 * MAX_NAME_LENGTH
 
 
 def name_field(label: str = "Name", help_text: str = "", placeholder: str = "") -> forms.CharField:
-    """A name as typed; what a name may look like is `tenants.naming`'s business."""
+    """Return a field for a raw name, which `tenants.naming` validates later."""
     widget = forms.TextInput(attrs={"autocomplete": "off", "placeholder": placeholder})
     return forms.CharField(
         label=label,
-        max_length=_TYPED_LENGTH,
+        max_length=_MAX_INPUT_LENGTH,
         help_text=help_text,
         strip=False,
         widget=widget,
-        error_messages={"required": "Give it a name: it is empty."},
+        error_messages={"required": "Enter a name."},
     )
 
 
 class OrganizationForm(forms.Form):
     """The name of an organization."""
 
-    name = name_field("Name of the organization", "Your company or team. Members see it; you can change it later.")
+    name = name_field("Organization name", "Your company or team. Visible to members. You can change it later.")
 
 
 class ClusterForm(forms.Form):
-    """All that a new cluster needs. Choices come from the catalogue; with a backup, only what fits it."""
+    """A new cluster. Choices come from the catalogue, limited to compatible ones when starting from a backup."""
 
-    name = name_field(help_text=f"Up to {MAX_NAME_LENGTH} characters; you can change it later.", placeholder="orders")
+    name = name_field(help_text=f"Up to {MAX_NAME_LENGTH} characters. You can change it later.", placeholder="orders")
     stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_NOTES.items()), initial="dev")
     plan_type = forms.ChoiceField(
         label="Size",
@@ -52,24 +52,24 @@ class ClusterForm(forms.Form):
     region = forms.ChoiceField(required=False)
     from_backup = forms.UUIDField(required=False, widget=forms.HiddenInput)
 
-    def __init__(self, *args: Any, offer: Any, backup: BackupView | None = None, **kwargs: Any) -> None:
+    def __init__(self, *args: Any, catalogue: Any, backup: BackupView | None = None, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        fits = _Fitting(backup)
-        self._choose("region", _places(offer.regions))
-        self._choose("plan_type", size_choices(filter(fits.size, offer.plan_types)))
-        self._choose("release", list(_releases(offer.channels, fits)))
-        for name, value in fits.initial.items():
+        compatible = _BackupFilter(backup)
+        self._set_choices("region", _region_choices(catalogue.regions))
+        self._set_choices("plan_type", size_choices(filter(compatible.size, catalogue.plan_types)))
+        self._set_choices("release", list(_release_choices(catalogue.channels, compatible)))
+        for name, value in compatible.initial.items():
             options = [option for option, _ in getattr(self.fields[name], "choices", ())]
             if value in options or not options:
                 self.initial[name] = value
-        if later := "; ".join(row.name for row in offer.later_plan_types):
-            self.fields["plan_type"].help_text = f"These sizes are not available yet: {later}."
+        if future_sizes := "; ".join(row.name for row in catalogue.later_plan_types):
+            self.fields["plan_type"].help_text = f"These sizes are not available yet: {future_sizes}."
 
     def request(self) -> ClusterRequest:
-        """The wish, from valid data."""
+        """Build the cluster request from validated data."""
         data = self.cleaned_data
         channel, release = data["release"].split("/")
-        # "" is any region; what has an equals sign is one of their labels.
+        # An empty value means any region. A value with an equals sign is a region label.
         region, label = ("", data["region"]) if "=" in data["region"] else (data["region"], "")
         return ClusterRequest(
             data["name"],
@@ -84,19 +84,19 @@ class ClusterForm(forms.Form):
 
     @property
     def lacks_choice(self) -> bool:
-        """Whether nothing on offer fits."""
+        """Whether region, size or release has no available option."""
         names = ("region", "plan_type", "release")
         return not all(getattr(self.fields[name], "choices", ()) for name in names)
 
-    def _choose(self, name: str, choices: list[tuple[str, str]]) -> None:
+    def _set_choices(self, name: str, choices: list[tuple[str, str]]) -> None:
         field = self.fields[name]
         assert isinstance(field, forms.ChoiceField)
         field.choices = choices
         field.initial = field.initial or (choices[0][0] if choices else None)
 
 
-class _Fitting:
-    """What a new cluster may be: anything on offer, or what a backup's data can be started with."""
+class _BackupFilter:
+    """Selects the sizes and releases that are compatible with a backup. Without a backup, all available ones match."""
 
     def __init__(self, backup: BackupView | None) -> None:
         self._row = backup.row if backup else None
@@ -123,73 +123,75 @@ class _Fitting:
         return release.is_offered and (self._row is None or self._row.release_id in readable)
 
     def note(self, release: Any) -> str:
-        is_rehearsal = self._row is not None and release.version != self._row.release_id
-        return ", to try the upgrade out" if is_rehearsal else ""
+        is_upgrade = self._row is not None and release.version != self._row.release_id
+        return ", to test the upgrade" if is_upgrade else ""
 
 
-def _places(regions: Sequence[Any]) -> list[tuple[str, str]]:
-    """The regions; where there are several, also any of them, and any with something in common."""
-    named = [(row.slug, f"{row.name}{_waiting(row)}") for row in regions]
+def _region_choices(regions: Sequence[Any]) -> list[tuple[str, str]]:
+    """Return the region choices. With several regions, also offer automatic placement and placement by label."""
+    named = [(row.slug, f"{row.name}{_region_notice(row)}") for row in regions]
     if len(regions) < 2:
         return named
     labels = sorted({label for row in regions for label in row.labels})
-    return [("", "Wherever there is most room"), *((label, f"Any region with {label}") for label in labels), *named]
+    return [("", "Automatic (most free capacity)"), *((label, f"Any region with {label}") for label in labels), *named]
 
 
-def _waiting(region: Any) -> str:
+def _region_notice(region: Any) -> str:
     if region.maintenance_since is not None:
-        return " (in maintenance: the cluster waits for its end)"
-    return " (does not answer at present: the cluster waits)" if region.silent_since is not None else ""
+        return " (in maintenance: creation is queued)"
+    return " (unreachable: creation is queued)" if region.silent_since is not None else ""
 
 
 def size_choices(sizes: Iterable[Any]) -> list[tuple[str, str]]:
-    """Sizes in rising order: single nodes first, then by memory."""
+    """Return size choices in ascending order: single nodes first, then by memory."""
     ordered = sorted(sizes, key=lambda row: (row.brokers > 1, row.brokers * row.memory_mib, row.partitions, row.slug))
     return [(row.slug, size_label(row)) for row in ordered]
 
 
 def size_label(row: Any) -> str:
-    """A size with all that it is: for each broker, where there are several."""
-    each = " each" if row.brokers > 1 else ""
+    """Describe a size: its layout, and the memory and disk of each node."""
+    suffix = " per node" if row.brokers > 1 else ""
     shape = layout(row.brokers, row.partitions, row.replication_factor)
-    return f"{row.name}: {shape}, {row.memory_mib} MiB memory and {row.disk_mib} MiB disk{each}"
+    return f"{row.name}: {shape}, {row.memory_mib} MiB memory and {row.disk_mib} MiB disk{suffix}"
 
 
-def _releases(channels: Iterable[Any], fits: _Fitting) -> Iterable[tuple[str, str]]:
-    """Channel and release as one choice: each channel's own release first, then the others from new to old."""
+def _release_choices(channels: Iterable[Any], compatible: _BackupFilter) -> Iterable[tuple[str, str]]:
+    """Yield channel and release as one choice: each channel's default first, then newest to oldest."""
     for position, channel in enumerate(channels):
-        own = channel.default_release_id
-        releases = filter(fits.release, channel.releases.all())
-        for release in sorted(releases, key=lambda row: (row.version == own, version_order(row.version)), reverse=True):
-            note = fits.note(release)
-            if position == 0 and release.version == own:
+        default = channel.default_release_id
+        releases = filter(compatible.release, channel.releases.all())
+        for release in sorted(
+            releases, key=lambda row: (row.version == default, version_order(row.version)), reverse=True
+        ):
+            note = compatible.note(release)
+            if position == 0 and release.version == default:
                 note = f" (default){note}"
-            elif version_order(release.version) < version_order(own):
+            elif version_order(release.version) < version_order(default):
                 note = f" (older){note}"
             yield f"{channel.slug}/{release.version}", f"{channel.name}: {release.version}{note}"
 
 
 class ClusterSettingsForm(forms.Form):
-    """What can be changed about a cluster without touching its engine."""
+    """Cluster settings that do not affect the engine."""
 
     name = name_field()
     stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_NOTES.items()))
     is_protected = forms.BooleanField(
         label="Protect against deletion",
         required=False,
-        help_text="A protected cluster cannot be deleted until somebody switches this off.",
+        help_text="A protected cluster cannot be deleted until protection is turned off.",
     )
     generation = forms.IntegerField(widget=forms.HiddenInput)
 
 
 class ConfirmForm(forms.Form):
-    """A change to confirm: the generation the plan was shown for."""
+    """Confirms a change for the generation that its preview was based on."""
 
     generation = forms.IntegerField(widget=forms.HiddenInput)
 
 
 class ChoiceForm(ConfirmForm):
-    """A change that needs a word first: one thing out of some, which may be none."""
+    """Confirms a change that requires choosing one option. The list of options may be empty."""
 
     chosen: ClassVar[str]
 
@@ -201,28 +203,28 @@ class ChoiceForm(ConfirmForm):
         field.initial = self.choices[0][0] if self.choices else None
 
     def wish(self) -> dict[str, Any]:
-        """What the service is told besides the cluster: from valid data, or before anything was chosen."""
-        given = self.cleaned_data if self.is_bound else {name: field.initial for name, field in self.fields.items()}
-        return {name: value for name, value in given.items() if name != "generation"}
+        """Return the service's extra arguments: the validated data, or the initial values of an unbound form."""
+        values = self.cleaned_data if self.is_bound else {name: field.initial for name, field in self.fields.items()}
+        return {name: value for name, value in values.items() if name != "generation"}
 
 
 class ResizeForm(ChoiceForm):
-    """Which size."""
+    """The target size of a cluster."""
 
     chosen = "plan_type"
     plan_type = forms.ChoiceField(label="Size", widget=forms.RadioSelect)
 
 
 class UpgradeForm(ChoiceForm):
-    """Which release, and whether without a backup."""
+    """The target release of an upgrade, and whether to skip the backup."""
 
     chosen = "release"
     release = forms.ChoiceField(label="Engine release", widget=forms.RadioSelect)
     without_backup = forms.BooleanField(
-        label="Do not take a backup first",
+        label="Skip the backup before upgrading",
         required=False,
         initial=False,
-        help_text="Then no cluster of the former release can be started from it later.",
+        help_text="You will not be able to create a cluster on the previous release from that backup later.",
     )
 
 
@@ -231,38 +233,38 @@ _DAYS = (0, 1, 7, 30)
 
 
 class ScheduleForm(ConfirmForm):
-    """How often a cluster is backed up, how many of those backups are kept, how often one is proven."""
+    """A cluster's backup frequency, backup retention and restore test frequency."""
 
-    backup_every_hours = forms.TypedChoiceField(label="Back up", coerce=int)
+    backup_every_hours = forms.TypedChoiceField(label="Backup frequency", coerce=int)
     backups_kept = forms.IntegerField(
-        label="Keep",
-        help_text="How many scheduled backups are kept; older ones are removed. Those you ask for stay.",
+        label="Backups to keep",
+        help_text="Older scheduled backups are deleted. Manual backups are not affected.",
         widget=forms.NumberInput(attrs={"inputmode": "numeric"}),
     )
     drill_every_days = forms.TypedChoiceField(
-        label="Prove the newest backup",
+        label="Restore test frequency",
         coerce=int,
-        help_text="A throw-away copy is started on it, measured and removed.",
+        help_text="Starts a temporary copy from the latest backup, times the recovery and deletes the copy.",
     )
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        self._choose("backup_every_hours", _HOURS, every_hours)
-        self._choose("drill_every_days", _DAYS, every_days)
+        self._set_choices("backup_every_hours", _HOURS, every_hours)
+        self._set_choices("drill_every_days", _DAYS, every_days)
 
-    def _choose(self, name: str, usual: Iterable[int], word: Callable[[int], str]) -> None:
-        """The usual rhythms, and the one that was set over the REST interface."""
+    def _set_choices(self, name: str, presets: Iterable[int], describe: Callable[[int], str]) -> None:
+        """Offer the preset intervals plus the current one, which may have been set through the REST API."""
         field = self.fields[name]
         assert isinstance(field, forms.ChoiceField)
-        field.choices = [(count, word(count)) for count in sorted({*usual, self.initial.get(name, 0)})]
+        field.choices = [(count, describe(count)) for count in sorted({*presets, self.initial.get(name, 0)})]
 
 
 class TypedNameForm(ConfirmForm):
-    """What cannot be undone: the cluster's name, typed."""
+    """Confirms an irreversible change by having the user type the cluster's name."""
 
     typed_name = forms.CharField(
         label="Type the cluster’s name to confirm",
-        max_length=_TYPED_LENGTH,
+        max_length=_MAX_INPUT_LENGTH,
         widget=forms.TextInput(attrs={"autocomplete": "off", "spellcheck": "false"}),
         error_messages={"required": "Type the cluster’s name to confirm."},
     )
@@ -273,32 +275,32 @@ class TypedNameForm(ConfirmForm):
         self._expected_name = expected_name
 
     def clean_typed_name(self) -> str:
-        """The very name."""
+        """Require the exact name."""
         typed: str = self.cleaned_data["typed_name"]
         if typed.strip() != self._expected_name:
-            raise forms.ValidationError(f"This is not the cluster’s name. Type “{self._expected_name}” to {self.deed}.")
+            raise forms.ValidationError(f"The name does not match. Type “{self._expected_name}” to {self.deed}.")
         return typed
 
 
 class RestoreForm(TypedNameForm):
-    """Putting a backup in place of a cluster's data."""
+    """Confirms replacing a cluster's data with a backup."""
 
     deed = "replace its data"
 
 
 class FormerDataForm(TypedNameForm):
-    """Deleting the data of a cluster's former engine."""
+    """Confirms deleting the data of a cluster's former engine."""
 
     deed = "delete the old data"
 
 
 class DeletionForm(TypedNameForm):
-    """Deleting: the cluster's name, typed, and whether to skip the undo window."""
+    """Confirms a deletion, optionally without the undo window."""
 
     purge = forms.BooleanField(
-        label="Remove everything at once, without an undo window",
+        label="Delete everything immediately, without an undo window",
         required=False,
-        help_text="Any backups are removed, too. This cannot be undone.",
+        help_text="All backups are deleted too. This cannot be undone.",
     )
 
 
@@ -308,22 +310,22 @@ _LIFETIMES = [("", "Never"), ("30", "In 30 days"), ("90", "In 90 days"), ("365",
 class CredentialForm(forms.Form):
     """A credential for one cluster."""
 
-    name = name_field(help_text="Which program will use it, such as “order workers”.", placeholder="order workers")
+    name = name_field(help_text="The client that will use it, such as “order workers”.", placeholder="order workers")
     lifetime_days = forms.ChoiceField(label="Expires", choices=_LIFETIMES, required=False)
 
     def expires_at(self) -> datetime | None:
-        """When it ends, counted from now."""
+        """Return the expiry time, counted from now."""
         days = self.cleaned_data["lifetime_days"]
         return datetime.now(UTC) + timedelta(days=int(days)) if days else None
 
 
 class ApiCredentialForm(CredentialForm):
-    """A credential for our REST API, with what it may do."""
+    """A REST API credential and its scopes."""
 
     scopes = forms.MultipleChoiceField(
-        label="May do",
+        label="Scopes",
         widget=forms.CheckboxSelectMultiple,
-        error_messages={"required": "Choose at least one thing that it may do."},
+        error_messages={"required": "Select at least one scope."},
     )
 
     def __init__(self, *args: Any, scopes: Iterable[Permission], **kwargs: Any) -> None:
@@ -334,30 +336,30 @@ class ApiCredentialForm(CredentialForm):
 
 
 class ExpiryForm(forms.Form):
-    """A new end for a credential; the empty day means none."""
+    """A credential's new expiry date. An empty date means it never expires."""
 
     expires_on = forms.DateField(
         label="Expires on",
         required=False,
         widget=forms.DateInput(attrs={"type": "date"}, format="%Y-%m-%d"),
-        help_text="At the end of that day (UTC). Leave it empty for no end.",
-        error_messages={"invalid": "Give a day such as 2030-12-31."},
+        help_text="Expires at the end of that day (UTC). Leave empty for no expiry.",
+        error_messages={"invalid": "Enter a date such as 2030-12-31."},
     )
 
     def expires_at(self) -> datetime | None:
-        """The first moment after that day."""
+        """Return midnight UTC at the end of the chosen day."""
         day = self.cleaned_data["expires_on"]
         return datetime(day.year, day.month, day.day, tzinfo=UTC) + timedelta(days=1) if day else None
 
 
 class InvitationForm(forms.Form):
-    """Whom to invite, and as what."""
+    """The address and role of a new member."""
 
     email = forms.CharField(
         label="E-mail address",
         max_length=254,
         widget=forms.EmailInput(attrs={"autocomplete": "off", "placeholder": "name@example.com"}),
-        error_messages={"required": "Whom do you invite? Give an e-mail address."},
+        error_messages={"required": "Enter an e-mail address."},
     )
     role = forms.ChoiceField(widget=forms.RadioSelect, initial=Role.DEVELOPER.value)
 
@@ -375,6 +377,6 @@ class RoleForm(forms.Form):
 
 
 class SessionForm(forms.Form):
-    """One of a person's sessions."""
+    """One of the user's sessions."""
 
     session = forms.IntegerField()

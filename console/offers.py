@@ -1,4 +1,4 @@
-"""Which buttons a page shows: the changes that the services would accept from this person now."""
+"""Decides which buttons a page shows: only changes that the services would currently accept from this user."""
 
 from __future__ import annotations
 
@@ -19,95 +19,97 @@ if TYPE_CHECKING:
     from provisioning.models import Cluster
 
 
-def for_cluster(view: ClusterView, actor: Actor) -> frozenset[str]:
-    """The changes that make sense now and that the actor may make. One query."""
-    needs = {name: change.permission for name, change in (CHANGES | CHOICES).items()} | {
+def for_cluster(detail: ClusterView, actor: Actor) -> frozenset[str]:
+    """Return the cluster changes that currently apply and that the actor may request. One query."""
+    required = {name: change.permission for name, change in (CHANGES | CHOICES).items()} | {
         "settings": Permission.CLUSTERS_WRITE,
         "delete": Permission.CLUSTERS_DELETE,
     }
-    sensible = _sensible_on_own_engine(view) if view.is_managed else _sensible_on_former_engine(view)
-    if view.former_engine and view.former_engine.is_data_deletable and view.row.lifecycle != Lifecycle.DELETED:
-        sensible.add("delete-former-data")
-    if view.is_managed and _trial_refusal(view.row):
-        sensible &= {"settings", "delete", "restore"}
-    return frozenset(name for name in sensible if needs[name] in actor.permissions)
+    applicable = _for_managed_engine(detail) if detail.is_managed else _for_former_engine(detail)
+    if detail.former_engine and detail.former_engine.is_data_deletable and detail.row.lifecycle != Lifecycle.DELETED:
+        applicable.add("delete-former-data")
+    if detail.is_managed and _rollout_refusal(detail.row):
+        applicable &= {"settings", "delete", "restore"}
+    return frozenset(name for name in applicable if required[name] in actor.permissions)
 
 
-def _sensible_on_former_engine(view: ClusterView) -> set[str]:
-    row = view.row
+def _for_former_engine(detail: ClusterView) -> set[str]:
+    row = detail.row
     is_kept = row.lifecycle != Lifecycle.DELETED
-    sensible = {
+    applicable = {
         "start-on-new-engine": is_kept and row.drill_of_id is None,
         "stop-former-engine": is_kept and row.is_left_alone and row.former_engine_runs is not False,
-        "restore": view.phase is Phase.DELETION_SCHEDULED,
+        "restore": detail.phase is Phase.DELETION_SCHEDULED,
         "delete": is_kept or row.is_deletion_paused,
     }
-    return {name for name, holds in sensible.items() if holds}
+    return {name for name, applies in applicable.items() if applies}
 
 
-def _sensible_on_own_engine(view: ClusterView) -> set[str]:
-    row, lifecycle = view.row, Lifecycle(view.row.lifecycle)
+def _for_managed_engine(detail: ClusterView) -> set[str]:
+    row, lifecycle = detail.row, Lifecycle(detail.row.lifecycle)
     if row.drill_of_id is not None:
         return set()
-    sensible = {
+    applicable = {
         Lifecycle.RUNNING: {"suspend", "revoke-access", "resize", "settings", "delete"},
         Lifecycle.SUSPENDED: {"resume", "revoke-access", "resize", "settings", "delete"},
-        Lifecycle.DELETED: {"restore"} if view.phase is Phase.DELETION_SCHEDULED else set(),
+        Lifecycle.DELETED: {"restore"} if detail.phase is Phase.DELETION_SCHEDULED else set(),
     }[lifecycle]
     if row.former_engine_state == FormerState.STOPPING:
-        sensible.discard("suspend")
-    if view.upgrades and view.is_available and lifecycle is Lifecycle.RUNNING:
-        sensible.add("upgrade")
-    if "resize" in sensible and not selectors.sizes_for(row):
-        sensible.remove("resize")
-    return sensible
+        applicable.discard("suspend")
+    if detail.upgrades and detail.is_available and lifecycle is Lifecycle.RUNNING:
+        applicable.add("upgrade")
+    if "resize" in applicable and not selectors.sizes_for(row):
+        applicable.remove("resize")
+    return applicable
 
 
-def for_backup(view: BackupView, actor: Actor) -> frozenset[str]:
-    """What makes sense now and the actor may do."""
+def for_backup(detail: BackupView, actor: Actor) -> frozenset[str]:
+    """Return the backup actions that currently apply and that the actor may request."""
     may_write = Permission.CLUSTERS_WRITE in actor.permissions
     may_delete = Permission.CLUSTERS_DELETE in actor.permissions
-    cluster = view.row.cluster
-    is_busy = bool(_trial_refusal(cluster)) and not trials.has_failed_for_good(cluster)
-    is_being_read = view.drill_id is not None or (cluster.is_on_trial and cluster.data_source_id == view.row.pk)
-    sensible = {
-        "drill": view.is_usable and view.drill_id is None and may_write and not cluster.region.maintenance_since,
-        "copy": view.is_usable and may_write,
-        "restore": view.is_usable and may_delete and cluster.lifecycle != Lifecycle.DELETED and not is_busy,
-        "delete": view.is_deletable and may_delete and not is_being_read,
+    cluster = detail.row.cluster
+    is_busy = bool(_rollout_refusal(cluster)) and not trials.has_failed_for_good(cluster)
+    is_being_read = detail.drill_id is not None or (cluster.is_on_trial and cluster.data_source_id == detail.row.pk)
+    applicable = {
+        "drill": detail.is_usable and detail.drill_id is None and may_write and not cluster.region.maintenance_since,
+        "copy": detail.is_usable and may_write,
+        "restore": detail.is_usable and may_delete and cluster.lifecycle != Lifecycle.DELETED and not is_busy,
+        "delete": detail.is_deletable and may_delete and not is_being_read,
     }
-    return frozenset(name for name, holds in sensible.items() if holds)
+    return frozenset(name for name, applies in applicable.items() if applies)
 
 
 def for_operation(operation: OperationView, actor: Actor) -> frozenset[str]:
-    """The ways to end or hasten an operation."""
+    """Return which of retry, cancel and force the actor can use on an operation."""
     may_write = Permission.CLUSTERS_WRITE in actor.permissions
     may_delete = Permission.CLUSTERS_DELETE in actor.permissions
     is_unrestricted = may_delete or operation.drill_of is not None
     may_act = may_write and (is_unrestricted or operation.kind not in wishes.NEEDS_DELETE)
-    sensible = {
+    applicable = {
         "retry": may_act and operation.can_retry and not waits_for_maintenance(operation),
         # Cancelling a creation deletes the cluster.
         "cancel": may_act and operation.can_cancel and (is_unrestricted or operation.kind is not OperationKind.CREATE),
         "force": may_delete and operation.can_force,
     }
-    return frozenset(name for name, holds in sensible.items() if holds)
+    return frozenset(name for name, applies in applicable.items() if applies)
 
 
-def why_no_backup(view: ClusterView) -> str:
-    """Why a backup of this cluster would be refused now; "" if it would be accepted."""
-    if refusal := _trial_refusal(view.row):
+def why_no_backup(detail: ClusterView) -> str:
+    """Return why a backup of this cluster would be rejected now, or "" if it would be accepted."""
+    if refusal := _rollout_refusal(detail.row):
         return refusal
-    if view.row.lifecycle == Lifecycle.SUSPENDED:
+    if detail.row.lifecycle == Lifecycle.SUSPENDED:
         return "Only a healthy engine can be backed up. Resume the cluster first."
-    if not view.is_available and view.row.region.maintenance_since:
-        return "You can take a backup again when the region’s maintenance is over."
-    if not view.is_available:
-        return "Only a healthy engine can be backed up. The overview says what this one waits for."
-    return "You can take a backup when the operation in progress has ended." if view.current_operation_id else ""
+    if not detail.is_available and detail.row.region.maintenance_since:
+        return "Backups are available again when the region’s maintenance ends."
+    if not detail.is_available:
+        return "Only a healthy engine can be backed up. See the Overview tab for its status."
+    return (
+        "You can back up this cluster when the current operation has finished." if detail.current_operation_id else ""
+    )
 
 
-def _trial_refusal(row: Cluster) -> str:
+def _rollout_refusal(row: Cluster) -> str:
     try:
         trials.refuse_during_trial(row)
     except ChangeUnderWay as error:

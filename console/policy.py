@@ -1,4 +1,4 @@
-"""What a page of ours may load and run: our own files and nothing else."""
+"""The Content Security Policy: pages may only load and run Flowplane's own files."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Callable
 from django.http import HttpRequest
 from django.http.response import HttpResponseBase
 
-# No inline script or style anywhere, so no nonce is needed: scripts and styles are files of ours.
+# There are no inline scripts or styles, so no nonce is needed.
 # `data:` images are the QR code of the authenticator set-up and the icons inside the UI kit's style sheet.
 _DIRECTIVES = {
     "default-src": "'self'",
@@ -21,13 +21,13 @@ POLICY = "; ".join(f"{name} {sources}" for name, sources in _DIRECTIVES.items())
 
 
 class ContentSecurityPolicyMiddleware:
-    """Sends the policy with every answer that does not bring its own."""
+    """Adds the policy to every response that does not set its own."""
 
     def __init__(self, get_response: Callable[[HttpRequest], HttpResponseBase]) -> None:
         self._get_response = get_response
 
     def __call__(self, request: HttpRequest) -> HttpResponseBase:
-        """Answer with the header."""
+        """Return the response with the policy header."""
         response = self._get_response(request)
         response.headers.setdefault("Content-Security-Policy", POLICY)
         return response

@@ -1,4 +1,4 @@
-"""The console's addresses."""
+"""Console URLs."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""The words and hues in which states are shown: one vocabulary for all pages.
+"""Display labels and hues for states, shared by all pages.
 
-Hues: good, busy (on its way), slow, bad, you (the reader must act), calm (at rest).
+Hues: good, busy (in progress), slow, bad, you (the user must act), calm (neutral).
 """
 
 from __future__ import annotations
@@ -29,14 +29,14 @@ from tenants.roles import Permission, Role
 
 @dataclass(frozen=True, slots=True)
 class Wording:
-    """A word with the hue that goes with it."""
+    """Display text and its hue."""
 
     word: str
     hue: str = "calm"
 
 
-# By value, so that a word from a row is as good as its enumeration's member; what shares a value shares its word, as
-# a backup that failed does with an operation.
+# Keyed by value, so a stored string works like its enum member. Members with the same value share a label, such as a
+# failed backup and a failed operation.
 WORDINGS: dict[str, Wording] = {
     Phase.CREATING: Wording("Creating", "busy"),
     Phase.UPDATING: Wording("Updating", "busy"),
@@ -48,18 +48,18 @@ WORDINGS: dict[str, Wording] = {
     Phase.DELETION_SCHEDULED: Wording("Deletion scheduled", "slow"),
     Phase.DELETING: Wording("Deleting", "bad"),
     Phase.DELETED: Wording("Deleted", "calm"),
-    Verdict.PROGRESSING: Wording("Progressing", "busy"),
+    Verdict.PROGRESSING: Wording("In progress", "busy"),
     Verdict.SLOW: Wording("Slower than usual", "slow"),
     Verdict.STUCK: Wording("Stuck", "bad"),
-    Verdict.NEEDS_YOU: Wording("Needs you", "you"),
-    Verdict.NEEDS_US: Wording("Needs us", "bad"),
-    OperationState.PENDING: Wording("Waiting to begin", "busy"),
-    OperationState.RUNNING: Wording("Running", "busy"),
-    OperationState.SUCCEEDED: Wording("Done", "good"),
+    Verdict.NEEDS_YOU: Wording("Action required", "you"),
+    Verdict.NEEDS_US: Wording("Waiting for operator", "bad"),
+    OperationState.PENDING: Wording("Queued", "busy"),
+    OperationState.RUNNING: Wording("In progress", "busy"),
+    OperationState.SUCCEEDED: Wording("Completed", "good"),
     OperationState.FAILED: Wording("Failed", "bad"),
     OperationState.CANCELLED: Wording("Cancelled", "calm"),
     OperationKind.CREATE: Wording("Create"),
-    OperationKind.UPDATE: Wording("Change"),
+    OperationKind.UPDATE: Wording("Update"),
     OperationKind.SUSPEND: Wording("Suspend"),
     OperationKind.RESUME: Wording("Resume"),
     OperationKind.DELETE: Wording("Delete"),
@@ -68,17 +68,17 @@ WORDINGS: dict[str, Wording] = {
     OperationKind.RESIZE: Wording("Resize"),
     OperationKind.UPGRADE: Wording("Upgrade"),
     OperationKind.BACK_UP: Wording("Back up"),
-    OperationKind.RESTORE_BACKUP: Wording("Restore a backup"),
+    OperationKind.RESTORE_BACKUP: Wording("Restore backup"),
     OperationKind.START_NEW_ENGINE: Wording("Start on the new engine"),
     OperationKind.STOP_FORMER: Wording("Stop the former engine"),
     OperationKind.DELETE_FORMER: Wording("Delete old data"),
-    BackupState.WANTED: Wording("Being taken", "busy"),
-    BackupState.COMPLETED: Wording("Complete", "good"),
-    BackupState.REMOVING: Wording("Being removed", "slow"),
-    BackupState.REMOVED: Wording("Removed", "calm"),
-    BackupReason.ASKED_FOR: Wording("Asked for"),
+    BackupState.WANTED: Wording("In progress", "busy"),
+    BackupState.COMPLETED: Wording("Completed", "good"),
+    BackupState.REMOVING: Wording("Deleting", "slow"),
+    BackupState.REMOVED: Wording("Deleted", "calm"),
+    BackupReason.ASKED_FOR: Wording("Manual"),
     BackupReason.SCHEDULED: Wording("Scheduled"),
-    BackupReason.BEFORE_UPGRADE: Wording("Before an upgrade"),
+    BackupReason.BEFORE_UPGRADE: Wording("Before upgrade"),
     Role.OWNER: Wording("Owner"),
     Role.ADMIN: Wording("Admin"),
     Role.DEVELOPER: Wording("Developer"),
@@ -94,19 +94,19 @@ WORDINGS: dict[str, Wording] = {
     Permission.AUDIT_READ: Wording("View the audit trail"),
 }
 
-# Steps share their words with no other state: a running operation has a verdict, a running step has a clock.
+# Step states have their own labels, because they share values with operation states but are shown differently.
 _STEPS: dict[StepState, Wording] = {
-    StepState.PENDING: Wording("Not begun"),
-    StepState.RUNNING: Wording("Running", "busy"),
-    StepState.DONE: Wording("Done", "good"),
+    StepState.PENDING: Wording("Queued"),
+    StepState.RUNNING: Wording("In progress", "busy"),
+    StepState.DONE: Wording("Completed", "good"),
     StepState.FAILED: Wording("Failed", "bad"),
-    StepState.SKIPPED: Wording("Not needed"),
+    StepState.SKIPPED: Wording("Skipped"),
 }
 
-# What the operations of a drill's copy are to whoever asked for the drill.
-_DRILLS = {OperationKind.CREATE: "Prove a backup", OperationKind.DELETE: "Remove a drill’s copy"}
+# Titles for the operations on a restore test's temporary copy.
+_DRILLS = {OperationKind.CREATE: "Restore test", OperationKind.DELETE: "Clean up restore test"}
 
-# Fields of a cluster whose change is worth a line; the others are ids, or follow from these.
+# Cluster fields whose changes are shown. The others are ids or are derived from these.
 _FIELDS = {
     "name": "Name",
     "stage": "Stage",
@@ -115,31 +115,31 @@ _FIELDS = {
     "is_protected": "Protected",
     "backup_every_hours": "Hours between backups",
     "backups_kept": "Scheduled backups kept",
-    "drill_every_days": "Days between drills",
+    "drill_every_days": "Days between restore tests",
 }
 
 _EMPTY: tuple[object, ...] = (None, "", [])
 
 ROLE_NOTES = {
-    Role.OWNER: "Everything, and handing the organization over. Exactly one.",
-    Role.ADMIN: "Everything except handing the organization over.",
-    Role.DEVELOPER: "Clusters and their credentials; no deletion, no members.",
-    Role.BILLING: "Plan and invoices; sees clusters and members.",
-    Role.VIEWER: "Sees clusters, credentials and members; changes nothing.",
+    Role.OWNER: "Full access, including transferring ownership. Each organization has exactly one owner.",
+    Role.ADMIN: "Full access, except transferring ownership.",
+    Role.DEVELOPER: "Manages clusters and their credentials. Cannot delete clusters or manage members.",
+    Role.BILLING: "Manages the plan and invoices. Can view clusters and members.",
+    Role.VIEWER: "Read-only access to clusters, credentials and members.",
 }
 
 STAGE_NOTES = {
     "dev": "Development",
-    "test": "Tests",
+    "test": "Testing",
     "stage": "Staging",
     "prod": "Production",
 }
 
 
 def wording_of(value: Any) -> Wording:
-    """The wording of a state, verdict, kind, role or scope; an unknown word stands for itself.
+    """Return the label of a state, verdict, kind, role or scope. Unknown values are capitalized.
 
-    A cluster, an operation or a backup stands for its status.
+    For a cluster, operation or backup, return the label of its status.
     """
     if isinstance(value, ClusterView):
         is_planned = value.phase is Phase.UNHEALTHY and value.row.region.maintenance_since is not None
@@ -155,36 +155,36 @@ def wording_of(value: Any) -> Wording:
 
 
 def waits_for_maintenance(operation: OperationView) -> bool:
-    """Whether an operation continues by itself when its region's maintenance ends."""
+    """Return whether an operation is paused until its region's maintenance ends."""
     return operation.is_open and operation.error_code == InMaintenance.code
 
 
 def rollback_title(kind: OperationKind, changes: Mapping[str, Sequence[Any]]) -> str:
-    """The title of the operation that follows a cancelled upgrade or restore; "" for any other.
+    """Return the title of the operation that follows a cancelled upgrade or restore, or "" for any other.
 
-    It has the cancelled operation's kind. Nothing else ever moves a release or a data epoch backwards.
+    That operation has the same kind as the cancelled one. No other operation moves a release or timeline backwards.
     """
     if kind is OperationKind.UPGRADE and "release" in changes:
         before, after = map(version_order, changes["release"])
         return "Roll back the cancelled upgrade" if after < before else ""
     if kind is OperationKind.RESTORE_BACKUP and "data_epoch" in changes:
-        epochs = changes["data_epoch"]
-        return "Roll back the cancelled restore" if int(epochs[1]) < int(epochs[0]) else ""
+        timelines = changes["data_epoch"]
+        return "Roll back the cancelled restore" if int(timelines[1]) < int(timelines[0]) else ""
     return ""
 
 
 def title_of(kind: OperationKind, *, is_drill: bool) -> str:
-    """What an operation is called."""
+    """Return the title for an operation kind."""
     return _DRILLS[kind] if is_drill and kind in _DRILLS else wording_of(kind).word
 
 
 def changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, str]]:
-    """Title and "before → after" of what a change did to a cluster's own fields."""
+    """Return the title and "before → after" of each changed cluster field."""
     return [(title, _before_and_after(*changes[name])) for name, title in _FIELDS.items() if name in changes]
 
 
 def audited_changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, str]]:
-    """Title and "before → after" of every field in an audit event that had or has a value."""
+    """Return the title and "before → after" of each audit event field that had or has a value."""
     return [
         (_FIELDS.get(name) or name.removeprefix("is_").replace("_", " ").capitalize(), _before_and_after(*pair))
         for name, pair in changes.items()
@@ -193,10 +193,10 @@ def audited_changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, 
 
 
 def _before_and_after(before: Any, after: Any) -> str:
-    return _plain(after) if before is None else f"{_plain(before)} → {_plain(after)}"
+    return _format_value(after) if before is None else f"{_format_value(before)} → {_format_value(after)}"
 
 
-def _plain(value: Any) -> str:
+def _format_value(value: Any) -> str:
     if value in _EMPTY:
         return "none"
     if isinstance(value, list):
@@ -205,31 +205,31 @@ def _plain(value: Any) -> str:
 
 
 def every_hours(hours: int) -> str:
-    """A backup's rhythm: every day, every 6 hours, only when somebody asks."""
-    return _every(hours, {0: "Only when somebody asks", 1: "Every hour", 24: "Every day", 168: "Every week"}, "hours")
+    """Format a backup interval, such as "Every day" or "Every 6 hours"."""
+    return _format_interval(hours, {0: "Manual only", 1: "Every hour", 24: "Every day", 168: "Every week"}, "hours")
 
 
 def every_days(days: int) -> str:
-    """A drill's rhythm."""
-    return _every(days, {0: "Only when somebody asks", 1: "Every day", 7: "Every week"}, "days")
+    """Format a restore test interval."""
+    return _format_interval(days, {0: "Manual only", 1: "Every day", 7: "Every week"}, "days")
 
 
-def _every(count: int, named: Mapping[int, str], unit: str) -> str:
+def _format_interval(count: int, named: Mapping[int, str], unit: str) -> str:
     return named.get(count) or f"Every {count} {unit}"
 
 
-def layout(brokers: int, partitions: int, replication_factor: int) -> str:
-    """3 brokers, 3 partitions, 3 copies of each."""
-    words = [_counted(brokers, "broker"), _counted(partitions, "partition")]
-    return ", ".join(words if replication_factor == 1 else [*words, f"{replication_factor} copies of each"])
+def layout(nodes: int, partitions: int, replication_factor: int) -> str:
+    """Format a layout, such as "3 nodes, 3 partitions, replication factor 3"."""
+    parts = [_pluralize(nodes, "node"), _pluralize(partitions, "partition")]
+    return ", ".join(parts if replication_factor == 1 else [*parts, f"replication factor {replication_factor}"])
 
 
-def _counted(count: int, noun: str) -> str:
+def _pluralize(count: int, noun: str) -> str:
     return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
 
 
 def duration(seconds: float) -> str:
-    """Seconds for people: 0.4 s, 12 s, 2 min 5 s, 1 h 3 min, 2 days."""
+    """Format seconds as 0.4 s, 12 s, 2 min 5 s, 1 h 3 min or 2 days."""
     if seconds < 10:
         return f"{seconds:.1f} s"
     whole = round(seconds)
@@ -246,7 +246,7 @@ def duration(seconds: float) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Fact:
-    """A condition in words."""
+    """A condition prepared for display."""
 
     title: str
     answer: str
@@ -255,34 +255,34 @@ class Fact:
     since: str
 
 
-# Title, then what True, False and Unknown mean for people.
-_QUESTIONS: dict[ConditionType, tuple[str, str, str, str]] = {
-    ConditionType.ACCEPTED: ("Your wish", "accepted", "not accepted", "unknown"),
-    ConditionType.APPLIED: ("Configuration", "in place", "not in place yet", "unknown"),
-    ConditionType.AVAILABLE: ("Engine", "answers, all partitions healthy", "not available", "no sight of it"),
-    ConditionType.UP_TO_DATE: ("As you wished it", "yes", "not yet", "unknown"),
-    ConditionType.STALLED: ("Stalled", "yes, somebody must act", "no", "unknown"),
-    ConditionType.DELETING: ("Deletion", "requested", "not requested", "unknown"),
+# The title, then the display text for True, False and Unknown.
+_CONDITION_TEXTS: dict[ConditionType, tuple[str, str, str, str]] = {
+    ConditionType.ACCEPTED: ("Request", "Accepted", "Rejected", "Unknown"),
+    ConditionType.APPLIED: ("Configuration", "Applied", "Pending", "Unknown"),
+    ConditionType.AVAILABLE: ("Engine", "Available", "Unavailable", "Unknown"),
+    ConditionType.UP_TO_DATE: ("Up to date", "Yes", "No", "Unknown"),
+    ConditionType.STALLED: ("Stalled", "Yes", "No", "Unknown"),
+    ConditionType.DELETING: ("Deletion", "Requested", "Not requested", "Unknown"),
 }
 _NEGATIVE = (ConditionType.STALLED, ConditionType.DELETING)
 
 
-def facts_of(conditions: Sequence[Condition], already_said: Collection[str] = ()) -> list[Fact]:
-    """The conditions as a reader wants them: what holds, and why not. No sentence is repeated."""
-    facts, said = [], set(already_said)
-    for fact in map(_fact, conditions):
-        facts.append(replace(fact, detail="") if fact.detail in said else fact)
-        said.add(fact.detail)
-    return facts
+def facts_of(conditions: Sequence[Condition], already_shown: Collection[str] = ()) -> list[Fact]:
+    """Return display rows for conditions, omitting messages that are already shown."""
+    rows, shown = [], set(already_shown)
+    for row in map(_condition_row, conditions):
+        rows.append(replace(row, detail="") if row.detail in shown else row)
+        shown.add(row.detail)
+    return rows
 
 
-def _fact(condition: Condition) -> Fact:
-    title, yes, no, unknown = _QUESTIONS[condition.type]
-    is_well = (condition.status is Truth.TRUE) != (condition.type in _NEGATIVE)
-    answer = {Truth.TRUE: yes, Truth.FALSE: no, Truth.UNKNOWN: unknown}[condition.status]
-    hue = "good" if is_well and condition.type not in _NEGATIVE else "calm"
+def _condition_row(condition: Condition) -> Fact:
+    title, yes, no, unknown = _CONDITION_TEXTS[condition.type]
+    is_ok = (condition.status is Truth.TRUE) != (condition.type in _NEGATIVE)
+    value = {Truth.TRUE: yes, Truth.FALSE: no, Truth.UNKNOWN: unknown}[condition.status]
+    hue = "good" if is_ok and condition.type not in _NEGATIVE else "calm"
     if condition.status is Truth.UNKNOWN:
         hue = "slow"
     if condition.type is ConditionType.STALLED and condition.status is Truth.TRUE:
         hue = "bad"
-    return Fact(title, answer, hue, condition.message, condition.last_transition_at)
+    return Fact(title, value, hue, condition.message, condition.last_transition_at)

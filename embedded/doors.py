@@ -1,4 +1,4 @@
-"""The product's doors as a person and a program use them: forms and REST over HTTP, nothing else."""
+"""An HTTP client that uses Flowplane as a customer does: through the console's forms and the REST API."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-_Seen = TypeVar("_Seen")
+_Result = TypeVar("_Result")
 
 TIMEOUT_SECONDS = 30.0
 SHORTEST_PAUSE_SECONDS = 0.05
@@ -28,50 +28,50 @@ CONFIRMATION_LINK = re.compile(r"/accounts/confirm-email/[^/\s\"'<>]+/")
 
 
 class Visitor:
-    """One person's browser session, with cookies."""
+    """One user's HTTP session, with cookies."""
 
     def __init__(self, public_url: str) -> None:
         self.public_url = public_url
         self._session = requests.Session()
-        # The machine's proxies and CA bundles are for the outside world.
+        # The machine's proxy and CA settings are meant for external hosts.
         self._session.trust_env = False
-        # A kept connection may be closed by the server just as the next request is sent on it.
+        # The server may close a keep-alive connection just as the next request is sent.
         self._session.headers["Connection"] = "close"
 
     def page(self, path: str) -> str:
         """Return a page's text.
 
         Raises:
-            SetupError: the answer was not 200.
+            SetupError: the status was not 200.
         """
-        answer = self._session.get(f"{self.public_url}{path}", timeout=TIMEOUT_SECONDS)
-        _require(answer, answer.status_code == requests.codes.ok)
-        return answer.text
+        response = self._session.get(f"{self.public_url}{path}", timeout=TIMEOUT_SECONDS)
+        _require(response, response.status_code == requests.codes.ok)
+        return response.text
 
     def submit(self, path: str, **fields: str) -> bool:
-        """Fill in a form and send it. True when it was accepted, False when the form came back with complaints."""
+        """Submit a form. Return True if it was accepted, and False if it was shown again with errors."""
         self.page(path)
         data = {**fields, "csrfmiddlewaretoken": self._csrf_token}
-        answer = self._session.post(
+        response = self._session.post(
             f"{self.public_url}{path}", data=data, timeout=TIMEOUT_SECONDS, allow_redirects=False
         )
-        _require(answer, answer.status_code < requests.codes.bad_request)
-        return bool(answer.is_redirect)
+        _require(response, response.status_code < requests.codes.bad_request)
+        return bool(response.is_redirect)
 
     def api(self, method: str, path: str, body: dict[str, Any] | None = None) -> Any:
-        """Call the REST interface with this session and return the decoded answer.
+        """Call the REST API with this session and return the decoded response.
 
         Raises:
-            SetupError: it refused; its sentence is passed on.
+            SetupError: the request failed. Includes the API's message.
         """
-        answer = self.request(method, path, body)
-        _require(answer, answer.ok)
-        return answer.json()
+        response = self.request(method, path, body)
+        _require(response, response.ok)
+        return response.json()
 
     def request(
         self, method: str, path: str, body: dict[str, Any] | None = None, headers: dict[str, str] | None = None
     ) -> requests.Response:
-        """Call the REST interface and return the raw answer."""
+        """Call the REST API and return the raw response."""
         return self._session.request(
             method,
             f"{self.public_url}/api/v1{path}",
@@ -90,50 +90,50 @@ class Visitor:
 
 
 def confirmation_path(mailbox_page: str) -> str | None:
-    """Find the newest confirmation link in a mailbox page; None when it is not there yet."""
-    found = CONFIRMATION_LINK.search(unescape(mailbox_page))
-    return urlsplit(found.group()).path if found else None
+    """Return the newest confirmation link on a mailbox page, or None if there is none yet."""
+    match = CONFIRMATION_LINK.search(unescape(mailbox_page))
+    return urlsplit(match.group()).path if match else None
 
 
 def is_served(address: str, ca_file: Path) -> bool:
-    """Tell whether a server of this authority answers at `host:port`, and not somebody else's or nobody."""
+    """Return whether a TLS server with a certificate from this authority listens at `host:port`."""
     host, _, port = address.rpartition(":")
     context = ssl.create_default_context(cafile=str(ca_file))
     try:
         with (
-            socket.create_connection((host, int(port)), timeout=CONNECT_SECONDS) as line,
-            context.wrap_socket(line, server_hostname=host),
+            socket.create_connection((host, int(port)), timeout=CONNECT_SECONDS) as connection,
+            context.wrap_socket(connection, server_hostname=host),
         ):
             return True
     except OSError:
         return False
 
 
-def wait_for(look: Callable[[], _Seen | None], *, seconds: float, what: str) -> _Seen:
-    """Look again and again until there is something to return.
+def wait_for(probe: Callable[[], _Result | None], *, seconds: float, what: str) -> _Result:
+    """Call `probe` until it returns a value other than None, and return that value.
 
     Raises:
-        SetupError: nothing came in time.
+        SetupError: the timeout expired.
     """
-    begun = time.monotonic()
-    while (seen := look()) is None:
-        if time.monotonic() - begun > seconds:
-            raise SetupError(f"{what} did not come within {seconds:.0f} s.")
-        pause(begun)
-    return seen
+    started = time.monotonic()
+    while (result := probe()) is None:
+        if time.monotonic() - started > seconds:
+            raise SetupError(f"{what} did not arrive within {seconds:.0f} s.")
+        pause(started)
+    return result
 
 
 def pause(waiting_since: float) -> None:
-    """Sleep before the next request, for a tenth of the wait so far: quick things are seen soon, slow ones cheaply."""
+    """Sleep for a tenth of the time waited so far, so short waits end promptly and long ones poll rarely."""
     time.sleep(min(max((time.monotonic() - waiting_since) / 10, SHORTEST_PAUSE_SECONDS), LONGEST_PAUSE_SECONDS))
 
 
-def _require(answer: requests.Response, holds: bool) -> None:
-    if holds:
+def _require(response: requests.Response, is_ok: bool) -> None:
+    if is_ok:
         return
-    asked = f"{answer.request.method} {urlsplit(answer.url).path}"
-    if "json" in answer.headers.get("Content-Type", ""):
-        problem = answer.json()
-        said = problem.get("detail") or problem.get("title") or answer.text
-        raise SetupError(f"{asked} answered {answer.status_code}: {said}")
-    raise SetupError(f"{asked} answered {answer.status_code}; see logs/web.log.")
+    request = f"{response.request.method} {urlsplit(response.url).path}"
+    if "json" in response.headers.get("Content-Type", ""):
+        problem = response.json()
+        message = problem.get("detail") or problem.get("title") or response.text
+        raise SetupError(f"{request} returned {response.status_code}: {message}")
+    raise SetupError(f"{request} returned {response.status_code}; see logs/web.log.")

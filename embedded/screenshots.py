@@ -1,7 +1,7 @@
-"""Walk the console in a real browser, as a newcomer does: for the browser test, and for the pictures in the docs.
+"""Drive the console in a real browser as a new user, for the browser test and the documentation's screenshots.
 
-`python -m embedded.screenshots` makes the pictures anew, on a product of its own that is gone afterwards;
-`--url` takes a running demo instead, which keeps the newcomer and its cluster.
+`python -m embedded.screenshots` regenerates the screenshots on a temporary installation. With `--url` it uses a running
+demo instead, which keeps the new user and cluster.
 """
 
 from __future__ import annotations
@@ -36,12 +36,12 @@ PHONE = (390, 844)
 
 PATIENCE_MILLISECONDS = 600_000.0
 
-# A page of ours on a machine that is busy with an engine's start; Playwright's own 5 s are for a quiet one.
+# Pages load slowly while an engine is starting. Playwright's default of 5 s assumes an idle machine.
 ANSWER_MILLISECONDS = 30_000.0
 
 PASSWORD = "a quiet harbour 7"
 
-# Nothing but the pages we ask for: no updates, no first-run page, no phoning home.
+# Load only the requested pages: no updates, first-run page or telemetry.
 _SWITCHES = [
     "--disable-gpu",
     "--disable-quic",
@@ -81,7 +81,7 @@ def browser(scheme: Literal["light", "dark"] = "light") -> Iterator[BrowserConte
 
 @dataclass
 class Newcomer:
-    """Somebody who meets the console for the first time, and what the browser complained about meanwhile."""
+    """A new user of the console. Collects the browser's errors and warnings."""
 
     page: Page
     public_url: str
@@ -89,16 +89,16 @@ class Newcomer:
     complaints: list[str] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        self.page.on("console", self._note)
+        self.page.on("console", self._record_error)
         self.page.on("pageerror", lambda error: self.complaints.append(f"{self.page.url}: {error}"))
-        self.page.on("request", self._note_foreign)
+        self.page.on("request", self._record_external_request)
 
     def open(self, path: str) -> None:
         """Go to a page of the console."""
         self.page.goto(f"{self.public_url}{path}")
 
     def sign_up(self) -> None:
-        """Fill in the form that makes an account."""
+        """Submit the sign-up form."""
         self.open("/accounts/signup/")
         self.page.get_by_label("Email").fill(self.email)
         self.page.get_by_label("Password").fill(PASSWORD)
@@ -112,77 +112,77 @@ class Newcomer:
             if link.count():
                 return
             self.page.wait_for_timeout(500)
-            self.page.get_by_role("link", name="Look again").first.click()
+            self.page.get_by_role("link", name="Refresh").first.click()
         expect(link).to_be_visible()
 
     def confirm(self) -> None:
-        """Follow the link and press the button behind it, which also signs in."""
+        """Open the confirmation link and confirm the address, which also signs in."""
         self.page.locator(f"article:has-text('{self.email}') a[href*='/confirm-email/']").first.click()
-        self._press("Yes, confirm it")
+        self._press("Confirm address")
 
     def create_organization(self, name: str) -> None:
-        """Make the first organization."""
-        self.page.get_by_label("Name of the organization").fill(name)
-        self._press("Create the organization")
+        """Create the first organization."""
+        self.page.get_by_label("Organization name").fill(name)
+        self._press("Create organization")
 
     def plan_cluster(self, name: str) -> None:
-        """Fill in the form of a new cluster and wait for its plan."""
+        """Fill in the new cluster form and wait for its preview."""
         self.page.get_by_role("link", name="Create your first cluster").click()
         self.page.get_by_label("Name").fill(name)
         expect(self.page.locator("#plan")).to_contain_text("Start the engine")
 
     def create_cluster(self) -> str:
-        """Ask for the planned cluster; its id."""
-        self._press("Create the cluster")
+        """Create the previewed cluster and return its id."""
+        self._press("Create cluster")
         self.page.wait_for_url(re.compile(r"/clusters/[0-9a-f-]{36}$"))
         return self.page.url.rpartition("/")[2]
 
     def watch_until(self, phase: str) -> None:
-        """Stay on the cluster's page until it shows the phase, without touching anything."""
+        """Wait until the cluster page shows the phase, without reloading it."""
         expect(self.page.locator(f"#live[data-phase='{phase}']")).to_be_visible(timeout=PATIENCE_MILLISECONDS)
 
     def create_credential(self, name: str) -> str:
-        """Make a credential from the cluster's page; the text of its environment file."""
+        """Create a credential from the cluster page and return its environment file."""
         self.page.locator("#to-credentials").click()
         self.page.get_by_label("Name").fill(name)
-        self._press("Make the credential")
+        self._press("Create credential")
         return self.page.locator("#env-file").inner_text()
 
     def overflow(self, size: tuple[int, int]) -> int:
-        """How many pixels the page is wider than a screen of this size; the page is left in that size."""
+        """Resize the viewport and return the page's horizontal overflow in pixels."""
         self.page.set_viewport_size({"width": size[0], "height": size[1]})
-        wider: int = self.page.evaluate("document.documentElement.scrollWidth - document.documentElement.clientWidth")
-        return wider
+        pixels: int = self.page.evaluate("document.documentElement.scrollWidth - document.documentElement.clientWidth")
+        return pixels
 
     def _press(self, name: str) -> None:
         self.page.get_by_role("button", name=name, exact=True).click()
 
-    def _note(self, message: ConsoleMessage) -> None:
+    def _record_error(self, message: ConsoleMessage) -> None:
         if message.type in ("error", "warning"):
             self.complaints.append(f"{self.page.url}: {message.text}")
 
-    def _note_foreign(self, request: Any) -> None:
+    def _record_external_request(self, request: Any) -> None:
         if not request.url.startswith((self.public_url, "data:")):
-            self.complaints.append(f"{self.page.url}: asks {request.url}")
+            self.complaints.append(f"{self.page.url}: requests {request.url}")
 
 
 @dataclass(frozen=True)
 class Camera:
-    """Takes pictures of a page into a folder."""
+    """Saves screenshots to a folder."""
 
     folder: Path
 
     def shoot(self, page: Page, name: str, size: tuple[int, int]) -> None:
-        """Take a picture of what a screen of this size shows."""
+        """Save a screenshot at this viewport size."""
         page.set_viewport_size({"width": size[0], "height": size[1]})
         page.wait_for_timeout(300)
         page.screenshot(path=self.folder / f"{name}.png", animations="disabled")
 
 
 def take_pictures(public_url: str, folder: Path) -> None:
-    """Walk through the product at this address and take every picture of the docs."""
+    """Take all documentation screenshots on the installation at this URL."""
     folder.mkdir(parents=True, exist_ok=True)
-    camera = Camera(folder)
+    writer = Camera(folder)
     with browser() as context:
         ada = Newcomer(context.pages[0], public_url, email="ada@example.com")
         ada.sign_up()
@@ -190,19 +190,19 @@ def take_pictures(public_url: str, folder: Path) -> None:
         ada.confirm()
         ada.create_organization("Harbour Coffee")
         ada.plan_cluster("orders")
-        camera.shoot(ada.page, "new-cluster", DESKTOP)
+        writer.shoot(ada.page, "new-cluster", DESKTOP)
         ada.create_cluster()
         ada.watch_until("healthy")
-        camera.shoot(ada.page, "cluster", DESKTOP)
+        writer.shoot(ada.page, "cluster", DESKTOP)
         ada.page.emulate_media(color_scheme="dark")
-        camera.shoot(ada.page, "cluster-dark-phone", PHONE)
+        writer.shoot(ada.page, "cluster-dark-phone", PHONE)
     if ada.complaints:
-        raise SetupError("The browser complained: " + "; ".join(ada.complaints))
+        raise SetupError("The browser reported errors: " + "; ".join(ada.complaints))
 
 
 @contextlib.contextmanager
 def product() -> Iterator[str]:
-    """A product of our own with an empty home, gone afterwards; its address."""
+    """Run an empty temporary installation and yield its URL."""
     with temporary_home() as home:
         machine = furnish(home, free_ports())
         with running(machine, lambda title: contextlib.nullcontext(print(title))):
@@ -210,10 +210,10 @@ def product() -> Iterator[str]:
 
 
 def main() -> int:
-    """Make the pictures; 1 with a sentence when something is missing or wrong."""
+    """Take the screenshots. On failure, print the reason and return 1."""
     parser = argparse.ArgumentParser(prog="python -m embedded.screenshots", description=__doc__)
-    parser.add_argument("--url", help="a running demo's address, such as http://localhost:8080")
-    parser.add_argument("--into", type=Path, default=PICTURES, help="the folder for the pictures")
+    parser.add_argument("--url", help="a running demo's URL, such as http://localhost:8080")
+    parser.add_argument("--into", type=Path, default=PICTURES, help="the folder for the screenshots")
     options = parser.parse_args()
     source = contextlib.nullcontext(options.url) if options.url else product()
     try:

@@ -1,4 +1,4 @@
-"""Who asks: the one value that every service and selector is handed."""
+"""The actor: the caller's identity, which is passed to every service and selector."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tenants.roles import API_SCOPES, Permission
 
 
 class PrincipalKind(StrEnum):
-    """What kind of principal acts; audit events carry it."""
+    """The kind of principal, as recorded in audit events."""
 
     PERSON = "person"
     CREDENTIAL = "credential"
@@ -21,13 +21,13 @@ class PrincipalKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Actor:
-    """A principal inside one organization (None: outside all of them), with what it may do there.
+    """A principal and its permissions in one organization, or outside all of them if `organization_id` is None.
 
     Attributes:
-        principal_id: the person's or credential's id; "" for the system.
-        label: how audit events and pages name it, such as an e-mail address.
-        source_address: where the request came from, "" for the system.
-        request_id: joins audit events and log lines of one request.
+        principal_id: the id of the user or credential, or "" for the system.
+        label: the name shown in audit events and on pages, such as an e-mail address.
+        source_address: the client's IP address, or "" for the system.
+        request_id: correlates the audit events and log lines of one request.
     """
 
     kind: PrincipalKind
@@ -39,7 +39,7 @@ class Actor:
     request_id: str = ""
 
     def require(self, permission: Permission) -> None:
-        """Let the actor pass, or raise `NotPermitted` naming what its role or token lacks."""
+        """Raise `NotPermitted`, naming the permission, unless the actor has it."""
         if permission not in self.permissions:
             raise NotPermitted(self._explain_missing(permission), permission=str(permission))
 
@@ -51,13 +51,13 @@ class Actor:
             )
         if permission in API_SCOPES:
             return f"This token lacks the scope “{permission}”. Request it with an API credential that has this scope."
-        return f"This needs “{permission}”, which no API credential can have. A person has to do it in the console."
+        return f"This requires “{permission}”, which no API credential can have. Use the console instead."
 
     @property
     def organization(self) -> UUID:
-        """The organization acted in; raises `NotPermitted` when none is chosen."""
+        """The current organization's id. Raises `NotPermitted` if none is selected."""
         if self.organization_id is None:
-            raise NotPermitted("Choose an organization first: this can only be done inside one.")
+            raise NotPermitted("Choose an organization first. This action requires one.")
         return self.organization_id
 
 

@@ -15,10 +15,10 @@ Changes = Mapping[str, Sequence[Any]]
 
 
 def record(actor: Actor, *, action: str, target: Model, changes: Changes | None = None) -> None:
-    """Write who did what to what. One statement; call it inside the change's transaction.
+    """Record an audit event. One statement; call it inside the change's transaction.
 
-    The event belongs to the target's organization, or to the actor's when the target has none; without either it is
-    about the person's own account.
+    The event belongs to the target's organization, or else to the actor's. If neither has one, the event concerns
+    the user's own account.
 
     Args:
         action: `noun.verb_in_past`, such as `cluster.created`.
@@ -43,7 +43,7 @@ def record_about(
     organization_id: UUID | None = None,
     changes: Changes | None = None,
 ) -> None:
-    """Write who did what to something that is no row of ours, such as a backup. Otherwise as `record`."""
+    """Record an event like `record`, for a target that is not a database row, such as a backup file."""
     AuditEvent.objects.create(
         organization_id=organization_id,
         actor_kind=actor.kind.value,
@@ -54,7 +54,7 @@ def record_about(
         action=action,
         target_kind=target_kind,
         target_id=target_id,
-        changes={field: [_plain(value) for value in pair] for field, pair in (changes or {}).items()},
+        changes={field: [_to_json(value) for value in pair] for field, pair in (changes or {}).items()},
     )
 
 
@@ -66,8 +66,8 @@ def _organization_of(target: Model) -> UUID | None:
     return organization_id
 
 
-def _plain(value: Any) -> Any:
-    """What JSON can hold: numbers, truth values and lists as they are, all else in words."""
+def _to_json(value: Any) -> Any:
+    """Convert a value for JSON. Integers and booleans are kept, collections become lists, and the rest strings."""
     if value is None or isinstance(value, (bool, int)):
         return value
     if isinstance(value, (list, tuple, set, frozenset)):

@@ -1,4 +1,4 @@
-"""Who is asking: sessions of people and tokens of programs become an `Actor`, and the database learns its scope."""
+"""Authentication: turns user sessions and API tokens into an `Actor`, and sets the row-level security scope."""
 
 from __future__ import annotations
 
@@ -50,44 +50,45 @@ REQUEST_ID_KEY = "flowplane.request_id"
 
 
 def actor_of(request: HttpRequest | Request) -> Actor:
-    """The actor of a request, its scope entered: of the REST door what was authenticated, else the session's person.
+    """Return the request's actor and set its database scope.
 
-    A person acts in the organization that its session chose, or else in the one it joined first; in none before it
-    has any. Needs a transaction; three statements at most.
+    For a REST request this is the authenticated actor, otherwise the session's user. A user acts in the organization
+    selected in the session, or else in the first one they joined, if any. Needs a transaction. At most three
+    statements.
 
     Raises:
-        SignInNeeded: nobody is signed in.
+        SignInNeeded: no user is signed in.
     """
     authenticated = getattr(request, "auth", None)
     if isinstance(authenticated, Actor):
         return authenticated
-    return _person(request, request.META.get(REQUEST_ORGANIZATION_KEY) or request.session.get(ORGANIZATION_KEY, ""))
+    return _user_actor(request, request.META.get(REQUEST_ORGANIZATION_KEY) or request.session.get(ORGANIZATION_KEY, ""))
 
 
 def act_in(request: HttpRequest, organization: UUID | str) -> Actor:
-    """Let this one request act in another of the person's organizations. Raises `NotFound`, `SignInNeeded`."""
-    actor = _person(request, str(organization), is_strict=True)
+    """Switch only this request to another of the user's organizations. Raises `NotFound`, `SignInNeeded`."""
+    actor = _user_actor(request, str(organization), is_strict=True)
     request.META[REQUEST_ORGANIZATION_KEY] = str(organization)
     return actor
 
 
 def switch_organization(request: HttpRequest, organization_id: UUID) -> None:
-    """Let the session act in another of the person's organizations from now on. Raises `NotFound`, `SignInNeeded`."""
-    _person(request, str(organization_id), is_strict=True)
+    """Switch the session to another of the user's organizations. Raises `NotFound`, `SignInNeeded`."""
+    _user_actor(request, str(organization_id), is_strict=True)
     request.session[ORGANIZATION_KEY] = str(organization_id)
 
 
 def source_address_of(request: HttpRequest | Request) -> str:
-    """The client's network address."""
+    """Return the client's IP address."""
     return str(request.META.get("REMOTE_ADDR", ""))
 
 
 def request_id_of(request: HttpRequest | Request) -> str:
-    """The id that joins this request's audit events and log lines; the middleware leaves it beside the headers."""
+    """Return the id that correlates this request's audit events and log lines. The middleware sets it."""
     return str(request.META.get(REQUEST_ID_KEY, ""))
 
 
-def _person(request: HttpRequest | Request, organization: str, *, is_strict: bool = False) -> Actor:
+def _user_actor(request: HttpRequest | Request, organization: str, *, is_strict: bool = False) -> Actor:
     user = request.user
     if not isinstance(user, User) or not user.is_active:
         raise SignInNeeded("Sign in first.")
@@ -100,18 +101,18 @@ def _person(request: HttpRequest | Request, organization: str, *, is_strict: boo
 
 
 def _membership(user: User, organization: str, *, is_strict: bool) -> Membership | None:
-    """The membership to act by: in the organization asked for, or in the one joined first when none was.
+    """Return the user's membership in the requested organization, or their oldest one if none was requested.
 
-    Whoever was removed from the organization of their session acts in none until they choose: what was meant for one
-    organization must never be written into another.
+    A user who was removed from the session's organization has none until they choose one. A change meant for one
+    organization must never be written to another.
     """
-    own = list(Membership.objects.filter(user_id=user.pk).order_by("created_at", "pk"))
-    for membership in own:
+    memberships = list(Membership.objects.filter(user_id=user.pk).order_by("created_at", "pk"))
+    for membership in memberships:
         if str(membership.organization_id) == organization.lower():
             return membership
     if is_strict:
-        raise NotFound("There is no such organization among yours.")
-    return own[0] if own and not organization else None
+        raise NotFound("You are not a member of this organization, or it does not exist.")
+    return memberships[0] if memberships and not organization else None
 
 
 def _actor(request: HttpRequest | Request, user: User, membership: Membership | None = None) -> Actor:
@@ -126,14 +127,14 @@ def _actor(request: HttpRequest | Request, user: User, membership: Membership | 
     )
 
 
-# --- The REST door ----------------------------------------------------------------------------------------------------
+# --- REST API ---------------------------------------------------------------------------------------------------------
 
 
 class BearerAuthentication(BaseAuthentication):
-    """An access token of an API credential; `request.auth` is its actor."""
+    """Authenticates an API credential's access token and sets `request.auth` to its actor."""
 
     def authenticate(self, request: Request) -> tuple[AnonymousUser, Actor] | None:
-        """The credential's actor, or None when no token was sent."""
+        """Return the credential's actor, or None if no token was sent."""
         scheme, _, token = request.headers.get("Authorization", "").partition(" ")
         if scheme.lower() != "bearer":
             return None
@@ -146,29 +147,29 @@ class BearerAuthentication(BaseAuthentication):
         return AnonymousUser(), actor
 
     def authenticate_header(self, request: Request) -> str:
-        """What a 401 says about how to authenticate."""
+        """Return the WWW-Authenticate header for a 401 response."""
         return 'Bearer realm="Flowplane"'
 
 
 class ConsoleSessionAuthentication(SessionAuthentication):
-    """The console's session with its CSRF token; `request.auth` is the person's actor."""
+    """Authenticates a console session with its CSRF token and sets `request.auth` to the user's actor."""
 
     def authenticate(self, request: Request) -> tuple[User, Actor] | None:
-        """The person's actor in the organization that the header or the session names, or None without a session."""
+        """Return the user's actor in the organization from the header or session, or None without a session."""
         user = getattr(request._request, "user", None)
         if not isinstance(user, User) or not user.is_active:
             return None
         self.enforce_csrf(request)
-        named = request.headers.get(ORGANIZATION_HEADER, "")
-        chosen = named or request._request.session.get(ORGANIZATION_KEY, "")
-        return user, _person(request._request, chosen, is_strict=bool(named))
+        requested = request.headers.get(ORGANIZATION_HEADER, "")
+        chosen = requested or request._request.session.get(ORGANIZATION_KEY, "")
+        return user, _user_actor(request._request, chosen, is_strict=bool(requested))
 
 
 class IsAuthenticatedActor(BasePermission):
-    """Lets a request pass that has an actor; what the actor may do, services and selectors ask."""
+    """Requires an authenticated actor. Services and selectors check its permissions."""
 
     def has_permission(self, request: Request, view: APIView) -> bool:
-        """Whether somebody was authenticated."""
+        """Return whether the request has an actor."""
         return isinstance(request.auth, Actor)
 
 
@@ -176,7 +177,7 @@ class IsAuthenticatedActor(BasePermission):
 
 
 class AccountAdapter(DefaultAccountAdapter):
-    """allauth's hooks: mails are queued as ids, and every change of an account leaves an audit event."""
+    """Hooks into allauth to queue mails by id and to audit every account change."""
 
     error_messages = DefaultAccountAdapter.error_messages | {
         "email_password_mismatch": "The address or the password is not correct. Try again, or reset your password.",
@@ -186,23 +187,23 @@ class AccountAdapter(DefaultAccountAdapter):
     }
 
     def clean_email(self, email: str) -> str:
-        """The address as it is kept. Longer ones would be cut to fit, and so become somebody else's."""
+        """Validate an address. An overlong one would be truncated and could become another user's address."""
         if len(email) > MAX_ADDRESS_LENGTH:
-            raise ValidationError(f"This address has {len(email)} characters; {MAX_ADDRESS_LENGTH} is the most.")
+            raise ValidationError(f"This address has {len(email)} characters. The maximum is {MAX_ADDRESS_LENGTH}.")
         cleaned: str = super().clean_email(email)
         return cleaned
 
     def save_user(self, request: HttpRequest, user: AbstractBaseUser, form: Any, commit: bool = True) -> User:
-        """Insert a person who signs up.
+        """Create the user who is signing up.
 
-        Whoever loses a race for one address sees the same page as for any address, and the winner's mail arrives.
+        If two sign-ups race for one address, the loser sees the usual page and the winner's mail is sent.
         """
         try:
             with transaction.atomic():
                 saved = cast(User, super().save_user(request, user, form, commit))
         except IntegrityError as error:
-            answer = cast(HttpResponse, self.respond_email_verification_sent(request, None))
-            raise ImmediateHttpResponse(answer) from error
+            response = cast(HttpResponse, self.respond_email_verification_sent(request, None))
+            raise ImmediateHttpResponse(response) from error
         self._record(request, saved, "account.created", email=(None, saved.email))
         if _is_invited(request, saved.email):
             self.stash_verified_email(request, saved.email)
@@ -210,14 +211,14 @@ class AccountAdapter(DefaultAccountAdapter):
         return saved
 
     def confirm_email(self, request: HttpRequest, email_address: EmailAddress) -> bool:
-        """Mark an address as its person's own."""
+        """Mark an address as confirmed."""
         is_confirmed: bool = super().confirm_email(request, email_address)
         if is_confirmed:
             self._record(request, email_address.user, "account.address_confirmed", email=(None, email_address.email))
         return is_confirmed
 
     def login(self, request: HttpRequest, user: AbstractBaseUser) -> None:
-        """Begin a session."""
+        """Start a session."""
         super().login(request, user)
         self._record(request, cast(User, user), "account.signed_in")
 
@@ -229,9 +230,9 @@ class AccountAdapter(DefaultAccountAdapter):
         queue_mail(kind=MailKind.CONFIRM_ADDRESS, address=address.email, user=address.user, subject_id=str(address.pk))
 
     def send_account_already_exists_mail(self, email: str) -> None:
-        """Queue the mail that says so, to the address only: the page looks as for any other address, and takes as long.
+        """Notify the address by mail only, so that neither the page nor its timing reveals the account.
 
-        What takes time for a new address is the hash of its password, so one is made here, too.
+        A new sign-up spends its time hashing the password, so this computes a hash too.
         """
         make_password(email)
         queue_mail(kind=MailKind.ALREADY_REGISTERED, address=email)
@@ -249,20 +250,20 @@ class AccountAdapter(DefaultAccountAdapter):
         context: dict[str, Any] | None = None,
         email: str | None = None,
     ) -> None:
-        """Record a change of how somebody signs in, and queue the mail that tells the person."""
+        """Audit a change to a user's sign-in methods and queue a security notice."""
         person, notice = cast(User, user), template_prefix.rpartition("/")[2]
         self._record(self.request, person, f"account.{notice}")
         queue_mail(kind=MailKind.SECURITY_NOTICE, address=email or person.email, user=person, subject_id=notice)
 
     def send_mail(self, template_prefix: str, email: str, context: dict[str, Any]) -> None:
-        """Queue what is left: the answer to a reset for an address without an account.
+        """Queue the mail for a password reset of an unknown address.
 
-        Any other mail belongs to a feature of allauth that is not switched on here: it is dropped and logged.
+        Any other mail belongs to a disabled allauth feature, so it is dropped and logged.
         """
         if template_prefix.endswith("unknown_account"):
             queue_mail(kind=MailKind.UNKNOWN_ACCOUNT, address=email)
         else:
-            log.error("mail %s is not sent: there is no text for it", template_prefix)
+            log.error("mail %s is not sent: it has no template", template_prefix)
 
     def _record(self, request: HttpRequest, user: User, action: str, **changes: tuple[Any, Any]) -> None:
         record_account_change(actor=_actor(request, user), user=user, action=action, changes=changes)
@@ -270,13 +271,13 @@ class AccountAdapter(DefaultAccountAdapter):
 
 @receiver(authenticator_added)
 def _spend_activation_code(request: HttpRequest, authenticator: Authenticator, **_: Any) -> None:
-    """A code works once (RFC 6238, 5.2), but allauth does not record the one that activates an app."""
+    """Mark the code that activated an app as used. RFC 6238, 5.2 requires this, but allauth does not do it."""
     if authenticator.type == Authenticator.Type.TOTP:
         authenticator.wrap().validate_code(request.POST["code"].strip())  # type: ignore[no-untyped-call]
 
 
 def _is_invited(request: HttpRequest, address: str) -> bool:
-    """Whether a sign-up comes from the link of a pending invitation to this address, which proves the mailbox."""
+    """Return whether a sign-up came from a pending invitation to this address, which proves ownership of it."""
     path = request.POST.get("next") or request.GET.get("next", "")
     if not path.startswith(INVITATION_PATH):
         return False

@@ -1,7 +1,7 @@
 """The cache in which allauth keeps sign-in limits and used one-time codes, shared by all web processes.
 
-Django's database cache does not fit. It hides database errors, so that a read-only database would answer "too many
-attempts". It also unpickles its rows, so that whoever can write to the database could run code beside our keys.
+Django's database cache is unsuitable. It hides database errors, so a read-only database would cause "too many
+attempts". It also unpickles its rows, so write access to the database would allow running code with access to the keys.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ _NEVER = datetime.max.replace(tzinfo=UTC)
 
 
 class SignInCache(BaseCache):
-    """Keeps JSON values in `CacheEntry`. The clock deletes expired rows."""
+    """Keeps JSON values in `CacheEntry`. The clock process deletes expired rows."""
 
     def __init__(self, _location: str, params: dict[str, Any]) -> None:
-        """Take the arguments that Django gives every cache."""
+        """Accept the arguments that Django passes to every cache."""
         super().__init__(params)
 
     def get(self, key: str, default: Any = None, version: int | None = None) -> Any:
@@ -32,7 +32,7 @@ class SignInCache(BaseCache):
         return default if row is None else json.loads(row.value)
 
     def set(self, key: str, value: Any, timeout: float | None = DEFAULT_TIMEOUT, version: int | None = None) -> None:
-        """Store the value in place of any other."""
+        """Store the value, replacing any existing one."""
         rows = [self._row(key, value, timeout, version)]
         CacheEntry.objects.bulk_create(
             rows, update_conflicts=True, unique_fields=["cache_key"], update_fields=["value", "expires"]

@@ -1,4 +1,4 @@
-"""The one clock: the database's. A host's own may be an hour off, and two hosts' are never alike."""
+"""Database time, the only time source. A host's clock may be an hour off, and hosts never agree exactly."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from django.db import connection
 
 
 def database_now() -> datetime:
-    """Return what `Now()` stands for, when a value is needed and not an expression. One statement."""
+    """Return the value of `Now()`, for code that cannot use an expression. One statement."""
     with connection.cursor() as cursor:
         cursor.execute("SELECT statement_timestamp()")
         now: datetime = cursor.fetchone()[0]

@@ -1,4 +1,4 @@
-"""What can go wrong with people, organizations and credentials, each with a stable code."""
+"""Errors for users, organizations and credentials, each with a stable code."""
 
 from __future__ import annotations
 
@@ -6,19 +6,19 @@ from common.errors import Conflict, InvalidRequest, NotPermitted
 
 
 class InvalidName(InvalidRequest):
-    """A name is empty, too long, or holds characters that would mislead a reader."""
+    """A name is empty, too long, or contains misleading characters."""
 
     code = "invalid_name"
 
 
 class InvalidMember(InvalidRequest):
-    """The person or role named cannot be a member in this way."""
+    """The user or role is not valid for this membership."""
 
     code = "invalid_member"
 
 
 class InvitationUnusable(Conflict):
-    """The invitation was accepted before, revoked, has expired, or is meant for another address."""
+    """The invitation is already accepted, revoked or expired, or is for another address."""
 
     code = "invitation_unusable"
 
@@ -30,27 +30,27 @@ class LastOwner(Conflict):
 
 
 class CredentialLimit(Conflict):
-    """The credential already holds as many live secrets as rotation needs."""
+    """The credential already has the maximum number of active secrets."""
 
     code = "credential_limit"
 
 
 class IdempotencyMismatch(InvalidRequest):
-    """The idempotency key was used before with another request."""
+    """The idempotency key was already used for a different request."""
 
     code = "idempotency_key_reused"
     http_status = 422
 
 
 class InvalidClient(NotPermitted):
-    """The token endpoint does not know this client, its secret is wrong, or it was disabled or has expired."""
+    """The client is unknown, disabled or expired, or its secret is wrong."""
 
     code = "invalid_client"
     http_status = 401
 
 
 class InvalidTarget(InvalidRequest):
-    """A token was asked for an audience that this client is not for, or that is closed."""
+    """The requested audience is closed or does not belong to this client."""
 
     code = "invalid_target"
 
@@ -62,20 +62,20 @@ class InvalidScope(InvalidRequest):
 
 
 class InvalidToken(NotPermitted):
-    """An access token is forged, expired, for another audience, or its credential is not live any more."""
+    """An access token is forged, expired, for another audience, or its credential is no longer active."""
 
     code = "invalid_token"
     http_status = 401
 
 
 class SignInNeeded(NotPermitted):
-    """Nobody is signed in, or the account was closed."""
+    """No user is signed in, or the account is deactivated."""
 
     code = "sign_in_needed"
     http_status = 401
 
 
 class NameTaken(Conflict):
-    """Another live object of the same kind has this name."""
+    """Another active object of the same kind has this name."""
 
     code = "name_taken"

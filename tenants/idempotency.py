@@ -1,9 +1,8 @@
-"""Do a request once, however often it is sent: the first answer is kept and given again.
+"""Idempotent requests: the first response is stored and replayed for retries.
 
-The key's row is inserted in the transaction of the change itself. A second request with the same key waits at the
-unique index until the first one is through: then it finds the answer, or, when the first one failed and left nothing,
-the free place. So only answers to changes that happened are kept, and a request that failed may be corrected and sent
-again under its key.
+The key's row is inserted in the same transaction as the change. A second request with the same key blocks on the unique
+index until the first finishes. It then finds the stored response, or a free key if the first request failed. Only
+successful changes are stored, so a failed request can be corrected and resent with the same key.
 """
 
 from __future__ import annotations
@@ -28,13 +27,13 @@ from tenants.models import IdempotencyRecord
 MAX_KEY_LENGTH = 255
 _QUOTED = re.compile(r'"((?:[^"\\]|\\["\\])*)"')
 
-# Longer than any client goes on retrying; Stripe, whose clients ours resemble, keeps keys for a day.
+# Longer than any client keeps retrying. Stripe, which has similar clients, keeps keys for a day.
 KEEP_FOR = timedelta(days=2)
 
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What is kept of an answer: its body as it was sent, except for secrets, which were taken out before."""
+    """A response stored for replay, with secrets removed from its body."""
 
     status: int
     body: str
@@ -42,53 +41,53 @@ class Answer:
 
 
 def fingerprint(method: str, path: str, body: Any) -> str:
-    """What makes two requests the same: verb, path with its query, and the body's meaning (not its spelling)."""
-    meaning = json.dumps([method, path, body], sort_keys=True, separators=(",", ":"))
-    return hashlib.sha256(meaning.encode()).hexdigest()
+    """Return a hash of the method, the path with its query, and the body regardless of its formatting."""
+    canonical = json.dumps([method, path, body], sort_keys=True, separators=(",", ":"))
+    return hashlib.sha256(canonical.encode()).hexdigest()
 
 
 def parse_key(header: str) -> str:
-    """The key in a header, given bare or as a quoted string (RFC 8941). Raises `InvalidRequest`."""
+    """Return the key from a bare or quoted header value (RFC 8941). Raises `InvalidRequest`."""
     key = re.sub(r"\\(.)", r"\1", quoted[1]) if (quoted := _QUOTED.fullmatch(header)) else header
     if not (0 < len(key) <= MAX_KEY_LENGTH and key.isascii() and key.isprintable()):
         raise InvalidRequest(
-            f"An idempotency key has 1 to {MAX_KEY_LENGTH} printable ASCII characters.", field="Idempotency-Key"
+            f"An idempotency key must have 1 to {MAX_KEY_LENGTH} printable ASCII characters.", field="Idempotency-Key"
         )
     return key
 
 
 def begin(*, actor: Actor, key: str, fingerprint: str) -> UUID | Answer:
-    """Reserve the key, or return the answer that was given under it. Waits while another request holds it.
+    """Reserve the key, or return its stored response. Blocks while another request holds the key.
 
-    One statement, two when the key was used. The reservation lives and dies with the caller's transaction.
+    One statement, or two if the key was used. The reservation commits or rolls back with the caller's transaction.
 
     Raises:
-        InvalidRequest: empty, too long, or not plain printable characters.
-        IdempotencyMismatch: the key was used for another request.
+        InvalidRequest: the key is empty, too long, or not printable ASCII.
+        IdempotencyMismatch: the key was used for a different request.
     """
-    place: dict[str, Any] = {"organization_id": actor.organization_id, "principal_id": actor.principal_id, "key": key}
+    lookup: dict[str, Any] = {"organization_id": actor.organization_id, "principal_id": actor.principal_id, "key": key}
     # The previous release stored a quoted key with its quotes, and a retry may span the upgrade.
-    if (plain := parse_key(key)) != key and not IdempotencyRecord.objects.filter(**place).exists():
-        place["key"] = plain
-    mine = IdempotencyRecord(id=uuid.uuid4(), fingerprint=fingerprint, **place)
-    IdempotencyRecord.objects.bulk_create([mine], ignore_conflicts=True)
-    found = IdempotencyRecord.objects.get(**place)
-    if found.pk == mine.pk:
-        return mine.pk
-    if found.fingerprint != fingerprint or found.status is None:
+    if (plain := parse_key(key)) != key and not IdempotencyRecord.objects.filter(**lookup).exists():
+        lookup["key"] = plain
+    reservation = IdempotencyRecord(id=uuid.uuid4(), fingerprint=fingerprint, **lookup)
+    IdempotencyRecord.objects.bulk_create([reservation], ignore_conflicts=True)
+    stored = IdempotencyRecord.objects.get(**lookup)
+    if stored.pk == reservation.pk:
+        return reservation.pk
+    if stored.fingerprint != fingerprint or stored.status is None:
         raise IdempotencyMismatch(
-            "This idempotency key was used before for another request. Use a new key for each new request."
+            "This idempotency key was already used for a different request. Use a new key for each new request."
         )
-    return Answer(found.status, found.body or "", found.headers)
+    return Answer(stored.status, stored.body or "", stored.headers)
 
 
-def finish(record_id: UUID, answer: Answer) -> None:
-    """Keep the answer under the reserved key."""
+def finish(record_id: UUID, response: Answer) -> None:
+    """Store the response under the reserved key."""
     IdempotencyRecord.objects.filter(pk=record_id).update(
-        status=answer.status, body=answer.body, headers=dict(answer.headers)
+        status=response.status, body=response.body, headers=dict(response.headers)
     )
 
 
 def forget_old() -> int:
-    """Remove keys that nobody retries any more; the number removed. Run by the clock, as the system role."""
+    """Delete expired keys and return their number. The clock process runs this as the system role."""
     return IdempotencyRecord.objects.filter(created_at__lt=Now() - KEEP_FOR).delete()[0]

@@ -1,4 +1,4 @@
-"""Renders and sends mails from ids, in the task: links are computed here and stand nowhere but in the mail."""
+"""Renders and sends queued mails. Links are computed at send time and appear only in the mail."""
 
 from __future__ import annotations
 
@@ -30,34 +30,34 @@ log = logging.getLogger(__name__)
 INVITATION_PATH = "/invitations/"
 
 MAX_ATTEMPTS = 8
-# 10 s, 40 s, 2.7 min, 11 min, 43 min, 2.8 h, 11 h: about 15 hours of trying, longer than most mail servers are away.
+# 10 s, 40 s, 2.7 min, 11 min, 43 min, 2.8 h, 11 h: about 15 hours of retries, longer than most mail server outages.
 FIRST_RETRY = timedelta(seconds=10)
 RETRY_FACTOR = 4
-# The message rung at commit comes first; only what it missed is left to the sweep.
+# Gives the task sent on commit time to run first. Polling only picks up mails that the task missed.
 SWEEP_GRACE = timedelta(seconds=5)
 
-# Many servers wait for the recipient before they refuse the client: they are closing, or want a login.
-_CODES_ABOUT_US = frozenset({421, 454, 530, 534, 535, 538})
-# These share their codes with refusals of one mailbox, so only the text tells them apart.
-_REPLY_ABOUT_US = re.compile(
+# Many servers reject the client only at the recipient step, when they are shutting down or require a login.
+_CLIENT_REJECTED_CODES = frozenset({421, 454, 530, 534, 535, 538})
+# These replies use the same codes as a rejected mailbox, so only the text distinguishes them.
+_CLIENT_REJECTED_REPLY = re.compile(
     rb"relay(ing)? (access )?(denied|not permitted)|unable to relay|(sender address|client host) rejected", re.I
 )
 _FIRST_PERMANENT_CODE = 500
 
 
 class Outcome(Enum):
-    """What became of an attempt to send a mail."""
+    """The result of a delivery attempt."""
 
     SENT = auto()
-    NOTHING_TO_SEND = auto()  # not due, taken by somebody else, or its reason is gone
-    DEFERRED = auto()  # the server asks us to try this recipient later
-    REFUSED = auto()  # for good: RFC 5321, 4.2.1 forbids repeating the request
-    SERVER_AWAY = auto()  # or it refuses our login or sender, so the next mail would fail too
+    NOTHING_TO_SEND = auto()  # not due, claimed by another process, or no longer needed
+    DEFERRED = auto()  # temporary failure for this recipient
+    REFUSED = auto()  # permanent: RFC 5321, 4.2.1 forbids repeating the request
+    SERVER_AWAY = auto()  # also a rejected login or sender, since the next mail would fail too
 
 
 @dataclass(frozen=True, slots=True)
 class RenderedMail:
-    """A mail as it is sent."""
+    """A mail that is ready to send."""
 
     address: str
     subject: str
@@ -65,33 +65,33 @@ class RenderedMail:
 
 
 def deliver(mail_id: UUID) -> bool:
-    """Send a queued mail if it is due and nobody else is at it; whether it was sent. Calls the mail server.
+    """Send a queued mail if it is due and unclaimed, and return whether it was sent. Calls the mail server.
 
-    A mail may be sent twice, when the process dies between the sending and the noting of it; none is lost.
+    Delivery is at least once: a crash between sending and recording the result sends the mail twice.
     """
     return _attempt(mail_id) is Outcome.SENT
 
 
 def deliver_overdue(limit: int) -> int:
-    """Send mails that should have gone out by now, oldest first; how many were sent. Calls the mail server.
+    """Send overdue mails, oldest first, and return how many were sent. Calls the mail server.
 
-    Ends at the first failure that is the server's own, so a server that does not answer costs one timeout, not `limit`.
+    Stops at the first server failure, so an unresponsive server costs one timeout instead of `limit`.
     """
-    late = OutgoingMail.objects.filter(due_at__lte=Now() - SWEEP_GRACE).order_by("due_at")
+    overdue = OutgoingMail.objects.filter(due_at__lte=Now() - SWEEP_GRACE).order_by("due_at")
     sent = 0
-    for mail_id in list(late.values_list("pk", flat=True)[:limit]):
-        outcome = _attempt(mail_id)
-        if outcome is Outcome.SERVER_AWAY:
+    for mail_id in list(overdue.values_list("pk", flat=True)[:limit]):
+        result = _attempt(mail_id)
+        if result is Outcome.SERVER_AWAY:
             break
-        sent += outcome is Outcome.SENT
+        sent += result is Outcome.SENT
     return sent
 
 
 def backlog() -> QuerySet[OutgoingMail]:
-    """Unsent mails whose age shows that delivery is broken.
+    """Return the unsent mails whose age indicates that delivery is broken.
 
-    Anybody can type an address that the server refuses, so those mails do not count. Neither does a mail that waits
-    for a retry while others have gone out since.
+    Rejected mails are excluded, because any visitor can enter an invalid address. A mail awaiting a retry is excluded
+    if other mails have been sent since.
     """
     sent_since = OutgoingMail.objects.filter(sent_at__gt=OuterRef("created_at"))
     unsent = OutgoingMail.objects.filter(due_at__isnull=False, sent_at=None, refused_at=None)
@@ -99,7 +99,7 @@ def backlog() -> QuerySet[OutgoingMail]:
 
 
 def render(row: OutgoingMail) -> RenderedMail | None:
-    """The mail's text, or None when its reason is gone: address confirmed, invitation withdrawn, account deleted."""
+    """Render a mail, or return None if it is obsolete: address confirmed, invitation revoked or account deleted."""
     link = _LINKS.get(MailKind(row.kind), _no_link)(row)
     if link is None:
         return None
@@ -122,23 +122,23 @@ def _attempt(mail_id: UUID) -> Outcome:
     if row is None:
         return Outcome.NOTHING_TO_SEND
     rendered = render(row)
-    outcome = Outcome.NOTHING_TO_SEND if rendered is None else _send(rendered, row)
-    is_retried = outcome in (Outcome.DEFERRED, Outcome.SERVER_AWAY)
+    result = Outcome.NOTHING_TO_SEND if rendered is None else _send(rendered, row)
+    is_retried = result in (Outcome.DEFERRED, Outcome.SERVER_AWAY)
     OutgoingMail.objects.filter(pk=mail_id, sent_at=None).update(
         due_at=F("due_at") if is_retried else None,
-        sent_at=Now() if outcome is Outcome.SENT else None,
-        refused_at=Now() if outcome in (Outcome.DEFERRED, Outcome.REFUSED) else None,
+        sent_at=Now() if result is Outcome.SENT else None,
+        refused_at=Now() if result in (Outcome.DEFERRED, Outcome.REFUSED) else None,
     )
-    return outcome
+    return result
 
 
 def _claim(mail_id: UUID) -> OutgoingMail | None:
-    """Take the mail by moving its due time to the next attempt; None when it is not due, or taken."""
+    """Claim a mail by moving its due time to the next attempt. Return None if it is not due or already claimed."""
     row = OutgoingMail.objects.select_related("user", "invitation__organization").filter(pk=mail_id).first()
     if row is None or row.due_at is None:
         return None
-    gives_up = row.attempts + 1 >= MAX_ATTEMPTS
-    retry_at = None if gives_up else database_now() + FIRST_RETRY * RETRY_FACTOR**row.attempts
+    is_last_attempt = row.attempts + 1 >= MAX_ATTEMPTS
+    retry_at = None if is_last_attempt else database_now() + FIRST_RETRY * RETRY_FACTOR**row.attempts
     due = OutgoingMail.objects.filter(pk=mail_id, due_at__lte=Now(), attempts=row.attempts)
     return row if due.update(attempts=F("attempts") + 1, due_at=retry_at) else None
 
@@ -147,37 +147,37 @@ def _send(rendered: RenderedMail, row: OutgoingMail) -> Outcome:
     try:
         sanitize_address(rendered.address, settings.DEFAULT_CHARSET)
     except ValueError:
-        log.warning("mail %s (%s): given up, because SMTP cannot carry its address", row.pk, row.kind)
+        log.warning("mail %s (%s): given up, because its address is not valid in SMTP", row.pk, row.kind)
         return Outcome.REFUSED
     message = EmailMessage(rendered.subject, rendered.body, settings.DEFAULT_FROM_EMAIL, [rendered.address])
     try:
         with get_connection() as server:  # `message.send` alone leaves the socket open after a refused login
             server.send_messages([message])
-    except OSError as error:  # smtplib's own errors are among them
-        outcome, code = _classify(error)
+    except OSError as error:  # includes smtplib's errors
+        result, code = _classify(error)
         attempt = row.attempts + 1
-        # The reply's text is not logged: it repeats the address.
+        # The reply's text is not logged: it contains the address.
         reason = f"{type(error).__name__} {code or ''}".strip()
         log.warning("mail %s (%s): attempt %d failed: %s", row.pk, row.kind, attempt, reason)
         if attempt >= MAX_ATTEMPTS:
             log.error("mail %s (%s): given up after %d attempts", row.pk, row.kind, attempt)
-        return outcome
+        return result
     return Outcome.SENT
 
 
 def _classify(error: OSError) -> tuple[Outcome, int | None]:
-    """Whether a failure concerns this mail or all mail, with the server's reply code if it gave one."""
+    """Classify a failure as affecting this mail or all mail, and return the server's reply code if there is one."""
     if isinstance(error, SMTPRecipientsRefused):
         ((code, reply),) = error.recipients.values()
-        if code in _CODES_ABOUT_US or _REPLY_ABOUT_US.search(reply):
+        if code in _CLIENT_REJECTED_CODES or _CLIENT_REJECTED_REPLY.search(reply):
             return Outcome.SERVER_AWAY, code
         return Outcome.REFUSED if code >= _FIRST_PERMANENT_CODE else Outcome.DEFERRED, code
-    if isinstance(error, SMTPDataError) and error.smtp_code not in _CODES_ABOUT_US:
+    if isinstance(error, SMTPDataError) and error.smtp_code not in _CLIENT_REJECTED_CODES:
         return Outcome.REFUSED if error.smtp_code >= _FIRST_PERMANENT_CODE else Outcome.SERVER_AWAY, error.smtp_code
     return Outcome.SERVER_AWAY, getattr(error, "smtp_code", None)
 
 
-# --- Links: from ids and our own keys ---------------------------------------------------------------------------------
+# --- Links, derived from ids and keys ---------------------------------------------------------------------------------
 
 
 def _absolute(path: str) -> str:
@@ -233,7 +233,7 @@ _NOTICES = {
     "password_changed": "your password was changed",
     "password_reset": "your password was reset",
     "password_set": "a password was set",
-    "recovery_codes_generated": "new recovery codes were made",
+    "recovery_codes_generated": "new recovery codes were generated",
     "second_factor_reset": "an operator removed your second factor",
     "totp_activated": "an authenticator app was added",
     "totp_deactivated": "the authenticator app was removed",

@@ -1,4 +1,4 @@
-"""Rows about people, organizations, credentials and what was done."""
+"""Models for users, organizations, credentials and the audit trail."""
 
 from __future__ import annotations
 
@@ -18,22 +18,22 @@ from tenants.scoping import OrganizationQuerySet
 
 
 class UserManager(BaseUserManager["User"]):
-    """Makes people; the e-mail address is the login."""
+    """Creates users, who sign in with their e-mail address."""
 
     def create_user(self, email: str, password: str | None = None, **fields: Any) -> User:
-        """Insert a person; the address is normalized, the password hashed."""
+        """Create a user with a normalized address and a hashed password."""
         user = self.model(email=self.normalize_email(email).lower(), **fields)
         user.set_password(password)
         user.save(using=self._db)
         return user
 
     def create_superuser(self, email: str, password: str | None = None, **fields: Any) -> User:
-        """Insert an operator."""
+        """Create an operator who is a superuser."""
         return self.create_user(email, password, is_staff=True, is_superuser=True, **fields)
 
 
 class User(AbstractBaseUser, PermissionsMixin):
-    """A person. Belongs to organizations through memberships; `is_staff` opens the operator site."""
+    """A user, who belongs to organizations through memberships. `is_staff` grants access to the operator site."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     email = models.EmailField(unique=True)
@@ -55,7 +55,7 @@ class User(AbstractBaseUser, PermissionsMixin):
 
 
 class Organization(models.Model):
-    """Our customer. Every customer-owned row points here."""
+    """A customer. Every customer-owned row references one."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     name = models.CharField(max_length=MAX_NAME_LENGTH)
@@ -66,7 +66,7 @@ class Organization(models.Model):
 
 
 class OwnedByOrganization(models.Model):
-    """What every customer-owned row has: its organization, and the query set that asks for it."""
+    """Base of customer-owned models: an organization, and a query set that filters by it."""
 
     organization = models.ForeignKey(Organization, on_delete=models.PROTECT, related_name="+")
 
@@ -77,7 +77,7 @@ class OwnedByOrganization(models.Model):
 
 
 class Membership(OwnedByOrganization):
-    """A person's role in an organization."""
+    """A user's role in an organization."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     user = models.ForeignKey(User, on_delete=models.CASCADE, related_name="memberships")
@@ -97,7 +97,7 @@ class Membership(OwnedByOrganization):
 
 
 class Invitation(OwnedByOrganization):
-    """An offer of membership, bound to one e-mail address. The token itself is only in the mail."""
+    """An invitation for one e-mail address. The token appears only in the mail."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     email = models.EmailField()
@@ -124,10 +124,10 @@ class Invitation(OwnedByOrganization):
 
 
 class Audience(OwnedByOrganization):
-    """Something that tokens can be asked for: one row for each engine cluster, under the cluster's own id.
+    """The target of a cluster's tokens. Each cluster has one, with the same id.
 
-    A token's `aud` is `<id>/<epoch>`; adding one to the epoch makes every token issued so far worthless to an engine
-    started since, while clients go on asking for the unchanging id.
+    A token's `aud` is `<id>/<token_version>`. After the version is incremented, a restarted engine rejects all earlier
+    tokens. Clients keep requesting the unchanged id.
     """
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
@@ -139,12 +139,12 @@ class Audience(OwnedByOrganization):
 
     @property
     def value(self) -> str:
-        """What a token for this audience carries as `aud`."""
+        """The `aud` claim of tokens for this audience."""
         return f"{self.id}/{self.epoch}"
 
 
 class Credential(OwnedByOrganization):
-    """What a program signs in with: for our REST API (`audience` is null) or for one engine cluster."""
+    """An OAuth client for one cluster, or for the REST API if `audience` is null."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     audience = models.ForeignKey(Audience, null=True, blank=True, on_delete=models.PROTECT, related_name="credentials")
@@ -174,7 +174,7 @@ class Credential(OwnedByOrganization):
 
 
 class CredentialSecret(OwnedByOrganization):
-    """One of at most two live secrets of a credential, kept as a keyed HMAC."""
+    """A credential's secret, stored as a keyed HMAC. At most two are active."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     credential = models.ForeignKey(Credential, on_delete=models.CASCADE, related_name="secrets")
@@ -189,11 +189,11 @@ class CredentialSecret(OwnedByOrganization):
 
 
 class SigningKey(models.Model):
-    """A key pair that access tokens are signed with. The private half is sealed with the installation's master key.
+    """A key pair that signs access tokens. The private key is encrypted with the installation's master key.
 
-    It is published (JWKS and every region's mirror) from creation, signs from `activates_at` (earlier only while
-    the database's clock is behind all of them), and stays published
-    until `retires_at`, when the last token that a predecessor signed has expired.
+    The public key is published from creation, in the JWKS and in every region. The key signs from `activates_at`, or
+    earlier if the database's clock is behind every key's activation. It stays published until `retires_at`, when the
+    last token it signed has expired.
     """
 
     kid = models.CharField(max_length=40, primary_key=True)
@@ -208,9 +208,9 @@ class SigningKey(models.Model):
 
 
 class AuditEvent(models.Model):
-    """Who did what, written in the transaction of the change. Never updated, never deleted.
+    """An audit event, written in the same transaction as its change. Never updated or deleted.
 
-    `changes` maps a field's name to `[before, after]`; secrets and workflow data never stand in it.
+    `changes` maps a field name to `[before, after]`. It never contains secrets or workflow data.
     """
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
@@ -239,7 +239,7 @@ class AuditEvent(models.Model):
 
 
 class IdempotencyRecord(models.Model):
-    """The first answer to a request that carried an idempotency key. Secrets are left out of `body`."""
+    """The first response to a request with an idempotency key. `body` omits secrets."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     organization = models.ForeignKey(Organization, null=True, on_delete=models.CASCADE, related_name="+")
@@ -261,7 +261,7 @@ class IdempotencyRecord(models.Model):
 
 
 class MailKind(models.TextChoices):
-    """What a mail is about; its text is rendered when it is sent."""
+    """The type of a mail. Its text is rendered at send time."""
 
     CONFIRM_ADDRESS = "confirm_address"
     ALREADY_REGISTERED = "already_registered"
@@ -272,9 +272,10 @@ class MailKind(models.TextChoices):
 
 
 class OutgoingMail(models.Model):
-    """A mail to be sent: ids only, so no link and no body stands in a row or a message.
+    """A queued mail. It stores only ids, so links and bodies never appear in the database or the broker.
 
-    `due_at` is null once it was sent or given up; the clock sweeps due rows, so a lost message loses no mail.
+    `due_at` is null once the mail is sent or abandoned. The clock process polls for due rows, so a lost task message
+    does not lose the mail.
     """
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
@@ -301,7 +302,7 @@ class CacheEntry(models.Model):
     """The table of `tenants.cache`, where allauth keeps sign-in limits and used one-time codes.
 
     A request writes here in its own transaction. Requests that count against the same limit therefore wait for each
-    other, in whichever process they run. A wrong password or code is an ordinary answer, so its count is committed.
+    other, in whichever process they run. A wrong password or code is an normal response, so its count is committed.
     """
 
     cache_key = models.CharField(max_length=255, primary_key=True)

@@ -1,4 +1,4 @@
-"""What a name may look like: names are read by people, so nothing in them may mislead the eye."""
+"""Name validation. Names must not contain invisible or misleading characters."""
 
 from __future__ import annotations
 
@@ -24,20 +24,20 @@ def clean_name(name: str, *, field: str = "name", max_length: int = MAX_NAME_LEN
     """Return the name in NFC with outer spaces removed.
 
     Raises:
-        InvalidName: empty, longer than `max_length` characters, or holding invisible or control characters.
+        InvalidName: empty, longer than `max_length` characters, or containing invisible or control characters.
     """
     cleaned = unicodedata.normalize("NFC", name).strip()
     if not cleaned:
-        raise InvalidName("Give it a name: it is empty.", field=field)
+        raise InvalidName("Enter a name.", field=field)
     if len(cleaned) > max_length:
         raise InvalidName(
-            f"This name has {len(cleaned)} characters; {max_length} is the most. Choose a shorter one.",
+            f"This name has {len(cleaned)} characters. The maximum is {max_length}.",
             field=field,
             limit=max_length,
         )
     checked = _EMOJI.sub(lambda emoji: "\N{WHITE SMILING FACE}" * len(emoji[0]), cleaned)
     for position, character in enumerate(checked, start=1):
-        if unicodedata.category(character) in _REFUSED_CATEGORIES and not _is_spelling(checked, position - 1):
+        if unicodedata.category(character) in _REFUSED_CATEGORIES and not _is_valid_joiner(checked, position - 1):
             raise InvalidName(
                 f"Character {position} of this name (U+{ord(character):04X}) is invisible or a control character. "
                 "Remove it.",
@@ -47,12 +47,12 @@ def clean_name(name: str, *, field: str = "name", max_length: int = MAX_NAME_LEN
     return cleaned
 
 
-def _is_spelling(name: str, index: int) -> bool:
-    """Whether this is a joiner that shapes its neighbours. In plain ASCII it would only make a look-alike name."""
+def _is_valid_joiner(name: str, index: int) -> bool:
+    """Return whether this is a joiner that shapes its neighbours. In ASCII it would only create a look-alike name."""
     before, character, after = tuple(f" {name} "[index : index + 3])
     if character not in _JOINERS:
         return False
     if unicodedata.combining(before) == _VIRAMA_CLASS:
         return True
     neighbours = before + after
-    return not neighbours.isascii() and all(unicodedata.category(one)[0] not in "CZ" for one in neighbours)
+    return not neighbours.isascii() and all(unicodedata.category(neighbour)[0] not in "CZ" for neighbour in neighbours)

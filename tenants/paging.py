@@ -1,4 +1,4 @@
-"""Keyset pages: newest first, any depth at the same cost, never a count."""
+"""Keyset pagination: newest first, constant cost at any depth, and no count query."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _Item = TypeVar("_Item")
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """Which part of a list is asked for: at most `limit` rows that match all `filters`, after `cursor`."""
+    """A page request: at most `limit` rows that match all `filters`, after `cursor`."""
 
     limit: int = DEFAULT_LIMIT
     cursor: str = ""
@@ -32,7 +32,7 @@ class Page:
 
 @dataclass(frozen=True, slots=True)
 class Slice(Generic[_Item]):
-    """A part of a list, and where the next part begins ("" at the end)."""
+    """One page of results and the cursor of the next page, which is "" at the end."""
 
     items: Sequence[_Item]
     next_cursor: str = ""
@@ -45,10 +45,10 @@ class Slice(Generic[_Item]):
 
 
 def parse_page(limit: str, cursor: str) -> Page:
-    """A page from what a caller typed.
+    """Parse a page request from query parameters.
 
     Raises:
-        InvalidRequest: the limit is not within 1 to 100, or the cursor is not one of ours.
+        InvalidRequest: the limit is not within 1 to 100, or the cursor is invalid.
     """
     try:
         size = int(limit or DEFAULT_LIMIT)
@@ -62,7 +62,7 @@ def parse_page(limit: str, cursor: str) -> Page:
 
 
 def slice_newest_first(rows: QuerySet[_Row, _Row], page: Page, *, time_field: str = "created_at") -> Slice[_Row]:
-    """One page of `rows`, newest first. One query, served by an index on (…, -time, -id)."""
+    """Return one page of `rows`, newest first. One query, served by an index on (…, -time, -id)."""
     ordered = rows.filter(**page.filters).order_by(f"-{time_field}", "-pk")
     if after := position_of(page):
         at, pk = after
@@ -74,14 +74,14 @@ def slice_newest_first(rows: QuerySet[_Row, _Row], page: Page, *, time_field: st
 
 
 def position_of(page: Page) -> tuple[datetime, UUID] | None:
-    """Time and id of the row that the page begins after; None for the first one. Raises `InvalidRequest`."""
+    """Return the time and id of the row before the page, or None for the first page. Raises `InvalidRequest`."""
     return _decode(page.cursor) if page.cursor else None
 
 
-def slice_of(found: Sequence[_Row], page: Page, *, time_field: str = "created_at") -> Slice[_Row]:
-    """The page, from its rows and one more when there is one."""
-    items = found[: page.limit]
-    return Slice(items, _encode(items[-1], time_field) if len(found) > page.limit else "")
+def slice_of(rows: Sequence[_Row], page: Page, *, time_field: str = "created_at") -> Slice[_Row]:
+    """Build a page from its rows plus one extra row, whose presence means that there is a next page."""
+    items = rows[: page.limit]
+    return Slice(items, _encode(items[-1], time_field) if len(rows) > page.limit else "")
 
 
 def _encode(row: Any, time_field: str) -> str:
@@ -98,4 +98,4 @@ def _decode(cursor: str) -> tuple[datetime, UUID]:
             raise ValueError
         return moment, UUID(pk)
     except (ValueError, binascii.Error) as error:
-        raise InvalidRequest("This cursor is not one we gave out. Start again without it.", field="cursor") from error
+        raise InvalidRequest("This cursor is not valid. Start again without it.", field="cursor") from error

@@ -1,4 +1,4 @@
-"""Roles and what each may do: permissions as data."""
+"""Roles and their permissions."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from enum import StrEnum
 
 
 class Permission(StrEnum):
-    """A single thing that a role allows, `noun:verb`."""
+    """A permission in the form `noun:verb`."""
 
     ORGANIZATION_READ = "organization:read"
     ORGANIZATION_UPDATE = "organization:update"
@@ -25,7 +25,7 @@ class Permission(StrEnum):
 
 
 class Role(StrEnum):
-    """What a person is in one organization."""
+    """A user's role in one organization."""
 
     OWNER = "owner"
     ADMIN = "admin"
@@ -72,7 +72,7 @@ PERMISSIONS: dict[Role, frozenset[Permission]] = {
     Role.VIEWER: _VIEWER,
 }
 
-# What an API credential's scopes may be: each is a permission that the REST door really checks.
+# The scopes that an API credential can have. Each is a permission that the REST API checks.
 SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.ORGANIZATION_READ: "Read the organization and its plan.",
     Permission.MEMBERS_READ: "List members and invitations.",
@@ -87,12 +87,12 @@ API_SCOPES: frozenset[Permission] = frozenset(SCOPE_DESCRIPTIONS)
 
 
 def permissions_of(role: Role) -> frozenset[Permission]:
-    """All that a role may do in its own organization."""
+    """Return a role's permissions in its organization."""
     return PERMISSIONS[role]
 
 
 def grantable_with(permissions: frozenset[Permission]) -> frozenset[Role]:
-    """The roles that a member with these permissions may hand out: never the owner's, and none that allows more."""
+    """Return the roles that a member with these permissions may grant: never owner, and none with more rights."""
     if Permission.MEMBERS_WRITE not in permissions:
         return frozenset()
     return frozenset(role for role in Role if role is not Role.OWNER and PERMISSIONS[role] <= permissions)

@@ -1,7 +1,7 @@
-"""The two walls between organizations: query sets here, row-level security in the database behind them.
+"""Tenant isolation in two layers: query scoping here, and row-level security in the database.
 
-The policies (see the first migrations) read three transaction-local settings that say who asks. They are only set
-inside a transaction, so they end with it: web requests run in one (`ATOMIC_REQUESTS`).
+The policies (see the first migrations) read three transaction-local settings that identify the caller. The settings end
+with the transaction. Each web request runs in one (`ATOMIC_REQUESTS`).
 """
 
 from __future__ import annotations
@@ -20,33 +20,34 @@ class OrganizationQuerySet(models.QuerySet[_Model]):
     """Base of every customer-owned model's query set."""
 
     def for_organization(self, organization_id: UUID) -> Self:
-        """Only what belongs to this organization."""
+        """Return only this organization's rows."""
         return self.filter(organization_id=organization_id)
 
 
 def scope(*, organization_id: UUID | None = None, user_id: UUID | None = None, presented: str | None = None) -> None:
-    """Tell the database who asks, until the transaction ends. One statement; what is not named stays as it was.
+    """Identify the caller to the database until the transaction ends. One statement.
 
-    `presented` is the client id or the invitation digest that the caller showed: it opens just that row.
+    Omitted settings are unchanged. `presented` is the client id or invitation digest that the caller supplied, and
+    gives access to only that row.
     """
-    wanted: dict[str, Any] = {
+    settings: dict[str, Any] = {
         "flowplane.organization": organization_id,
         "flowplane.user": user_id,
         "flowplane.presented": presented,
     }
-    named = {name: str(value) for name, value in wanted.items() if value is not None}
-    if not named:
+    values = {name: str(value) for name, value in settings.items() if value is not None}
+    if not values:
         return
-    calls = ", ".join("set_config(%s, %s, true)" for _ in named)
+    calls = ", ".join("set_config(%s, %s, true)" for _ in values)
     with connection.cursor() as cursor:
-        cursor.execute(f"SELECT {calls}", [part for pair in named.items() for part in pair])
+        cursor.execute(f"SELECT {calls}", [part for pair in values.items() for part in pair])
 
 
 @contextmanager
 def acting_in(organization_id: UUID) -> Iterator[None]:
-    """Act in another organization for a while: one that is being made, or that an invitation leads into.
+    """Temporarily act in another organization, while creating it or accepting an invitation to it.
 
-    An exception leaves the setting to the savepoint or transaction, which takes it back as it rolls back.
+    On an exception, the rollback of the savepoint or transaction restores the setting.
     """
     with connection.cursor() as cursor:
         cursor.execute("SELECT current_setting('flowplane.organization', true)")
@@ -57,7 +58,7 @@ def acting_in(organization_id: UUID) -> Iterator[None]:
 
 
 def leave_scope() -> None:
-    """Forget who asks: from here on the policies show nothing."""
+    """Clear the scope, so that the policies hide all rows."""
     with connection.cursor() as cursor:
         cursor.execute(
             "SELECT set_config('flowplane.organization', '', true), set_config('flowplane.user', '', true),"
@@ -66,6 +67,6 @@ def leave_scope() -> None:
 
 
 def as_system() -> None:
-    """See every organization until the transaction ends: only for operators, metrics and readiness."""
+    """Access all organizations until the transaction ends. Only for operators, metrics and readiness."""
     with connection.cursor() as cursor:
         cursor.execute("SET LOCAL ROLE flowplane_system")

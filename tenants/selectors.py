@@ -1,4 +1,4 @@
-"""What may be read about people, organizations and credentials. Everything is asked for on behalf of an actor."""
+"""Queries for users, organizations and credentials, run on behalf of an actor."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ FIRST_PAGE = Page(limit=MAX_LIMIT)
 
 
 class Unset:
-    """Says that a value was not given, where None is a value of its own."""
+    """Marks an omitted argument where None is a valid value."""
 
 
 UNSET = Unset()
@@ -33,7 +33,7 @@ UNSET = Unset()
 
 @dataclass(frozen=True, slots=True)
 class OrganizationEntry:
-    """An organization as the list of a person's organizations shows it."""
+    """An entry in a user's list of organizations."""
 
     id: UUID
     name: str
@@ -43,7 +43,7 @@ class OrganizationEntry:
 
 @dataclass(frozen=True, slots=True)
 class InvitationView:
-    """An invitation as the person sees it who holds its link."""
+    """An invitation as shown to the holder of its link."""
 
     organization_name: str
     email: str
@@ -53,82 +53,87 @@ class InvitationView:
 
 
 def organizations_of(actor: Actor) -> list[OrganizationEntry]:
-    """The person's organizations by name; a credential's only one. One query."""
+    """Return a user's organizations ordered by name, or a credential's only organization. One query."""
     if actor.kind is not PrincipalKind.PERSON:
-        own = organization(actor)
-        return [OrganizationEntry(own.pk, own.name, "", own.created_at)]
+        current = organization(actor)
+        return [OrganizationEntry(current.pk, current.name, "", current.created_at)]
     memberships = Membership.objects.filter(user_id=actor.principal_id).select_related("organization")
     return [
-        OrganizationEntry(one.organization_id, one.organization.name, one.role, one.organization.created_at)
-        for one in memberships.order_by("organization__name", "organization_id")
+        OrganizationEntry(
+            membership.organization_id,
+            membership.organization.name,
+            membership.role,
+            membership.organization.created_at,
+        )
+        for membership in memberships.order_by("organization__name", "organization_id")
     ]
 
 
 def page_of_organizations(actor: Actor, page: Page) -> Slice[OrganizationEntry]:
-    """A part of `organizations_of`. A person is in few, so the cursor is the id of the next one. One query."""
+    """Return a page of `organizations_of`. The list is short, so the cursor is the next id. One query."""
     entries = [entry for entry in organizations_of(actor) if page.filters.get("name") in (None, entry.name)]
     ids = [str(entry.id) for entry in entries]
     if page.cursor and page.cursor not in ids:
-        raise InvalidRequest("This cursor is not valid any more. Start again without it.", field="cursor")
+        raise InvalidRequest("This cursor is no longer valid. Start again without it.", field="cursor")
     start = ids.index(page.cursor) if page.cursor else 0
     end = start + page.limit
     return Slice(entries[start:end], ids[end] if end < len(ids) else "")
 
 
 def organization(actor: Actor) -> Organization:
-    """The organization acted in. One query."""
+    """Return the actor's current organization. One query."""
     actor.require(Permission.ORGANIZATION_READ)
-    found = Organization.objects.filter(pk=actor.organization).first()
-    if found is None:
+    row = Organization.objects.filter(pk=actor.organization).first()
+    if row is None:
         raise NotFound("There is no such organization.")
-    return found
+    return row
 
 
 def members_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[Membership]:
-    """The organization's members with `.user`, newest first. One query."""
+    """Return the organization's members with `.user`, newest first. One query."""
     actor.require(Permission.MEMBERS_READ)
     members = Membership.objects.for_organization(actor.organization).select_related("user")
     return slice_newest_first(members, page)
 
 
 def grantable_roles(actor: Actor) -> list[Role]:
-    """The roles that the actor may give to others, strongest first. No query."""
+    """Return the roles that the actor may grant, most privileged first. No query."""
     allowed = grantable_with(actor.permissions)
     return [role for role in Role if role in allowed]
 
 
 def invitations_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[Invitation]:
-    """The organization's open invitations, newest first; ran-out ones are among them until replaced. One query."""
+    """Return open invitations, newest first, including expired ones until they are replaced. One query."""
     actor.require(Permission.MEMBERS_READ)
     invitations = Invitation.objects.for_organization(actor.organization)
     return slice_newest_first(invitations.filter(accepted_at=None, revoked_at=None), page)
 
 
 def presented_invitation(token: str) -> InvitationView:
-    """What the link's holder may know, signed in or not. Two statements; the scope opens just that row.
+    """Return the invitation for a token, without requiring sign-in. Two statements, scoped to only that row.
 
     Raises:
         NotFound: no such invitation.
     """
     digest = tokens.digest(token)
     scope(presented=digest)
-    found = Invitation.objects.select_related("organization").filter(token_digest=digest).first()
-    if found is None:
+    row = Invitation.objects.select_related("organization").filter(token_digest=digest).first()
+    if row is None:
         raise NotFound("There is no such invitation. Use the newest link that was mailed to you.")
-    return InvitationView(found.organization.name, found.email, found.role, invitation_state(found), found.expires_at)
+    return InvitationView(row.organization.name, row.email, row.role, invitation_state(row), row.expires_at)
 
 
 def invitation_tokens_of(actor: Actor) -> list[str]:
-    """The tokens of pending invitations to the person's confirmed addresses, newest first. One query."""
+    """Return the tokens of pending invitations to the user's confirmed addresses, newest first. One query."""
     addresses = EmailAddress.objects.filter(user_id=actor.principal_id, verified=True).values("email")
     pending = Invitation.objects.filter(email__in=addresses, accepted_at=None, revoked_at=None, expires_at__gt=Now())
     links = ((row, tokens.invitation_token(row.pk, row.expires_at)) for row in pending.order_by("-created_at"))
-    # A link that was made under another pepper no longer opens its invitation.
+    # A link created with a different pepper no longer matches its invitation.
     return [token for row, token in links if tokens.digest(token) == row.token_digest]
 
 
 def invitation_state(invitation: Invitation) -> str:
-    """`pending`, `accepted`, `revoked` or `expired`. No query."""
+    """Return `pending`, `accepted`, `revoked` or `expired`. No query."""
     if invitation.accepted_at:
         return "accepted"
     if invitation.revoked_at:
@@ -137,22 +142,22 @@ def invitation_state(invitation: Invitation) -> str:
 
 
 def audit_events_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[AuditEvent]:
-    """What was done in the organization, newest first. One query."""
+    """Return the organization's audit events, newest first. One query."""
     actor.require(Permission.AUDIT_READ)
     return slice_newest_first(AuditEvent.objects.for_organization(actor.organization), page, time_field="at")
 
 
 def credentials_of(actor: Actor, audience_id: UUID | None = None, page: Page = FIRST_PAGE) -> Slice[Credential]:
-    """Credentials that were not revoked, for the REST API (None) or a cluster, with their live secrets in
-    `.live_secrets`. Two queries.
-    """
+    """Return the unrevoked credentials of a cluster or the REST API (None), with `.live_secrets`. Two queries."""
     actor.require(Permission.CREDENTIALS_READ)
     live = Credential.objects.for_organization(actor.organization).filter(Q(audience_id=audience_id), revoked_at=None)
     return slice_newest_first(live.prefetch_related(_live_secrets()), page)
 
 
 def credential(actor: Actor, credential_id: UUID, audience_id: UUID | Unset | None = UNSET) -> Credential:
-    """One credential with `.live_secrets`: of the REST API (None), of a cluster, or wherever it is. Two queries.
+    """Return a credential with `.live_secrets`. Two queries.
+
+    If given, `audience_id` limits the lookup to a cluster or to the REST API (None).
 
     Raises:
         NotFound, NotPermitted.
@@ -161,10 +166,10 @@ def credential(actor: Actor, credential_id: UUID, audience_id: UUID | Unset | No
     live = Credential.objects.for_organization(actor.organization).filter(revoked_at=None)
     if not isinstance(audience_id, Unset):
         live = live.filter(Q(audience_id=audience_id))
-    found = live.prefetch_related(_live_secrets()).filter(pk=credential_id).first()
-    if found is None:
-        raise NotFound("There is no such credential here.")
-    return found
+    row = live.prefetch_related(_live_secrets()).filter(pk=credential_id).first()
+    if row is None:
+        raise NotFound("There is no such credential.")
+    return row
 
 
 def _live_secrets() -> Prefetch[str, QuerySet[CredentialSecret], str]:
@@ -173,9 +178,9 @@ def _live_secrets() -> Prefetch[str, QuerySet[CredentialSecret], str]:
 
 
 def access_changed_within(span: timedelta, *, limit: int) -> list[dict[str, str]]:
-    """Who was given or lost access lately: each secret by its visible beginning, and what it opens. One query.
+    """Return recently created or revoked secrets, each with its prefix and cluster. One query.
 
-    For the installation itself. `revoked_at` is "" while the secret is live.
+    For system use. `revoked_at` is "" while the secret is active.
     """
     rows = _secrets().filter(Q(created_at__gt=Now() - span) | Q(ended_at__gt=Now() - span))
     return [
@@ -193,12 +198,12 @@ def access_changed_within(span: timedelta, *, limit: int) -> list[dict[str, str]
 
 
 def is_audited_since(moment: datetime) -> bool:
-    """Whether anybody has changed anything since then. One query. For the installation itself."""
+    """Return whether any audit event was recorded after `moment`. One query. For system use."""
     return AuditEvent.objects.filter(at__gt=moment).exists()
 
 
 def secrets_of(client_ids: Iterable[str]) -> dict[tuple[str, str], bool]:
-    """Client id and visible beginning of the secrets that these clients have here -> whether it is live. One query."""
+    """Map (client id, secret prefix) to whether the secret is active, for these clients. One query."""
     rows = _secrets().filter(credential__client_id__in=list(client_ids))
     return {(row.credential.client_id, row.prefix): row.ended_at is None for row in rows}
 

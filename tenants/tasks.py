@@ -1,4 +1,4 @@
-"""What the worker does for people: a message rings, the row says what is to be done."""
+"""Celery tasks. A message only notifies the worker; the database row describes the work."""
 
 from __future__ import annotations
 
@@ -12,5 +12,5 @@ from tenants.services.mails import DELIVER
 
 @shared_task(name=DELIVER)
 def deliver_mail(mail_id: str) -> None:
-    """Send one queued mail. A doubled or late message sends nothing twice; a failed attempt is left to the sweep."""
+    """Send one queued mail. Duplicate or late messages are harmless, and polling retries a failed attempt."""
     mail.deliver(UUID(mail_id))

@@ -1,4 +1,4 @@
-"""Small pieces of markup that many pages share: icons, form fields, states in words, durations."""
+"""Shared template tags and filters: icons, form fields, status labels and durations."""
 
 from __future__ import annotations
 
@@ -21,8 +21,6 @@ from console.words import (
     audited_changes_of,
     changes_of,
     duration,
-    every_days,
-    every_hours,
     layout,
     rollback_title,
     title_of,
@@ -36,14 +34,14 @@ register = template.Library()
 register.filter(browser_name)
 register.filter(waits_for_maintenance)
 register.filter("audited", audited_changes_of)
-register.simple_tag(offers.for_operation, name="operation_offers")
+register.simple_tag(offers.for_operation, name="operation_buttons")
 
-_ADDRESS = re.compile(r"(https?://[^\s<>\"]+)")
+_URL = re.compile(r"(https?://[^\s<>\"]+)")
 
 
 @register.simple_tag
 def icon(name: str) -> SafeString:
-    """An icon from our own sheet; it never carries meaning alone."""
+    """Render a decorative icon from the sprite sheet."""
     return format_html(
         '<svg class="icon" width="20" height="20" aria-hidden="true" focusable="false"><use href="{}#{}"/></svg>',
         static("console/icons.svg"),
@@ -53,64 +51,52 @@ def icon(name: str) -> SafeString:
 
 @register.simple_tag
 def status(value: Any) -> SafeString:
-    """A state as a coloured word; `value` is anything that `wording_of` takes."""
-    wording: Wording = wording_of(value)
-    return format_html('<span class="status-word hue-{}">{}</span>', wording.hue, wording.word)
+    """Render a coloured status badge for any value that `label_for` accepts."""
+    badge: Wording = wording_of(value)
+    return format_html('<span class="status-word hue-{}">{}</span>', badge.hue, badge.word)
 
 
 @register.filter
-def word(value: Any) -> str:
-    """The word for a state, kind or role."""
+def label(value: Any) -> str:
+    """Return the display text of a state, kind or role."""
     return wording_of(value).word
 
 
 @register.filter
 def operation_title(operation: OperationView) -> str:
-    """What an operation is called: by more than its kind, for a drill is no creation to whoever asked for it."""
+    """Return an operation's title. Restore tests and rollbacks have their own titles."""
     rollback = rollback_title(operation.kind, operation.changes)
     return rollback or title_of(operation.kind, is_drill=operation.drill_of is not None)
 
 
 @register.filter
 def changed(operation: OperationView) -> list[tuple[str, str]]:
-    """What an operation changed about its cluster: title, and before → after."""
+    """Return the title and "before → after" of each cluster field that an operation changed."""
     return [] if operation.drill_of else changes_of(operation.changes)
 
 
 @register.filter
 def hue(value: Any) -> str:
-    """The colour family of a state."""
+    """Return the colour family of a state."""
     return wording_of(value).hue
 
 
 @register.filter(name="duration")
 def duration_filter(seconds: float | None) -> str:
-    """Seconds for people: 0.4 s, 12 s, 2 min 5 s, 1 h 3 min; nothing for None."""
+    """Format seconds as 0.4 s, 12 s, 2 min 5 s or 1 h 3 min. None becomes an empty string."""
     return "" if seconds is None else duration(seconds)
-
-
-@register.filter
-def rhythm_hours(hours: int) -> str:
-    """How often backups come round."""
-    return every_hours(hours)
-
-
-@register.filter
-def rhythm_days(days: int) -> str:
-    """How often drills come round."""
-    return every_days(days)
 
 
 @register.simple_tag
 def layout_of(row: Any) -> str:
-    """The layout of a backup or of a size."""
+    """Describe the layout of a backup or a size."""
     return layout(row.brokers, row.partitions, row.replication_factor)
 
 
 @register.filter
 def with_links(text: str) -> SafeString:
-    """Plain text with its web addresses made links, and nothing else: an e-mail address stays text."""
-    parts = _ADDRESS.split(text)
+    """Turn the URLs in plain text into links. E-mail addresses stay text."""
+    parts = _URL.split(text)
     return format_html_join(
         "", "{}", ((format_html('<a href="{0}">{0}</a>', part) if i % 2 else part,) for i, part in enumerate(parts))
     )
@@ -118,7 +104,7 @@ def with_links(text: str) -> SafeString:
 
 @register.inclusion_tag("console/parts/field.html")
 def field(bound: BoundField) -> dict[str, Any]:
-    """A form field with its label, hint and errors, tied together for screen readers."""
+    """Render a form field with its label, hint and errors, associated for screen readers."""
     widget = bound.field.widget
     is_check = isinstance(widget, forms.CheckboxInput)
     is_group = isinstance(widget, forms.RadioSelect | forms.CheckboxSelectMultiple)
@@ -138,19 +124,19 @@ def field(bound: BoundField) -> dict[str, Any]:
 
 @register.filter
 def ago(moment: datetime) -> str:
-    """How long ago something was, to the minute."""
+    """Format a time relative to now, to the minute."""
     return "just now" if timezone.now() - moment < timedelta(minutes=1) else f"{timesince(moment, depth=1)} ago"
 
 
 @register.filter
 def step_title(step: StepKind) -> str:
-    """What a step does, in words."""
+    """Return a step's title."""
     return STEP_TITLES[step]
 
 
 @register.filter
 def took(operation: OperationView) -> float | None:
-    """How many seconds an operation that is over took, from asking to its end."""
+    """Return the seconds from an operation's request to its end, or None if it has not finished."""
     if operation.finished_at is None:
         return None
     return (operation.finished_at - operation.created_at).total_seconds()

@@ -1,1 +1,1 @@
-"""The console's pages: they check shapes, call one service or selector, and translate its answer."""
+"""Console views. Each parses its input, calls a service or selector, and renders the result."""

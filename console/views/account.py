@@ -1,4 +1,4 @@
-"""What belongs to a person alone: the way in, organizations, and invitations. Sign-in itself is allauth's."""
+"""Pages outside any organization: home, choosing an organization, and invitations. allauth handles sign-in."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tenants.services.accounts import end_session
 @require_GET
 @person_page
 def home(_request: HttpRequest, actor: Actor) -> HttpResponse:
-    """Where a person lands: the clusters, an invitation that waits, or making the first organization."""
+    """Redirect to the cluster list, a pending invitation, or the form for a first organization."""
     if actor.organization_id is None and (tokens := selectors.invitation_tokens_of(actor)):
         return redirect("console:invitation", tokens[0])
     return redirect("console:clusters" if actor.organization_id else "console:organization_new")
@@ -31,11 +31,11 @@ def home(_request: HttpRequest, actor: Actor) -> HttpResponse:
 @require_http_methods(["GET", "POST"])
 @person_page
 def organization_new(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """Make an organization and step into it."""
+    """Create an organization and switch to it."""
     form = OrganizationForm(request.POST or None)
     if form.is_valid():
-        make = partial(services.create_organization, actor=actor, name=form.cleaned_data["name"])
-        if organization := attempt(form, make):
+        create = partial(services.create_organization, actor=actor, name=form.cleaned_data["name"])
+        if organization := attempt(form, create):
             auth.switch_organization(request, organization.pk)
             return redirect("console:clusters")
     invitations = {token: selectors.presented_invitation(token) for token in selectors.invitation_tokens_of(actor)}
@@ -46,18 +46,18 @@ def organization_new(request: HttpRequest, actor: Actor) -> HttpResponse:
 @require_POST
 @person_page
 def organization_switch(request: HttpRequest, _actor: Actor) -> HttpResponse:
-    """Go on in another organization."""
+    """Switch to another organization."""
     try:
         auth.switch_organization(request, UUID(request.POST.get("organization", "")))
     except ValueError:
-        messages.error(request, "That is not an organization. Choose one from the list.")
+        messages.error(request, "Unknown organization. Choose one from the list.")
     return redirect("console:home")
 
 
 @require_GET
 @never_kept
 def invitation(request: HttpRequest, token: str) -> HttpResponse:
-    """What an invitation offers, signed in or not. The link alone changes nothing: mail scanners follow links too."""
+    """Show an invitation, with or without sign-in. This changes nothing, because mail scanners follow links."""
     is_own = request.user.is_authenticated and token in selectors.invitation_tokens_of(auth.actor_of(request))
     context = {"invitation": selectors.presented_invitation(token), "is_own": is_own}
     return render(request, "console/invitation.html", context)
@@ -67,7 +67,7 @@ def invitation(request: HttpRequest, token: str) -> HttpResponse:
 @never_kept
 @person_page
 def invitation_accept(request: HttpRequest, actor: Actor, token: str) -> HttpResponse:
-    """Become a member."""
+    """Accept an invitation and switch to its organization."""
     try:
         organization = services.accept_invitation(actor=actor, token=token, member_limit=member_limit)
     except NotFound:

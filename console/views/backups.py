@@ -1,4 +1,4 @@
-"""Backups: a cluster's and the organization's, what each is worth, and what can be done with it."""
+"""Backup pages: lists, schedules, restore tests, restores and deletion."""
 
 from __future__ import annotations
 
@@ -26,8 +26,8 @@ from tenants.roles import Permission
 @require_GET
 @organization_page
 def backup_list(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """All backups of the organization, those of clusters that are gone among them."""
-    context = _listed(request, actor) | {"with_cluster": True}
+    """List the organization's backups, including those of deleted clusters."""
+    context = _list_context(request, actor) | {"with_cluster": True}
     template = "console/parts/backup_rows.html" if "rows" in request.GET else "console/backups.html"
     return render(request, template, context)
 
@@ -35,63 +35,63 @@ def backup_list(request: HttpRequest, actor: Actor) -> HttpResponse:
 @require_GET
 @organization_page
 def cluster_backups(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """One cluster's backups, what the last drill measured, and the schedule."""
+    """Show a cluster's backups, last restore test and schedule."""
     # The list is read first: once it shows a backup as complete, so does the summary.
-    context = _listed(request, actor, cluster_id)
-    view = selectors.cluster(actor, cluster_id)
+    context = _list_context(request, actor, cluster_id)
+    detail = selectors.cluster(actor, cluster_id)
     template = "console/parts/cluster_backups_live.html" if "rows" in request.GET else "console/cluster_backups.html"
-    return render(request, template, context | _cluster_context(view, actor, _schedule(view)))
+    return render(request, template, context | _cluster_context(detail, actor, _schedule_form(detail)))
 
 
 @require_POST
 @organization_page
 def cluster_back_up(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """Take one now."""
+    """Start a manual backup."""
     selectors.cluster(actor, cluster_id)
-    take = partial(services.back_up_cluster, actor=actor, cluster_id=cluster_id)
-    success = "The backup is being taken. The engine goes on serving meanwhile."
-    return act_and_return(request, take, success, "console:cluster_backups", cluster_id)
+    back_up = partial(services.back_up_cluster, actor=actor, cluster_id=cluster_id)
+    success = "Backup started. The cluster stays available."
+    return act_and_return(request, back_up, success, "console:cluster_backups", cluster_id)
 
 
 @require_POST
 @organization_page
 def cluster_schedule(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """Set when backups and drills come round by themselves."""
+    """Save the schedule for backups and restore tests."""
     actor.require(Permission.CLUSTERS_WRITE)
-    view = selectors.cluster(actor, cluster_id)
-    form = _schedule(view, request)
+    detail = selectors.cluster(actor, cluster_id)
+    form = _schedule_form(detail, request)
     if form.is_valid():
-        wish = dict(form.cleaned_data)
-        generation = wish.pop("generation")
+        fields = dict(form.cleaned_data)
+        generation = fields.pop("generation")
         change = partial(
-            services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **wish
+            services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **fields
         )
         if attempt(form, change):
             messages.success(request, "Saved.")
             return redirect("console:cluster_backups", cluster_id)
-        renew_generation(form, view.row.spec_generation)
-    context = _listed(request, actor, cluster_id) | _cluster_context(view, actor, form)
+        renew_generation(form, detail.row.spec_generation)
+    context = _list_context(request, actor, cluster_id) | _cluster_context(detail, actor, form)
     return render(request, "console/cluster_backups.html", context, status=status_of(form))
 
 
 @require_GET
 @organization_page
 def backup_page(request: HttpRequest, actor: Actor, backup_id: UUID) -> HttpResponse:
-    """One backup, and what can be done with it."""
+    """Show a backup and its available actions."""
     return render(request, "console/backup.html", _backup_context(actor, backup_id))
 
 
 @require_GET
 @organization_page
 def backup_live(request: HttpRequest, actor: Actor, backup_id: UUID) -> HttpResponse:
-    """The moving part of a backup's page."""
+    """Render the polled fragment of the backup page."""
     return render(request, "console/parts/backup_live.html", _backup_context(actor, backup_id))
 
 
 @require_POST
 @organization_page
 def backup_drill(request: HttpRequest, actor: Actor, backup_id: UUID) -> HttpResponse:
-    """Prove it, and show how that goes."""
+    """Start a restore test and redirect to its operation."""
     selectors.backup(actor, backup_id)
     try:
         operation = services.drill_backup(actor=actor, backup_id=backup_id)
@@ -106,59 +106,59 @@ def backup_drill(request: HttpRequest, actor: Actor, backup_id: UUID) -> HttpRes
 @require_http_methods(["GET", "POST"])
 @organization_page
 def backup_restore(request: HttpRequest, actor: Actor, backup_id: UUID) -> HttpResponse:
-    """Put it in place of its own cluster's data: the name must be typed, and the plan stands there first."""
+    """Preview a restore into the backup's own cluster, and start it once the user types the cluster's name."""
     actor.require(Permission.CLUSTERS_DELETE)
     backup = selectors.backup(actor, backup_id)
-    view = selectors.cluster(actor, backup.row.cluster_id)
-    row = view.row
+    detail = selectors.cluster(actor, backup.row.cluster_id)
+    row = detail.row
     form = RestoreForm(request.POST or None, initial={"generation": row.spec_generation}, expected_name=row.name)
-    named: dict[str, Any] = {"actor": actor, "cluster_id": row.pk, "backup_id": backup_id}
+    arguments: dict[str, Any] = {"actor": actor, "cluster_id": row.pk, "backup_id": backup_id}
     if form.is_valid():
-        restore = partial(services.restore_backup, expected_generation=form.cleaned_data["generation"], **named)
+        restore = partial(services.restore_backup, expected_generation=form.cleaned_data["generation"], **arguments)
         if attempt(form, restore):
             return redirect("console:cluster", row.pk)
         renew_generation(form, row.spec_generation)
-    preview, refusal = foresee(services.restore_backup, **named)
-    context = {"backup": backup, "cluster": view, "form": form, "preview": preview, "refusal": refusal}
+    preview, refusal = foresee(services.restore_backup, **arguments)
+    context = {"backup": backup, "cluster": detail, "form": form, "preview": preview, "refusal": refusal}
     return render(request, "console/backup_restore.html", context, status=status_of(form))
 
 
 @require_http_methods(["GET", "POST"])
 @organization_page
 def backup_delete(request: HttpRequest, actor: Actor, backup_id: UUID) -> HttpResponse:
-    """Remove it from the store, after asking."""
+    """Ask for confirmation, then delete the backup."""
     actor.require(Permission.CLUSTERS_DELETE)
     backup = selectors.backup(actor, backup_id)
     if request.method == "GET":
         return render(request, "console/backup_delete.html", {"backup": backup})
     delete = partial(services.delete_backup, actor=actor, backup_id=backup_id)
-    return act_and_return(request, delete, "The backup is being removed from the store.", "console:backup", backup_id)
+    return act_and_return(request, delete, "The backup is being deleted.", "console:backup", backup_id)
 
 
-def _listed(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None) -> dict[str, Any]:
+def _list_context(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None) -> dict[str, Any]:
     page = parse_page("20", request.GET.get("cursor", ""))
-    found = selectors.backups_of(actor, page, cluster_id)
+    backups = selectors.backups_of(actor, page, cluster_id)
     return {
-        "backups": found.items,
-        "next_cursor": found.next_cursor,
-        # A later page is history: it does not ask again.
-        "is_moving": not page.cursor and any(backup.is_moving for backup in found.items),
+        "backups": backups.items,
+        "next_cursor": backups.next_cursor,
+        # Only the first page polls. Later pages are history.
+        "should_poll": not page.cursor and any(backup.is_moving for backup in backups.items),
     }
 
 
-def _schedule(view: ClusterView, request: HttpRequest | None = None) -> ScheduleForm:
-    row = view.row
+def _schedule_form(detail: ClusterView, request: HttpRequest | None = None) -> ScheduleForm:
+    row = detail.row
     names = ("backup_every_hours", "backups_kept", "drill_every_days")
     initial = {name: getattr(row, name) for name in names} | {"generation": row.spec_generation}
     return ScheduleForm(request.POST if request else None, initial=initial)
 
 
-def _cluster_context(view: ClusterView, actor: Actor, form: ScheduleForm) -> dict[str, Any]:
-    is_open = view.row.lifecycle != Lifecycle.DELETED and view.row.drill_of_id is None and view.is_managed
+def _cluster_context(detail: ClusterView, actor: Actor, form: ScheduleForm) -> dict[str, Any]:
+    is_open = detail.row.lifecycle != Lifecycle.DELETED and detail.row.drill_of_id is None and detail.is_managed
     may_write = is_open and Permission.CLUSTERS_WRITE in actor.permissions
-    return {"cluster": view, "form": form if may_write else None, "refusal": offers.why_no_backup(view)}
+    return {"cluster": detail, "form": form if may_write else None, "refusal": offers.why_no_backup(detail)}
 
 
 def _backup_context(actor: Actor, backup_id: UUID) -> dict[str, Any]:
-    view = selectors.backup(actor, backup_id)
-    return {"backup": view, "offers": offers.for_backup(view, actor)}
+    detail = selectors.backup(actor, backup_id)
+    return {"backup": detail, "buttons": offers.for_backup(detail, actor)}

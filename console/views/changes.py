@@ -1,4 +1,4 @@
-"""Changes of a cluster that are shown as a plan before they are made: plain ones, and those that need a word first."""
+"""Pages that preview a cluster change before applying it. Some require choosing an option first."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A change that is shown as a plan before it is made. With a `typed_form`, the cluster's name confirms it."""
+    """A page that previews and confirms a change. With `typed_form`, the user must type the cluster's name."""
 
     title: str
     button: str
@@ -47,37 +47,37 @@ class Change:
 
 CHANGES = {
     "suspend": Change(
-        "Suspend", "Suspend the cluster",
-        "The engine stops and its data stays. Clients cannot reach it until somebody resumes it; "
-        "timers that fall due meanwhile fire after that.",
+        "Suspend", "Suspend cluster",
+        "The engine stops and its data is kept. Clients cannot connect until you resume the cluster. "
+        "Timers that become due in the meantime fire after it resumes.",
         Permission.CLUSTERS_WRITE, services.suspend_cluster,
     ),
     "resume": Change(
-        "Resume", "Resume the cluster", "The engine starts again on the data it left.",
+        "Resume", "Resume cluster", "The engine restarts with its existing data.",
         Permission.CLUSTERS_WRITE, services.resume_cluster,
     ),
     "restore": Change(
-        "Undo deletion", "Undo the deletion",
-        "The deletion is undone. A cluster that was running starts again on its data; one that was suspended comes "
-        "back suspended. It counts against your plan again.",
+        "Undo deletion", "Undo deletion",
+        "A cluster that was running restarts with its data. A cluster that was suspended stays suspended. "
+        "The cluster counts against your plan again.",
         Permission.CLUSTERS_DELETE, services.restore_cluster,
     ),
     "revoke-access": Change(
-        "Revoke access now", "Revoke and restart the engine",
-        "Every access token issued so far becomes worthless, and the engine restarts to know it. Credentials stay: "
-        "clients with a live one fetch a new token and go on. Disable or delete a credential first to shut it out.",
+        "Revoke access now", "Revoke access and restart",
+        "The engine restarts and rejects all access tokens issued so far. Clients with an active credential request "
+        "a new token and reconnect. To block a client, disable or delete its credential first.",
         Permission.CLUSTERS_WRITE, services.revoke_access, is_danger=True,
     ),
     "stop-former-engine": Change(
-        "Stop the former engine", "Stop the engine for good",
-        "The former engine stops for good, and its running instances never continue. You can start the cluster on the "
-        "new engine later, empty.",
+        "Stop the former engine", "Stop engine permanently",
+        "The former engine stops permanently, and its running instances cannot be continued. You can later start the "
+        "cluster on the new engine, without its data.",
         Permission.CLUSTERS_DELETE, services.stop_former_engine, is_danger=True,
     ),
     "delete-former-data": Change(
         "Delete old data", "Delete old data",
         "The former engine’s processes and instances are deleted. The cluster, its credentials and everything on the "
-        "new engine stay.",
+        "new engine are kept.",
         Permission.CLUSTERS_DELETE, services.delete_former_data, is_danger=True, typed_form=FormerDataForm,
     ),
 }  # fmt: skip
@@ -86,69 +86,69 @@ CHANGES = {
 @require_http_methods(["GET", "POST"])
 @organization_page
 def cluster_change(request: HttpRequest, actor: Actor, cluster_id: UUID, change_name: str) -> HttpResponse:
-    """Show what a change would do, and make it when it is confirmed."""
+    """Preview a change, and apply it on confirmation."""
     change = CHANGES[change_name]
     actor.require(change.permission)
-    view = selectors.cluster(actor, cluster_id)
-    make_form = partial(change.typed_form, expected_name=view.row.name) if change.typed_form else ConfirmForm
-    form = make_form(request.POST or None, initial={"generation": view.row.spec_generation})
+    detail = selectors.cluster(actor, cluster_id)
+    make_form = partial(change.typed_form, expected_name=detail.row.name) if change.typed_form else ConfirmForm
+    form = make_form(request.POST or None, initial={"generation": detail.row.spec_generation})
     if form.is_valid():
-        act = partial(
+        apply = partial(
             change.act, actor=actor, cluster_id=cluster_id, expected_generation=form.cleaned_data["generation"]
         )
-        if attempt(form, act):
+        if attempt(form, apply):
             return redirect("console:cluster", cluster_id)
-        renew_generation(form, view.row.spec_generation)
+        renew_generation(form, detail.row.spec_generation)
     preview, refusal = foresee(change.act, actor=actor, cluster_id=cluster_id)
-    context = {"cluster": view, "change": change, "name": change_name, "form": form}
+    context = {"cluster": detail, "change": change, "name": change_name, "form": form}
     context |= {"preview": preview, "refusal": refusal}
     return render(request, "console/cluster_change.html", context, status=status_of(form))
 
 
 @dataclass(frozen=True, slots=True)
 class Choice(Change):
-    """A change that needs a word first: what there is to choose, and what to say when that is nothing."""
+    """A change page with options to choose from, and a message for when there are none."""
 
     form: type[ChoiceForm] = ChoiceForm
-    choices: Callable[[ClusterView], Iterable[tuple[str, str]]] = lambda _view: ()
+    choices: Callable[[ClusterView], Iterable[tuple[str, str]]] = lambda _detail: ()
     none: str = ""
 
 
-def _sizes(view: ClusterView) -> Iterable[tuple[str, str]]:
-    return size_choices(selectors.sizes_for(view.row))
+def _sizes(detail: ClusterView) -> Iterable[tuple[str, str]]:
+    return size_choices(selectors.sizes_for(detail.row))
 
 
-def _sizes_on_new_engine(view: ClusterView) -> Iterable[tuple[str, str]]:
-    sizes = () if view.is_managed else selectors.sizes_on_new_engine(view.row)
+def _sizes_on_new_engine(detail: ClusterView) -> Iterable[tuple[str, str]]:
+    sizes = () if detail.is_managed else selectors.sizes_on_new_engine(detail.row)
     return [(row.slug, size_label(row)) for row in sizes]
 
 
-def _releases(view: ClusterView) -> Iterable[tuple[str, str]]:
-    return [(version, version) for version in view.upgrades]
+def _releases(detail: ClusterView) -> Iterable[tuple[str, str]]:
+    return [(version, version) for version in detail.upgrades]
 
 
 CHOICES = {
     "resize": Choice(
-        "Resize", "Resize the cluster",
-        "Processes, instances and credentials stay. The plan says whether clients notice an interruption.",
+        "Resize", "Resize cluster",
+        "Processes, instances and credentials are kept. The preview shows whether there is any downtime.",
         Permission.CLUSTERS_WRITE, services.resize_cluster,
         form=ResizeForm, choices=_sizes,
-        none="No other size on offer has this cluster’s partitions and copies, which were fixed when it was created.",
+        none="No other size matches this cluster’s partitions and replication factor, which are fixed.",
     ),
     "upgrade": Choice(
-        "Upgrade", "Upgrade the cluster",
-        "The cluster moves to a later release of the engine. Processes, instances and credentials stay.",
+        "Upgrade", "Upgrade cluster",
+        "The cluster moves to a newer engine release. Processes, instances and credentials are kept.",
         Permission.CLUSTERS_WRITE, services.upgrade_cluster,
         form=UpgradeForm, choices=_releases,
-        none="No release on this cluster’s channel can follow its own now.",
+        none="No upgrade is available on this cluster’s channel.",
     ),
     "start-on-new-engine": Choice(
         "Start on the new engine", "Start on the new engine",
-        "The cluster keeps its name, endpoint, credentials and history, so your clients’ env files go on working. It "
-        "begins empty and serves gRPC only. It counts against your plan again.",
+        "The cluster keeps its name, endpoint, credentials and history, so your clients’ env files keep working. It "
+        "starts empty and serves gRPC only. It counts against your plan again.",
         Permission.CLUSTERS_DELETE, services.start_on_new_engine,
         form=ResizeForm, choices=_sizes_on_new_engine,
-        none="This cluster is on the new engine already.",
+        none="This cluster is already on the new engine.",
     ),
 }  # fmt: skip
 
@@ -156,40 +156,40 @@ CHOICES = {
 @require_http_methods(["GET", "POST"])
 @organization_page
 def cluster_choice(request: HttpRequest, actor: Actor, cluster_id: UUID, choice_name: str) -> HttpResponse:
-    """Ask for the word, show what would happen, and make the change when it is confirmed."""
+    """Show the options with a preview, and apply the change on confirmation."""
     choice = CHOICES[choice_name]
-    view, form = _asked(request, actor, cluster_id, choice)
+    detail, form = _load_form(request, actor, cluster_id, choice)
     if form.is_valid() and "foresee" not in request.POST:
         generation = form.cleaned_data["generation"]
-        act = partial(choice.act, actor=actor, cluster_id=cluster_id, expected_generation=generation, **form.wish())
-        if attempt(form, act):
+        apply = partial(choice.act, actor=actor, cluster_id=cluster_id, expected_generation=generation, **form.wish())
+        if attempt(form, apply):
             return redirect("console:cluster", cluster_id)
-        renew_generation(form, view.row.spec_generation)
-    context = {"cluster": view, "choice": choice, "name": choice_name, "form": form}
-    context |= _foreseen(choice, actor, cluster_id, form)
+        renew_generation(form, detail.row.spec_generation)
+    context = {"cluster": detail, "choice": choice, "name": choice_name, "form": form}
+    context |= _preview_context(choice, actor, cluster_id, form)
     return render(request, "console/cluster_choice.html", context, status=status_of(form))
 
 
 @require_POST
 @organization_page
 def cluster_choice_plan(request: HttpRequest, actor: Actor, cluster_id: UUID, choice_name: str) -> HttpResponse:
-    """What the change would do; a fragment that follows the form."""
+    """Render the preview fragment, which is refreshed whenever the form changes."""
     choice = CHOICES[choice_name]
-    view, form = _asked(request, actor, cluster_id, choice)
+    detail, form = _load_form(request, actor, cluster_id, choice)
     form.is_valid()
-    context = {"cluster": view, **_foreseen(choice, actor, cluster_id, form)}
+    context = {"cluster": detail, **_preview_context(choice, actor, cluster_id, form)}
     return render(request, "console/parts/choice_plan.html", context)
 
 
-def _asked(request: HttpRequest, actor: Actor, cluster_id: UUID, choice: Choice) -> tuple[ClusterView, ChoiceForm]:
+def _load_form(request: HttpRequest, actor: Actor, cluster_id: UUID, choice: Choice) -> tuple[ClusterView, ChoiceForm]:
     actor.require(choice.permission)
-    view = selectors.cluster(actor, cluster_id)
-    initial = {"generation": view.row.spec_generation}
-    return view, choice.form(request.POST or None, initial=initial, choices=choice.choices(view))
+    detail = selectors.cluster(actor, cluster_id)
+    initial = {"generation": detail.row.spec_generation}
+    return detail, choice.form(request.POST or None, initial=initial, choices=choice.choices(detail))
 
 
-def _foreseen(choice: Choice, actor: Actor, cluster_id: UUID, form: ChoiceForm) -> dict[str, Any]:
-    """The plan of what is chosen, or the sentence why it would be refused."""
+def _preview_context(choice: Choice, actor: Actor, cluster_id: UUID, form: ChoiceForm) -> dict[str, Any]:
+    """Return the preview of the chosen option, or the reason it would be rejected."""
     if not form.choices or (form.is_bound and form.errors):
         return {"preview": None, "refusal": ""}
     preview, refusal = foresee(choice.act, actor=actor, cluster_id=cluster_id, **form.wish())

@@ -1,4 +1,4 @@
-"""Clusters: the list, making one, its page with live progress, its settings, and deleting it."""
+"""Cluster pages: list, creation, overview with live progress, settings and deletion."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
 
-# How often an open page asks again: often enough to watch while something moves, rarely while all is at rest.
+# Pages poll often while an operation is in progress, and rarely otherwise.
 LIVE_SECONDS = 1
 RESTING_SECONDS = 10
 
@@ -33,14 +33,14 @@ RESTING_SECONDS = 10
 @require_GET
 @organization_page
 def cluster_list(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """All clusters of the organization."""
-    found = selectors.clusters_of(actor, parse_page("", request.GET.get("cursor", "")))
-    is_moving = any(view.current_operation_id for view in found.items)
-    regions = {view.row.region_id: view.row.region for view in found.items}
+    """List the organization's clusters."""
+    clusters = selectors.clusters_of(actor, parse_page("", request.GET.get("cursor", "")))
+    should_poll = any(detail.current_operation_id for detail in clusters.items)
+    regions = {detail.row.region_id: detail.row.region for detail in clusters.items}
     context = {
-        "clusters": found.items,
-        "next_cursor": found.next_cursor,
-        "is_moving": is_moving,
+        "clusters": clusters.items,
+        "next_cursor": clusters.next_cursor,
+        "should_poll": should_poll,
         "regions": [region for _, region in sorted(regions.items())],
     }
     template = "console/parts/cluster_rows.html" if "rows" in request.GET else "console/clusters.html"
@@ -50,15 +50,15 @@ def cluster_list(request: HttpRequest, actor: Actor) -> HttpResponse:
 @require_http_methods(["GET", "POST"])
 @organization_page
 def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """Ask for a cluster; the button “Show the plan” foresees it without scripts."""
+    """Create a cluster. The “Show preview” button provides the preview without JavaScript."""
     actor.require(Permission.CLUSTERS_WRITE)
-    backup = _named_backup(request, actor)
+    backup = _source_backup(request, actor)
     form = _cluster_form(request, backup)
     preview = None
     if form.is_valid():
         if "foresee" in request.POST:
-            trial = partial(services.preview, services.create_cluster, actor=actor, request=form.request())
-            preview = attempt(form, trial)
+            dry_run = partial(services.preview, services.create_cluster, actor=actor, request=form.request())
+            preview = attempt(form, dry_run)
         else:
             operation = attempt(form, partial(services.create_cluster, actor=actor, request=form.request()))
             if operation:
@@ -70,8 +70,8 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
 @require_POST
 @organization_page
 def cluster_plan(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """What creating this cluster would do; a fragment that follows the form while it is filled in."""
-    form = _cluster_form(request, _named_backup(request, actor))
+    """Render the creation preview fragment, which is refreshed while the form is filled in."""
+    form = _cluster_form(request, _source_backup(request, actor))
     preview, refusal = None, ""
     if form.is_valid():
         preview, refusal = foresee(services.create_cluster, actor=actor, request=form.request())
@@ -82,22 +82,22 @@ def cluster_plan(request: HttpRequest, actor: Actor) -> HttpResponse:
 @require_GET
 @organization_page
 def cluster_page(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """One cluster with everything about it."""
+    """Show a cluster's overview."""
     return render(request, "console/cluster.html", _cluster_context(actor, cluster_id))
 
 
 @require_GET
 def cluster_live(request: HttpRequest, cluster_id: UUID) -> HttpResponse:
-    """The moving part of the cluster's page, asked for again and again."""
+    """Render the polled fragment of the cluster page."""
     try:
-        return _live_part(request, cluster_id=cluster_id)
+        return _live_fragment(request, cluster_id=cluster_id)
     except NotFound:
-        messages.info(request, "The cluster is gone: its engine and its data were removed.")
+        messages.info(request, "The cluster has been deleted, including its engine and data.")
         return HttpResponse(status=404, headers={"HX-Redirect": reverse("console:clusters")})
 
 
 @organization_page
-def _live_part(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+def _live_fragment(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
     return render(request, "console/parts/cluster_live.html", _cluster_context(actor, cluster_id))
 
 
@@ -106,8 +106,8 @@ def _live_part(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResp
 def cluster_settings(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
     """Rename a cluster, change its stage or its protection."""
     actor.require(Permission.CLUSTERS_WRITE)
-    view = selectors.cluster(actor, cluster_id)
-    row = view.row
+    detail = selectors.cluster(actor, cluster_id)
+    row = detail.row
     form = ClusterSettingsForm(
         request.POST or None,
         initial={
@@ -118,26 +118,26 @@ def cluster_settings(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
         },
     )
     if form.is_valid():
-        wish = dict(form.cleaned_data)
-        generation = wish.pop("generation")
+        fields = dict(form.cleaned_data)
+        generation = fields.pop("generation")
         change = partial(
-            services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **wish
+            services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **fields
         )
         if attempt(form, change):
             messages.success(request, "Saved.")
             return redirect("console:cluster", cluster_id)
         renew_generation(form, row.spec_generation)
-    context = {"form": form, "cluster": view}
+    context = {"form": form, "cluster": detail}
     return render(request, "console/cluster_settings.html", context, status=status_of(form))
 
 
 @require_http_methods(["GET", "POST"])
 @organization_page
 def cluster_delete(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """Delete a cluster: its name must be typed, and what happens stands there first."""
+    """Preview a deletion, and request it once the user types the cluster's name."""
     actor.require(Permission.CLUSTERS_DELETE)
-    view = selectors.cluster(actor, cluster_id)
-    row = view.row
+    detail = selectors.cluster(actor, cluster_id)
+    row = detail.row
     form = DeletionForm(request.POST or None, initial={"generation": row.spec_generation}, expected_name=row.name)
     if form.is_valid():
         delete = partial(
@@ -149,59 +149,58 @@ def cluster_delete(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Http
         renew_generation(form, row.spec_generation)
     preview, refusal = foresee(services.request_deletion, actor=actor, cluster_id=cluster_id)
     kept_until = datetime.fromisoformat(preview.changes["delete_after"][1]) if preview else None
-    context = {"cluster": view, "form": form, "preview": preview, "refusal": refusal, "kept_until": kept_until}
+    context = {"cluster": detail, "form": form, "preview": preview, "refusal": refusal, "kept_until": kept_until}
     return render(request, "console/cluster_delete.html", context, status=status_of(form))
 
 
-def _named_backup(request: HttpRequest, actor: Actor) -> BackupView | None:
-    """The backup that a new cluster is to start on, named in the address at first and in the form afterwards."""
-    named = request.POST.get("from_backup") or request.GET.get("from_backup")
-    if not named:
+def _source_backup(request: HttpRequest, actor: Actor) -> BackupView | None:
+    """Return the backup to create the cluster from, given in the query string or the submitted form."""
+    backup_id = request.POST.get("from_backup") or request.GET.get("from_backup")
+    if not backup_id:
         return None
     try:
-        return selectors.backup(actor, UUID(named))
+        return selectors.backup(actor, UUID(backup_id))
     except ValueError as error:
         raise NotFound("There is no such backup in this organization.") from error
 
 
 def _cluster_form(request: HttpRequest, backup: BackupView | None) -> ClusterForm:
-    return ClusterForm(request.POST or None, offer=selectors.catalogue(), backup=backup)
+    return ClusterForm(request.POST or None, catalogue=selectors.catalogue(), backup=backup)
 
 
 def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
-    """Everything the cluster's page shows."""
-    view = selectors.cluster(actor, cluster_id)
+    detail = selectors.cluster(actor, cluster_id)
     history = selectors.operations_of(actor, parse_page("6", ""), cluster_id).items
     in_progress = next((entry for entry in history if entry.is_open), None)
-    if view.current_operation_id != (in_progress.id if in_progress else None):
-        # An operation began or ended between the two reads, and the page would contradict itself.
-        view = selectors.cluster(actor, cluster_id)
+    if detail.current_operation_id != (in_progress.id if in_progress else None):
+        # An operation started or finished between the two reads, and the page would contradict itself.
+        detail = selectors.cluster(actor, cluster_id)
     # A new name or schedule must not hide a failure that can still be retried.
     latest = next((entry for entry in history if entry.kind is not OperationKind.UPDATE), None)
     is_unresolved = latest is not None and latest.error_code and (latest.can_retry or latest is history[0])
     operation = in_progress or (latest if is_unresolved else None)
     return {
-        "cluster": view,
-        "facts": facts_of(view.conditions, already_said=_already_said(view, operation)),
+        "cluster": detail,
+        "conditions": facts_of(detail.conditions, already_shown=_shown_messages(detail, operation)),
         "operation": operation,
         "history": [entry for entry in history if entry is not operation],
         "poll_seconds": poll_seconds(operation),
-        "offers": offers.for_cluster(view, actor),
+        "buttons": offers.for_cluster(detail, actor),
     }
 
 
 def poll_seconds(operation: OperationView | None) -> int:
-    """How soon an open page asks again: seldom while nothing moves, which is also so inside an undo window."""
+    """Return the polling interval. It is long when no operation is in progress, or during an undo window."""
     if operation is None or not operation.is_open:
         return RESTING_SECONDS
     current = next((step for step in operation.steps if step.state is StepState.RUNNING), None)
-    is_resting = current is not None and current.kind is StepKind.UNDO_WINDOW
-    return RESTING_SECONDS if is_resting else LIVE_SECONDS
+    is_idle = current is not None and current.kind is StepKind.UNDO_WINDOW
+    return RESTING_SECONDS if is_idle else LIVE_SECONDS
 
 
-def _already_said(view: ClusterView, operation: OperationView | None) -> list[str]:
-    """Sentences that the operation's card or the region's notice covers."""
-    said = [operation.waits_for, operation.error_message] if operation else []
-    if view.row.region.maintenance_since:
-        said += [condition.message for condition in view.conditions if "in maintenance" in condition.message]
-    return said
+def _shown_messages(detail: ClusterView, operation: OperationView | None) -> list[str]:
+    """Return the messages that the operation card or the region notice already shows."""
+    shown = [operation.waits_for, operation.error_message] if operation else []
+    if detail.row.region.maintenance_since:
+        shown += [condition.message for condition in detail.conditions if "in maintenance" in condition.message]
+    return shown

@@ -1,6 +1,6 @@
-"""Credentials: what programs sign in with, for one cluster or for our REST API.
+"""Credential pages for clusters and for the REST API.
 
-One set of pages serves both: under a cluster's address they are about the cluster's clients, else about the API's.
+The same views serve both. Under a cluster's URL they manage that cluster's credentials, otherwise the API's.
 """
 
 from __future__ import annotations
@@ -35,27 +35,27 @@ from tenants.services import NewSecret
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """What the credentials on a page are for: `cluster` is None for the REST API's."""
+    """The cluster whose credentials a page manages. `cluster` is None for REST API credentials."""
 
     actor: Actor
     cluster_id: UUID | None
     cluster: clusters.ClusterView | None
 
     def bind(self, for_cluster: Callable[..., Any], for_api: Callable[..., Any], **arguments: Any) -> Callable[[], Any]:
-        """The service that applies here, with its arguments."""
+        """Return the service for this scope with its arguments bound."""
         if self.cluster_id:
             return partial(for_cluster, actor=self.actor, cluster_id=self.cluster_id, **arguments)
         return partial(for_api, actor=self.actor, audience_id=None, **arguments)
 
     @property
     def may_write(self) -> bool:
-        """Whether the actor may make and change credentials here."""
+        """Whether the actor may create and change credentials in this scope."""
         needed = Permission.CREDENTIALS_WRITE if self.cluster_id else Permission.API_CREDENTIALS_WRITE
         return needed in self.actor.permissions
 
     @property
     def url(self) -> str:
-        """The list's address; each credential's pages lie below it."""
+        """The URL of the list, which is also the prefix of each credential's URLs."""
         if self.cluster_id:
             return reverse("console:credentials", args=[self.cluster_id])
         return reverse("console:api_credentials")
@@ -65,15 +65,17 @@ class Place:
 @never_kept
 @organization_page
 def credential_list(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None) -> HttpResponse:
-    """The credentials of a cluster or of the API; the form makes one more and shows its secret, once."""
-    place = _place(actor, cluster_id)
-    form = _creation_form(request, place)
-    if form.is_valid() and (page := attempt(form, partial(_show_secret_once, request, place, _creation(place, form)))):
+    """List credentials. On POST, create one and show its secret once."""
+    scope = _load_scope(actor, cluster_id)
+    form = _creation_form(request, scope)
+    if form.is_valid() and (
+        page := attempt(form, partial(_show_secret_once, request, scope, _bind_create(scope, form)))
+    ):
         return page
     context = {
-        "place": place,
-        "cluster": place.cluster,
-        "form": form if place.may_write else None,
+        "scope": scope,
+        "cluster": scope.cluster,
+        "form": form if scope.may_write else None,
         "submission": uuid4(),
         "credentials": selectors.credentials_of(actor, cluster_id).items,
     }
@@ -84,27 +86,27 @@ def credential_list(request: HttpRequest, actor: Actor, cluster_id: UUID | None 
 @never_kept
 @organization_page
 def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None) -> HttpResponse:
-    """One credential: its secrets with their last use, its end, and its exits."""
-    place = _place(actor, cluster_id)
+    """Show a credential and its secrets. On POST, change its expiry."""
+    scope = _load_scope(actor, cluster_id)
     row = selectors.credential(actor, credential_id, cluster_id)
     # The form names the last valid day, and an expiry at midnight belongs to the day before.
     last_day = row.expires_at and row.expires_at - timedelta(microseconds=1)
     form = ExpiryForm(request.POST or None, initial={"expires_on": last_day})
     if form.is_valid():
-        change = place.bind(
+        change = scope.bind(
             access.update_credential,
             tenancy.update_credential,
             credential_id=credential_id,
             expires_at=form.expires_at(),
         )
         if attempt(form, change):
-            return redirect(f"{place.url}/{credential_id}")
+            return redirect(f"{scope.url}/{credential_id}")
     context = {
-        "place": place,
-        "cluster": place.cluster,
+        "scope": scope,
+        "cluster": scope.cluster,
         "credential": row,
         "submission": uuid4(),
-        "form": form if place.may_write else None,
+        "form": form if scope.may_write else None,
     }
     return render(request, "console/credential.html", context, status=status_of(form))
 
@@ -113,16 +115,16 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
 @never_kept
 @organization_page
 def secret_add(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None) -> HttpResponse:
-    """Rotate: make a second live secret and show it, once."""
-    place = _place(actor, cluster_id)
-    add = place.bind(access.add_secret, tenancy.add_secret, credential_id=credential_id)
+    """Create a second secret for rotation and show it once."""
+    scope = _load_scope(actor, cluster_id)
+    add = scope.bind(access.add_secret, tenancy.add_secret, credential_id=credential_id)
     try:
-        return _show_secret_once(request, place, add, is_rotation=True)
+        return _show_secret_once(request, scope, add, is_rotation=True)
     except NotFound:
         raise
     except ControlPlaneError as error:
         messages.error(request, error.message)
-        return redirect(f"{place.url}/{credential_id}")
+        return redirect(f"{scope.url}/{credential_id}")
 
 
 @require_http_methods(["GET", "POST"])
@@ -131,12 +133,12 @@ def secret_revoke(
     request: HttpRequest, actor: Actor, credential_id: UUID, secret_id: UUID, cluster_id: UUID | None = None
 ) -> HttpResponse:
     """Ask for confirmation, then revoke one secret."""
-    place = _place(actor, cluster_id)
+    scope = _load_scope(actor, cluster_id)
     if request.method == "GET":
-        return _confirmation_page(request, place, credential_id, secret_id)
-    revoke = place.bind(access.revoke_secret, tenancy.revoke_secret, credential_id=credential_id, secret_id=secret_id)
-    success = "The secret was revoked: it gets no token any more."
-    return act_and_return(request, revoke, success, f"{place.url}/{credential_id}")
+        return _confirmation_page(request, scope, credential_id, secret_id)
+    revoke = scope.bind(access.revoke_secret, tenancy.revoke_secret, credential_id=credential_id, secret_id=secret_id)
+    success = "Secret revoked. No new tokens will be issued for it."
+    return act_and_return(request, revoke, success, f"{scope.url}/{credential_id}")
 
 
 @require_POST
@@ -144,14 +146,14 @@ def secret_revoke(
 def credential_disable(
     request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None
 ) -> HttpResponse:
-    """Switch a credential off or on again."""
-    place = _place(actor, cluster_id)
+    """Disable or enable a credential."""
+    scope = _load_scope(actor, cluster_id)
     is_disabled = request.POST.get("is_disabled") == "true"
-    change = place.bind(
+    change = scope.bind(
         access.update_credential, tenancy.update_credential, credential_id=credential_id, is_disabled=is_disabled
     )
-    success = "The credential is disabled: it gets no token." if is_disabled else "The credential is enabled again."
-    return act_and_return(request, change, success, f"{place.url}/{credential_id}")
+    success = "Credential disabled. No new tokens will be issued for it." if is_disabled else "Credential enabled."
+    return act_and_return(request, change, success, f"{scope.url}/{credential_id}")
 
 
 @require_http_methods(["GET", "POST"])
@@ -160,97 +162,101 @@ def credential_revoke(
     request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None
 ) -> HttpResponse:
     """Ask for confirmation, then delete a credential."""
-    place = _place(actor, cluster_id)
+    scope = _load_scope(actor, cluster_id)
     if request.method == "GET":
-        return _confirmation_page(request, place, credential_id)
-    revoke = place.bind(access.revoke_credential, tenancy.revoke_credential, credential_id=credential_id)
-    return act_and_return(request, revoke, "The credential was deleted: it gets no token any more.", place.url)
+        return _confirmation_page(request, scope, credential_id)
+    revoke = scope.bind(access.revoke_credential, tenancy.revoke_credential, credential_id=credential_id)
+    return act_and_return(request, revoke, "Credential deleted. No new tokens will be issued for it.", scope.url)
 
 
 @require_GET
 @organization_page
 def connect(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
-    """How to reach a cluster: the environment file and the first lines of a client."""
-    place = _place(actor, cluster_id)
-    return render(request, "console/connect.html", {"cluster": place.cluster, **_client_files(place)})
+    """Show the environment files and sample clients for a cluster."""
+    scope = _load_scope(actor, cluster_id)
+    return render(request, "console/connect.html", {"cluster": scope.cluster, **_client_files(scope)})
 
 
-def _place(actor: Actor, cluster_id: UUID | None) -> Place:
+def _load_scope(actor: Actor, cluster_id: UUID | None) -> Place:
     return Place(actor, cluster_id, clusters.cluster(actor, cluster_id) if cluster_id else None)
 
 
-def _creation_form(request: HttpRequest, place: Place) -> CredentialForm:
-    if place.cluster_id:
+def _creation_form(request: HttpRequest, scope: Place) -> CredentialForm:
+    if scope.cluster_id:
         return CredentialForm(request.POST or None)
-    return ApiCredentialForm(request.POST or None, scopes=sorted(API_SCOPES & place.actor.permissions))
+    return ApiCredentialForm(request.POST or None, scopes=sorted(API_SCOPES & scope.actor.permissions))
 
 
-def _creation(place: Place, form: CredentialForm) -> Callable[[], NewSecret]:
-    wish: dict[str, Any] = {"name": form.cleaned_data["name"], "expires_at": form.expires_at()}
+def _bind_create(scope: Place, form: CredentialForm) -> Callable[[], NewSecret]:
+    arguments: dict[str, Any] = {"name": form.cleaned_data["name"], "expires_at": form.expires_at()}
     if "scopes" in form.cleaned_data:
-        wish["scopes"] = form.cleaned_data["scopes"]
-    return place.bind(access.create_credential, tenancy.create_credential, **wish)
+        arguments["scopes"] = form.cleaned_data["scopes"]
+    return scope.bind(access.create_credential, tenancy.create_credential, **arguments)
 
 
 def _confirmation_page(
-    request: HttpRequest, place: Place, credential_id: UUID, secret_id: UUID | None = None
+    request: HttpRequest, scope: Place, credential_id: UUID, secret_id: UUID | None = None
 ) -> HttpResponse:
-    row: Any = selectors.credential(place.actor, credential_id, place.cluster_id)
-    secret = next((one for one in row.live_secrets if one.pk == secret_id), None)
+    row: Any = selectors.credential(scope.actor, credential_id, scope.cluster_id)
+    secret = next((candidate for candidate in row.live_secrets if candidate.pk == secret_id), None)
     if secret_id and secret is None:
-        raise NotFound("This credential has no such live secret. It may have been revoked already.")
-    context = {"place": place, "cluster": place.cluster, "credential": row, "secret": secret, "target": secret or row}
+        raise NotFound("This credential has no such active secret. It may already have been revoked.")
+    context = {"scope": scope, "cluster": scope.cluster, "credential": row, "secret": secret, "target": secret or row}
     return render(request, "console/credential_revoke.html", context)
 
 
 @transaction.atomic
 def _show_secret_once(
-    request: HttpRequest, place: Place, make: Callable[[], NewSecret], *, is_rotation: bool = False
+    request: HttpRequest, scope: Place, create: Callable[[], NewSecret], *, is_rotation: bool = False
 ) -> HttpResponse:
-    """Make a secret and show it. A reload sends the same form again, and leads to the credential instead."""
+    """Create a secret and show it. A reload resubmits the form, and redirects to the credential instead."""
     fields = {name: values for name, values in request.POST.lists() if name != "csrfmiddlewaretoken"}
     key = idempotency.fingerprint("POST", request.path, {"submission": str(uuid4())} | fields)
-    begun = idempotency.begin(actor=place.actor, key=key, fingerprint=key)
-    if isinstance(begun, idempotency.Answer):
+    reservation = idempotency.begin(actor=scope.actor, key=key, fingerprint=key)
+    if isinstance(reservation, idempotency.Answer):
         messages.info(
             request,
             "The secret was shown once and cannot be shown again. Nothing was changed. "
-            "If you did not store it, revoke it here and make a new one.",
+            "If you did not save it, revoke it here and create a new one.",
         )
-        return redirect(begun.headers["Location"])
-    made = make()
-    idempotency.finish(begun, idempotency.Answer(302, "", {"Location": f"{place.url}/{made.credential.pk}"}))
-    return _secret_page(request, place, made, is_rotation=is_rotation)
+        return redirect(reservation.headers["Location"])
+    created = create()
+    idempotency.finish(reservation, idempotency.Answer(302, "", {"Location": f"{scope.url}/{created.credential.pk}"}))
+    return _secret_page(request, scope, created, is_rotation=is_rotation)
 
 
-def _secret_page(request: HttpRequest, place: Place, made: NewSecret, *, is_rotation: bool) -> HttpResponse:
-    """The only page that ever shows a secret: an answer to a post, so no address leads to it again."""
+def _secret_page(request: HttpRequest, scope: Place, created: NewSecret, *, is_rotation: bool) -> HttpResponse:
+    """Render the only page that shows a secret. It is a POST response, so no URL leads back to it."""
     context = {
-        "place": place,
-        "cluster": place.cluster,
-        "credential": made.credential,
-        "secret": made.secret,
+        "scope": scope,
+        "cluster": scope.cluster,
+        "credential": created.credential,
+        "secret": created.secret,
         "is_rotation": is_rotation,
         "authority": trust.read_certificates(settings.CA_CERT_FILE),
-        **_client_files(place, made.credential.client_id, made.secret),
+        **_client_files(scope, created.credential.client_id, created.secret),
         "token_url": settings.TOKEN_URL,
         "api_url": settings.API_URL,
     }
     return render(request, "console/secret.html", context)
 
 
-def _client_files(place: Place, client_id: str = "", client_secret: str = "") -> dict[str, Any]:
-    """What the page offers for download; nothing while the cluster has no address yet, and for the REST API."""
-    if place.cluster_id is None:
+def _client_files(scope: Place, client_id: str = "", client_secret: str = "") -> dict[str, Any]:
+    """Return the downloadable files. There are none for the REST API or for a cluster without an endpoint."""
+    if scope.cluster_id is None:
         return {}
     try:
-        found = access.connection(place.actor, place.cluster_id, client_id=client_id, client_secret=client_secret)
+        connection = access.connection(scope.actor, scope.cluster_id, client_id=client_id, client_secret=client_secret)
     except NoEndpointYet:
         return {}
     return {
         "env_files": [
-            {"id": "env-file" if name == "shell" else f"env-file-{name}", "format": one, "text": one.render(found)}
-            for name, one in envfile.FORMATS.items()
+            {
+                "id": "env-file" if name == "shell" else f"env-file-{name}",
+                "format": env_format,
+                "text": env_format.render(connection),
+            }
+            for name, env_format in envfile.FORMATS.items()
         ],
         "trust_files": list(trust.MEDIA_TYPES),
     }

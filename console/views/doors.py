@@ -1,5 +1,6 @@
-"""What every page has in common: who asks, and how refusals become messages. Refusals that no form or button waits
-for are translated into pages at the rim, by `config.problems`.
+"""Helpers shared by all views: resolving the actor and showing service errors as messages.
+
+Errors that no form or button handles become error pages in `config.problems`.
 """
 
 from __future__ import annotations
@@ -27,68 +28,68 @@ _T = TypeVar("_T")
 ActorView = Callable[Concatenate[HttpRequest, Actor, _P], HttpResponse]
 PlainView = Callable[Concatenate[HttpRequest, _P], HttpResponse]
 
-# A form that was refused is shown again under this status.
+# The status of a form that is shown again with errors.
 UNPROCESSABLE = 422
 
 
 def person_page(view: ActorView[_P]) -> PlainView[_P]:
-    """A page for signed-in people, whether or not they belong to an organization yet."""
+    """Decorate a view that requires a signed-in user, with or without an organization."""
 
     @wraps(view)
-    def guarded(request: HttpRequest, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
+    def wrapper(request: HttpRequest, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
         response = view(request, actor_of(request), *args, **kwargs)
         if not response.has_header("Cache-Control"):
             patch_cache_control(response, private=True, no_cache=True)
         return response
 
-    return login_required(guarded)
+    return login_required(wrapper)
 
 
 def organization_page(view: ActorView[_P]) -> PlainView[_P]:
-    """A page inside an organization; a person without one is led to making it."""
+    """Decorate a view that requires an organization. Users without one are redirected to create one."""
 
     @person_page
     @wraps(view)
-    def inside(request: HttpRequest, actor: Actor, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
+    def wrapper(request: HttpRequest, actor: Actor, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
         actor = follow_form(request, actor)
         if request.method == "POST" and actor.organization_id and "in_organization" not in request.POST:
-            # A button's view shows a refusal instead of raising it, so the organization is found first.
+            # Button views show errors instead of raising them, so resolve the organization up front.
             return view(request, follow_link(request, actor, kwargs) or actor, *args, **kwargs)
         if actor.organization_id is None:
-            found = follow_link(request, actor, kwargs)
-            return view(request, found, *args, **kwargs) if found else redirect("console:organization_new")
+            switched = follow_link(request, actor, kwargs)
+            return view(request, switched, *args, **kwargs) if switched else redirect("console:organization_new")
         try:
             return view(request, actor, *args, **kwargs)
         except (NotFound, NotPermitted):
-            if (found := follow_link(request, actor, kwargs)) is None:
+            if (switched := follow_link(request, actor, kwargs)) is None:
                 raise
-        return view(request, found, *args, **kwargs)
+        return view(request, switched, *args, **kwargs)
 
-    return inside
+    return wrapper
 
 
 def never_kept(view: PlainView[_P]) -> PlainView[_P]:
-    """For pages that show secrets: no browser and no proxy keeps them."""
+    """Decorate a view that shows secrets, so that browsers and proxies do not store the response."""
 
     @wraps(view)
-    def unkept(request: HttpRequest, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
+    def wrapper(request: HttpRequest, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
         response = view(request, *args, **kwargs)
         response.headers["Cache-Control"] = "no-store"
         return response
 
-    return unkept
+    return wrapper
 
 
-def attempt(form: BaseForm, act: Callable[[], _T]) -> _T | None:
-    """Run a service; its refusal becomes a message at the field it is about, and None is returned."""
+def attempt(form: BaseForm, service: Callable[[], _T]) -> _T | None:
+    """Call a service. If it rejects the request, add the error to the matching form field and return None."""
     try:
-        return act()
+        return service()
     except NotFound:
         raise
     except ControlPlaneError as error:
         field = str(error.details.get("field"))
         if field in form.fields:
-            # Services name a field as the REST API spells it; people know it by its label.
+            # Services use the REST field name, but users only see the label.
             form.add_error(
                 field, error.message.replace(field, f"“{form[field].label}”") if "_" in field else error.message
             )
@@ -97,10 +98,12 @@ def attempt(form: BaseForm, act: Callable[[], _T]) -> _T | None:
         return None
 
 
-def act_and_return(request: HttpRequest, act: Callable[[], Any], success: str, page: str, *args: Any) -> HttpResponse:
-    """Run a service behind a plain button, say how it went, and show the page (post, redirect, get)."""
+def act_and_return(
+    request: HttpRequest, service: Callable[[], Any], success: str, page: str, *args: Any
+) -> HttpResponse:
+    """Call a button's service, add a success or error message, and redirect to `page`."""
     try:
-        act()
+        service()
     except NotFound:
         raise
     except ControlPlaneError as error:
@@ -111,7 +114,7 @@ def act_and_return(request: HttpRequest, act: Callable[[], Any], success: str, p
 
 
 def foresee(change: Callable[..., Any], **arguments: Any) -> tuple[services.Preview | None, str]:
-    """The plan of a change, or the sentence why it would be refused."""
+    """Return the preview of a change, or the reason it would be rejected."""
     try:
         return services.preview(change, **arguments), ""
     except NotFound:
@@ -121,10 +124,10 @@ def foresee(change: Callable[..., Any], **arguments: Any) -> tuple[services.Prev
 
 
 def renew_generation(form: BaseForm, generation: int) -> None:
-    """After a refusal the reader has seen the newest state, so the next try speaks of that."""
+    """Update the generation of a rejected form, because the page now shows the user the latest state."""
     form.data = {**form.data.dict(), "generation": str(generation)} if isinstance(form.data, QueryDict) else form.data
 
 
 def status_of(form: BaseForm) -> int:
-    """The status a form is shown with: refused input is not a success."""
+    """Return the HTTP status for a form page: 422 if the form has errors."""
     return UNPROCESSABLE if form.is_bound and form.errors else 200

@@ -1,4 +1,4 @@
-"""Addresses do not name an organization. This finds the one that a link or a form was meant for."""
+"""Resolves the organization that a link or form belongs to, because console URLs do not include it."""
 
 from __future__ import annotations
 
@@ -26,28 +26,32 @@ _FINDERS: dict[str, Callable[[Actor, UUID], object]] = {
 
 def follow_form(request: HttpRequest, actor: Actor) -> Actor:
     """Act in the organization in which a form was opened, even if another tab has switched since."""
-    named = request.POST.get("in_organization")
-    return _enter(request, auth.act_in(request, named)) if named and named != str(actor.organization_id) else actor
+    organization_id = request.POST.get("in_organization")
+    return (
+        _enter(request, auth.act_in(request, organization_id))
+        if organization_id and organization_id != str(actor.organization_id)
+        else actor
+    )
 
 
 def follow_link(request: HttpRequest, actor: Actor, parameters: Mapping[str, Any]) -> Actor | None:
-    """Act in another of the person's organizations if the address names an object of that one; else None."""
+    """Switch to the user's other organization that owns the object in the URL. Return None if there is none."""
     name = next((name for name in _FINDERS if name in parameters), None)
     if name is None:
         return None
-    others = [one.id for one in tenancy.organizations_of(actor) if one.id != actor.organization_id]
+    others = [entry.id for entry in tenancy.organizations_of(actor) if entry.id != actor.organization_id]
     for organization_id in others:
         candidate = auth.act_in(request, organization_id)
         with suppress(NotFound, NotPermitted):
             _FINDERS[name](candidate, parameters[name])
             return _enter(request, candidate)
     if others and actor.organization_id:
-        auth.act_in(request, actor.organization_id)  # the search has moved the scope of row-level security
+        auth.act_in(request, actor.organization_id)  # the search changed the row-level security scope
     return None
 
 
 def _enter(request: HttpRequest, actor: Actor) -> Actor:
-    # A page that refreshes itself in one window must not switch the organization of the others.
+    # Polling in one window must not switch the organization in other windows.
     if "HX-Request" not in request.headers:
         auth.switch_organization(request, actor.organization)
         messages.info(request, f"You are now in the organization “{tenancy.organization(actor).name}”.")

@@ -1,4 +1,4 @@
-"""The demo's mailbox: mails that were written to files instead of being sent. Not there in production."""
+"""The demo mailbox, which shows mails that were written to files. Not available in production."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ from django.views.decorators.http import require_GET
 
 from console.views.doors import never_kept
 
-# More than a demo makes; a folder that grew for weeks must not make the page slow.
+# More than a demo produces. Keeps the page fast when the directory has grown for weeks.
 MAX_SHOWN = 50
 
-# Django's file backend separates the mails of one connection by such a line.
+# Django's file backend writes this line between the mails of one connection.
 _SEPARATOR = re.compile(rb"^-{79}\n", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
 class Mail:
-    """A mail as its reader sees it."""
+    """A parsed mail for display."""
 
     to: str
     subject: str
@@ -39,10 +39,10 @@ class Mail:
 @require_GET
 @never_kept
 def mailbox(request: HttpRequest) -> HttpResponse:
-    """All mails of the demo, newest first; anybody at this machine may read them."""
+    """List the demo's mails, newest first. Any user of this machine can read them."""
     folder = settings.MAILBOX_DIR
     if folder is None:
-        raise Http404("There is no mailbox here: mails are really sent.")
+        raise Http404("This installation sends real e-mail and has no demo mailbox.")
     address = request.GET.get("to", "").strip().lower()
     mails = [mail for mail in _mails(folder) if address in mail.to.lower()][:MAX_SHOWN]
     return render(request, "console/mailbox.html", {"mails": mails, "address": address})
@@ -50,8 +50,8 @@ def mailbox(request: HttpRequest) -> HttpResponse:
 
 def _mails(folder: Path) -> list[Mail]:
     files = sorted(folder.glob("*.log"), key=lambda file: file.stat().st_mtime, reverse=True)[:MAX_SHOWN]
-    found = [mail for file in files for mail in _read(file)]
-    return sorted(found, key=lambda mail: mail.sent_at, reverse=True)
+    mails = [mail for file in files for mail in _read(file)]
+    return sorted(mails, key=lambda mail: mail.sent_at, reverse=True)
 
 
 def _read(file: Path) -> Iterator[Mail]:

@@ -1,4 +1,4 @@
-"""The organization: its name, who belongs to it, and what was done in it."""
+"""Organization pages: settings, members, invitations and the audit trail."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ from tenants.roles import Permission
 
 
 def member_limit(organization_id: UUID) -> int:
-    """How many members the organization's plan includes."""
+    """Return the number of members that the organization's plan allows."""
     return entitlements.plan_of(organization_id).max_members
 
 
 @require_http_methods(["GET", "POST"])
 @organization_page
 def organization(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """The organization's name and plan."""
+    """Show the organization's name and plan. On POST, rename it."""
     row = selectors.organization(actor)
     form = OrganizationForm(request.POST or None, initial={"name": row.name})
     if form.is_valid():
@@ -50,14 +50,14 @@ def organization(request: HttpRequest, actor: Actor) -> HttpResponse:
 @require_http_methods(["GET", "POST"])
 @organization_page
 def members(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """Who belongs here and who is invited; the form invites one more."""
+    """List members and invitations. On POST, invite a member."""
     actor.require(Permission.MEMBERS_READ)
     grantable = selectors.grantable_roles(actor)
     form = InvitationForm(request.POST or None, roles=grantable)
     if form.is_valid():
         invite = partial(services.invite_member, actor=actor, member_limit=member_limit, **form.cleaned_data)
         if invitation := attempt(form, invite):
-            messages.success(request, f"An invitation is on its way to {invitation.email}. It holds for 7 days.")
+            messages.success(request, f"Invitation sent to {invitation.email}. It is valid for 7 days.")
             return redirect("console:members")
     may_write = Permission.MEMBERS_WRITE in actor.permissions
     context = {
@@ -65,7 +65,7 @@ def members(request: HttpRequest, actor: Actor) -> HttpResponse:
         "members": selectors.members_of(actor).items,
         "invitations": selectors.invitations_of(actor).items if may_write else (),
         "roles": [(role.value, wording_of(role).word) for role in grantable],
-        "notes": [(wording_of(role).word, note) for role, note in ROLE_NOTES.items()],
+        "role_descriptions": [(wording_of(role).word, note) for role, note in ROLE_NOTES.items()],
         "may_transfer": Permission.ORGANIZATION_TRANSFER in actor.permissions,
     }
     return render(request, "console/members.html", context, status=status_of(form))
@@ -74,26 +74,26 @@ def members(request: HttpRequest, actor: Actor) -> HttpResponse:
 @require_POST
 @organization_page
 def member_role(request: HttpRequest, actor: Actor, membership_id: UUID) -> HttpResponse:
-    """Give a member another role."""
+    """Change a member's role."""
     _member(actor, membership_id)
     form = RoleForm(request.POST)
     if not form.is_valid():
         messages.error(request, "Choose one of the roles in the list.")
         return redirect("console:members")
     change = partial(services.change_role, actor=actor, membership_id=membership_id, role=form.cleaned_data["role"])
-    return act_and_return(request, change, "The role was changed.", "console:members")
+    return act_and_return(request, change, "Role changed.", "console:members")
 
 
 @require_http_methods(["GET", "POST"])
 @organization_page
 def member_remove(request: HttpRequest, actor: Actor, membership_id: UUID) -> HttpResponse:
-    """Take a member out, after asking; one's own membership may be given up by anybody."""
+    """Ask for confirmation, then remove a member. Members need no permission to remove themselves."""
     member = _member(actor, membership_id)
     if request.method == "GET":
         context = {"member": member, "is_self": str(member.user_id) == actor.principal_id}
         return render(request, "console/member_remove.html", context)
     remove = partial(services.remove_member, actor=actor, membership_id=membership_id)
-    success = f"{member.user.email} is not a member any more."
+    success = f"{member.user.email} is no longer a member."
     is_self = str(member.user_id) == actor.principal_id
     return act_and_return(request, remove, success, "console:home" if is_self else "console:members")
 
@@ -101,42 +101,42 @@ def member_remove(request: HttpRequest, actor: Actor, membership_id: UUID) -> Ht
 @require_http_methods(["GET", "POST"])
 @organization_page
 def ownership_transfer(request: HttpRequest, actor: Actor, membership_id: UUID) -> HttpResponse:
-    """Hand the organization over, after asking."""
+    """Ask for confirmation, then transfer ownership."""
     actor.require(Permission.ORGANIZATION_TRANSFER)
     member = _member(actor, membership_id)
     if request.method == "GET":
         return render(request, "console/ownership_transfer.html", {"member": member})
     transfer = partial(services.transfer_ownership, actor=actor, membership_id=membership_id)
-    success = f"{member.user.email} owns the organization now; you are an admin of it."
+    success = f"{member.user.email} is now the owner. You are an admin."
     return act_and_return(request, transfer, success, "console:members")
 
 
 @require_POST
 @organization_page
 def invitation_resend(request: HttpRequest, actor: Actor, invitation_id: UUID) -> HttpResponse:
-    """Mail a new link."""
+    """Send a new invitation link."""
     resend = partial(services.resend_invitation, actor=actor, invitation_id=invitation_id)
-    return act_and_return(request, resend, "A new link is on its way; the old one is worthless.", "console:members")
+    return act_and_return(request, resend, "Invitation resent. The old link is no longer valid.", "console:members")
 
 
 @require_POST
 @organization_page
 def invitation_revoke(request: HttpRequest, actor: Actor, invitation_id: UUID) -> HttpResponse:
-    """Withdraw an invitation."""
+    """Revoke an invitation."""
     revoke = partial(services.revoke_invitation, actor=actor, invitation_id=invitation_id)
-    return act_and_return(request, revoke, "The invitation was withdrawn.", "console:members")
+    return act_and_return(request, revoke, "Invitation revoked.", "console:members")
 
 
 @require_GET
 @organization_page
 def audit(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """Who did what, newest first."""
-    found = selectors.audit_events_of(actor, parse_page("50", request.GET.get("cursor", "")))
-    return render(request, "console/audit.html", {"events": found.items, "next_cursor": found.next_cursor})
+    """List audit events, newest first."""
+    events = selectors.audit_events_of(actor, parse_page("50", request.GET.get("cursor", "")))
+    return render(request, "console/audit.html", {"events": events.items, "next_cursor": events.next_cursor})
 
 
 def _member(actor: Actor, membership_id: UUID) -> Any:
-    """One of the members, with `.user`."""
+    """Return a membership with its `user` loaded."""
     for member in selectors.members_of(actor).items:
         if member.pk == membership_id:
             return member

@@ -1,4 +1,4 @@
-"""The operator site's pages about people, credentials and history, and what all its pages share."""
+"""Operator site pages for users, credentials and audit events, and the base classes of all its pages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What all pages of the operator site share: permissions, audit events and confirmations."""
+"""Base classes of the operator site: permissions, audit events and confirmations."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from tenants.auth import request_id_of, source_address_of
 if TYPE_CHECKING:
     ModelAdmin = admin.ModelAdmin[Any]
     TabularInline = admin.TabularInline[Any, Any]
-else:  # only the type stubs know that these are generic
+else:  # these classes are generic only in the type stubs
     ModelAdmin, TabularInline = admin.ModelAdmin, admin.TabularInline
 
 
 def operator_of(request: HttpRequest) -> Actor:
-    """The operator, as audit events name it."""
+    """Return the actor that represents the operator in audit events."""
     user = request.user
     return Actor(
         kind=PrincipalKind.OPERATOR,
@@ -38,7 +38,7 @@ def operator_of(request: HttpRequest) -> Actor:
 
 
 class OperatorAdmin(ModelAdmin):
-    """A page of the operator site: whoever is let into the site may use it, and each change leaves an audit event."""
+    """An operator site page. Every operator can use it, and every change is audited."""
 
     may_add: ClassVar[bool] = False
     may_change: ClassVar[bool] = False
@@ -51,41 +51,41 @@ class OperatorAdmin(ModelAdmin):
         css: ClassVar = {"all": ("operator/operator.css",)}
 
     def has_module_permission(self, request: HttpRequest) -> bool:
-        """The site has asked already."""
+        """Allow every operator."""
         return self.admin_site.has_permission(request)
 
     def has_view_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
-        """Operators see everything that is on a page."""
+        """Allow every operator."""
         return self.admin_site.has_permission(request)
 
     def has_add_permission(self, request: HttpRequest) -> bool:
-        """Where adding makes sense."""
+        """Allow operators if `may_add` is set."""
         return self.may_add and self.admin_site.has_permission(request)
 
     def has_change_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
-        """Where changing by hand makes sense."""
+        """Allow operators if `may_change` is set."""
         return self.may_change and self.admin_site.has_permission(request)
 
     def has_delete_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
-        """Where removing makes sense, and no other row depends on this one."""
+        """Allow operators if `may_delete` is set and no other row depends on this one."""
         return self.may_delete and self.admin_site.has_permission(request) and not (obj and _is_referenced(obj))
 
     def formfield_for_dbfield(self, db_field: Field[Any, Any], request: HttpRequest, **kwargs: Any) -> Any:
-        """With what it was when the page was opened: what moved meanwhile was not changed by the operator."""
+        """Embed the initial value, so that a concurrent update is not mistaken for the operator's edit."""
         return super().formfield_for_dbfield(db_field, request, show_hidden_initial=True, **kwargs)
 
     def save_model(self, request: HttpRequest, obj: Model, form: ModelForm[Any], change: bool) -> None:
-        """Save what the operator changed and nothing else, and record which fields changed from what to what."""
+        """Save only the fields that the operator changed, and audit their old and new values."""
         obj.save(update_fields=_changed_columns(obj, form) if change else None)
         if change:
-            # Django writes the lists that are left here, after this.
+            # Django later saves every many-to-many field that is still in `cleaned_data`.
             form.cleaned_data = {name: form.cleaned_data[name] for name in form.changed_data}
         verb = "changed" if change else "added"
         action = f"operator.{obj._meta.model_name}.{verb}"
         audit.record(operator_of(request), action=action, target=obj, changes=_changes(form))
 
     def delete_model(self, request: HttpRequest, obj: Model) -> None:
-        """Record, and remove."""
+        """Record an audit event and delete the row."""
         action = f"operator.{obj._meta.model_name}.removed"
         audit.record(operator_of(request), action=action, target=obj, changes={"name": (str(obj), None)})
         super().delete_model(request, obj)
@@ -101,7 +101,7 @@ class OperatorAdmin(ModelAdmin):
         success: str,
         form_class: type[Form] = Form,
     ) -> HttpResponse:
-        """Explain an action on GET. On POST, call `act` with the form's values, and show its refusal if it raises."""
+        """Explain an action on GET. On POST, call `act` with the form's values and show any error it raises."""
         form = form_class(request.POST if request.method == "POST" else None)
         if form.is_valid():
             try:
@@ -116,10 +116,10 @@ class OperatorAdmin(ModelAdmin):
 
 
 class ChangeForm(ModelForm):  # type: ignore[type-arg]
-    """A form whose rules see the row as `OperatorAdmin` will save it: the stored row with the operator's changes."""
+    """Validates the row as `OperatorAdmin` will save it: the stored values plus the operator's changes."""
 
     def value_of(self, name: str) -> Any:
-        """Return what a field will hold. For `clean`, during which the instance still has the stored values."""
+        """Return a field's value after saving. Use it in `clean`, while the instance has the stored values."""
         if name in self.cleaned_data and (self.instance._state.adding or name in self.changed_data):
             return self.cleaned_data[name]
         return self.initial.get(name) if name in self.fields else getattr(self.instance, name)
@@ -130,12 +130,12 @@ class ChangeForm(ModelForm):  # type: ignore[type-arg]
             return False
         edited = (name for name in names if name in self.changed_data)
         return self.instance._state.adding or any(
-            _shown(self.cleaned_data[name]) != _shown(self.initial.get(name)) for name in edited
+            _normalize(self.cleaned_data[name]) != _normalize(self.initial.get(name)) for name in edited
         )
 
-    def refuse(self, name: str, sentence: str) -> None:
+    def refuse(self, name: str, message: str) -> None:
         """Show an error at its field, or above the form if the field is read-only."""
-        self.add_error(name if name in self.fields else None, sentence)
+        self.add_error(name if name in self.fields else None, message)
 
 
 def _is_referenced(row: Model) -> bool:
@@ -152,30 +152,33 @@ def _changed_columns(row: Model, form: ModelForm[Any]) -> list[str]:
 
 
 def _changes(form: ModelForm[Any]) -> Mapping[str, tuple[object, object]]:
-    return {name: (_shown(form.initial.get(name)), _shown(form.cleaned_data.get(name))) for name in form.changed_data}
+    return {
+        name: (_normalize(form.initial.get(name)), _normalize(form.cleaned_data.get(name)))
+        for name in form.changed_data
+    }
 
 
-def _shown(value: object) -> object:
-    """Rows by their keys, on both sides."""
+def _normalize(value: object) -> object:
+    """Replace model instances with their primary keys, so that old and new values are comparable."""
     if isinstance(value, QuerySet | list | tuple):
-        return [_shown(item) for item in value]
+        return [_normalize(item) for item in value]
     return value.pk if isinstance(value, Model) else value
 
 
 class ReadOnlyInline(TabularInline):
-    """Rows shown on the page of the row that they belong to."""
+    """Read-only child rows on their parent's page."""
 
     extra = 0
     can_delete = False
 
     def has_view_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
-        """The page has asked already."""
+        """Allow viewing. The parent page has already checked access."""
         return True
 
     def has_add_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
-        """Nothing is added by hand."""
+        """Forbid adding rows."""
         return False
 
     def has_change_permission(self, request: HttpRequest, obj: Model | None = None) -> bool:
-        """Nor changed."""
+        """Forbid changing rows."""
         return False

@@ -1,4 +1,4 @@
-"""How the operator site shows values and links."""
+"""Helpers that display values and links on the operator site."""
 
 from __future__ import annotations
 
@@ -16,28 +16,28 @@ from django.utils.safestring import SafeString
 
 
 def page_of(row: Model) -> str:
-    """Return the address of a row's page."""
+    """Return the URL of a row's page."""
     return reverse(f"admin:{row._meta.app_label}_{row._meta.model_name}_change", args=[quote(row.pk)])
 
 
 def list_of(model: type[Model], **filters: str | UUID) -> str:
-    """Return the address of a filtered list."""
+    """Return the URL of a filtered list."""
     query = urlencode({name: str(value) for name, value in filters.items()})
     return reverse(f"admin:{model._meta.app_label}_{model._meta.model_name}_changelist") + f"?{query}"
 
 
-def link(address: str, text: object) -> SafeString:
+def link(url: str, text: object) -> SafeString:
     """Return a link with an escaped text."""
-    return format_html('<a href="{}">{}</a>', address, text)
+    return format_html('<a href="{}">{}</a>', url, text)
 
 
 def badge(text: str, tone: str = "neutral") -> SafeString:
-    """Return a state in the colour of its tone: good, warning, bad or neutral."""
+    """Return a status badge. The tone is good, warning, bad or neutral."""
     return format_html('<span class="fp-badge fp-{}">{}</span>', tone, text)
 
 
 def yes_or_no(field: str, label: str) -> Callable[[Any, Model], str]:
-    """Return a page's method that shows a flag as a word. Django's red cross makes a harmless "no" look wrong."""
+    """Return an admin method that shows a flag as text. Django's red cross makes a harmless "no" look like an error."""
 
     @admin.display(description=label, ordering=field)
     def show(_page: Any, row: Model) -> str:

@@ -1,4 +1,4 @@
-"""The operator site's pages about people and organizations."""
+"""Operator site pages for users and organizations."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from tenants.services import organizations, support
 
 
 class MembershipInline(ReadOnlyInline):
-    """Who belongs where; changed in the console, by the organization itself."""
+    """Memberships. Organizations manage these themselves in the console."""
 
     model = Membership
     fields = readonly_fields = ("organization", "user", "role", "created_at")
@@ -41,7 +41,7 @@ class HandOverForm(Form):
 
 
 class OrganizationAdmin(OperatorAdmin):
-    """Our customers. `provisioning` adds their clusters and registers the page."""
+    """Organizations. `provisioning` adds their clusters and registers the page."""
 
     ordering = ("name", "id")
     search_fields = ("name", "id")
@@ -50,7 +50,7 @@ class OrganizationAdmin(OperatorAdmin):
     may_change = True
 
     def get_queryset(self, request: HttpRequest) -> QuerySet[Organization]:
-        """With the number of members."""
+        """Annotate each organization with its member count."""
         members = Membership.objects.filter(organization=OuterRef("pk")).order_by().values("organization")
         count = members.annotate(count=Count("pk")).values("count")
         rows: QuerySet[Organization] = super().get_queryset(request)
@@ -58,25 +58,26 @@ class OrganizationAdmin(OperatorAdmin):
 
     @admin.display(ordering="member_count")
     def members(self, row: Organization) -> int:
-        """How many people belong to it."""
+        """Return the member count."""
         count: int = row.member_count  # type: ignore[attr-defined]
         return count
 
     def get_urls(self) -> list[URLPattern]:
-        """The handover, before the catch-all of the row's own page."""
+        """Add the ownership transfer URL ahead of Django's catch-all object URL."""
         view = self.admin_site.admin_view(self.hand_over)
         return [path("<uuid:object_id>/hand-over/", view, name="tenants_organization_hand_over"), *super().get_urls()]
 
     def hand_over(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
-        """Give an organization whose owner has left a new one."""
+        """Assign a new owner to an organization whose owner has left."""
         return self.confirm(
             request,
             get_object_or_404(Organization, pk=object_id),
             partial(organizations.hand_over, actor=operator_of(request), organization_id=object_id),
-            title="Hand over the organization",
+            title="Transfer ownership",
             explanation=(
-                "This is for an organization whose owner’s account is deactivated. The new owner gets full access to "
-                "its clusters, and the previous one becomes an admin. The organization’s audit trail names you."
+                "Use this when the owner’s account is deactivated. The new owner gets full access to the "
+                "organization’s clusters, and the previous owner becomes an admin. The organization’s audit trail "
+                "records your name."
             ),
             success="The organization has a new owner.",
             form_class=HandOverForm,
@@ -84,7 +85,7 @@ class OrganizationAdmin(OperatorAdmin):
 
 
 class UserForm(ChangeForm):
-    """Keeps the installation from losing its last operator, or the last one who can appoint others."""
+    """Prevents removing the last operator or the last superuser."""
 
     class Meta:
         labels: ClassVar = {"is_staff": "Operator", "is_superuser": "Superuser"}
@@ -94,17 +95,17 @@ class UserForm(ChangeForm):
         """Count under a lock, so that two operators cannot remove each other at the same moment."""
         super().clean()
         operators = User.objects.filter(is_active=True, is_staff=True).order_by("pk").select_for_update(no_key=True)
-        stays = self.value_of("is_active") and self.value_of("is_staff")
-        if list(operators) == [self.instance] and not stays:
-            raise ValidationError("This is the last operator. Make somebody else an operator first.")
-        superusers = [one for one in operators if one.is_superuser]
-        if superusers == [self.instance] and not (stays and self.value_of("is_superuser")):
+        remains_operator = self.value_of("is_active") and self.value_of("is_staff")
+        if list(operators) == [self.instance] and not remains_operator:
+            raise ValidationError("This is the last operator. Make another user an operator first.")
+        superusers = [user for user in operators if user.is_superuser]
+        if superusers == [self.instance] and not (remains_operator and self.value_of("is_superuser")):
             raise ValidationError("This is the last superuser. Make another operator a superuser first.")
 
 
 @admin.register(User)
 class UserAdmin(OperatorAdmin):
-    """People. Only superusers make operators."""
+    """Users. Only superusers can appoint operators."""
 
     form = UserForm
     list_display = ("email", "active", "operator", "date_joined", "last_login")
@@ -120,26 +121,26 @@ class UserAdmin(OperatorAdmin):
     superuser = yes_or_no("is_superuser", "superuser")
 
     def get_fields(self, request: HttpRequest, obj: User | None = None) -> tuple[str, ...]:
-        """An operator who is no superuser can close an account, but raise none."""
+        """Return the fields. Any operator can deactivate an account, but only superusers can grant privileges."""
         rights = ("is_staff", "is_superuser") if request.user.is_superuser else ("operator", "superuser")
         return ("email", "is_active", *rights, "second_factor", "date_joined", "last_login")
 
     def get_urls(self) -> list[URLPattern]:
-        """The reset, before the catch-all of the row's own page."""
+        """Add the reset URL ahead of Django's catch-all object URL."""
         view = self.admin_site.admin_view(self.reset_second_factor)
         reset = path("<uuid:object_id>/reset-second-factor/", view, name="tenants_user_reset_second_factor")
         return [reset, *super().get_urls()]
 
     @admin.display
     def second_factor(self, user: User) -> str:
-        """Whether there is one, with the way to reset it."""
+        """Show whether the user has a second factor, with a link to reset it."""
         if not Authenticator.objects.filter(user=user).exists():
             return "Off"
-        address = reverse("admin:tenants_user_reset_second_factor", args=[user.pk])
-        return format_html('On. <a href="{}">Reset the second factor</a>', address)
+        url = reverse("admin:tenants_user_reset_second_factor", args=[user.pk])
+        return format_html('On. <a href="{}">Reset the second factor</a>', url)
 
     def reset_second_factor(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
-        """Let a person who has lost the second factor sign in with the password alone."""
+        """Let a user who has lost their second factor sign in with only the password."""
         user = get_object_or_404(User, pk=object_id)
 
         def reset() -> None:
@@ -153,9 +154,9 @@ class UserAdmin(OperatorAdmin):
             reset,
             title="Reset the second factor",
             explanation=(
-                "First make sure that the request comes from this person, by another way than e-mail. This removes "
-                "their authenticator app, security keys and recovery codes, ends their sessions, and tells them by "
-                "mail. The password alone then opens the account."
+                "First verify the user’s identity through a channel other than e-mail. This removes their "
+                "authenticator app, security keys and recovery codes, ends their sessions and notifies them by "
+                "e-mail. They can then sign in with only their password."
             ),
             success="The second factor was reset.",
         )

@@ -17,7 +17,7 @@ from tenants.models import (
 
 @admin.register(Invitation)
 class InvitationAdmin(OperatorAdmin):
-    """Offers of membership, without what would let somebody accept them."""
+    """Invitations, without their token digests."""
 
     list_display = ("email", "organization", "role", "created_at", "expires_at", "accepted_at", "revoked_at")
     list_filter = ("role",)
@@ -27,7 +27,7 @@ class InvitationAdmin(OperatorAdmin):
 
 
 class SecretInline(ReadOnlyInline):
-    """A credential's secrets by their beginnings; there is nothing more of them to show."""
+    """A credential's secrets. Only their prefixes can be shown."""
 
     model = CredentialSecret
     fields = readonly_fields = ("prefix", "created_at", "last_used_at", "revoked_at")
@@ -35,7 +35,7 @@ class SecretInline(ReadOnlyInline):
 
 @admin.register(Credential)
 class CredentialAdmin(OperatorAdmin):
-    """What programs sign in with."""
+    """Cluster and API credentials."""
 
     list_display = ("name", "client_id", "organization", "audience", "last_used_at", "disabled_at", "revoked_at")
     list_filter = (("audience", admin.EmptyFieldListFilter), ("revoked_at", admin.EmptyFieldListFilter))
@@ -46,7 +46,7 @@ class CredentialAdmin(OperatorAdmin):
 
 @admin.register(AuditEvent)
 class AuditEventAdmin(OperatorAdmin):
-    """Who did what. Nobody changes it, operators included."""
+    """The audit trail, which is read-only even for operators."""
 
     list_display = ("at", "organization", "actor_kind", "actor_label", "action", "target_kind", "target_id")
     list_filter = ("actor_kind", "target_kind", "action")
@@ -58,7 +58,7 @@ class AuditEventAdmin(OperatorAdmin):
 
 @admin.register(SigningKey)
 class SigningKeyAdmin(OperatorAdmin):
-    """Token keys by their ids and dates; the sealed half is never rendered."""
+    """Ids and dates of signing keys. The encrypted private key is never rendered."""
 
     list_display = fields = ("kid", "created_at", "activates_at", "retires_at")
     ordering = ("-activates_at",)
@@ -66,7 +66,7 @@ class SigningKeyAdmin(OperatorAdmin):
 
 @admin.register(OutgoingMail)
 class OutgoingMailAdmin(OperatorAdmin):
-    """Mails, sent and unsent: what about and to whom, never what stood in them."""
+    """Kind and recipient of sent and unsent mails, never their content."""
 
     list_display = ("kind", "address", "created_at", "due_at", "attempts", "sent_at", "refused_at")
     list_filter = ("kind", ("sent_at", admin.EmptyFieldListFilter))

@@ -1,1 +1,1 @@
-"""The REST door of people, organizations and credentials."""
+"""The REST API for users, organizations and credentials."""

@@ -16,19 +16,19 @@ _Field = TypeVar("_Field", bound=serializers.Field[Any, Any, Any, Any])
 
 
 def documented(field: type[_Field], **schema: Any) -> type[_Field]:
-    """A field whose OpenAPI schema states limits that a service checks, with the service's own code and message."""
+    """Return a field class that only documents limits in OpenAPI. A service enforces them with its own errors."""
     described: type[_Field] = extend_schema_field(schema)(type(field.__name__, (field,), {}))
     return described
 
 
-def one_of(words: Iterable[str]) -> type[serializers.CharField]:
-    """A text field for which a service accepts only these words."""
-    return documented(serializers.CharField, type="string", enum=[str(word) for word in words])
+def one_of(values: Iterable[str]) -> type[serializers.CharField]:
+    """Return a text field class that documents the values a service accepts."""
+    return documented(serializers.CharField, type="string", enum=[str(word) for word in values])
 
 
 @extend_schema_field({"type": "string", "minLength": 1, "maxLength": MAX_NAME_LENGTH})
 class NameField(serializers.CharField):
-    """A name as typed; `clean_name` checks it."""
+    """A raw name, which `clean_name` validates later."""
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**{"trim_whitespace": False, "allow_blank": True, **options})
@@ -39,14 +39,14 @@ class ExpiryField(serializers.DateTimeField):
     """When a credential expires. A plain date includes that whole day, as in the console."""
 
     def __init__(self) -> None:
-        forms = (
-            "Give a time such as 2030-03-31T18:00:00+02:00 (UTC without an offset), a date such as 2030-03-31 "
+        formats = (
+            "Use a time such as 2030-03-31T18:00:00+02:00 (UTC without an offset), a date such as 2030-03-31 "
             "(valid through that day, UTC), or null for never."
         )
-        super().__init__(required=False, allow_null=True, help_text=forms, error_messages={"invalid": forms})
+        super().__init__(required=False, allow_null=True, help_text=formats, error_messages={"invalid": formats})
 
     def to_internal_value(self, value: Any) -> datetime:
-        """The first moment at which the credential is no longer valid."""
+        """Return the first instant at which the credential is no longer valid."""
         try:
             day = parse_date(value)
         except (TypeError, ValueError):

@@ -1,4 +1,4 @@
-"""`Idempotency-Key` for the write handlers of the REST door."""
+"""`Idempotency-Key` support for REST write handlers."""
 
 from __future__ import annotations
 
@@ -23,28 +23,28 @@ KEY_HEADER = "Idempotency-Key"
 REPLAY_HEADER = "Idempotent-Replay"
 
 SHOWN_BEFORE = (
-    "This answers a repeated request, so the secret is left out: it was shown once, with the first answer. "
-    "If it is lost, add a second secret and revoke this one."
+    "This is a replayed response, so the secret is omitted. It was shown once, in the first response. If it is lost, "
+    "add a second secret and revoke this one."
 )
 
-# What a replay gives again besides the body.
-_KEPT_HEADERS = ("Location", "ETag")
+# Headers that are replayed with the body.
+_REPLAYED_HEADERS = ("Location", "ETag")
 
 Handler = Callable[..., Any]
 
 
 def idempotent(*, secret_fields: Sequence[str] = (), is_personal: bool = False) -> Callable[[Handler], Handler]:
-    """Let a write handler run once for each key; without the header, or for a dry run, it just runs.
+    """Run a write handler once per key. Requests without the header, and dry runs, always run.
 
     Args:
-        secret_fields: dotted paths in the answer that are neither kept nor given again; `notice` says so instead.
-        is_personal: a person's key holds whatever organization it acts in: the first answer may be what brought it
-            into one, and its repetition must find that answer all the same.
+        secret_fields: dotted paths in the response that are neither stored nor replayed. A `notice` explains this.
+        is_personal: scope a user's key to the user instead of the organization. The first request may have added the
+            user to an organization, and a retry must still find its response.
     """
 
     def decorate(handler: Handler) -> Handler:
         @functools.wraps(handler)
-        def once(view: StrictView, request: Request, *args: Any, **kwargs: Any) -> HttpResponse:
+        def wrapper(view: StrictView, request: Request, *args: Any, **kwargs: Any) -> HttpResponse:
             key = request.headers.get(KEY_HEADER)
             if key is not None:
                 # A dry run refuses the same keys as the real request.
@@ -52,43 +52,43 @@ def idempotent(*, secret_fields: Sequence[str] = (), is_personal: bool = False) 
             if key is None or view.query.get("dry_run"):
                 response: HttpResponse = handler(view, request, *args, **kwargs)
                 return response
-            mark = idempotency.fingerprint(str(request.method), request.get_full_path(), request.data)
+            fingerprint = idempotency.fingerprint(str(request.method), request.get_full_path(), request.data)
             actor = actor_in(request)
             if is_personal and actor.kind is PrincipalKind.PERSON:
                 actor = replace(actor, organization_id=None)
-            begun = idempotency.begin(actor=actor, key=key, fingerprint=mark)
-            if isinstance(begun, Answer):
-                return _replay(begun)
+            reservation = idempotency.begin(actor=actor, key=key, fingerprint=fingerprint)
+            if isinstance(reservation, Answer):
+                return _replay(reservation)
             response = handler(view, request, *args, **kwargs)
-            idempotency.finish(begun, _answer(response, secret_fields))
+            idempotency.finish(reservation, _answer(response, secret_fields))
             return response
 
-        once.is_idempotent = True  # type: ignore[attr-defined]  # read by the test that every write handler has it
-        return once
+        wrapper.is_idempotent = True  # type: ignore[attr-defined]  # read by the test that every write handler has it
+        return wrapper
 
     return decorate
 
 
 def _answer(response: HttpResponse, secret_fields: Sequence[str]) -> Answer:
-    data = _without(response.data, secret_fields) if isinstance(response, Response) else None
+    data = _redact(response.data, secret_fields) if isinstance(response, Response) else None
     body = "" if data is None else JSONRenderer().render(data).decode()
-    return Answer(response.status_code, body, {name: response[name] for name in _KEPT_HEADERS if name in response})
+    return Answer(response.status_code, body, {name: response[name] for name in _REPLAYED_HEADERS if name in response})
 
 
-def _replay(answer: Answer) -> HttpResponse:
-    headers = dict(answer.headers) | {REPLAY_HEADER: "true"}
-    return HttpResponse(answer.body, status=answer.status, content_type="application/json", headers=headers)
+def _replay(stored: Answer) -> HttpResponse:
+    headers = dict(stored.headers) | {REPLAY_HEADER: "true"}
+    return HttpResponse(stored.body, status=stored.status, content_type="application/json", headers=headers)
 
 
-def _without(data: Any, secret_fields: Sequence[str]) -> Any:
+def _redact(data: Any, secret_fields: Sequence[str]) -> Any:
     if not secret_fields:
         return data
-    kept = deepcopy(dict(data))
+    redacted = deepcopy(dict(data))
     for path in secret_fields:
         *parents, name = path.split(".")
-        holder = kept
+        holder = redacted
         for parent in parents:
             holder = holder.get(parent) or {}
         if name in holder:
             holder[name] = None
-    return kept | {"notice": SHOWN_BEFORE}
+    return redacted | {"notice": SHOWN_BEFORE}

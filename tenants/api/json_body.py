@@ -1,4 +1,4 @@
-"""Decode a JSON body, for the REST API and the token endpoint alike."""
+"""JSON body decoding for the REST API and the token endpoint."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from rest_framework.exceptions import ParseError
 
 
 def decode_json(raw: bytes) -> Any:
-    """The body as Python values; raises `ParseError`. Byte-order marks and UTF-16 are read, as Windows writes them."""
+    """Decode a body, or raise `ParseError`. Accepts byte-order marks and UTF-16, which Windows tools write."""
     try:
         return json.loads(raw, parse_constant=_refuse_constant, object_pairs_hook=_refuse_repeats)
     except RecursionError as error:
@@ -27,7 +27,7 @@ def _advice(error: json.JSONDecodeError) -> str:
     if rest.startswith("```"):
         return " Remove the Markdown fence around it."
     if rest.startswith(("//", "/*", "#")):
-        return " Remove the comment: JSON has none."
+        return " Remove the comment: JSON does not allow comments."
     if rest.startswith(("'", "“", "„", "‘")):
         return " Use straight double quotes."
     if rest.startswith(("}", "]")) and error.doc[: error.pos].rstrip().endswith(","):

@@ -12,88 +12,88 @@ from common.errors import InvalidRequest
 from tenants.paging import DEFAULT_LIMIT, MAX_LIMIT
 from tenants.roles import Role
 
-# These ask for what happens anyway, so they are true of a handler that does not declare them.
+# These values request the default behaviour, so every handler accepts them without declaring them.
 _IMPLIED = {("dry_run", "false"), ("format", "json")}
 
 
 class Flag(serializers.BooleanField):
-    """Exactly `true` or `false`: a switch that guards a deletion is never guessed."""
+    """Accepts only `true` or `false`, because a flag that guards a deletion must not be guessed."""
 
     def __init__(self, help_text: str) -> None:
         super().__init__(default=False, help_text=help_text)
 
     def to_internal_value(self, data: Any) -> bool:
-        """The switch's position."""
+        """Parse the flag."""
         if data not in ("true", "false"):
-            raise InvalidRequest(f"{self.field_name} is either true or false.", field=self.field_name)
+            raise InvalidRequest(f"{self.field_name} must be either true or false.", field=self.field_name)
         return bool(data == "true")
 
 
 class Choice(serializers.ChoiceField):
-    """An optional parameter whose refusal lists the choices."""
+    """An optional parameter whose error message lists the choices."""
 
-    def __init__(self, words: Any, **options: Any) -> None:
-        choices = [str(word) for word in words]
+    def __init__(self, values: Any, **options: Any) -> None:
+        choices = [str(word) for word in values]
         messages = {"invalid_choice": f"Choose one of: {', '.join(choices)}."}
         super().__init__(choices, required=False, error_messages=dict(messages), **options)
 
 
 class Query(serializers.Serializer[Any]):
-    """No parameters; subclasses add theirs."""
+    """Base class for query parameters. It accepts none itself."""
 
     @classmethod
-    def read(cls, given: QueryDict) -> dict[str, Any]:
-        """The validated parameters. Raises `InvalidRequest` or `ValidationError` naming the first wrong one."""
-        query = cls(data=given.dict())
-        for name, values in given.lists():
+    def read(cls, parameters: QueryDict) -> dict[str, Any]:
+        """Return validated parameters. Raises `InvalidRequest` or `ValidationError` naming the first invalid one."""
+        query = cls(data=parameters.dict())
+        for name, values in parameters.lists():
             if name not in query.fields and (name, values[0]) not in _IMPLIED:
-                raise InvalidRequest(_unknown(name, list(query.fields)), field=name)
+                raise InvalidRequest(_unknown_parameter_message(name, list(query.fields)), field=name)
             if len(values) > 1:
                 raise InvalidRequest(f"The query parameter “{name}” is given more than once.", field=name)
         query.is_valid(raise_exception=True)
         return dict(query.validated_data)
 
 
-def _unknown(name: str, known: list[str]) -> str:
+def _unknown_parameter_message(name: str, known: list[str]) -> str:
     if name == "dry_run":
-        return "This request has no dry run, so “dry_run” is refused. Nothing was changed."
-    return f"This request has no query parameter “{name}”. Known ones: {', '.join(known) or 'none'}."
+        return "This request does not support “dry_run”. Nothing was changed."
+    return f"Unknown query parameter “{name}”. Available: {', '.join(known) or 'none'}."
 
 
 class PageQuery(Query):
     """One page of a list. Every field that a subclass adds is a filter."""
 
     limit = serializers.IntegerField(min_value=1, max_value=MAX_LIMIT, default=DEFAULT_LIMIT)
-    cursor = serializers.CharField(default="", allow_blank=True, help_text="`next_cursor` of the page before.")
+    cursor = serializers.CharField(default="", allow_blank=True, help_text="`next_cursor` of the previous page.")
 
 
 class NameQuery(PageQuery):
-    """A list of things that have names."""
+    """A list that can be filtered by name."""
 
-    name = serializers.CharField(required=False, help_text="The whole name; case matters.")
+    name = serializers.CharField(required=False, help_text="The exact name, case-sensitive.")
 
     def validate_name(self, name: str) -> str:
-        """The spelling in which names are stored."""
+        """Normalize the name to its stored form."""
         return unicodedata.normalize("NFC", name)
 
 
 class MemberQuery(PageQuery):
-    """The list of members."""
+    """Filters for members."""
 
     email = serializers.EmailField(required=False, source="user__email__iexact")
     role = Choice(Role)
 
 
 class InvitationQuery(PageQuery):
-    """The list of invitations."""
+    """Filters for invitations."""
 
     email = serializers.EmailField(required=False, source="email__iexact")
     role = Choice(Role)
 
 
 class AuditQuery(PageQuery):
-    """The list of audit events."""
+    """Filters for audit events."""
 
-    action = serializers.CharField(required=False, help_text="Such as `credential.created`.")
+    action = serializers.CharField(required=False, help_text="For example `credential.created`.")
     actor_id = serializers.CharField(required=False)
     target_id = serializers.CharField(required=False)

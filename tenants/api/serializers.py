@@ -1,4 +1,4 @@
-"""The shapes of bodies and answers. Names are judged by the services, whose sentences say what is wrong with them."""
+"""Request and response serializers. Names are validated by the services, which give specific error messages."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ class RoleBody(StrictSerializer):
 
 
 class TransferBody(StrictSerializer):
-    """Who is to be the owner."""
+    """The member who becomes the owner."""
 
     member_id = serializers.UUIDField()
 
 
 class InvitationBody(StrictSerializer):
-    """Whom to invite, and as what."""
+    """The address and role of a new member."""
 
     email = _Email(max_length=254)
     role = _GrantableRole()
@@ -62,7 +62,7 @@ class ApiCredentialBody(StrictSerializer):
 
 
 class CredentialChangeBody(StrictSerializer):
-    """What changes about a credential; what is left out stays. `expires_at` null: never."""
+    """Changes to a credential. Omitted fields are unchanged. A null `expires_at` means no expiry."""
 
     name = NameField(required=False)
     is_disabled = serializers.BooleanField(required=False)
@@ -70,23 +70,23 @@ class CredentialChangeBody(StrictSerializer):
 
 
 class EmptyBody(StrictSerializer):
-    """No fields at all."""
+    """An empty body."""
 
 
-# --- Answers ----------------------------------------------------------------------------------------------------------
+# --- Responses --------------------------------------------------------------------------------------------------------
 
 
 class MeShape(Shape):
-    """Who is asking, and what it may do."""
+    """The caller and its permissions."""
 
     kind = serializers.ChoiceField(["person", "credential", "operator", "system"])
-    label = serializers.CharField()  # type: ignore[assignment]  # every field of the framework has a label, too
+    label = serializers.CharField()  # type: ignore[assignment]  # shadows REST framework's `Field.label`
     organization_id = serializers.UUIDField(allow_null=True)
     permissions = serializers.ListField(child=serializers.CharField())
 
 
 class PlanShape(Shape):
-    """What the organization may have."""
+    """The organization's plan and its limits."""
 
     slug = serializers.CharField()
     name = serializers.CharField()
@@ -96,7 +96,7 @@ class PlanShape(Shape):
 
 
 class OrganizationEntryShape(Shape):
-    """One of the person's organizations; `role` is empty for a credential."""
+    """One of the user's organizations; `role` is empty for a credential."""
 
     id = serializers.UUIDField()
     name = serializers.CharField()
@@ -105,7 +105,7 @@ class OrganizationEntryShape(Shape):
 
 
 class OrganizationShape(Shape):
-    """The organization acted in."""
+    """The current organization."""
 
     id = serializers.UUIDField()
     name = serializers.CharField()
@@ -123,7 +123,7 @@ class MemberShape(Shape):
 
 
 class InvitationShape(Shape):
-    """An open invitation. Its token is in the mail only."""
+    """An open invitation. Its token appears only in the e-mail."""
 
     id = serializers.UUIDField()
     email = serializers.EmailField()
@@ -133,7 +133,7 @@ class InvitationShape(Shape):
 
 
 class AuditActorShape(Shape):
-    """Who did it."""
+    """The actor that caused the event."""
 
     kind = serializers.CharField(source="actor_kind")
     id = serializers.CharField(source="actor_id")
@@ -141,14 +141,14 @@ class AuditActorShape(Shape):
 
 
 class AuditTargetShape(Shape):
-    """To what it was done."""
+    """The object that the event affected."""
 
     kind = serializers.CharField(source="target_kind")
     id = serializers.CharField(source="target_id")
 
 
 class AuditEventShape(Shape):
-    """Something that was done. `changes` maps a field to its value before and after."""
+    """An audit event. `changes` maps each field to its value before and after."""
 
     id = serializers.UUIDField()
     at = serializers.DateTimeField()
@@ -161,7 +161,7 @@ class AuditEventShape(Shape):
 
 
 class SecretShape(Shape):
-    """A live secret, by the first characters that it is recognized by."""
+    """An active secret, identified by its prefix."""
 
     id = serializers.UUIDField()
     prefix = serializers.CharField()
@@ -170,7 +170,7 @@ class SecretShape(Shape):
 
 
 class CredentialShape(Shape):
-    """A credential without its secrets' text."""
+    """A credential, without the values of its secrets."""
 
     id = serializers.UUIDField()
     name = serializers.CharField()
@@ -185,12 +185,12 @@ class CredentialShape(Shape):
     secrets = SecretShape(source="live_secrets", many=True)
 
     def get_is_disabled(self, credential: Any) -> bool:
-        """Whether it gets no tokens until it is enabled again."""
+        """Return whether the credential is blocked from getting tokens until it is enabled again."""
         return credential.disabled_at is not None
 
 
 class NewSecretShape(Shape):
-    """A secret, shown this once."""
+    """A new secret. It is shown only once."""
 
     id = serializers.UUIDField(source="secret_row.id")
     client_id = serializers.CharField(source="credential.client_id")
@@ -200,7 +200,7 @@ class NewSecretShape(Shape):
 
 
 class NewCredentialShape(CredentialShape):
-    """A new credential with its secret, shown this once."""
+    """A new credential with its secret, which is shown only once."""
 
     client_secret = serializers.CharField(allow_null=True)
     secret_prefix = serializers.CharField()

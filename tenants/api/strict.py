@@ -1,4 +1,4 @@
-"""The base of every REST view: whatever a request says is either honoured or refused by name."""
+"""The base of every REST view. Each part of a request is either honoured or explicitly rejected."""
 
 from __future__ import annotations
 
@@ -38,18 +38,18 @@ def accepts(query: type[Query], *headers: OpenApiParameter) -> Callable[[_Handle
 
 
 class _ByAcceptHeader(DefaultContentNegotiation):
-    """Leaves `?format=` to the handler's query; the framework would answer 404 to a value that it does not know."""
+    """Leaves `?format=` to the handler's query, because REST framework returns 404 for an unknown value."""
 
     settings: Any = APISettings(cast(Any, {"URL_FORMAT_OVERRIDE": None}))
 
 
 class AnyMediaType(DefaultContentNegotiation):
-    """For views that answer with a file, whose type no renderer knows."""
+    """Content negotiation for views that return a file whose type has no renderer."""
 
     def select_renderer(
         self, request: Request, renderers: Iterable[BaseRenderer], format_suffix: str | None = None
     ) -> tuple[BaseRenderer, str]:
-        """The first renderer, whatever the caller accepts."""
+        """Return the first renderer, regardless of the Accept header."""
         first = next(iter(renderers))
         return first, first.media_type
 
@@ -63,7 +63,7 @@ class StrictView(APIView):
     def initial(self, request: Request, *args: Any, **kwargs: Any) -> None:
         """Authenticate and throttle first, then refuse what the handler would ignore."""
         super().initial(request, *args, **kwargs)
-        # The query of an OPTIONS request belongs to the request that it asks about.
+        # The query of an OPTIONS request belongs to the request that will follow it.
         if request.method == "OPTIONS" or request.method not in self.allowed_methods:
             return
         handler = getattr(self, str(request.method).lower())
@@ -75,31 +75,29 @@ class StrictView(APIView):
             _refuse_body(request)
 
     def finalize_response(self, request: Request, response: Response, *args: Any, **kwargs: Any) -> Response:
-        """Tell the caller of an accepted change when to poll."""
+        """Add a polling interval to 202 responses."""
         if response.status_code == status.HTTP_202_ACCEPTED:
             response["Retry-After"] = str(POLL_SECONDS)
         return super().finalize_response(request, response, *args, **kwargs)
 
     @property
     def page(self) -> Page:
-        """What a handler that accepts a `PageQuery` is asked for."""
+        """The requested page, for handlers that accept a `PageQuery`."""
         filters = dict(self.query)
         return Page(filters.pop("limit"), filters.pop("cursor"), filters)
 
 
 def _refuse_other_organization(request: Request) -> None:
-    """A token belongs to one organization, and a change meant for another one must not land there."""
-    named = request.headers.get(ORGANIZATION_HEADER)
-    if named and isinstance(request.auth, Actor) and named.lower() != str(request.auth.organization_id):
-        raise NotFound(
-            f"{ORGANIZATION_HEADER} names another organization than this token’s.", field=ORGANIZATION_HEADER
-        )
+    """Reject a request meant for another organization, so that it is not applied to the token's own."""
+    requested = request.headers.get(ORGANIZATION_HEADER)
+    if requested and isinstance(request.auth, Actor) and requested.lower() != str(request.auth.organization_id):
+        raise NotFound(f"{ORGANIZATION_HEADER} does not match this token’s organization.", field=ORGANIZATION_HEADER)
 
 
 def _refuse_headers(request: Request, known: set[str]) -> None:
-    """HTTP requires unknown headers to be ignored, but with these a caller tries to restrain or redirect a write."""
-    # Header -> the value, if any, that asks for what happens anyway.
-    restraints = {
+    """Reject unsupported headers that would restrict or redirect a write. HTTP requires ignoring all others."""
+    # Header -> the value, if any, that requests the default behaviour.
+    restrictions = {
         "If-Match": "*",  # every handler checks that its object exists
         "If-None-Match": None,
         "If-Unmodified-Since": None,
@@ -108,7 +106,7 @@ def _refuse_headers(request: Request, known: set[str]) -> None:
         "X-HTTP-Method-Override": request.method,
         "X-Idempotency-Key": request.headers.get("Idempotency-Key"),
     }
-    for name, harmless in restraints.items():
+    for name, harmless in restrictions.items():
         if name not in known and request.headers.get(name) not in (None, harmless):
             raise InvalidRequest(f"This request does not support the header {name}. Nothing was changed.", field=name)
 
@@ -118,7 +116,7 @@ def _refuse_body(request: Request) -> None:
     if isinstance(body, dict):
         for name in body:
             raise InvalidRequest(
-                f"A {request.method} request takes no body, so “{name}” is refused. Options go into the query.",
+                f"A {request.method} request takes no body, so “{name}” is refused. Put options in the query.",
                 field=name,
             )
     elif body not in (None, "", []):  # PHP encodes an empty set of options as []

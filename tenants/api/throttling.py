@@ -15,7 +15,7 @@ from common.errors import Temporary
 from tenants.actor import Actor
 
 if TYPE_CHECKING:
-    # The framework imports its throttles first.
+    # REST framework's views import the throttle classes, so a runtime import would be circular.
     from rest_framework.views import APIView
 
 WINDOW_SECONDS = 10
@@ -35,25 +35,25 @@ def count_token(secret_id: str) -> None:
 
 
 def count_token_failure(address: str, reason: str) -> None:
-    """Count a refused request. Valid ones never come here, so they pass from the same address."""
+    """Count a failed request. Valid requests are not counted here, so they still succeed from the same address."""
     _count("token_failures", address, f"Too many token requests from this address have failed. {reason}")
 
 
-def _count(kind: str, whose: str, refusal: str) -> None:
+def _count(kind: str, subject: str, message: str) -> None:
     if not (limit := settings.API_REQUESTS[kind]):
         return
     window, elapsed = divmod(monotonic(), TOKEN_WINDOW_SECONDS)
-    counts, key = caches["requests"], f"{kind}:{whose}:{window}"
+    counts, key = caches["requests"], f"{kind}:{subject}:{window}"
     # The cache evicts past windows when it is full.
     counts.add(key, 0, timeout=None)
     if counts.incr(key) > limit:
-        raise TooManyTokenRequests(refusal, retry_after_seconds=TOKEN_WINDOW_SECONDS - elapsed)
+        raise TooManyTokenRequests(message, retry_after_seconds=TOKEN_WINDOW_SECONDS - elapsed)
 
 
 class OrganizationThrottle(SimpleRateThrottle):
-    """So many requests within ten seconds, by all members and programs of an organization together.
+    """Limits an organization's requests per ten seconds, across all its members and credentials.
 
-    Each web process counts for itself: what is shared out is its time, and counting goes on without Redis.
+    Each web process counts separately, because its own time is the shared resource. This also works without Redis.
     """
 
     cache = caches["requests"]
@@ -61,15 +61,15 @@ class OrganizationThrottle(SimpleRateThrottle):
     is_for_reads: ClassVar[bool]
 
     def get_rate(self) -> str | None:
-        """The setting of this kind of request; None: no limit."""
+        """Return the configured limit for this kind of request, or None for no limit."""
         return str(settings.API_REQUESTS[str(self.scope)] or "") or None
 
     def parse_rate(self, rate: str | None) -> tuple[int | None, int | None]:
-        """The setting's number, within our window."""
+        """Return the limit and the window in seconds."""
         return (int(rate), WINDOW_SECONDS) if rate else (None, None)
 
     def get_cache_key(self, request: Request, view: APIView) -> str | None:
-        """Whose request it is; None when it is of the other kind, or anybody may make it."""
+        """Return the counter's key, or None if the request is anonymous or belongs to the other throttle."""
         actor = request.auth
         if not isinstance(actor, Actor) or (request.method in SAFE_METHODS) is not self.is_for_reads:
             return None
@@ -77,14 +77,14 @@ class OrganizationThrottle(SimpleRateThrottle):
 
 
 class ReadThrottle(OrganizationThrottle):
-    """Of what only reads."""
+    """Limits read requests."""
 
     scope = "reads"
     is_for_reads = True
 
 
 class WriteThrottle(OrganizationThrottle):
-    """Of what asks for a change."""
+    """Limits write requests."""
 
     scope = "writes"
     is_for_reads = False

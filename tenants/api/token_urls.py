@@ -1,4 +1,4 @@
-"""Addresses at the root of the host that programs ask for tokens and keys."""
+"""Root-level URLs for tokens, public keys and discovery."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ from tenants.auth import source_address_of
 from tenants.errors import InvalidClient, InvalidTarget
 from tenants.roles import API_SCOPES
 
-# Engines and mirrors may keep the keys this long; a new key signs only ten minutes after it was published.
+# Engines and regions may cache the keys this long. A new key starts signing ten minutes after it is published.
 JWKS_MAX_AGE_SECONDS = 60
 
 _STRAY_CHARACTERS = {
@@ -39,14 +39,14 @@ _STRAY_CHARACTERS = {
 
 
 class UnsupportedGrant(InvalidRequest):
-    """The client asks for another grant than client credentials."""
+    """The client requested a grant type other than client credentials."""
 
     code = "unsupported_grant_type"
 
 
 @dataclass(frozen=True, slots=True)
 class TokenRequest:
-    """What a client asks for."""
+    """The parameters of a token request."""
 
     client_id: str
     client_secret: str
@@ -56,16 +56,16 @@ class TokenRequest:
 
 @method_decorator(csrf_exempt, name="dispatch")
 class TokenView(View):
-    """POST /oauth/token: JSON, form, and HTTP Basic are all understood."""
+    """POST /oauth/token. Accepts JSON, form data and HTTP Basic."""
 
     http_method_names = ["post"]
 
     def post(self, request: HttpRequest) -> HttpResponse:
-        """An access token for a client id and its secret."""
+        """Exchange a client id and secret for an access token."""
         try:
             return _issue_or_refuse(request)
         except Temporary as error:
-            # RFC 6749 has no code for either case at this endpoint. Clients go by the status and Retry-After.
+            # RFC 6749 has no code for either case at this endpoint. Clients rely on the status and Retry-After.
             code = error.code if isinstance(error, TooManyTokenRequests) else "temporarily_unavailable"
             response = _error(error.http_status, code, error.message)
             response["Retry-After"] = str(math.ceil(error.retry_after_seconds))
@@ -78,7 +78,7 @@ class DiscoveryView(View):
     http_method_names = ["get", "head"]
 
     def get(self, request: HttpRequest) -> HttpResponse:
-        """Where tokens and keys are, and what the token endpoint supports."""
+        """Return the token and key URLs, and the features that the token endpoint supports."""
         metadata = {
             "issuer": settings.API_URL,
             "token_endpoint": settings.TOKEN_URL,
@@ -86,7 +86,7 @@ class DiscoveryView(View):
             "grant_types_supported": ["client_credentials"],
             "token_endpoint_auth_methods_supported": ["client_secret_basic", "client_secret_post"],
             "scopes_supported": sorted(API_SCOPES),
-            # People do not sign in here, but parsers require these three members.
+            # Users do not sign in here, but parsers require these three members.
             "response_types_supported": [],
             "subject_types_supported": ["public"],
             "id_token_signing_alg_values_supported": [tokens.ALGORITHM],
@@ -100,7 +100,7 @@ class JwksView(View):
     http_method_names = ["get", "head"]
 
     def get(self, request: HttpRequest) -> HttpResponse:
-        """Every public key that a valid token may be signed with, now or soon."""
+        """Return every public key that may sign a valid token, now or soon."""
         response = JsonResponse(tokens.public_jwks())
         response["Cache-Control"] = f"public, max-age={JWKS_MAX_AGE_SECONDS}"
         return response
@@ -109,8 +109,8 @@ class JwksView(View):
 def _issue_or_refuse(request: HttpRequest) -> HttpResponse:
     address = source_address_of(request)
     try:
-        asked = _read_request(request)
-        issued = tokens.issue_token(**asdict(asked), source_address=address, throttle=count_token)
+        parsed = _read_request(request)
+        issued = tokens.issue_token(**asdict(parsed), source_address=address, throttle=count_token)
     except (InvalidRequest, InvalidClient) as error:
         count_token_failure(address, error.message)
         response = _error(error.http_status, error.code, error.message)
@@ -118,15 +118,15 @@ def _issue_or_refuse(request: HttpRequest) -> HttpResponse:
             response["WWW-Authenticate"] = 'Basic realm="Flowplane"'
         return response
     body = {"access_token": issued.access_token, "token_type": "Bearer", "expires_in": issued.expires_in}
-    # Clients built on oauthlib, such as pyzeebe, fail if the answer names another scope than they sent. So the answer
-    # has none for an engine's token, or if the request had words without effect, such as `openid`.
-    if issued.scope and set(asked.scopes) <= API_SCOPES:
+    # Clients built on oauthlib, such as pyzeebe, fail if the response's scope differs from the requested one. So omit
+    # it for engine tokens, and when the request included ignored scopes such as `openid`.
+    if issued.scope and set(parsed.scopes) <= API_SCOPES:
         body["scope"] = issued.scope
     return _answer(200, body)
 
 
 def _read_request(request: HttpRequest) -> TokenRequest:
-    """What the client asks for. Unknown parameters are ignored, as RFC 6749 3.2 requires."""
+    """Parse a token request. Unknown parameters are ignored, as RFC 6749 3.2 requires."""
     fields = _fields(request)
     for name in ("grant_type", "client_id", "client_secret", "audience", "scope"):
         if name in request.GET and request.GET[name] != fields.get(name):
@@ -143,7 +143,7 @@ def _read_request(request: HttpRequest) -> TokenRequest:
 
 
 def _credentials(request: HttpRequest, fields: Mapping[str, str]) -> tuple[str, str]:
-    client_id, client_secret = _basic(request.headers.get("Authorization", ""))
+    client_id, client_secret = _parse_basic_auth(request.headers.get("Authorization", ""))
     if client_id and fields.get("client_secret"):
         raise InvalidRequest("Send the secret in the Authorization header or in the body, not both.")
     if client_id and fields.get("client_id", "") not in ("", client_id):
@@ -158,12 +158,14 @@ def _credentials(request: HttpRequest, fields: Mapping[str, str]) -> tuple[str, 
 
 
 def _refuse_stray_characters(name: str, value: str, error: type[ControlPlaneError]) -> None:
-    """Name what copying has added. This depends on the text alone, so it tells nothing about any credential."""
+    """Report copy-and-paste mistakes. This checks only the text, so it reveals nothing about any credential."""
     if value.startswith("<") and value.endswith(">"):
-        raise error(f"{name} is still a placeholder. Put the real value in its place.")
-    for pattern, what in _STRAY_CHARACTERS.items():
+        raise error(f"{name} is still a placeholder. Replace it with the real value.")
+    for pattern, description in _STRAY_CHARACTERS.items():
         if re.search(pattern, value):
-            raise error(f"{name} contains {what}, which it never has. Check how it was copied or read from its file.")
+            raise error(
+                f"{name} contains {description}, which is not valid. Check how it was copied or read from its file."
+            )
 
 
 def _fields(request: HttpRequest) -> Mapping[str, str]:
@@ -181,12 +183,12 @@ def _json_fields(body: bytes) -> Mapping[str, str]:
     except ParseError as error:
         raise InvalidRequest(str(error.detail)) from error
     if not isinstance(fields, dict) or not all(isinstance(value, str | None) for value in fields.values()):
-        raise InvalidRequest("The body must be a JSON object whose values are texts.")
+        raise InvalidRequest("The body must be a JSON object whose values are strings.")
     return {name: value or "" for name, value in fields.items()}
 
 
-def _basic(header: str) -> tuple[str, str]:
-    """Id and secret of HTTP Basic, url-decoded as RFC 6749 2.3.1 wants; two empty texts without the header."""
+def _parse_basic_auth(header: str) -> tuple[str, str]:
+    """Return the HTTP Basic id and secret, URL-decoded per RFC 6749 2.3.1, or empty strings without the header."""
     scheme, _, encoded = header.partition(" ")
     if scheme.lower() != "basic":
         return "", ""

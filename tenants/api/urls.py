@@ -1,4 +1,4 @@
-"""Addresses below /api/v1/ that people's and organizations' views answer."""
+"""URLs under /api/v1/ for users and organizations."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tenants.api.views import PlanOf, Plans
 
 
 def routes(*, plan_of: PlanOf) -> list[URLPattern]:
-    """The addresses. `plan_of` gives an organization's plan: plans live one floor up, the composition root has both."""
+    """Return the URL patterns. `plan_of` is injected because `tenants` must not import `billing`."""
     plans = Plans(plan_of)
     credential = "api-credentials/<uuid:credential_id>"
     return [

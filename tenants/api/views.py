@@ -1,4 +1,4 @@
-"""The REST door of people, organizations, members and API credentials: translation only."""
+"""REST views for users, organizations, members and API credentials. The logic is in the services."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tenants.services import NewSecret
 
 
 class PlanTerms(Protocol):
-    """What a plan allows. Plans live one floor up, so whoever mounts these views brings the way to ask for one."""
+    """A plan's limits. `tenants` must not import `billing`, so the URL configuration injects the lookup."""
 
     slug: Any
     name: Any
@@ -39,28 +39,28 @@ def _not_mounted(organization_id: UUID) -> PlanTerms:
 
 
 class Plans:
-    """How the views that have to know an organization's plan ask for it."""
+    """Looks up an organization's plan for the views that need it."""
 
     def __init__(self, plan_of: PlanOf) -> None:
         self.plan_of = plan_of
 
     def member_limit(self, organization_id: UUID) -> int:
-        """How many members the plan in force includes."""
+        """Return the number of members that the organization's plan allows."""
         return int(self.plan_of(organization_id).max_members)
 
 
 class PlanView(StrictView):
-    """A view that has to know the organization's plan."""
+    """A view that needs the organization's plan."""
 
     plans = Plans(_not_mounted)
 
 
 class MeView(StrictView):
-    """Who is asking."""
+    """The authenticated caller."""
 
     @extend_schema(operation_id="get_me", responses=shapes.MeShape)
     def get(self, request: Request) -> Response:
-        """The person or credential, the organization acted in, and what is permitted there."""
+        """Get the current user or credential, its organization and its permissions."""
         actor = actor_in(request)
         return Response(
             {
@@ -73,16 +73,16 @@ class MeView(StrictView):
 
 
 class OrganizationsView(StrictView):
-    """The person's organizations."""
+    """The user's organizations."""
 
     @extend_schema(
         operation_id="list_organizations", responses=page_shape("OrganizationEntry", shapes.OrganizationEntryShape)
     )
     @accepts(NameQuery)
     def get(self, request: Request) -> Response:
-        """By name."""
-        found = selectors.page_of_organizations(actor_in(request), self.page)
-        return page_response(found, lambda entry: dict(shapes.OrganizationEntryShape(entry).data))
+        """List organizations, ordered by name."""
+        items = selectors.page_of_organizations(actor_in(request), self.page)
+        return page_response(items, lambda entry: dict(shapes.OrganizationEntryShape(entry).data))
 
     @extend_schema(
         operation_id="create_organization",
@@ -91,61 +91,61 @@ class OrganizationsView(StrictView):
     )
     @idempotent(is_personal=True)
     def post(self, request: Request) -> Response:
-        """Make one; the person becomes its owner."""
+        """Create an organization owned by the current user."""
         body = read_body(shapes.OrganizationBody, request)
-        made = services.create_organization(actor=actor_in(request), name=body["name"])
-        entry = selectors.OrganizationEntry(made.pk, made.name, "owner", made.created_at)
+        created = services.create_organization(actor=actor_in(request), name=body["name"])
+        entry = selectors.OrganizationEntry(created.pk, created.name, "owner", created.created_at)
         return Response(shapes.OrganizationEntryShape(entry).data, status=status.HTTP_201_CREATED)
 
 
 class CurrentOrganizationView(PlanView):
-    """The organization acted in."""
+    """The current organization."""
 
     @extend_schema(operation_id="get_organization", responses=shapes.OrganizationShape)
     def get(self, request: Request) -> Response:
-        """Its name and plan."""
-        return self._show(selectors.organization(actor_in(request)))
+        """Get the organization's name and plan."""
+        return self._respond(selectors.organization(actor_in(request)))
 
     @extend_schema(
         operation_id="rename_organization", request=shapes.OrganizationBody, responses=shapes.OrganizationShape
     )
     @idempotent()
     def patch(self, request: Request) -> Response:
-        """Give it another name."""
+        """Rename the organization."""
         body = read_body(shapes.OrganizationBody, request)
-        return self._show(services.rename_organization(actor=actor_in(request), name=body["name"]))
+        return self._respond(services.rename_organization(actor=actor_in(request), name=body["name"]))
 
-    def _show(self, organization: Any) -> Response:
-        shown = {
+    def _respond(self, organization: Any) -> Response:
+        data = {
             "id": organization.pk,
             "name": organization.name,
             "plan": self.plans.plan_of(organization.pk),
             "created_at": organization.created_at,
         }
-        return Response(shapes.OrganizationShape(shown).data)
+        return Response(shapes.OrganizationShape(data).data)
 
 
 class TransferView(StrictView):
-    """The ownership of the organization acted in."""
+    """Ownership of the current organization."""
 
     @extend_schema(operation_id="transfer_organization", request=shapes.TransferBody, responses={204: None})
     @idempotent()
     def post(self, request: Request) -> Response:
-        """Make another member the owner; the old one becomes an admin."""
+        """Transfer ownership to another member. The previous owner becomes an admin."""
         body = read_body(shapes.TransferBody, request)
         services.transfer_ownership(actor=actor_in(request), membership_id=body["member_id"])
-        return _nothing()
+        return _no_content()
 
 
 class MembersView(StrictView):
-    """Who is in the organization."""
+    """The organization's members."""
 
     @extend_schema(operation_id="list_members", responses=page_shape("Member", shapes.MemberShape))
     @accepts(MemberQuery)
     def get(self, request: Request) -> Response:
-        """Members, newest first."""
-        found = selectors.members_of(actor_in(request), self.page)
-        return page_response(found, lambda member: dict(shapes.MemberShape(member).data))
+        """List members, newest first."""
+        items = selectors.members_of(actor_in(request), self.page)
+        return page_response(items, lambda member: dict(shapes.MemberShape(member).data))
 
 
 class MemberView(StrictView):
@@ -154,17 +154,17 @@ class MemberView(StrictView):
     @extend_schema(operation_id="change_role", request=shapes.RoleBody, responses=shapes.MemberShape)
     @idempotent()
     def patch(self, request: Request, member_id: UUID) -> Response:
-        """Give the member another role."""
+        """Change the member's role."""
         body = read_body(shapes.RoleBody, request)
-        changed = services.change_role(actor=actor_in(request), membership_id=member_id, role=body["role"])
-        return Response(shapes.MemberShape(changed).data)
+        member = services.change_role(actor=actor_in(request), membership_id=member_id, role=body["role"])
+        return Response(shapes.MemberShape(member).data)
 
     @extend_schema(operation_id="remove_member", request=None, responses={204: None})
     @idempotent()
     def delete(self, request: Request, member_id: UUID) -> Response:
-        """Take the member out; one's own membership: leave."""
+        """Remove the member. Remove your own membership to leave the organization."""
         services.remove_member(actor=actor_in(request), membership_id=member_id)
-        return _nothing()
+        return _no_content()
 
 
 class InvitationsView(PlanView):
@@ -176,17 +176,17 @@ class InvitationsView(PlanView):
     )
     @accepts(InvitationQuery)
     def get(self, request: Request) -> Response:
-        """Open invitations, newest first."""
-        found = selectors.invitations_of(actor_in(request), self.page)
-        return page_response(found, lambda invitation: dict(shapes.InvitationShape(invitation).data))
+        """List open invitations, newest first."""
+        items = selectors.invitations_of(actor_in(request), self.page)
+        return page_response(items, lambda invitation: dict(shapes.InvitationShape(invitation).data))
 
     @extend_schema(operation_id="invite_member", request=shapes.InvitationBody, responses={201: shapes.InvitationShape})
     @idempotent()
     def post(self, request: Request) -> Response:
-        """Offer membership to an address; the link goes there by mail and nowhere else."""
+        """Invite a member. The link is sent only to their e-mail address."""
         body = read_body(shapes.InvitationBody, request)
-        made = services.invite_member(actor=actor_in(request), member_limit=self.plans.member_limit, **body)
-        return Response(shapes.InvitationShape(made).data, status=status.HTTP_201_CREATED)
+        created = services.invite_member(actor=actor_in(request), member_limit=self.plans.member_limit, **body)
+        return Response(shapes.InvitationShape(created).data, status=status.HTTP_201_CREATED)
 
 
 class InvitationView(StrictView):
@@ -195,39 +195,41 @@ class InvitationView(StrictView):
     @extend_schema(operation_id="revoke_invitation", request=None, responses={204: None})
     @idempotent()
     def delete(self, request: Request, invitation_id: UUID) -> Response:
-        """Make its link worthless."""
+        """Revoke the invitation and invalidate its link."""
         services.revoke_invitation(actor=actor_in(request), invitation_id=invitation_id)
-        return _nothing()
+        return _no_content()
 
 
 class ResendInvitationView(StrictView):
-    """The mail of an open invitation."""
+    """Resends an open invitation."""
 
     @extend_schema(operation_id="resend_invitation", request=shapes.EmptyBody, responses={200: shapes.InvitationShape})
     @idempotent()
     def post(self, request: Request, invitation_id: UUID) -> Response:
-        """Mail a new link; the old one becomes worthless."""
+        """Send a new invitation link and invalidate the old one."""
         read_body(shapes.EmptyBody, request)
-        sent = services.resend_invitation(actor=actor_in(request), invitation_id=invitation_id)
-        return Response(shapes.InvitationShape(sent).data)
+        invitation = services.resend_invitation(actor=actor_in(request), invitation_id=invitation_id)
+        return Response(shapes.InvitationShape(invitation).data)
 
 
 class AcceptInvitationView(PlanView):
-    """The way into an organization, for a person with a session."""
+    """Lets a signed-in user join an organization."""
 
     @extend_schema(operation_id="accept_invitation", request=shapes.AcceptBody, responses=shapes.OrganizationEntryShape)
     @idempotent(is_personal=True)
     def post(self, request: Request) -> Response:
-        """Become a member by showing the link's token."""
+        """Accept an invitation with the token from its link."""
         body = read_body(shapes.AcceptBody, request)
         actor = actor_in(request)
-        joined = services.accept_invitation(actor=actor, token=body["token"], member_limit=self.plans.member_limit)
-        entry = next(one for one in selectors.organizations_of(actor) if one.id == joined.pk)
+        organization = services.accept_invitation(
+            actor=actor, token=body["token"], member_limit=self.plans.member_limit
+        )
+        entry = next(item for item in selectors.organizations_of(actor) if item.id == organization.pk)
         return Response(shapes.OrganizationEntryShape(entry).data)
 
 
 class AuditEventsView(StrictView):
-    """What was done in the organization."""
+    """The organization's audit trail."""
 
     @extend_schema(
         operation_id="list_audit_events",
@@ -235,9 +237,9 @@ class AuditEventsView(StrictView):
     )
     @accepts(AuditQuery)
     def get(self, request: Request) -> Response:
-        """Events, newest first."""
-        found = selectors.audit_events_of(actor_in(request), self.page)
-        return page_response(found, lambda event: dict(shapes.AuditEventShape(event).data))
+        """List audit events, newest first."""
+        items = selectors.audit_events_of(actor_in(request), self.page)
+        return page_response(items, lambda event: dict(shapes.AuditEventShape(event).data))
 
 
 class ApiCredentialsView(StrictView):
@@ -249,9 +251,9 @@ class ApiCredentialsView(StrictView):
     )
     @accepts(NameQuery)
     def get(self, request: Request) -> Response:
-        """Live credentials, newest first."""
-        found = selectors.credentials_of(actor_in(request), None, self.page)
-        return page_response(found, lambda credential: dict(shapes.CredentialShape(credential).data))
+        """List credentials that have not been revoked, newest first."""
+        items = selectors.credentials_of(actor_in(request), None, self.page)
+        return page_response(items, lambda credential: dict(shapes.CredentialShape(credential).data))
 
     @extend_schema(
         operation_id="create_api_credential",
@@ -260,10 +262,10 @@ class ApiCredentialsView(StrictView):
     )
     @idempotent(secret_fields=("client_secret",))
     def post(self, request: Request) -> Response:
-        """Make one; its secret is in this answer and never shown again."""
+        """Create a credential. Its secret appears only in this response."""
         body = read_body(shapes.ApiCredentialBody, request)
-        made = services.create_credential(actor=actor_in(request), **body)
-        return Response(show_new_credential(actor_in(request), made), status=status.HTTP_201_CREATED)
+        created = services.create_credential(actor=actor_in(request), **body)
+        return Response(show_new_credential(actor_in(request), created), status=status.HTTP_201_CREATED)
 
 
 class ApiCredentialView(StrictView):
@@ -271,25 +273,25 @@ class ApiCredentialView(StrictView):
 
     @extend_schema(operation_id="get_api_credential", responses=shapes.CredentialShape)
     def get(self, request: Request, credential_id: UUID) -> Response:
-        """The credential, without its secrets' text."""
-        return _show_credential(request, credential_id)
+        """Get the credential, without the values of its secrets."""
+        return _credential_response(request, credential_id)
 
     @extend_schema(
         operation_id="update_api_credential", request=shapes.CredentialChangeBody, responses=shapes.CredentialShape
     )
     @idempotent()
     def patch(self, request: Request, credential_id: UUID) -> Response:
-        """Rename, disable, enable, or set another expiry."""
+        """Rename, disable or enable the credential, or change its expiry."""
         body = read_body(shapes.CredentialChangeBody, request)
         services.update_credential(actor=actor_in(request), credential_id=credential_id, audience_id=None, **body)
-        return _show_credential(request, credential_id)
+        return _credential_response(request, credential_id)
 
     @extend_schema(operation_id="revoke_api_credential", request=None, responses={204: None})
     @idempotent()
     def delete(self, request: Request, credential_id: UUID) -> Response:
-        """End it for good; its tokens end with it."""
+        """Permanently revoke the credential and its tokens."""
         services.revoke_credential(actor=actor_in(request), credential_id=credential_id, audience_id=None)
-        return _nothing()
+        return _no_content()
 
 
 class ApiCredentialSecretsView(StrictView):
@@ -300,10 +302,10 @@ class ApiCredentialSecretsView(StrictView):
     )
     @idempotent(secret_fields=("client_secret",))
     def post(self, request: Request, credential_id: UUID) -> Response:
-        """Make a second live secret, shown this once, so that programs can change over."""
+        """Create a second secret for rotation. It is shown only once."""
         read_body(shapes.EmptyBody, request)
-        made = services.add_secret(actor=actor_in(request), credential_id=credential_id, audience_id=None)
-        return Response(shapes.NewSecretShape(made).data, status=status.HTTP_201_CREATED)
+        created = services.add_secret(actor=actor_in(request), credential_id=credential_id, audience_id=None)
+        return Response(shapes.NewSecretShape(created).data, status=status.HTTP_201_CREATED)
 
 
 class ApiCredentialSecretView(StrictView):
@@ -312,26 +314,26 @@ class ApiCredentialSecretView(StrictView):
     @extend_schema(operation_id="revoke_api_credential_secret", request=None, responses={204: None})
     @idempotent()
     def delete(self, request: Request, credential_id: UUID, secret_id: UUID) -> Response:
-        """Make it worthless at once, with the tokens it bought."""
+        """Immediately revoke the secret and the tokens issued for it."""
         services.revoke_secret(
             actor=actor_in(request), credential_id=credential_id, secret_id=secret_id, audience_id=None
         )
-        return _nothing()
+        return _no_content()
 
 
-def show_new_credential(actor: Any, made: NewSecret) -> dict[str, Any]:
-    """A credential just made, with its secret."""
-    shown = selectors.credential(actor, made.credential.pk)
-    return dict(shapes.CredentialShape(shown).data) | {
-        "client_secret": made.secret,
-        "secret_prefix": made.secret_row.prefix,
+def show_new_credential(actor: Any, created: NewSecret) -> dict[str, Any]:
+    """Serialize a new credential with its secret."""
+    credential = selectors.credential(actor, created.credential.pk)
+    return dict(shapes.CredentialShape(credential).data) | {
+        "client_secret": created.secret,
+        "secret_prefix": created.secret_row.prefix,
     }
 
 
-def _show_credential(request: Request, credential_id: UUID) -> Response:
-    found = selectors.credential(actor_in(request), credential_id, None)
-    return Response(shapes.CredentialShape(found).data)
+def _credential_response(request: Request, credential_id: UUID) -> Response:
+    credential = selectors.credential(actor_in(request), credential_id, None)
+    return Response(shapes.CredentialShape(credential).data)
 
 
-def _nothing() -> Response:
+def _no_content() -> Response:
     return Response(status=status.HTTP_204_NO_CONTENT)

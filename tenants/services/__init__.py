@@ -1,4 +1,4 @@
-"""Everything that changes people's organizations, who is in them, and what programs sign in with."""
+"""Services that change organizations, members and credentials."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What happens to a person's own account, outside all organizations."""
+"""Changes to a user's own account, outside any organization."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from tenants.scoping import scope
 
 @transaction.atomic
 def record_account_change(*, actor: Actor, user: User, action: str, changes: Changes | None = None) -> None:
-    """Write that a person signed up, confirmed an address, changed a password and the like.
+    """Audit an account change, such as a sign-up, a confirmed address or a new password.
 
-    The scope makes the event readable to that person only, and writable by a request that acts for it only.
+    The scope lets only that user read the event, and only a request acting for that user write it.
     """
     scope(user_id=user.pk)
     audit.record(actor, action=action, target=user, changes=changes)
@@ -24,7 +24,7 @@ def record_account_change(*, actor: Actor, user: User, action: str, changes: Cha
 
 @transaction.atomic
 def end_session(*, actor: Actor, session_id: int) -> None:
-    """Sign the person out of one browser. A session that has ended, or is another person's, is ignored."""
+    """Sign the user out of one browser. Ignore a session that has ended or belongs to another user."""
     session = UserSession.objects.filter(pk=session_id, user_id=actor.principal_id).first()
     if session is not None:
         session.end()

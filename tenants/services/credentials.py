@@ -1,7 +1,7 @@
-"""What programs sign in with: clients of the REST API, and clients of one engine cluster.
+"""Credentials for the REST API and for clusters.
 
-`audience_id` says which: None for the REST API, a cluster's audience for its clients. A door that knows where the
-credential must be names it, and it is only found there.
+`audience_id` is None for the REST API, or a cluster's audience. A caller that passes it finds only the credentials of
+that audience.
 """
 
 from __future__ import annotations
@@ -28,14 +28,14 @@ from tenants.scoping import OrganizationQuerySet
 from tenants.selectors import UNSET, Unset
 from tenants.services.organizations import lock_organization
 
-# Rotation needs the old secret and the new one side by side, and no third.
+# Rotation needs exactly two secrets: the old and the new.
 MAX_LIVE_SECRETS = 2
 MAX_API_CREDENTIALS = 20
 
 
 @dataclass(frozen=True, slots=True)
 class NewSecret:
-    """A secret, in the only moment in which it can be read."""
+    """A new secret in plain text, which is available only at creation."""
 
     credential: Credential
     secret: str = field(repr=False)
@@ -52,16 +52,16 @@ def create_credential(
     expires_at: datetime | None = None,
     limit: int | None = None,
 ) -> NewSecret:
-    """Make a credential with its first secret.
+    """Create a credential with its first secret.
 
     Args:
         scopes: for the REST API only: permissions that the actor has itself.
-        limit: how many live credentials the plan allows for a cluster; None means `MAX_API_CREDENTIALS` for the
+        limit: how many active credentials the plan allows for a cluster; None means `MAX_API_CREDENTIALS` for the
             REST API, and no limit for a cluster.
 
     Raises:
         InvalidName, InvalidRequest: the name, a scope, or an expiry that has passed.
-        NameTaken: another live credential for the same thing has the name.
+        NameTaken: another active credential of the same audience has the name.
         EntitlementExceeded: the limit is reached.
         NotFound: the actor's organization has no such cluster, or it is deleted.
         NotPermitted.
@@ -70,9 +70,9 @@ def create_credential(
     cleaned = clean_name(name)
     granted = _clean_scopes(actor, audience_id, scopes)
     _require_future(expires_at)
-    _lock_place(actor, audience_id)
-    _require_room(actor, audience_id, limit)
-    _refuse_taken(actor, audience_id, cleaned)
+    _lock_parent(actor, audience_id)
+    _require_below_limit(actor, audience_id, limit)
+    _require_unique_name(actor, audience_id, cleaned)
     credential = Credential.objects.create(
         organization_id=actor.organization,
         audience_id=audience_id,
@@ -88,38 +88,39 @@ def create_credential(
         target=credential,
         changes={"name": (None, cleaned), "scopes": (None, granted), "expires_at": (None, expires_at)},
     )
-    return _make_secret(credential)
+    return _create_secret(credential)
 
 
 @transaction.atomic
 def add_secret(*, actor: Actor, credential_id: UUID, audience_id: UUID | Unset | None = UNSET) -> NewSecret:
-    """Give a credential a second secret, so that its programs can change over before the first is revoked.
+    """Add a second secret, so that clients can switch to it before the first is revoked.
 
     Raises:
-        CredentialLimit: two are live already.
+        CredentialLimit: two secrets are already active.
         NotFound, NotPermitted.
     """
     credential = _lock_live(actor, credential_id, audience_id)
     if credential.secrets.filter(revoked_at=None).count() >= MAX_LIVE_SECRETS:
         raise CredentialLimit(
-            f"This credential has {MAX_LIVE_SECRETS} live secrets, which is the most. Revoke the older one first.",
+            f"This credential already has the maximum of {MAX_LIVE_SECRETS} active secrets. Revoke the older one "
+            "first.",
             limit=MAX_LIVE_SECRETS,
         )
-    made = _make_secret(credential)
+    created = _create_secret(credential)
     audit.record(
         actor,
         action="credential.secret_added",
         target=credential,
-        changes={"secret_prefix": (None, made.secret_row.prefix)},
+        changes={"secret_prefix": (None, created.secret_row.prefix)},
     )
-    return made
+    return created
 
 
 @transaction.atomic
 def revoke_secret(
     *, actor: Actor, credential_id: UUID, secret_id: UUID, audience_id: UUID | Unset | None = UNSET
 ) -> None:
-    """Make one secret worthless at once. Doing it again changes nothing. Raises `NotFound`, `NotPermitted`."""
+    """Revoke one secret immediately. Idempotent. Raises `NotFound`, `NotPermitted`."""
     credential = _lock_live(actor, credential_id, audience_id)
     secret = credential.secrets.filter(pk=secret_id).first()
     if secret is None:
@@ -144,7 +145,7 @@ def update_credential(
     is_disabled: bool | None = None,
     expires_at: datetime | Unset | None = UNSET,
 ) -> Credential:
-    """Rename, disable or enable a credential, or set another expiry (None: never).
+    """Rename, disable or enable a credential, or change its expiry (None: never).
 
     Raises:
         InvalidName, InvalidRequest, NameTaken, NotFound, NotPermitted.
@@ -152,8 +153,8 @@ def update_credential(
     credential = _lock_live(actor, credential_id, audience_id)
     changes: dict[str, tuple[object, object]] = {}
     if name is not None and (cleaned := clean_name(name)) != credential.name:
-        _lock_place(actor, credential.audience_id)
-        _refuse_taken(actor, credential.audience_id, cleaned)
+        _lock_parent(actor, credential.audience_id)
+        _require_unique_name(actor, credential.audience_id, cleaned)
         changes["name"], credential.name = (credential.name, cleaned), cleaned
     if is_disabled is not None and is_disabled != (credential.disabled_at is not None):
         changes["is_disabled"] = (not is_disabled, is_disabled)
@@ -167,9 +168,9 @@ def update_credential(
 
 @transaction.atomic
 def revoke_credential(*, actor: Actor, credential_id: UUID, audience_id: UUID | Unset | None = UNSET) -> None:
-    """End a credential for good: it gets no token any more. Raises `NotFound`, `NotPermitted`.
+    """Permanently revoke a credential, so that it gets no new tokens. Raises `NotFound`, `NotPermitted`.
 
-    Tokens for the REST API end with it; an engine honours those it was given until they expire or access to the
+    Its REST API tokens stop working immediately. An engine accepts existing tokens until they expire or access to the
     cluster is revoked.
     """
     credential = _lock_live(actor, credential_id, audience_id)
@@ -179,26 +180,26 @@ def revoke_credential(*, actor: Actor, credential_id: UUID, audience_id: UUID | 
     audit.record(actor, action="credential.revoked", target=credential, changes={"name": (credential.name, None)})
 
 
-# --- Audiences: for provisioning, which has asked the actor already ---------------------------------------------------
+# --- Audiences: for provisioning, which has already authorized the actor ----------------------------------------------
 
 
 def open_audience(*, organization_id: UUID, audience_id: UUID | None = None, epoch: int = 1) -> Audience:
-    """Let tokens be asked for a new cluster: by `audience_id`, the cluster's own id, or by a fresh one.
+    """Create the audience of a new cluster, with the cluster's id as `audience_id` or with a random id.
 
-    `epoch` is another than the first for a cluster that was found and adopted: its engine expects that one.
+    An adopted cluster passes the `token_version` that its engine already expects.
     """
     return Audience.objects.create(pk=audience_id or uuid4(), organization_id=organization_id, epoch=epoch)
 
 
 @transaction.atomic
 def advance_audience(audience_id: UUID) -> int:
-    """Make all tokens issued so far worthless to an engine that is started with the epoch returned."""
+    """Increment and return the token version. An engine started with it rejects all earlier tokens."""
     Audience.objects.filter(pk=audience_id).update(epoch=F("epoch") + 1)
     return Audience.objects.values_list("epoch", flat=True).get(pk=audience_id)
 
 
 def close_audience(audience_id: UUID) -> None:
-    """Issue no more tokens for a cluster that is deleted. Twice is as good as once."""
+    """Stop issuing tokens for a deleted cluster. Idempotent."""
     Audience.objects.filter(pk=audience_id, closed_at=None).update(closed_at=Now())
 
 
@@ -206,15 +207,15 @@ def close_audience(audience_id: UUID) -> None:
 
 
 def ensure_signing_key() -> None:
-    """Make the installation's first signing key unless there is one. Needs the system role."""
+    """Create the installation's first signing key unless there is one. Needs the system role."""
     tokens.ensure_signing_key()
 
 
 @transaction.atomic
 def rotate_signing_key(*, actor: Actor, withdraw: bool = False) -> None:
-    """Publish a new signing key, which takes over when every engine has had time to learn it.
+    """Publish a new signing key, which becomes active once every engine has had time to load it.
 
-    With `withdraw` it takes over at once, and what its predecessors signed is worthless. Needs the system role.
+    With `withdraw`, it is active immediately and tokens signed by older keys are invalid. Needs the system role.
     """
     key = tokens.rotate_signing_key(withdraw=withdraw)
     audit.record(
@@ -225,7 +226,7 @@ def rotate_signing_key(*, actor: Actor, withdraw: bool = False) -> None:
     )
 
 
-# --- Rules ------------------------------------------------------------------------------------------------------------
+# --- Validation -------------------------------------------------------------------------------------------------------
 
 
 def _require_writer(actor: Actor, audience_id: UUID | None) -> None:
@@ -233,30 +234,28 @@ def _require_writer(actor: Actor, audience_id: UUID | None) -> None:
 
 
 def _clean_scopes(actor: Actor, audience_id: UUID | None, scopes: Iterable[str]) -> list[str]:
-    wanted = sorted(set(scopes))
+    requested = sorted(set(scopes))
     if audience_id is not None:
-        if wanted:
-            raise InvalidRequest("A cluster's credential has no scopes: leave them out.", field="scopes")
+        if requested:
+            raise InvalidRequest("A cluster credential has no scopes. Omit them.", field="scopes")
         return []
-    offered = sorted(API_SCOPES & actor.permissions)
-    if refused := [name for name in wanted if name not in offered]:
+    available = sorted(API_SCOPES & actor.permissions)
+    if refused := [name for name in requested if name not in available]:
         raise InvalidRequest(
-            f"“{refused[0]}” is not a scope that you can give. Choose from: {', '.join(offered)}.", field="scopes"
+            f"“{refused[0]}” is not a scope that you can grant. Choose from: {', '.join(available)}.", field="scopes"
         )
-    if not wanted:
-        raise InvalidRequest(
-            f"Choose at least one scope, or the credential can do nothing: {', '.join(offered)}.", field="scopes"
-        )
-    return wanted
+    if not requested:
+        raise InvalidRequest(f"Choose at least one scope. Available: {', '.join(available)}.", field="scopes")
+    return requested
 
 
 def _require_future(expires_at: datetime | None) -> None:
     if expires_at is not None and expires_at <= database_now():
-        raise InvalidRequest("The expiry must lie in the future.", field="expires_at")
+        raise InvalidRequest("The expiry must be in the future.", field="expires_at")
 
 
-def _lock_place(actor: Actor, audience_id: UUID | None) -> None:
-    """Hold what the credential is for until the transaction ends, so that a count of its credentials stays true."""
+def _lock_parent(actor: Actor, audience_id: UUID | None) -> None:
+    """Lock the audience or organization until the transaction ends, so that its credential count stays accurate."""
     if audience_id is None:
         lock_organization(actor.organization)
         return
@@ -265,22 +264,22 @@ def _lock_place(actor: Actor, audience_id: UUID | None) -> None:
         raise NotFound("There is no such cluster in this organization.")
 
 
-def _require_room(actor: Actor, audience_id: UUID | None, limit: int | None) -> None:
+def _require_below_limit(actor: Actor, audience_id: UUID | None, limit: int | None) -> None:
     allowed = MAX_API_CREDENTIALS if limit is None and audience_id is None else limit
     if allowed is None:
         return
     used = _live(actor, audience_id).count()
     if used >= allowed:
         raise EntitlementExceeded(
-            f"{allowed} credentials are the most here, and all are in use. Revoke one that is not needed any more.",
+            f"The limit of {allowed} credentials has been reached. Revoke one that you no longer need.",
             limit=allowed,
             used=used,
         )
 
 
-def _refuse_taken(actor: Actor, audience_id: UUID | None, name: str) -> None:
+def _require_unique_name(actor: Actor, audience_id: UUID | None, name: str) -> None:
     if _live(actor, audience_id).filter(name=name).exists():
-        raise NameTaken(f"Another credential here is called “{name}”. Choose another name.", field="name")
+        raise NameTaken(f"A credential named “{name}” already exists. Choose another name.", field="name")
 
 
 def _live(actor: Actor, audience_id: UUID | None) -> OrganizationQuerySet[Credential]:
@@ -293,12 +292,12 @@ def _lock_live(actor: Actor, credential_id: UUID, audience_id: UUID | Unset | No
         rows = rows.filter(Q(audience_id=audience_id))
     credential = rows.select_for_update().filter(pk=credential_id).first()
     if credential is None:
-        raise NotFound("There is no such credential here.")
+        raise NotFound("There is no such credential.")
     _require_writer(actor, credential.audience_id)
     return credential
 
 
-def _make_secret(credential: Credential) -> NewSecret:
+def _create_secret(credential: Credential) -> NewSecret:
     secret = tokens.new_secret()
     row = CredentialSecret.objects.create(
         id=uuid4(),

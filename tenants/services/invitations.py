@@ -1,4 +1,4 @@
-"""Offers of membership, each bound to one e-mail address. The token is in the mail only; the row holds its digest."""
+"""Invitations, each bound to one e-mail address. Only the mail contains the token; the row stores its digest."""
 
 from __future__ import annotations
 
@@ -25,31 +25,31 @@ from tenants.services.organizations import grantable_role, lock_organization
 
 INVITATION_LIFETIME = timedelta(days=7)
 
-# Organization id -> how many members its plan includes. Plans are known one floor up, so the door brings the question.
+# Organization id -> its plan's member limit. Callers inject this because `tenants` must not import `billing`.
 MemberLimit = Callable[[UUID], int]
 
 
 @transaction.atomic
 def invite_member(*, actor: Actor, email: str, role: str, member_limit: MemberLimit) -> Invitation:
-    """Offer membership to an address and mail the link. Pending invitations count as members.
+    """Invite an address and mail the link. Pending invitations count as members.
 
     Raises:
-        InvalidMember: not an address, a member already, invited already, or a role that the actor may not give.
+        InvalidMember: the address is invalid, already a member or already invited, or the role cannot be granted.
         EntitlementExceeded: the plan has no seat left.
         NotPermitted.
     """
     actor.require(Permission.MEMBERS_WRITE)
     address = _clean_address(email)
-    wanted = grantable_role(actor, role)
+    new_role = grantable_role(actor, role)
     organization = lock_organization(actor.organization)
-    _refuse_known(organization, address)
+    _require_new_address(organization, address)
     _require_seat(organization, member_limit, pending=_pending(organization.pk).count())
     expires_at = database_now() + INVITATION_LIFETIME
     invitation = Invitation(
         id=uuid4(),
         organization=organization,
         email=address,
-        role=wanted.value,
+        role=new_role.value,
         invited_by=actor.label,
         expires_at=expires_at,
     )
@@ -59,7 +59,7 @@ def invite_member(*, actor: Actor, email: str, role: str, member_limit: MemberLi
         actor,
         action="invitation.created",
         target=invitation,
-        changes={"email": (None, address), "role": (None, wanted.value)},
+        changes={"email": (None, address), "role": (None, new_role.value)},
     )
     queue_mail(kind=MailKind.INVITATION, address=address, invitation=invitation)
     return invitation
@@ -67,7 +67,7 @@ def invite_member(*, actor: Actor, email: str, role: str, member_limit: MemberLi
 
 @transaction.atomic
 def resend_invitation(*, actor: Actor, invitation_id: UUID) -> Invitation:
-    """Mail a new link with a new expiry; the old link is worthless from now on. Raises `InvitationUnusable`."""
+    """Mail a new link with a new expiry, invalidating the old link. Raises `InvitationUnusable`."""
     actor.require(Permission.MEMBERS_WRITE)
     invitation = _lock_open(actor, invitation_id)
     before, invitation.expires_at = invitation.expires_at, database_now() + INVITATION_LIFETIME
@@ -85,7 +85,7 @@ def resend_invitation(*, actor: Actor, invitation_id: UUID) -> Invitation:
 
 @transaction.atomic
 def revoke_invitation(*, actor: Actor, invitation_id: UUID) -> None:
-    """Make an invitation's link worthless. Raises `InvitationUnusable` when it was accepted or revoked before."""
+    """Invalidate an invitation's link. Raises `InvitationUnusable` if it is already accepted or revoked."""
     actor.require(Permission.MEMBERS_WRITE)
     invitation = _lock_open(actor, invitation_id)
     invitation.revoked_at = database_now()
@@ -95,17 +95,17 @@ def revoke_invitation(*, actor: Actor, invitation_id: UUID) -> None:
 
 @transaction.atomic
 def accept_invitation(*, actor: Actor, token: str, member_limit: MemberLimit) -> Organization:
-    """Become a member by showing the link's token, as the person to whose confirmed address it was sent.
+    """Accept an invitation. The user must have confirmed the address that it was sent to.
 
     Raises:
         InvitationUnusable: accepted, revoked or expired, or meant for another address.
-        InvalidMember: a member already.
+        InvalidMember: the user is already a member.
         EntitlementExceeded: the plan has no seat left.
         NotFound: no such invitation.
     """
     if actor.kind is not PrincipalKind.PERSON:
-        raise NotPermitted("Only a person can accept an invitation: sign in to the console.")
-    presented = _presented(token)
+        raise NotPermitted("Only a user can accept an invitation. Sign in to the console.")
+    presented = _find_by_token(token)
     with acting_in(presented.organization_id):
         organization = lock_organization(presented.organization_id)
         invitation = Invitation.objects.select_for_update().get(pk=presented.pk)
@@ -115,8 +115,8 @@ def accept_invitation(*, actor: Actor, token: str, member_limit: MemberLimit) ->
     return organization
 
 
-def _presented(token: str) -> Invitation:
-    """The invitation whose token was shown; the scope opens just that row."""
+def _find_by_token(token: str) -> Invitation:
+    """Return the invitation for a token. The scope gives access to only that row."""
     digest = tokens.digest(token)
     scope(presented=digest)
     invitation = Invitation.objects.filter(token_digest=digest).first()
@@ -127,22 +127,20 @@ def _presented(token: str) -> Invitation:
 
 def _require_usable(invitation: Invitation, actor: Actor) -> None:
     if invitation.accepted_at:
-        raise InvitationUnusable("This invitation was accepted before. It works once.")
+        raise InvitationUnusable("This invitation has already been accepted.")
     if invitation.revoked_at:
-        raise InvitationUnusable("This invitation was withdrawn. Ask whoever invited you for a new one.")
+        raise InvitationUnusable("This invitation was revoked. Ask the sender for a new one.")
     if invitation.expires_at <= database_now():
-        raise InvitationUnusable("This invitation has expired. Ask whoever invited you for a new one.")
+        raise InvitationUnusable("This invitation has expired. Ask the sender for a new one.")
     owned = EmailAddress.objects.filter(user_id=actor.principal_id, verified=True, email__iexact=invitation.email)
     if not owned.exists():
-        raise InvitationUnusable(
-            "This invitation was sent to another address. Sign in with the account of that address to accept it."
-        )
+        raise InvitationUnusable("This invitation was sent to another address. Sign in with that address to accept it.")
 
 
 def _join(invitation: Invitation, actor: Actor) -> None:
     members = Membership.objects.for_organization(invitation.organization_id)
     if members.filter(user_id=actor.principal_id).exists():
-        raise InvalidMember("You are a member of this organization already.")
+        raise InvalidMember("You are already a member of this organization.")
     membership = Membership.objects.create(
         organization_id=invitation.organization_id, user_id=actor.principal_id, role=invitation.role
     )
@@ -161,19 +159,19 @@ def _clean_address(email: str) -> str:
     try:
         validate_email(address)
     except ValidationError as error:
-        raise InvalidMember("This is not an e-mail address. Write it like name@example.com.", field="email") from error
+        raise InvalidMember("Enter a valid e-mail address, such as name@example.com.", field="email") from error
     return address
 
 
-def _refuse_known(organization: Organization, address: str) -> None:
+def _require_new_address(organization: Organization, address: str) -> None:
     if Membership.objects.for_organization(organization.pk).filter(user__email__iexact=address).exists():
-        raise InvalidMember("This address belongs to a member of the organization already.", field="email")
-    # One that ran out makes room for a new one; the database allows one open invitation for each address.
-    same = Invitation.objects.for_organization(organization.pk).filter(email__iexact=address)
-    same.filter(accepted_at=None, revoked_at=None, expires_at__lte=Now()).update(revoked_at=Now())
-    if same.filter(accepted_at=None, revoked_at=None).exists():
+        raise InvalidMember("This address already belongs to a member of the organization.", field="email")
+    # Revoke an expired invitation first, because the database allows only one open invitation per address.
+    existing = Invitation.objects.for_organization(organization.pk).filter(email__iexact=address)
+    existing.filter(accepted_at=None, revoked_at=None, expires_at__lte=Now()).update(revoked_at=Now())
+    if existing.filter(accepted_at=None, revoked_at=None).exists():
         raise InvalidMember(
-            "This address has been invited already. Send that invitation again, or withdraw it first.", field="email"
+            "This address has already been invited. Resend that invitation, or revoke it first.", field="email"
         )
 
 
@@ -182,8 +180,8 @@ def _require_seat(organization: Organization, member_limit: MemberLimit, *, pend
     used = Membership.objects.for_organization(organization.pk).count() + pending
     if used >= limit:
         raise EntitlementExceeded(
-            f"The organization's plan includes {limit} members and all seats are used, open invitations included. "
-            "Remove a member or an invitation, or ask for a larger plan.",
+            f"The organization's plan includes {limit} members and all seats are used, including open invitations. "
+            "Remove a member or an invitation, or request a larger plan.",
             limit=limit,
             used=used,
         )
@@ -201,5 +199,5 @@ def _lock_open(actor: Actor, invitation_id: UUID) -> Invitation:
     if invitation is None:
         raise NotFound("There is no such invitation in this organization.")
     if invitation.accepted_at or invitation.revoked_at:
-        raise InvitationUnusable("This invitation was accepted or withdrawn before.")
+        raise InvitationUnusable("This invitation has already been accepted or revoked.")
     return invitation

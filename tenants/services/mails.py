@@ -1,4 +1,4 @@
-"""Mail that is to be sent: a row first, a message second, so that neither a broker nor a crash loses any."""
+"""The mail queue. A row is written before the task is sent, so a broker outage or a crash loses no mail."""
 
 from __future__ import annotations
 
@@ -19,25 +19,25 @@ def queue_mail(
     invitation: Invitation | None = None,
     subject_id: str = "",
 ) -> None:
-    """Have a mail rendered and sent soon; nothing of its text stands in the row or in the message.
+    """Queue a mail. Neither the row nor the task message contains its text.
 
     Args:
-        subject_id: what the mail is about, besides its person or invitation: an address's id, a notice's name.
+        subject_id: what the mail refers to besides its user or invitation: an address id or a notice name.
     """
     row = OutgoingMail(kind=kind.value, address=address, user=user, invitation=invitation, subject_id=subject_id)
     row.save(force_insert=True)
 
-    def ring_after_commit() -> None:  # no `partial`: Django names a failed hook by its `__qualname__`
+    def notify_worker() -> None:  # no `partial`: Django names a failed hook by its `__qualname__`
         current_app.send_task(DELIVER, args=[str(row.pk)], retry=False)
 
-    # A broker that is down must not fail a sign-up; the sweep finds the row.
-    transaction.on_commit(ring_after_commit, robust=True)
+    # A broker outage must not fail a sign-up. Polling picks up the row later.
+    transaction.on_commit(notify_worker, robust=True)
 
 
 def sweep_mail(limit: int = 20) -> int:
-    """Send what is overdue because its message was lost or an earlier attempt failed; how many were sent.
+    """Send mails whose task was lost or whose last attempt failed, and return how many were sent.
 
-    For the clock. Several may run at once: each mail is claimed. Calls the mail server; a sweep ends when that does
-    not answer, and the next one tries the next mail.
+    The clock process calls this. Concurrent calls are safe because each mail is claimed. A call stops when the mail
+    server does not respond, and the next call tries the next mail.
     """
     return mail.deliver_overdue(limit)

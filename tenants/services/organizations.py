@@ -1,4 +1,4 @@
-"""Organizations and who belongs to them."""
+"""Organizations and their members."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ from tenants.scoping import acting_in
 
 @transaction.atomic
 def create_organization(*, actor: Actor, name: str) -> Organization:
-    """Make an organization; the person who does is its owner.
+    """Create an organization owned by the actor.
 
     Raises:
-        InvalidName: empty, too long, or holding invisible characters.
-        NotPermitted: a program asked.
+        InvalidName: empty, too long, or containing invisible characters.
+        NotPermitted: the actor is not a user.
     """
     if actor.kind is not PrincipalKind.PERSON:
-        raise NotPermitted("Only a person can make an organization: sign in to the console.")
+        raise NotPermitted("Only a user can create an organization. Sign in to the console.")
     organization = Organization(id=uuid4(), name=clean_name(name))
     with acting_in(organization.pk):
         organization.save(force_insert=True)
@@ -39,7 +39,7 @@ def create_organization(*, actor: Actor, name: str) -> Organization:
 
 @transaction.atomic
 def rename_organization(*, actor: Actor, name: str) -> Organization:
-    """Give the actor's organization another name. Raises `InvalidName`, `NotPermitted`."""
+    """Rename the actor's organization. Raises `InvalidName`, `NotPermitted`."""
     actor.require(Permission.ORGANIZATION_UPDATE)
     organization = lock_organization(actor.organization)
     before, organization.name = organization.name, clean_name(name)
@@ -53,27 +53,27 @@ def rename_organization(*, actor: Actor, name: str) -> Organization:
 
 @transaction.atomic
 def change_role(*, actor: Actor, membership_id: UUID, role: str) -> Membership:
-    """Give a member another role.
+    """Change a member's role.
 
     Raises:
-        InvalidMember: no such role, or one that the actor may not hand out.
-        LastOwner: the owner's role changes by a transfer only.
+        InvalidMember: no such role, or one that the actor may not grant.
+        LastOwner: the owner's role changes only through a transfer.
         NotFound, NotPermitted.
     """
     actor.require(Permission.MEMBERS_WRITE)
-    wanted = grantable_role(actor, role)
+    new_role = grantable_role(actor, role)
     membership = _lock_member(actor, membership_id)
     _refuse_owner(membership)
-    _set_role(actor, membership, wanted)
+    _set_role(actor, membership, new_role)
     return membership
 
 
 @transaction.atomic
 def remove_member(*, actor: Actor, membership_id: UUID) -> None:
-    """Take somebody out of the organization; its next request there is refused. Removing oneself is leaving.
+    """Remove a member, effective from their next request. Members can remove themselves.
 
     Raises:
-        LastOwner: the owner has to hand the organization over first.
+        LastOwner: the owner must transfer ownership first.
         NotFound, NotPermitted.
     """
     membership = _lock_member(actor, membership_id)
@@ -90,9 +90,9 @@ def remove_member(*, actor: Actor, membership_id: UUID) -> None:
 
 
 def leave_organization(*, actor: Actor) -> None:
-    """Give up one's own membership. Raises `LastOwner`."""
-    own = _own_membership(actor)
-    remove_member(actor=actor, membership_id=own.pk)
+    """Remove the actor's own membership. Raises `LastOwner`."""
+    membership = _own_membership(actor)
+    remove_member(actor=actor, membership_id=membership.pk)
 
 
 @transaction.atomic
@@ -100,27 +100,27 @@ def transfer_ownership(*, actor: Actor, membership_id: UUID) -> None:
     """Make another member the owner; the old owner becomes an admin.
 
     Raises:
-        InvalidMember: it is the owner already.
+        InvalidMember: the member is already the owner.
         NotFound, NotPermitted.
     """
     actor.require(Permission.ORGANIZATION_TRANSFER)
     lock_organization(actor.organization)
-    heir = _lock_member(actor, membership_id)
+    new_owner = _lock_member(actor, membership_id)
     owner = Membership.objects.for_organization(actor.organization).get(role=Role.OWNER.value)
     if str(owner.user_id) != actor.principal_id:
-        raise NotPermitted("Only the owner can transfer the ownership, and somebody else is the owner by now.")
-    if heir.pk == owner.pk:
-        raise InvalidMember("This member is the owner already.", field="member_id")
-    # In this order: the database allows one owner at a time, and none only inside a transaction.
+        raise NotPermitted("Only the owner can transfer ownership, and you are no longer the owner.")
+    if new_owner.pk == owner.pk:
+        raise InvalidMember("This member is already the owner.", field="member_id")
+    # Demote first: the database allows only one owner, and no owner only within a transaction.
     _set_role(actor, owner, Role.ADMIN)
-    _set_role(actor, heir, Role.OWNER)
+    _set_role(actor, new_owner, Role.OWNER)
 
 
 @transaction.atomic
 def hand_over(*, actor: Actor, organization_id: UUID, email: str) -> None:
-    """For operators: give an organization a new owner in place of a deactivated one, who becomes an admin.
+    """Replace a deactivated owner, who becomes an admin. For operators.
 
-    The plan's limit of members does not apply: nobody may be left who could free a seat.
+    The plan's member limit does not apply, because there may be no member left who can free a seat.
 
     Raises:
         Conflict: the owner is active.
@@ -136,7 +136,7 @@ def hand_over(*, actor: Actor, organization_id: UUID, email: str) -> None:
         )
     address = EmailAddress.objects.filter(email__iexact=email, verified=True, user__is_active=True).first()
     if address is None:
-        raise InvalidMember(f"No active account has confirmed {email}. Have the person sign up first.", field="email")
+        raise InvalidMember(f"No active account has confirmed {email}. Ask the user to sign up first.", field="email")
     if owner is not None:
         _set_role(actor, owner, Role.ADMIN)
     members.update_or_create(organization=organization, user=address.user, defaults={"role": Role.OWNER.value})
@@ -145,20 +145,20 @@ def hand_over(*, actor: Actor, organization_id: UUID, email: str) -> None:
 
 
 def lock_organization(organization_id: UUID) -> Organization:
-    """Hold the organization's row until the transaction ends: whoever counts what belongs to it does so under this.
+    """Lock the organization's row until the transaction ends. Take this lock before counting its resources.
 
-    Not against rows that merely refer to it: whoever holds one of its members or invitations writes an audit event
-    next, and would wait for a holder of this lock that waits for that member or invitation.
+    The lock does not block rows that only reference the organization. A transaction that has locked a member or
+    invitation writes an audit event next, and would deadlock with a lock holder waiting for that member or invitation.
     """
     return Organization.objects.select_for_update(no_key=True).get(pk=organization_id)
 
 
 def grantable_role(actor: Actor, role: str) -> Role:
-    """The role of that name, if the actor may hand it out. Raises `InvalidMember`."""
+    """Return the named role if the actor may grant it. Raises `InvalidMember`."""
     allowed = sorted(grantable_with(actor.permissions))
     if role not in allowed:
         raise InvalidMember(
-            f"“{role}” is not a role that you can give. Choose one of: {', '.join(allowed)}.", field="role"
+            f"“{role}” is not a role that you can grant. Choose one of: {', '.join(allowed)}.", field="role"
         )
     return Role(role)
 
@@ -172,12 +172,12 @@ def _lock_member(actor: Actor, membership_id: UUID) -> Membership:
 
 
 def _own_membership(actor: Actor) -> Membership:
-    own = None
+    membership = None
     if actor.kind is PrincipalKind.PERSON:
-        own = Membership.objects.for_organization(actor.organization).filter(user_id=actor.principal_id).first()
-    if own is None:
+        membership = Membership.objects.for_organization(actor.organization).filter(user_id=actor.principal_id).first()
+    if membership is None:
         raise NotFound("You are not a member of this organization.")
-    return own
+    return membership
 
 
 def _refuse_owner(membership: Membership) -> None:

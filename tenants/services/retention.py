@@ -1,4 +1,4 @@
-"""Deletes rows that have served their purpose. docs/retention.md lists the periods."""
+"""Deletes expired rows. docs/retention.md lists the retention periods."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from django.db.models.functions import Coalesce, Now
 
 from tenants.models import CacheEntry, Invitation, OutgoingMail
 
-# An operator can still answer "why did I get no mail?", and an old link can still say why it does not work.
+# Long enough for operators to investigate missing mail, and for old links to explain why they no longer work.
 KEEP_FOR = timedelta(days=30)
 
-# A large backlog goes over several calls, so that it does not hold up the clock's other tasks.
+# A large backlog is spread over several calls, so that it does not delay other periodic tasks.
 BATCH = 2000
 
 
 def delete_expired() -> int:
-    """Delete one batch of each kind and return the number of rows. Needs the system role; clocks may overlap."""
+    """Delete one batch of each kind and return the row count. Needs the system role. Safe to run concurrently."""
     cutoff = Now() - KEEP_FOR
     invitations = Invitation.objects.alias(ended_at=Coalesce("accepted_at", "revoked_at", "expires_at"))
     expired = (

@@ -1,4 +1,4 @@
-"""What an operator does for a person who is locked out."""
+"""Operator support for locked-out users."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tenants.services.mails import queue_mail
 
 @transaction.atomic
 def reset_second_factor(*, actor: Actor, user: User) -> None:
-    """Remove all of a person's second factors, and tell the person by mail.
+    """Remove all of a user's second factors, and notify the user by mail.
 
     Raises:
         Conflict: the account has none.

@@ -15,13 +15,13 @@ def test_no_subscription_means_the_free_plan(acorn: Organization) -> None:
     assert plan_of(acorn.pk).slug == FREE.slug
 
 
-def test_a_subscription_names_the_plan_of_its_own_organization_only(acorn: Organization, birch: Organization) -> None:
+def test_a_subscription_applies_only_to_its_organization(acorn: Organization, birch: Organization) -> None:
     Subscription.objects.create(organization=acorn, plan=Plan.objects.get(slug="team"))
     assert plan_of(acorn.pk).slug == "team"
     assert plan_of(birch.pk).slug == FREE.slug
 
 
-def test_a_limit_lets_exactly_so_many_pass() -> None:
+def test_a_limit_rejects_the_first_resource_above_it() -> None:
     require_below(2, used=1, what="clusters")
     with pytest.raises(LimitReached, match="2 clusters") as caught:
         require_below(2, used=2, what="clusters")

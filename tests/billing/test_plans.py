@@ -9,7 +9,7 @@ def test_slugs_are_unique_and_the_free_plan_is_among_them() -> None:
     assert FREE in STARTING_PLANS
 
 
-def test_every_plan_lets_an_organization_do_the_main_job() -> None:
+def test_every_plan_allows_a_usable_cluster() -> None:
     for terms in STARTING_PLANS:
         assert terms.max_clusters >= 1
         assert terms.max_members >= 1

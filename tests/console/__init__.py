@@ -1,1 +1,1 @@
-"""The console as people meet it."""
+"""Console tests."""

@@ -1,4 +1,4 @@
-"""Fixtures of the console's tests: a cluster of Acorn's in a region where nothing ever starts."""
+"""Console fixtures: a cluster of the Acorn organization in a region that never starts an engine."""
 
 from __future__ import annotations
 
@@ -10,25 +10,25 @@ from provisioning.selectors import ClusterView
 from provisioning.spec import ClusterRequest
 from tests.factories import Person
 
-# Where nothing starts: no turn is taken in these tests, so no backend is ever asked.
+# These tests never reconcile, so the region's backend is never called.
 REGION = "nowhere"
 
 
 @pytest.fixture(autouse=True)
 def region(db: None) -> Region:
-    """A region on offer."""
+    """Create an open region."""
     return Region.objects.create(slug=REGION, name="Nowhere", backend="pretend", domain="nowhere.example")
 
 
 @pytest.fixture
 def orders(alice: Person) -> ClusterView:
-    """Alice's cluster, just asked for."""
+    """Request a cluster for Alice."""
     request = ClusterRequest("orders", "dev", REGION, "small", "stable")
     operation = services.create_cluster(actor=alice.actor, request=request)
     return selectors.cluster(alice.actor, operation.cluster_id)
 
 
 @pytest.fixture
-def wish() -> dict[str, str]:
-    """The form of a new cluster, filled in well."""
+def form_data() -> dict[str, str]:
+    """Return valid data for the new cluster form."""
     return {"name": "payments", "stage": "dev", "region": REGION, "plan_type": "small", "release": "stable/1.0.0"}

@@ -1,4 +1,4 @@
-"""The way in: sign-up, confirmation, sign-in and reset, in our own look and words."""
+"""Account pages: sign-up, confirmation, sign-in and password reset."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ PASSWORD = "a quiet harbour 7"
 
 def test_signing_up_leads_to_the_mailbox_and_the_link_signs_in(client: WebClient) -> None:
     assert "Create your account" in client.get(reverse("account_signup")).content.decode()
-    wish = {"email": "ada@example.com", "password1": PASSWORD}
-    text = client.post(reverse("account_signup"), wish, follow=True).content.decode()
-    assert "Look into your mail" in text
+    form_data = {"email": "ada@example.com", "password1": PASSWORD}
+    text = client.post(reverse("account_signup"), form_data, follow=True).content.decode()
+    assert "Check your e-mail" in text
     assert reverse("console:mailbox") in text
     key = EmailConfirmationHMAC(EmailAddress.objects.get(email="ada@example.com")).key
     link = reverse("account_confirm_email", args=[key])
-    assert "Is this your address?" in client.get(link).content.decode()
-    answer = client.post(link, follow=True)
-    assert answer.redirect_chain[-1][0] == reverse("console:organization_new")
-    assert "This link does not work any more" in client.get(link).content.decode()
+    assert "Confirm your e-mail address" in client.get(link).content.decode()
+    response = client.post(link, follow=True)
+    assert response.redirect_chain[-1][0] == reverse("console:organization_new")
+    assert "This link is no longer valid" in client.get(link).content.decode()
 
 
 @pytest.mark.parametrize(
-    ("email", "password", "sentence"),
+    ("email", "password", "message"),
     [
         ("not an address", PASSWORD, "Enter a valid email address."),
         ("ada@example.com", "short", "This password is too short."),
@@ -37,25 +37,27 @@ def test_signing_up_leads_to_the_mailbox_and_the_link_signs_in(client: WebClient
         ("ada@example.com", "ada@example.com", "too similar to the"),
     ],
 )
-def test_bad_input_is_said_and_the_address_kept(client: WebClient, email: str, password: str, sentence: str) -> None:
+def test_invalid_sign_up_shows_the_error_and_keeps_the_address(
+    client: WebClient, email: str, password: str, message: str
+) -> None:
     text = client.post(reverse("account_signup"), {"email": email, "password1": password}).content.decode()
-    assert sentence in text
+    assert message in text
     assert f'value="{email}"' in text
     assert f'value="{password}"' not in text or password == email
     assert not User.objects.filter(email="ada@example.com").exists()
 
 
-def test_a_taken_address_looks_like_any_other(client: WebClient) -> None:
+def test_sign_up_does_not_reveal_an_existing_account(client: WebClient) -> None:
     known = make_user()
-    wish = {"email": known.email, "password1": PASSWORD}
-    text = client.post(reverse("account_signup"), wish, follow=True).content.decode()
-    assert "Look into your mail" in text
+    form_data = {"email": known.email, "password1": PASSWORD}
+    text = client.post(reverse("account_signup"), form_data, follow=True).content.decode()
+    assert "Check your e-mail" in text
     assert User.objects.filter(email=known.email).count() == 1
 
 
-def test_a_link_that_is_no_link_says_what_to_do(client: WebClient) -> None:
+def test_an_invalid_confirmation_link_is_explained(client: WebClient) -> None:
     text = client.get(reverse("account_confirm_email", args=["nonsense"])).content.decode()
-    assert "This link does not work any more" in text
+    assert "This link is no longer valid" in text
 
 
 def test_a_wrong_password_keeps_the_address(client: WebClient) -> None:
@@ -66,26 +68,26 @@ def test_a_wrong_password_keeps_the_address(client: WebClient) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "words"),
+    ("name", "heading"),
     [
-        ("account_reset_password", "Forgotten your password?"),
+        ("account_reset_password", "Forgot your password?"),
         ("account_change_password", "Change your password"),
-        ("usersessions_list", "Where you are signed in"),
+        ("usersessions_list", "Active sessions"),
         ("account_logout", "Sign out?"),
         ("mfa_index", "Two-Factor Authentication"),
         ("mfa_list_webauthn", "Security keys"),
     ],
 )
-def test_the_pages_of_the_account_wear_our_look(client: WebClient, name: str, words: str) -> None:
+def test_account_pages_use_the_console_theme(client: WebClient, name: str, heading: str) -> None:
     client.post(reverse("account_login"), {"login": make_user(password=PASSWORD).email, "password": PASSWORD})
     person = make_user(password=PASSWORD)
     client.force_login(person)
     text = client.get(reverse(name)).content.decode()
-    assert words in text
+    assert heading in text
     assert "console/mark.svg" in text
 
 
-def test_a_person_ends_one_of_their_own_sessions_and_no_other() -> None:
+def test_a_user_can_end_only_their_own_sessions() -> None:
     ada, clients = make_user(), [WebClient(HTTP_USER_AGENT="Mozilla/5.0 (X11; Linux) Firefox/140.0") for _ in range(3)]
     for client, user in zip(clients, (ada, ada, make_user()), strict=True):
         client.force_login(user)
@@ -95,15 +97,15 @@ def test_a_person_ends_one_of_their_own_sessions_and_no_other() -> None:
     assert [client.get(reverse("usersessions_list")).status_code for client in clients] == [200, 302, 200]
 
 
-def test_only_a_further_address_can_be_removed(client: WebClient) -> None:
+def test_only_a_secondary_address_can_be_removed(client: WebClient) -> None:
     client.force_login(make_user())
-    address = reverse("account_email")
-    text = client.get(address).content.decode()
-    assert f'href="{address}"' in text
+    url = reverse("account_email")
+    text = client.get(url).content.decode()
+    assert f'href="{url}"' in text
     assert "action_remove" not in text
     assert "action_primary" not in text
-    answer = client.post(address, {"email": "more@example.com", "action_add": ""}, follow=True)
-    assert answer.content.count(b"action_remove") == 1
+    response = client.post(url, {"email": "more@example.com", "action_add": ""}, follow=True)
+    assert response.content.count(b"action_remove") == 1
 
 
 @pytest.mark.parametrize("is_staff", [True, False])
@@ -112,6 +114,6 @@ def test_operators_get_a_link_to_their_site(client: WebClient, is_staff: bool) -
     assert (b'href="/operator/"' in client.get("/", follow=True).content) is is_staff
 
 
-def test_a_broken_password_rule_is_shown_once(client: WebClient) -> None:
-    answer = client.post(reverse("account_signup"), {"email": "ada@example.com", "password1": "short"})
-    assert b'id="id_password1_helptext" hidden' in answer.content
+def test_a_violated_password_rule_is_shown_once(client: WebClient) -> None:
+    response = client.post(reverse("account_signup"), {"email": "ada@example.com", "password1": "short"})
+    assert b'id="id_password1_helptext" hidden' in response.content

@@ -1,4 +1,4 @@
-"""Static files are compressed, and cached for good under the URL that names their content."""
+"""Static files are compressed, and cached as immutable under their fingerprinted URL."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from django.templatetags.static import static
 from tests.conftest import WebClient
 
 
-def test_only_the_current_fingerprint_is_cached_for_good(client: WebClient) -> None:
+def test_only_the_current_fingerprint_is_immutable(client: WebClient) -> None:
     url = static("console/console.css")
     assert "immutable" in client.head(url)["Cache-Control"]
     assert "immutable" not in client.head(f"{url}0")["Cache-Control"]
@@ -18,9 +18,9 @@ def test_only_the_current_fingerprint_is_cached_for_good(client: WebClient) -> N
 def test_a_browser_that_accepts_gzip_gets_it(client: WebClient) -> None:
     url = static("tabler/css/tabler.min.css")
     plain = client.get(url, headers={"Accept-Encoding": "gzip;q=0"}).getvalue()
-    answer = client.get(url, headers={"Accept-Encoding": "gzip, br"})
-    body = answer.getvalue()
+    response = client.get(url, headers={"Accept-Encoding": "gzip, br"})
+    body = response.getvalue()
     assert gzip.decompress(body) == plain
-    assert int(answer["Content-Length"]) == len(body) < len(plain) / 5
-    assert (answer["Content-Encoding"], answer["Vary"]) == ("gzip", "Accept-Encoding")
-    assert client.get(url, headers={"Accept-Encoding": "gzip", "If-None-Match": answer["ETag"]}).status_code == 304
+    assert int(response["Content-Length"]) == len(body) < len(plain) / 5
+    assert (response["Content-Encoding"], response["Vary"]) == ("gzip", "Accept-Encoding")
+    assert client.get(url, headers={"Accept-Encoding": "gzip", "If-None-Match": response["ETag"]}).status_code == 304

@@ -1,4 +1,4 @@
-"""Backups in the console: what is shown of them, and what can be done with them."""
+"""Backup pages and their actions."""
 
 from __future__ import annotations
 
@@ -25,96 +25,96 @@ Browser = Callable[[Person], WebClient]
 
 @pytest.fixture
 def healthy(orders: ClusterView) -> Cluster:
-    """Alice's cluster, healthy."""
+    """Make Alice's cluster healthy."""
     return make_healthy(Cluster.objects.get(pk=orders.row.pk))
 
 
 @pytest.fixture
 def backup(healthy: Cluster) -> Backup:
-    """A complete backup of it."""
+    """Create a completed backup of Alice's cluster."""
     return make_backup(healthy)
 
 
 def text_of(client: WebClient, address: str) -> str:
-    answer = client.get(address)
-    assert answer.status_code == 200, answer.content
-    return str(answer.content.decode())
+    response = client.get(address)
+    assert response.status_code == 200, response.content
+    return str(response.content.decode())
 
 
 def test_a_backup_is_taken_with_a_button(browser: Browser, alice: Person, healthy: Cluster) -> None:
-    session, address = browser(alice), page("cluster_backups", healthy.pk)
-    assert "Take a backup now" in text_of(session, address)
-    answer = session.post(page("cluster_back_up", healthy.pk), follow=True)
-    assert answer.redirect_chain == [(address, 302)]
-    text = answer.content.decode()
-    assert "The backup is being taken" in text
-    assert "Being taken" in text
-    assert f'hx-get="{address}?rows=1"' in text
-    assert "<title>" not in text_of(session, f"{address}?rows=1")
+    session, url = browser(alice), page("cluster_backups", healthy.pk)
+    assert "Back up now" in text_of(session, url)
+    response = session.post(page("cluster_back_up", healthy.pk), follow=True)
+    assert response.redirect_chain == [(url, 302)]
+    text = response.content.decode()
+    assert "Backup started" in text
+    assert ">In progress<" in text
+    assert f'hx-get="{url}?rows=1"' in text
+    assert "<title>" not in text_of(session, f"{url}?rows=1")
     again = session.post(page("cluster_back_up", healthy.pk), follow=True).content.decode()
     assert "A backup of this cluster is being taken" in again
 
 
-def test_an_engine_that_is_not_healthy_offers_no_backup(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_an_unhealthy_cluster_has_no_backup_button(browser: Browser, alice: Person, orders: ClusterView) -> None:
     session = browser(alice)
     text = text_of(session, page("cluster_backups", orders.row.pk))
-    assert "Take a backup now" not in text
+    assert "Back up now" not in text
     assert "Only a healthy engine can be backed up" in text
-    answer = session.post(page("cluster_back_up", orders.row.pk), follow=True).content.decode()
-    assert "Resume it, or wait until it is healthy" in answer
+    response = session.post(page("cluster_back_up", orders.row.pk), follow=True).content.decode()
+    assert "Resume it, or wait until it is healthy" in response
 
 
-def test_at_rest_nothing_is_asked_again(browser: Browser, alice: Person, backup: Backup) -> None:
+def test_backup_pages_poll_only_while_work_is_in_progress(browser: Browser, alice: Person, backup: Backup) -> None:
     session = browser(alice)
-    addresses = [page("backups"), page("cluster_backups", backup.cluster_id), page("backup", backup.pk)]
-    for address in addresses:
-        assert "data-poll" not in text_of(session, address)
+    urls = [page("backups"), page("cluster_backups", backup.cluster_id), page("backup", backup.pk)]
+    for url in urls:
+        assert "data-poll" not in text_of(session, url)
     services.drill_backup(actor=alice.actor, backup_id=backup.pk)
-    for address in addresses:
-        text = text_of(session, address)
+    for url in urls:
+        text = text_of(session, url)
         assert 'hx-trigger="every 3s"' in text
-        assert "eing proven" in text
+        assert "est in progress" in text
 
 
-def test_what_a_drill_measured_is_shown(browser: Browser, alice: Person, healthy: Cluster) -> None:
+def test_restore_test_results_are_shown(browser: Browser, alice: Person, healthy: Cluster) -> None:
     backup = make_backup(healthy, verified_at=Now(), recovery_seconds=42.0, loss_seconds=7200.0)
     session = browser(alice)
-    assert "Back in 42 s" in text_of(session, page("backups"))
-    for address in (page("backup", backup.pk), page("cluster_backups", healthy.pk)):
-        text = text_of(session, address)
+    assert "Restored in 42 s" in text_of(session, page("backups"))
+    for url in (page("backup", backup.pk), page("cluster_backups", healthy.pk)):
+        text = text_of(session, url)
         assert "42 s" in text
         assert "2 h" in text
-    assert "proven: back in 42 s" in text_of(session, page("cluster", healthy.pk))
+    assert "tested recovery time: 42 s" in text_of(session, page("cluster", healthy.pk))
 
 
-def test_a_failed_drill_is_shown(browser: Browser, alice: Person, healthy: Cluster) -> None:
-    backup = make_backup(healthy, error_message="The last drill failed. The engine ended.")
+def test_a_failed_restore_test_is_shown(browser: Browser, alice: Person, healthy: Cluster) -> None:
+    backup = make_backup(healthy, error_message="The last restore test failed. The engine exited.")
     session = browser(alice)
-    assert "Last drill failed" in text_of(session, page("backups"))
-    assert "The engine ended." in text_of(session, page("backup", backup.pk))
+    assert "Last test failed" in text_of(session, page("backups"))
+    assert "The engine exited." in text_of(session, page("backup", backup.pk))
 
 
-def test_backups_of_a_deleted_cluster_are_found(browser: Browser, alice: Person, backup: Backup) -> None:
+def test_backups_of_a_deleted_cluster_are_listed(browser: Browser, alice: Person, backup: Backup) -> None:
     Cluster.objects.filter(pk=backup.cluster_id).update(deleted_at=Now(), lifecycle="deleted", due_at=None)
     session = browser(alice)
     assert "(deleted)" in text_of(session, page("backups"))
     text = text_of(session, page("backup", backup.pk))
-    assert "its backups stay" in text
+    assert "backups are kept" in text
     assert page("cluster_backups", backup.cluster_id) not in text
     assert page("backup_restore", backup.pk) not in text
     assert f"{page('cluster_new')}?from_backup={backup.pk}" in text
     assert session.get(page("backup_restore", backup.pk)).status_code == 404
 
 
-def test_lists_go_on_with_older_ones(browser: Browser, alice: Person, healthy: Cluster) -> None:
+def test_backup_lists_are_paginated(browser: Browser, alice: Person, healthy: Cluster) -> None:
     for age in range(25):
         row = make_backup(healthy)
         Backup.objects.filter(pk=row.pk).update(created_at=Now() - timedelta(hours=age))
     session = browser(alice)
-    for address in (page("backups"), page("cluster_backups", healthy.pk)):
-        first = session.get(address)
+    for url in (page("backups"), page("cluster_backups", healthy.pk)):
+        first = session.get(url)
         assert len(first.context["backups"]) == 20
-        second = session.get(address, {"cursor": first.context["next_cursor"]})
+        second = session.get(url, {"cursor": first.context["next_cursor"]})
         assert len(second.context["backups"]) == 5
 
 
@@ -122,61 +122,61 @@ def test_lists_go_on_with_older_ones(browser: Browser, alice: Person, healthy: C
 
 
 def test_a_schedule_is_set(browser: Browser, alice: Person, healthy: Cluster) -> None:
-    wish = {"generation": 1, "backup_every_hours": 24, "backups_kept": 5, "drill_every_days": 7}
-    answer = browser(alice).post(page("cluster_schedule", healthy.pk), wish, follow=True)
-    assert "Saved." in answer.content.decode()
+    form_data = {"generation": 1, "backup_every_hours": 24, "backups_kept": 5, "drill_every_days": 7}
+    response = browser(alice).post(page("cluster_schedule", healthy.pk), form_data, follow=True)
+    assert "Saved." in response.content.decode()
     row = clusters(alice).get()
     assert (row.backup_every_hours, row.backups_kept, row.drill_every_days) == (24, 5, 7)
     assert row.backup_due_at is not None
 
 
-def test_a_rhythm_set_elsewhere_is_kept(browser: Browser, alice: Person, healthy: Cluster) -> None:
+def test_an_interval_set_through_the_api_is_kept(browser: Browser, alice: Person, healthy: Cluster) -> None:
     services.update_cluster(actor=alice.actor, cluster_id=healthy.pk, backup_every_hours=5)
     text = text_of(browser(alice), page("cluster_backups", healthy.pk))
     assert '<option value="5" selected>Every 5 hours</option>' in text
 
 
 @pytest.mark.parametrize(
-    ("change", "sentence"),
+    ("change", "message"),
     [
-        ({"backups_kept": 0}, "“Keep” is a number from 1 to 100; 0 is not"),
-        ({"backups_kept": 1000}, "“Keep” is a number from 1 to 100"),
+        ({"backups_kept": 0}, "“Backups to keep” is a number from 1 to 100; 0 is not"),
+        ({"backups_kept": 1000}, "“Backups to keep” is a number from 1 to 100"),
         ({"backup_every_hours": "often"}, "often is not one of the available choices"),
         ({"generation": 9}, "has changed since you read it"),
     ],
 )
-def test_a_schedule_that_cannot_be_is_said(
-    browser: Browser, alice: Person, healthy: Cluster, change: dict[str, object], sentence: str
+def test_an_invalid_schedule_shows_the_error(
+    browser: Browser, alice: Person, healthy: Cluster, change: dict[str, object], message: str
 ) -> None:
-    wish = {"generation": 1, "backup_every_hours": 24, "backups_kept": 5, "drill_every_days": 7, **change}
-    answer = browser(alice).post(page("cluster_schedule", healthy.pk), wish)
-    assert answer.status_code == 422
-    assert sentence in answer.content.decode()
+    form_data = {"generation": 1, "backup_every_hours": 24, "backups_kept": 5, "drill_every_days": 7, **change}
+    response = browser(alice).post(page("cluster_schedule", healthy.pk), form_data)
+    assert response.status_code == 422
+    assert message in response.content.decode()
     assert clusters(alice).get().backup_every_hours == 0
 
 
-# --- proving ----------------------------------------------------------------------------------------------------------
+# --- restore tests ----------------------------------------------------------------------------------------------------
 
 
-def test_a_backup_is_proven_and_its_operation_shown(browser: Browser, alice: Person, backup: Backup) -> None:
+def test_starting_a_restore_test_shows_its_operation(browser: Browser, alice: Person, backup: Backup) -> None:
     session = browser(alice)
-    answer = session.post(page("backup_drill", backup.pk), follow=True)
-    text = answer.content.decode()
-    assert "Prove a backup of “orders”" in text
+    response = session.post(page("backup_drill", backup.pk), follow=True)
+    text = response.content.decode()
+    assert "Restore test of “orders”" in text
     assert page("backup", backup.pk) in text
-    assert "Prove a backup" in text_of(session, page("operations"))
+    assert "Restore test" in text_of(session, page("operations"))
     copy = Cluster.objects.get(drill_of=backup)
     assert copy.name not in text_of(session, page("clusters"))
-    assert "throw-away copy" in text_of(session, page("cluster", copy.pk))
+    assert "temporary copy" in text_of(session, page("cluster", copy.pk))
     again = session.post(page("backup_drill", backup.pk), follow=True).content.decode()
     assert "is being proven already" in again
 
 
-def test_a_drill_is_called_off_with_a_button(browser: Browser, alice: Person, backup: Backup) -> None:
+def test_a_restore_test_can_be_cancelled(browser: Browser, alice: Person, backup: Backup) -> None:
     operation = services.drill_backup(actor=alice.actor, backup_id=backup.pk)
-    answer = browser(alice).post(page("operation_cancel", operation.pk), follow=True)
-    assert answer.redirect_chain == [(page("backup", backup.pk), 302)]
-    assert "Cancelled" in answer.content.decode()
+    response = browser(alice).post(page("operation_cancel", operation.pk), follow=True)
+    assert response.redirect_chain == [(page("backup", backup.pk), 302)]
+    assert "Cancelled" in response.content.decode()
     assert Cluster.objects.get(drill_of=backup).lifecycle == "deleted"
 
 
@@ -184,81 +184,81 @@ def test_a_drill_is_called_off_with_a_button(browser: Browser, alice: Person, ba
 
 
 def test_restoring_needs_the_name(browser: Browser, alice: Person, backup: Backup) -> None:
-    session, address = browser(alice), page("backup_restore", backup.pk)
-    text = text_of(session, address)
+    session, url = browser(alice), page("backup_restore", backup.pk)
+    text = text_of(session, url)
     assert "Fetch the backup’s data ahead of the start" in text
-    assert "It cannot be undone once it is through." in text
-    answer = session.post(address, {"generation": 1, "typed_name": "order"})
-    assert answer.status_code == 422
-    assert "Type “orders” to replace its data" in answer.content.decode()
-    answer = session.post(address, {"generation": 1, "typed_name": "orders"})
-    assert answer.headers["Location"] == page("cluster", backup.cluster_id)
+    assert "Cannot be undone once completed." in text
+    response = session.post(url, {"generation": 1, "typed_name": "order"})
+    assert response.status_code == 422
+    assert "Type “orders” to replace its data" in response.content.decode()
+    response = session.post(url, {"generation": 1, "typed_name": "orders"})
+    assert response.headers["Location"] == page("cluster", backup.cluster_id)
     assert operations(alice).latest("created_at").kind == OperationKind.RESTORE_BACKUP
     assert "backup of" in text_of(session, page("cluster", backup.cluster_id))
 
 
-def test_a_backup_that_does_not_fit_its_cluster_any_more_says_why(
-    browser: Browser, alice: Person, healthy: Cluster
-) -> None:
+def test_an_incompatible_backup_shows_the_reason(browser: Browser, alice: Person, healthy: Cluster) -> None:
     backup = make_backup(healthy, partitions=3)
     text = text_of(browser(alice), page("backup_restore", backup.pk))
     assert "The backup was taken of 3 partitions" in text
-    assert "Replace the cluster’s data" not in text
+    assert "Replace cluster data" not in text
 
 
-def test_a_new_cluster_from_a_backup_is_filled_in(browser: Browser, alice: Person, backup: Backup) -> None:
-    session, address = browser(alice), f"{page('cluster_new')}?from_backup={backup.pk}"
-    answer = session.get(address)
-    text = answer.content.decode()
+def test_the_cluster_form_is_prefilled_from_a_backup(browser: Browser, alice: Person, backup: Backup) -> None:
+    session, url = browser(alice), f"{page('cluster_new')}?from_backup={backup.pk}"
+    response = session.get(url)
+    text = response.content.decode()
     assert 'value="orders copy"' in text
     assert f'name="from_backup" value="{backup.pk}"' in text
     assert "Medium" not in text
-    form = answer.context["form"]
+    form = response.context["form"]
     assert [choice for choice, _ in form.fields["plan_type"].choices] == ["micro", "small", "small-plus", "single-4g"]
-    assert ("next/1.0.1", "Next: 1.0.1, to try the upgrade out") in form.fields["release"].choices
+    assert ("next/1.0.1", "Next: 1.0.1, to test the upgrade") in form.fields["release"].choices
     assert form.initial["release"] == "stable/1.0.0"
-    wish = {"name": "copy", "stage": "dev", "region": "nowhere", "plan_type": "small", "release": "stable/1.0.0"}
-    wish |= {"from_backup": str(backup.pk)}
-    plan = session.post(page("cluster_plan"), wish).content.decode()
-    assert "Fetch the backup’s data" in plan
-    session.post(page("cluster_new"), wish)
+    form_data = {"name": "copy", "stage": "dev", "region": "nowhere", "plan_type": "small", "release": "stable/1.0.0"}
+    form_data |= {"from_backup": str(backup.pk)}
+    preview = session.post(page("cluster_plan"), form_data).content.decode()
+    assert "Fetch the backup’s data" in preview
+    session.post(page("cluster_new"), form_data)
     copy = clusters(alice).get(name="copy")
     assert copy.data_source == backup
 
 
-def test_a_backup_that_nothing_fits_says_so(browser: Browser, alice: Person, healthy: Cluster) -> None:
+def test_a_backup_without_a_compatible_size_shows_a_warning(browser: Browser, alice: Person, healthy: Cluster) -> None:
     backup = make_backup(healthy, partitions=7)
     text = text_of(browser(alice), f"{page('cluster_new')}?from_backup={backup.pk}")
-    assert "Nothing on offer fits this backup" in text
+    assert "No available configuration fits this backup" in text
 
 
-@pytest.mark.parametrize("named", ["nonsense", pytest.param(str(uuid4()), id="unknown")])
-def test_a_new_cluster_from_no_backup_finds_nothing(browser: Browser, alice: Person, named: str) -> None:
+@pytest.mark.parametrize("backup_id", ["nonsense", pytest.param(str(uuid4()), id="unknown")])
+def test_creating_from_an_unknown_backup_returns_404(browser: Browser, alice: Person, backup_id: str) -> None:
     session = browser(alice)
-    assert session.get(f"{page('cluster_new')}?from_backup={named}").status_code == 404
-    assert session.post(page("cluster_plan"), {"from_backup": named}).status_code == 404
+    assert session.get(f"{page('cluster_new')}?from_backup={backup_id}").status_code == 404
+    assert session.post(page("cluster_plan"), {"from_backup": backup_id}).status_code == 404
 
 
-def test_a_new_cluster_from_anothers_backup_finds_nothing(browser: Browser, charlie: Person, backup: Backup) -> None:
+def test_creating_from_another_organizations_backup_returns_404(
+    browser: Browser, charlie: Person, backup: Backup
+) -> None:
     assert browser(charlie).get(f"{page('cluster_new')}?from_backup={backup.pk}").status_code == 404
 
 
 # --- deleting ---------------------------------------------------------------------------------------------------------
 
 
-def test_a_backup_is_deleted_after_asking(browser: Browser, alice: Person, backup: Backup) -> None:
-    session, address = browser(alice), page("backup_delete", backup.pk)
-    assert "removed from the region’s store for good" in text_of(session, address)
-    answer = session.post(address, follow=True)
-    assert "Being removed" in answer.content.decode()
-    again = session.post(address, follow=True).content.decode()
+def test_a_backup_is_deleted_after_confirmation(browser: Browser, alice: Person, backup: Backup) -> None:
+    session, url = browser(alice), page("backup_delete", backup.pk)
+    assert "permanently deleted from the region’s store" in text_of(session, url)
+    response = session.post(url, follow=True)
+    assert ">Deleting<" in response.content.decode()
+    again = session.post(url, follow=True).content.decode()
     assert "wait for the end of that" in again
     Backup.objects.filter(pk=backup.pk).update(state=BackupState.REMOVED)
-    assert "Removed" in text_of(session, page("backup", backup.pk))
-    assert "No backup yet" in text_of(session, page("backups"))
+    assert ">Deleted<" in text_of(session, page("backup", backup.pk))
+    assert "No backups yet" in text_of(session, page("backups"))
 
 
-def test_each_role_is_offered_what_it_may_do(
+def test_each_role_sees_only_its_permitted_actions(
     browser: Browser, acorn: Organization, alice: Person, backup: Backup
 ) -> None:
     shown = {}
@@ -271,11 +271,11 @@ def test_each_role_is_offered_what_it_may_do(
         Role.ADMIN: ["act-drill", "act-copy", "act-restore", "act-delete"],
     }
     viewer = text_of(browser(make_person(acorn, role=Role.VIEWER)), page("cluster_backups", backup.cluster_id))
-    assert "Take a backup now" not in viewer
+    assert "Back up now" not in viewer
     assert "Save" not in viewer
 
 
-def test_what_was_asked_for_by_a_drill_is_no_creation(browser: Browser, alice: Person, backup: Backup) -> None:
+def test_a_restore_test_is_not_titled_as_a_creation(browser: Browser, alice: Person, backup: Backup) -> None:
     services.drill_backup(actor=alice.actor, backup_id=backup.pk)
     rows = Operation.objects.filter(cluster__drill_of=backup)
     assert rows.get().kind == OperationKind.CREATE

@@ -1,4 +1,4 @@
-"""Pages agree with themselves and with the services."""
+"""Pages are consistent internally and with the services."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def healthy(alice: Person) -> Cluster:
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
-def begin(kind: str, person: Person, cluster: Cluster) -> Operation:
+def start_operation(kind: str, person: Person, cluster: Cluster) -> Operation:
     if kind == "restore":
         return services.restore_backup(actor=person.actor, cluster_id=cluster.pk, backup_id=make_backup(cluster).pk)
     if kind == "upgrade":
@@ -33,48 +33,50 @@ def begin(kind: str, person: Person, cluster: Cluster) -> Operation:
 
 
 @pytest.mark.parametrize("kind", ["restore", "upgrade"])
-def test_a_change_on_trial_hides_what_it_blocks(browser: Browser, alice: Person, healthy: Cluster, kind: str) -> None:
+def test_a_rollout_hides_the_actions_it_blocks(browser: Browser, alice: Person, healthy: Cluster, kind: str) -> None:
     session, backup = browser(alice), make_backup(healthy)
-    begin(kind, alice, healthy)
-    assert session.get(page("cluster", healthy.pk)).context["offers"] == {"settings", "delete"}
-    assert "restore" not in session.get(page("backup", backup.pk)).context["offers"]
+    start_operation(kind, alice, healthy)
+    assert session.get(page("cluster", healthy.pk)).context["buttons"] == {"settings", "delete"}
+    assert "restore" not in session.get(page("backup", backup.pk)).context["buttons"]
     with pytest.raises(ChangeUnderWay) as refusal:
-        begin("backup", alice, healthy)
+        start_operation("backup", alice, healthy)
     text = text_of(session, page("cluster_backups", healthy.pk))
     assert refusal.value.message in text
     assert 'id="back-up"' not in text
 
 
-def test_only_a_person_who_may_cancel_sees_the_button(
+def test_only_a_user_who_may_cancel_sees_the_button(
     browser: Browser, alice: Person, bob: Person, healthy: Cluster
 ) -> None:
-    address = page("operation", begin("restore", alice, healthy).pk)
-    assert [f"{address}/cancel" in text_of(browser(person), address) for person in (alice, bob)] == [True, False]
+    url = page("operation", start_operation("restore", alice, healthy).pk)
+    assert [f"{url}/cancel" in text_of(browser(person), url) for person in (alice, bob)] == [True, False]
 
 
 @pytest.mark.parametrize("kind", ["restore", "upgrade"])
-def test_a_cancelled_change_does_not_read_as_done(browser: Browser, alice: Person, healthy: Cluster, kind: str) -> None:
-    services.cancel_operation(actor=alice.actor, operation_id=begin(kind, alice, healthy).pk)
+def test_a_cancelled_change_is_not_shown_as_completed(
+    browser: Browser, alice: Person, healthy: Cluster, kind: str
+) -> None:
+    services.cancel_operation(actor=alice.actor, operation_id=start_operation(kind, alice, healthy).pk)
     text = text_of(browser(alice), page("cluster", make_healthy(healthy).pk))
     assert text.count(f"Roll back the cancelled {kind}") == text.count(">Cancelled<") == 1
 
 
 @pytest.mark.parametrize("kind", ["backup", "upgrade"])
-def test_a_cancelled_backup_does_not_read_as_failed(
+def test_a_cancelled_backup_is_not_shown_as_failed(
     browser: Browser, alice: Person, healthy: Cluster, kind: str
 ) -> None:
     make_backup(healthy, state="failed", error_message="The store is full.")
-    services.cancel_operation(actor=alice.actor, operation_id=begin(kind, alice, healthy).pk)
+    services.cancel_operation(actor=alice.actor, operation_id=start_operation(kind, alice, healthy).pk)
     text = text_of(browser(alice), page("backups"))
     assert text.count(">Cancelled<") == text.count(">Failed<") == 1
 
 
 def test_the_summary_of_backups_is_refreshed_with_the_list(browser: Browser, alice: Person, healthy: Cluster) -> None:
     make_backup(healthy)
-    assert "Newest backup</dt><dd><time" in text_of(browser(alice), page("cluster_backups", healthy.pk) + "?rows=1")
+    assert "Latest backup</dt><dd><time" in text_of(browser(alice), page("cluster_backups", healthy.pk) + "?rows=1")
 
 
-def test_a_creation_that_ends_between_two_reads_is_shown_as_ended(
+def test_a_creation_that_finishes_between_two_reads_is_shown_as_finished(
     browser: Browser, alice: Person, orders: ClusterView, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     read = selectors.operations_of
@@ -94,7 +96,7 @@ def test_a_deletion_has_one_button_that_undoes_it(browser: Browser, alice: Perso
     assert "/cancel" not in text
 
 
-def test_sizes_rise_and_one_release_is_the_default(browser: Browser, alice: Person) -> None:
+def test_sizes_are_ascending_and_one_release_is_the_default(browser: Browser, alice: Person) -> None:
     fields = browser(alice).get(page("cluster_new")).context["form"].fields
     assert [slug for slug, _ in fields["plan_type"].choices][-3:] == ["resilient", "resilient-4", "large"]
     assert [label for _, label in fields["release"].choices] == [

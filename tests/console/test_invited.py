@@ -1,4 +1,4 @@
-"""An invited person reaches the organization, whichever way they sign up."""
+"""An invited user reaches the organization, however they sign up."""
 
 from __future__ import annotations
 
@@ -22,19 +22,19 @@ from tests.tenants.mailbox import deliver_all, link_in
 GUEST = "grace+work@example.com"
 
 
-def test_the_link_proves_the_address(browser: Browser, alice: Person, client: WebClient) -> None:
+def test_the_invitation_link_confirms_the_address(browser: Browser, alice: Person, client: WebClient) -> None:
     browser(alice).post(page("members"), {"email": GUEST, "role": "viewer"})
     (mail,) = deliver_all()
-    assert f"{alice.user.email} invites you" in mail.body
+    assert f"{alice.user.email} has invited you" in mail.body
     link = link_in(mail, "invitations")
     (signup,) = re.findall(r'href="(/accounts/signup/[^"]+)"', text_of(client, link))
     form = text_of(client, unescape(signup))
     assert f'value="{GUEST}"' in form
     assert f'value="{link}"' in form
-    answer = client.post(
+    response = client.post(
         "/accounts/signup/", {"email": GUEST.upper(), "password1": PASSWORD, "next": link}, follow=True
     )
-    assert b"Accept the invitation" in answer.content
+    assert b"Accept invitation" in response.content
     assert deliver_all() == []
     assert b"Welcome to Acorn" in client.post(f"{link}/accept", follow=True).content
 
@@ -49,7 +49,9 @@ def test_the_link_proves_the_address(browser: Browser, alice: Person, client: We
         {"token_digest": "resent"},
     ],
 )
-def test_no_other_link_proves_it(acorn: Organization, client: WebClient, change: dict[str, Any]) -> None:
+def test_an_unusable_invitation_does_not_confirm_the_address(
+    acorn: Organization, client: WebClient, change: dict[str, Any]
+) -> None:
     _, token = make_invitation(acorn, email=GUEST)
     Invitation.objects.update(**change)
     client.post("/accounts/signup/", {"email": GUEST, "password1": PASSWORD, "next": page("invitation", token)})
@@ -61,17 +63,19 @@ def test_the_invitation_is_found_after_confirming_in_another_browser(acorn: Orga
     WebClient().post("/accounts/signup/", {"email": GUEST, "password1": PASSWORD})
     client.post(link_in(deliver_all()[0], "confirm-email"))
     assert "_auth_user_id" not in client.session
-    answer = client.post("/accounts/login/", {"login": GUEST, "password": PASSWORD}, follow=True)
-    assert answer.redirect_chain[-1][0] == link
+    response = client.post("/accounts/login/", {"login": GUEST, "password": PASSWORD}, follow=True)
+    assert response.redirect_chain[-1][0] == link
     assert link in text_of(client, page("organization_new"))
 
 
-def test_an_unconfirmed_address_opens_no_invitation(browser: Browser, acorn: Organization, charlie: Person) -> None:
+def test_an_unconfirmed_address_gives_no_access_to_an_invitation(
+    browser: Browser, acorn: Organization, charlie: Person
+) -> None:
     link = page("invitation", make_invitation(acorn, email=GUEST)[1])
     EmailAddress.objects.create(user=charlie.user, email=GUEST)
     session = browser(charlie)
     assert link not in text_of(session, page("organization_new"))
-    assert "Accept the invitation" not in text_of(session, link)
+    assert "Accept invitation" not in text_of(session, link)
     with web_role():
         scope(user_id=charlie.user.pk)
         assert not Invitation.objects.exists()

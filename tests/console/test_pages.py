@@ -1,4 +1,4 @@
-"""Every page, as each role and as somebody from elsewhere."""
+"""Access to every page, for each role and for members of other organizations."""
 
 from __future__ import annotations
 
@@ -32,13 +32,13 @@ ORGANIZATION_PAGES = ("clusters", "backups", "operations", "members", "organizat
 
 
 def page(name: str, *args: object) -> str:
-    """A console page's address."""
+    """Return a console page's URL."""
     return reverse(f"console:{name}", args=args)
 
 
 @pytest.mark.parametrize("role", list(Role))
 @pytest.mark.parametrize("name", ORGANIZATION_PAGES)
-def test_every_role_reads_what_every_member_may_see(
+def test_every_role_can_view_organization_pages(
     browser: Browser, acorn: Organization, alice: Person, orders: ClusterView, role: Role, name: str
 ) -> None:
     reader = alice if role is Role.OWNER else make_person(acorn, role=role)
@@ -47,7 +47,7 @@ def test_every_role_reads_what_every_member_may_see(
 
 @pytest.mark.parametrize("role", list(Role))
 @pytest.mark.parametrize("name", CLUSTER_PAGES)
-def test_every_role_reads_a_clusters_pages(
+def test_every_role_can_view_cluster_pages(
     browser: Browser, acorn: Organization, alice: Person, orders: ClusterView, role: Role, name: str
 ) -> None:
     reader = alice if role is Role.OWNER else make_person(acorn, role=role)
@@ -78,17 +78,19 @@ def test_only_owner_and_admin_open_deletion_and_audit(
     assert reader.get(page("audit")).status_code == status
 
 
-def test_a_viewer_is_offered_no_change(browser: Browser, acorn: Organization, orders: ClusterView) -> None:
+def test_a_viewer_sees_no_change_buttons(browser: Browser, acorn: Organization, orders: ClusterView) -> None:
     reader = browser(make_person(acorn, role=Role.VIEWER))
-    for address in (page("clusters"), page("cluster", orders.row.pk), page("credentials", orders.row.pk)):
-        answer = reader.get(address).content.decode()
-        assert "New cluster" not in answer
-        assert "Suspend" not in answer
-        assert "Make the credential" not in answer
-        assert "Call it off" not in answer
+    for url in (page("clusters"), page("cluster", orders.row.pk), page("credentials", orders.row.pk)):
+        text = reader.get(url).content.decode()
+        assert "New cluster" not in text
+        assert "Suspend" not in text
+        assert "Create credential" not in text
+        assert "Cancel operation" not in text
 
 
-def test_an_outsider_finds_nothing(browser: Browser, alice: Person, charlie: Person, orders: ClusterView) -> None:
+def test_another_organizations_objects_return_404(
+    browser: Browser, alice: Person, charlie: Person, orders: ClusterView
+) -> None:
     outsider = browser(charlie)
     credential = make_credential(alice, scopes=["clusters:read"]).credential
     values = {
@@ -101,76 +103,74 @@ def test_an_outsider_finds_nothing(browser: Browser, alice: Person, charlie: Per
         "invitation_id": uuid4(),
         "token": "not-a-token",
     }
-    met = set()
+    visited = set()
     for pattern in urlpatterns:
         needed = pattern.pattern.converters
         if not needed:
             continue
-        address = reverse(f"console:{pattern.name}", kwargs={name: values[name] for name in needed})
-        statuses = {outsider.get(address).status_code, outsider.post(address).status_code}
+        url = reverse(f"console:{pattern.name}", kwargs={name: values[name] for name in needed})
+        statuses = {outsider.get(url).status_code, outsider.post(url).status_code}
         assert statuses <= {404, 405}, (pattern.name, statuses)
         assert 404 in statuses
-        met.add(pattern.name)
-    assert {"cluster", "operation", "backup", "credential", "cluster_delete", "member_remove"} <= met
+        visited.add(pattern.name)
+    assert {"cluster", "operation", "backup", "credential", "cluster_delete", "member_remove"} <= visited
 
 
-def test_the_poll_of_a_cluster_that_is_gone_leads_to_the_list(browser: Browser, alice: Person) -> None:
-    answer = browser(alice).get(page("cluster_live", uuid4()))
-    assert answer.status_code == 404
-    assert answer.headers["HX-Redirect"] == page("clusters")
-    assert answer.content == b""
+def test_polling_a_deleted_cluster_redirects_to_the_list(browser: Browser, alice: Person) -> None:
+    response = browser(alice).get(page("cluster_live", uuid4()))
+    assert response.status_code == 404
+    assert response.headers["HX-Redirect"] == page("clusters")
+    assert response.content == b""
 
 
-def test_nobody_is_led_to_sign_in(client: WebClient) -> None:
-    answer = client.get(page("clusters"))
-    assert answer.status_code == 302
-    assert answer.headers["Location"] == f"{reverse('account_login')}?next={page('clusters')}"
+def test_anonymous_users_are_redirected_to_sign_in(client: WebClient) -> None:
+    response = client.get(page("clusters"))
+    assert response.status_code == 302
+    assert response.headers["Location"] == f"{reverse('account_login')}?next={page('clusters')}"
 
 
-def test_a_person_without_organization_is_led_to_making_one(client: WebClient) -> None:
+def test_a_user_without_an_organization_is_redirected_to_create_one(client: WebClient) -> None:
     client.force_login(make_user())
     assert client.get(page("home"), follow=True).redirect_chain[-1][0] == page("organization_new")
     assert client.get(page("clusters")).headers["Location"] == page("organization_new")
 
 
 def test_every_page_sends_the_strict_policy(browser: Browser, client: WebClient, alice: Person) -> None:
-    for answer in (
+    for response in (
         client.get(reverse("account_login")),
         browser(alice).get(page("clusters")),
         client.get("/no/such/page"),
     ):
-        assert answer.headers["Content-Security-Policy"] == POLICY
+        assert response.headers["Content-Security-Policy"] == POLICY
         assert "unsafe" not in POLICY
-        text = answer.content.decode()
+        text = response.content.decode()
         assert " style=" not in text
         assert " onclick=" not in text
 
 
-def test_pages_load_nothing_from_elsewhere(browser: Browser, alice: Person) -> None:
+def test_pages_load_no_external_resources(browser: Browser, alice: Person) -> None:
     text = browser(alice).get(page("clusters")).content.decode()
     assert 'src="http' not in text
     assert 'href="http' not in text
 
 
-def test_pages_of_an_organization_are_not_for_shared_caches(browser: Browser, alice: Person) -> None:
+def test_organization_pages_are_not_stored_in_shared_caches(browser: Browser, alice: Person) -> None:
     assert "private" in browser(alice).get(page("clusters")).headers["Cache-Control"]
 
 
 def test_switching_shows_the_other_organization(browser: Browser, alice: Person, orders: ClusterView) -> None:
-    elsewhere = make_organization(name="Cedar")
-    make_membership(elsewhere, user=alice.user, role=Role.VIEWER.value)
+    other = make_organization(name="Cedar")
+    make_membership(other, user=alice.user, role=Role.VIEWER.value)
     session = browser(alice)
-    session.post(page("organization_switch"), {"organization": str(elsewhere.pk)})
-    assert "No cluster yet" in session.get(page("clusters")).content.decode()
+    session.post(page("organization_switch"), {"organization": str(other.pk)})
+    assert "No clusters yet" in session.get(page("clusters")).content.decode()
 
 
 @pytest.mark.parametrize("choice", ["", "nonsense"])
-def test_switching_to_nonsense_says_so(browser: Browser, alice: Person, choice: str) -> None:
-    answer = browser(alice).post(page("organization_switch"), {"organization": choice}, follow=True)
-    assert "That is not an organization" in answer.content.decode()
+def test_switching_to_an_invalid_id_shows_an_error(browser: Browser, alice: Person, choice: str) -> None:
+    response = browser(alice).post(page("organization_switch"), {"organization": choice}, follow=True)
+    assert "Unknown organization" in response.content.decode()
 
 
-def test_switching_to_somebody_elses_organization_finds_nothing(
-    browser: Browser, alice: Person, birch: Organization
-) -> None:
+def test_switching_without_a_membership_returns_404(browser: Browser, alice: Person, birch: Organization) -> None:
     assert browser(alice).post(page("organization_switch"), {"organization": str(birch.pk)}).status_code == 404

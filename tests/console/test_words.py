@@ -1,4 +1,4 @@
-"""The words in which states are shown."""
+"""Display labels and formatting."""
 
 from __future__ import annotations
 
@@ -42,36 +42,36 @@ STATES = [*Phase, *Verdict, *OperationState, *OperationKind, *StepState, *Backup
 
 
 @pytest.mark.parametrize("value", STATES)
-def test_every_state_has_a_word_of_its_own_and_a_known_hue(value: object) -> None:
-    wording = wording_of(value)
-    assert wording.word[0].isupper()
-    assert "_" not in wording.word
-    assert wording.hue in HUES
+def test_every_state_has_a_readable_label_and_a_known_hue(value: object) -> None:
+    label = wording_of(value)
+    assert label.word[0].isupper()
+    assert "_" not in label.word
+    assert label.hue in HUES
 
 
-def test_a_word_from_a_row_is_as_good_as_the_enumerations_member() -> None:
+def test_a_stored_value_has_the_same_label_as_its_enum_member() -> None:
     assert wording_of("deletion_scheduled") == wording_of(Phase.DELETION_SCHEDULED)
 
 
-def test_no_state_goes_without_a_word_of_its_own() -> None:
+def test_every_state_has_an_explicit_label() -> None:
     known = {str(value) for value in STATES if not isinstance(value, StepState)}
     assert known | API_SCOPES == set(WORDINGS)
 
 
 @pytest.mark.parametrize("step", list(StepKind))
-def test_every_step_says_what_it_does_and_how_long_it_usually_takes(step: StepKind) -> None:
+def test_every_step_has_a_title_and_an_expected_duration(step: StepKind) -> None:
     assert STEP_TITLES[step][0].isupper()
     assert step in PRIORS or step is StepKind.UNDO_WINDOW
 
 
-def test_a_drill_is_called_so() -> None:
-    assert title_of(OperationKind.CREATE, is_drill=True) == "Prove a backup"
-    assert title_of(OperationKind.DELETE, is_drill=True) == "Remove a drill’s copy"
+def test_restore_test_operations_have_their_own_titles() -> None:
+    assert title_of(OperationKind.CREATE, is_drill=True) == "Restore test"
+    assert title_of(OperationKind.DELETE, is_drill=True) == "Clean up restore test"
     assert title_of(OperationKind.CREATE, is_drill=False) == "Create"
     assert title_of(OperationKind.RESIZE, is_drill=True) == "Resize"
 
 
-def test_changes_are_told_before_and_after() -> None:
+def test_changes_show_the_values_before_and_after() -> None:
     changes: dict[str, Any] = {
         "data_epoch": [0, 4],
         "release": ["1.0.0", "1.0.1"],
@@ -84,29 +84,29 @@ def test_changes_are_told_before_and_after() -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "expected"),
+    ("text", "expected"),
     [
-        (every_hours(0), "Only when somebody asks"),
+        (every_hours(0), "Manual only"),
         (every_hours(1), "Every hour"),
         (every_hours(5), "Every 5 hours"),
         (every_hours(24), "Every day"),
         (every_days(7), "Every week"),
         (every_days(30), "Every 30 days"),
-        (layout(1, 1, 1), "1 broker, 1 partition"),
-        (layout(1, 3, 1), "1 broker, 3 partitions"),
-        (layout(3, 3, 3), "3 brokers, 3 partitions, 3 copies of each"),
+        (layout(1, 1, 1), "1 node, 1 partition"),
+        (layout(1, 3, 1), "1 node, 3 partitions"),
+        (layout(3, 3, 3), "3 nodes, 3 partitions, replication factor 3"),
     ],
 )
-def test_rhythms_and_layouts_are_told_in_words(words: str, expected: str) -> None:
-    assert words == expected
+def test_intervals_and_layouts_are_formatted(text: str, expected: str) -> None:
+    assert text == expected
 
 
-def test_an_unknown_word_stands_for_itself() -> None:
+def test_an_unknown_value_is_capitalized() -> None:
     assert wording_of("half_full").word == "Half full"
 
 
 @pytest.mark.parametrize(
-    ("seconds", "words"),
+    ("seconds", "text"),
     [
         (0.42, "0.4 s"),
         (12.4, "12 s"),
@@ -117,8 +117,8 @@ def test_an_unknown_word_stands_for_itself() -> None:
         (200_000, "2 days"),
     ],
 )
-def test_durations_are_short_and_have_units(seconds: float, words: str) -> None:
-    assert duration(seconds) == words
+def test_durations_are_short_and_have_units(seconds: float, text: str) -> None:
+    assert duration(seconds) == text
 
 
 @pytest.mark.parametrize(
@@ -131,11 +131,11 @@ def test_durations_are_short_and_have_units(seconds: float, words: str) -> None:
         (ConditionType.STALLED, Truth.FALSE, "calm"),
     ],
 )
-def test_conditions_become_facts(kind: ConditionType, status: Truth, hue: str) -> None:
-    (fact,) = facts_of([Condition(kind, status, "Reason", "a sentence")])
-    assert (fact.hue, fact.detail) == (hue, "a sentence")
-    assert fact.title
-    assert fact.answer
+def test_conditions_become_display_rows(kind: ConditionType, status: Truth, hue: str) -> None:
+    (row,) = facts_of([Condition(kind, status, "Reason", "a message")])
+    assert (row.hue, row.detail) == (hue, "a message")
+    assert row.title
+    assert row.answer
 
 
 def test_audited_changes_show_no_raw_names() -> None:
@@ -144,6 +144,6 @@ def test_audited_changes_show_no_raw_names() -> None:
 
 
 @pytest.mark.parametrize("versions", [["1.9.0", "1.10.0"], ["1.1.0-rc.1", "1.1.0"], ["1.1.0-beta.2", "1.1.0-rc.1"]])
-def test_only_a_step_to_an_earlier_release_is_a_rollback(versions: list[str]) -> None:
+def test_only_a_change_to_an_earlier_release_is_a_rollback(versions: list[str]) -> None:
     assert not rollback_title(OperationKind.UPGRADE, {"release": versions})
     assert rollback_title(OperationKind.UPGRADE, {"release": versions[::-1]})

@@ -1,15 +1,15 @@
-// The little a page needs beyond htmx: copying, saying changes aloud, owning up to stale pages, showing the
-// reader's own time.
+// Behaviour that htmx does not provide: copy buttons, screen reader announcements, the stale page warning and local
+// times.
 (() => {
-  const spoken = document.getElementById("spoken");
+  const announcer = document.getElementById("announcer");
 
   const announce = (root) => {
-    const carrier = root.querySelector("[data-announce]");
-    const sentence = carrier ? carrier.dataset.announce : "";
-    if (spoken && sentence && spoken.textContent !== sentence) spoken.textContent = sentence;
+    const source = root.querySelector("[data-announce]");
+    const message = source ? source.dataset.announce : "";
+    if (announcer && message && announcer.textContent !== message) announcer.textContent = message;
   };
 
-  const localTimes = (root) => {
+  const showLocalTimes = (root) => {
     for (const time of root.querySelectorAll("time[datetime]")) {
       time.title = new Date(time.getAttribute("datetime")).toLocaleString();
     }
@@ -25,12 +25,12 @@
       label.textContent = "Copied";
     } catch {
       window.getSelection().selectAllChildren(source);
-      label.textContent = "Selected: copy it with the keyboard";
+      label.textContent = "Selected. Copy with your keyboard.";
     }
     setTimeout(() => { label.textContent = "Copy"; }, 4000);
   });
 
-  // An error is about the value that was sent, so it goes when the value changes.
+  // An error refers to the submitted value, so clear it when the value changes.
   document.addEventListener("input", ({ target }) => {
     target.classList.remove("is-invalid");
     target.removeAttribute("aria-invalid");
@@ -39,7 +39,7 @@
     field?.querySelector(".form-hint")?.removeAttribute("hidden");
   });
 
-  // A refresh would remove the reader's selection, so it waits until nothing in its part is selected.
+  // A refresh would clear the user's text selection, so skip it while text in the fragment is selected.
   document.addEventListener("htmx:beforeSwap", (event) => {
     const { target } = event.detail;
     const selection = window.getSelection();
@@ -47,11 +47,11 @@
     if (selection.getRangeAt(0).intersectsNode(target)) event.detail.shouldSwap = false;
   });
 
-  // A page nobody looks at asks for nothing.
+  // Do not poll while the tab is hidden.
   document.addEventListener("htmx:beforeRequest", (event) => {
     if (document.hidden && event.detail.elt.hasAttribute("data-poll")) event.preventDefault();
   });
-  // A session that has ended answers with the sign-in page: show it as a page, not inside this one.
+  // An expired session redirects to the sign-in page, which must not be swapped into this page.
   document.addEventListener("htmx:beforeSwap", (event) => {
     const { xhr, pathInfo } = event.detail;
     if (!xhr.responseURL) return;
@@ -61,13 +61,13 @@
   });
 
   const stale = document.getElementById("stale");
-  const isStale = (truth) => () => { stale.hidden = !truth; };
-  document.addEventListener("htmx:sendError", isStale(true));
-  document.addEventListener("htmx:responseError", isStale(true));
-  document.addEventListener("htmx:afterSwap", isStale(false));
+  const setStale = (isStale) => () => { stale.hidden = !isStale; };
+  document.addEventListener("htmx:sendError", setStale(true));
+  document.addEventListener("htmx:responseError", setStale(true));
+  document.addEventListener("htmx:afterSwap", setStale(false));
   document.addEventListener("htmx:afterSwap", (event) => {
     announce(document);
-    localTimes(event.detail.target);
+    showLocalTimes(event.detail.target);
   });
-  localTimes(document);
+  showLocalTimes(document);
 })();

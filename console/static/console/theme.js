@@ -1,9 +1,9 @@
-// Runs before the first paint: follows the system's light or dark look and says that scripts run.
+// Runs before the first paint. Applies the system's light or dark theme and marks JavaScript as enabled.
 (() => {
   const root = document.documentElement;
   const dark = window.matchMedia("(prefers-color-scheme: dark)");
-  const follow = () => root.setAttribute("data-bs-theme", dark.matches ? "dark" : "light");
+  const applyTheme = () => root.setAttribute("data-bs-theme", dark.matches ? "dark" : "light");
   root.classList.add("js");
-  dark.addEventListener("change", follow);
-  follow();
+  dark.addEventListener("change", applyTheme);
+  applyTheme();
 })();

@@ -1,4 +1,4 @@
-"""Reset a second factor from a shell, for the day on which no operator can sign in."""
+"""Reset a second factor from a shell, for when no operator can sign in."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ from tenants.services.support import reset_second_factor
 
 
 class Command(BaseCommand):
-    """Run it as `flowplane_system`."""
+    """Must run as `flowplane_system`."""
 
-    help = "Remove a person's second factors and end their sessions."
+    help = "Remove a user's second factors and end their sessions."
 
     def add_arguments(self, parser: CommandParser) -> None:
-        """The person's login."""
+        """Add the user's e-mail address."""
         parser.add_argument("email")
 
     def handle(self, *args: Any, email: str, **options: Any) -> None:
-        """Reset it, or say why not."""
+        """Reset the user's second factors."""
         user = User.objects.filter(email__iexact=email).first()
         if user is None:
             raise CommandError(f"No account has the address {email}.")

@@ -1,4 +1,4 @@
-"""Let a new key sign access tokens. The clock brings it to the regions' mirrors within seconds."""
+"""Rotate the token signing key. The clock process publishes the new key to the regions within seconds."""
 
 from __future__ import annotations
 
@@ -11,21 +11,21 @@ from tenants.actor import SYSTEM
 
 
 class Command(BaseCommand):
-    """For operators with a shell, as `flowplane_system`."""
+    """Must run as `flowplane_system`."""
 
-    help = "Make a new token-signing key; the old ones stay good until their last token has expired."
+    help = "Create a new token signing key. Old keys stay valid until their last token has expired."
 
     def add_arguments(self, parser: CommandParser) -> None:
-        """Whether somebody else may hold the old keys."""
+        """Add the option for compromised keys."""
         parser.add_argument(
             "--withdraw",
             action="store_true",
-            help="after a compromise: publish the old keys no more. Revoke the access to each cluster as well.",
+            help="after a compromise: stop publishing the old keys. Also revoke access to each cluster.",
         )
 
     def handle(self, *args: Any, withdraw: bool, **options: Any) -> None:
-        """Rotate."""
+        """Rotate the key."""
         services.rotate_signing_key(actor=SYSTEM, withdraw=withdraw)
         self.stdout.write(
-            "The new key is published." if not withdraw else "The new key signs; all others are withdrawn."
+            "The new key is published." if not withdraw else "The new key is active. All others are withdrawn."
         )
