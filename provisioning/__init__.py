@@ -1,1 +1,1 @@
-"""Engine clusters: what is wished, what was seen, and the loop that brings the two together."""
+"""Engine clusters: their desired state, their observed state, and the loop that reconciles the two."""

@@ -1,7 +1,7 @@
-"""Whether the database was away until a moment ago, as this process saw it. Pure.
+"""Track the database outages that this process has seen. Pure.
 
-A turn that nobody could record leaves a lease that runs out, as a worker's death does. It is none: three outages in a
-row would else have a healthy cluster left alone.
+A worker cannot release its lease during an outage, so the lease expires as it does after a crash. That must not count
+as a crash: three outages in a row would quarantine a healthy cluster.
 """
 
 from __future__ import annotations
@@ -11,30 +11,30 @@ from collections.abc import Callable
 
 
 class Absence:
-    """What the database's refusals mean for leases; for any number of threads.
+    """Remembers whether the database is, or recently was, unavailable. Thread-safe.
 
     Args:
-        forgiving_seconds: for so long after its return, a lease that ran out is no death.
-        now: monotonic seconds.
+        grace_seconds: how long after an outage an expired lease does not count as a crash.
+        now: returns monotonic seconds.
     """
 
     def __init__(self, forgiving_seconds: float, now: Callable[[], float] = time.monotonic) -> None:
         self._seconds, self._now = forgiving_seconds, now
-        self._is_away = False
-        self._forgives_until = now()
+        self._is_unavailable = False
+        self._grace_ends_at = now()
 
     def note(self) -> None:
-        """It has refused us."""
-        self._is_away = True
+        """Record that the database is unavailable."""
+        self._is_unavailable = True
 
     def end(self) -> None:
-        """It has answered."""
-        if self._is_away:
-            # First of all: whoever looks in between is to see one of the two.
-            self._forgives_until = self._now() + self._seconds
-            self._is_away = False
+        """Record that the database responded, which ends an outage."""
+        if self._is_unavailable:
+            # Set the deadline before clearing the flag, so that other threads always see one of the two.
+            self._grace_ends_at = self._now() + self._seconds
+            self._is_unavailable = False
 
     @property
     def forgives(self) -> bool:
-        """Whether a lease that has run out may be one of those that nobody could give back."""
-        return self._is_away or self._now() < self._forgives_until
+        """Whether an outage may be the reason for an expired lease."""
+        return self._is_unavailable or self._now() < self._grace_ends_at

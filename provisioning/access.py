@@ -1,6 +1,6 @@
-"""Who may reach an engine: a cluster's credentials, and what their holders need to connect.
+"""A cluster's credentials, and the settings that clients need to connect.
 
-Credentials and tokens are `tenants`' business, which has never heard of clusters; here they are bound to one.
+The `tenants` package owns credentials and tokens, and knows nothing of clusters. This module binds them to a cluster.
 """
 
 from __future__ import annotations
@@ -26,26 +26,27 @@ from tenants.services import NewSecret
 
 
 def credentials_of(actor: Actor, cluster_id: UUID, page: Page) -> Slice[Credential]:
-    """A cluster's credentials that were not revoked, newest first. Raises `NotFound`."""
+    """Return a cluster's unrevoked credentials, newest first. Raises `NotFound`."""
     row = selectors.cluster(actor, cluster_id).row
     return tenancy_read.credentials_of(actor, row.audience_id, page)
 
 
 def credential_of(actor: Actor, cluster_id: UUID, credential_id: UUID) -> Credential:
-    """One of them. Raises `NotFound`, also for another cluster's."""
+    """Return one credential. Raises `NotFound`, also if it belongs to another cluster."""
     row = selectors.cluster(actor, cluster_id).row
     return tenancy_read.credential(actor, credential_id, row.audience_id)
 
 
 def create_credential(*, actor: Actor, cluster_id: UUID, name: str, expires_at: datetime | None = None) -> NewSecret:
-    """Make a credential for one cluster, with its first secret, which is never shown again.
+    """Create a credential for one cluster. Its first secret is returned only this once.
 
     Raises:
-        NotFound, InvalidName: as they say.
-        AlreadyDeleting: nobody will reach this cluster again.
-        EntitlementExceeded: the plan's credentials for each cluster are used up.
+        NotFound: no such cluster.
+        InvalidName: the name is not allowed.
+        AlreadyDeleting: the cluster is being deleted.
+        EntitlementExceeded: the plan's limit of credentials per cluster is reached.
     """
-    row = _reachable(actor, cluster_id)
+    row = _get_accessible_cluster(actor, cluster_id)
     limit = entitlements.plan_of(actor.organization).max_credentials_per_cluster
     return tenancy.create_credential(
         actor=actor, name=name, audience_id=row.audience_id, expires_at=expires_at, limit=limit
@@ -53,31 +54,31 @@ def create_credential(*, actor: Actor, cluster_id: UUID, name: str, expires_at: 
 
 
 def add_secret(*, actor: Actor, cluster_id: UUID, credential_id: UUID) -> NewSecret:
-    """Make a second live secret, so that the first can be replaced without an interruption."""
-    row = _reachable(actor, cluster_id)
+    """Add a second active secret, so that the first can be rotated without downtime."""
+    row = _get_accessible_cluster(actor, cluster_id)
     return tenancy.add_secret(actor=actor, credential_id=credential_id, audience_id=row.audience_id)
 
 
 def revoke_secret(*, actor: Actor, cluster_id: UUID, credential_id: UUID, secret_id: UUID) -> None:
-    """Let one secret of a credential get no further token."""
+    """Revoke one secret of a credential, so that it gets no new tokens."""
     row = selectors.cluster(actor, cluster_id).row
     tenancy.revoke_secret(actor=actor, credential_id=credential_id, secret_id=secret_id, audience_id=row.audience_id)
 
 
 def update_credential(*, actor: Actor, cluster_id: UUID, credential_id: UUID, **changes: Any) -> Credential:
-    """Rename, disable, enable or re-date a credential; `changes` as `tenants.services.update_credential` takes them."""
+    """Rename, disable or enable a credential, or change its expiry; see `tenants.services.update_credential`."""
     row = selectors.cluster(actor, cluster_id).row
     return tenancy.update_credential(actor=actor, credential_id=credential_id, audience_id=row.audience_id, **changes)
 
 
 def revoke_credential(*, actor: Actor, cluster_id: UUID, credential_id: UUID) -> None:
-    """End a credential for good: it gets no further token."""
+    """Revoke a credential permanently, so that it gets no new tokens."""
     row = selectors.cluster(actor, cluster_id).row
     tenancy.revoke_credential(actor=actor, credential_id=credential_id, audience_id=row.audience_id)
 
 
 def connection(actor: Actor, cluster_id: UUID, *, client_id: str = "", client_secret: str = "") -> envfile.Access:
-    """All that goes into a cluster's env files.
+    """Return the values for a cluster's env files.
 
     Raises:
         NotFound: no such cluster.
@@ -85,16 +86,16 @@ def connection(actor: Actor, cluster_id: UUID, *, client_id: str = "", client_se
     """
     row = selectors.cluster(actor, cluster_id).row
     if not row.endpoint_grpc:
-        raise NoEndpointYet("This cluster has no address yet. Wait until it is healthy, then ask again.")
+        raise NoEndpointYet("This cluster has no address yet. Try again when it is healthy.")
     names = envfile.TrustPaths(trust.AUTHORITY, trust.BUNDLE, trust.TRUST_STORE)
-    folder, alone = trust.published_folder(settings.CA_CERT_FILE), str(settings.CA_CERT_FILE)
+    folder, ca_file = trust.published_folder(settings.CA_CERT_FILE), str(settings.CA_CERT_FILE)
     return envfile.Access(
         cluster_id=row.pk,
         region=row.region_id,
         endpoint=Endpoint(row.endpoint_grpc, row.endpoint_rest),
         token_url=settings.TOKEN_URL,
         authority=trust.read_certificates(settings.CA_CERT_FILE),
-        local_paths=names.below(str(folder)) if folder else envfile.TrustPaths(alone, alone),
+        local_paths=names.below(str(folder)) if folder else envfile.TrustPaths(ca_file, ca_file),
         downloads=names,
         download_url=f"{settings.PUBLIC_URL}/api/v1/trust",
         client_id=client_id,
@@ -103,7 +104,7 @@ def connection(actor: Actor, cluster_id: UUID, *, client_id: str = "", client_se
 
 
 def trust_file(name: str) -> bytes:
-    """One of the files in `trust`. Raises `Temporary` if this process cannot read the authority's certificate."""
+    """Return one of the files in `trust`. Raises `Temporary` if this process cannot read the CA certificate."""
     if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):
         raise Temporary(
             "Flowplane cannot read its authority’s certificate. An operator has to check FLOWPLANE_CA_CERT_FILE.",
@@ -112,10 +113,12 @@ def trust_file(name: str) -> bytes:
     return trust.build_files(authority)[name]
 
 
-def _reachable(actor: Actor, cluster_id: UUID) -> Cluster:
+def _get_accessible_cluster(actor: Actor, cluster_id: UUID) -> Cluster:
     row = selectors.cluster(actor, cluster_id).row
     if row.drill_of_id is not None:
-        raise ThrowAwayCopy("This is a copy that proves a backup: nobody has access to it, and it goes by itself.")
+        raise ThrowAwayCopy(
+            "This is a temporary copy for a restore test. It cannot be accessed, and is deleted automatically."
+        )
     if row.lifecycle == Lifecycle.DELETED:
-        raise AlreadyDeleting("This cluster is being deleted: restore it before you give somebody access.")
+        raise AlreadyDeleting("This cluster is being deleted. Undo the deletion before you grant access.")
     return row

@@ -1,6 +1,6 @@
-"""What an installation starts with: releases, channels, plan types and its own region, and their limits. Pure.
+"""The initial releases, channels, sizes and region of an installation, and their limits. Pure.
 
-`manage.py bootstrap` writes it into the tables; operators change the rows afterwards.
+`manage.py bootstrap` inserts them. After that, operators edit the rows.
 """
 
 from __future__ import annotations
@@ -8,8 +8,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-# What the engine's chart accepts (charts/engine-cluster/values.schema.json). It has no maximum for memory and disk:
-# ours, 4 and 32 TiB, catch a number that was meant in bytes.
+# The ranges that the engine's chart accepts (charts/engine-cluster/values.schema.json). The chart has no maximum for
+# memory or disk. The limits here, 4 and 32 TiB, catch a value that was meant in bytes.
 SIZE_RANGES = {
     "brokers": (1, 99),
     "partitions": (1, 1000),
@@ -23,7 +23,7 @@ DOMAIN_RULE = "Give a DNS name in lower case, such as engines.example.com, witho
 
 
 def is_domain(text: str) -> bool:
-    """Return whether clusters can have host names below this name. An IP address has none."""
+    """Return whether this name can have subdomains for clusters. An IP address cannot."""
     labels = text.split(".")
     return all(DNS_LABEL.fullmatch(label) for label in labels) and not labels[-1].isdigit()
 
@@ -37,7 +37,7 @@ def version_order(version: str) -> tuple[list[int], bool, list[str]]:
 
 @dataclass(frozen=True, slots=True)
 class ReleaseEntry:
-    """An engine release, and the ones before it whose data it can go on with."""
+    """An engine release, and the earlier releases whose data it can read."""
 
     version: str
     upgrades_from: tuple[str, ...] = ()
@@ -56,10 +56,9 @@ class ChannelEntry:
 
 @dataclass(frozen=True, slots=True)
 class PlanTypeEntry:
-    """Hardware and layout of an engine cluster; sizes in MiB.
+    """Resources and layout of a cluster.
 
-    Partitions are fixed when a cluster is created and cannot be added on these releases, so each size has the number
-    that its largest load would need.
+    These releases cannot add partitions to an existing cluster, so each size has enough for its peak load.
     """
 
     slug: str
@@ -74,7 +73,7 @@ class PlanTypeEntry:
 
 @dataclass(frozen=True, slots=True)
 class RegionEntry:
-    """A place for engines; its clusters are named `<cluster id>.<domain>`. Without a limit nobody counts them."""
+    """A region. Its clusters are named `<cluster id>.<domain>`. Without `max_clusters`, it has no limit."""
 
     slug: str
     name: str
@@ -102,7 +101,7 @@ PLAN_TYPES = (
     PlanTypeEntry("single-4g", "Single node, 4 GiB", 1, 1, 1, memory_mib=4096, disk_mib=8192),
 )
 
-# What only the former engine used. The columns may still be written, and the REST fields are still sent.
+# Only the former engine used these. The columns may still be written, and the REST fields are still sent.
 WITHOUT_EFFECT = (
     "These have no effect any more: the columns heap_mib and gateway of sizes; the columns serves_rest, coordinates, "
     "sha256, main_class and restore_class of releases; the REST fields plan_types[].gateway and releases[].serves_rest."

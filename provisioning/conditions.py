@@ -1,4 +1,4 @@
-"""Derive a cluster's conditions from what is wished and what was seen. Pure; nothing is accumulated."""
+"""Derive a cluster's conditions from its desired and observed state. Pure; keeps no history."""
 
 from __future__ import annotations
 
@@ -25,94 +25,99 @@ def derive(
     unseen_reason: str = "region_unreachable",
     message: str = "",
 ) -> tuple[Condition, ...]:
-    """All conditions as of this turn, without their transition times.
+    """Return the current conditions, without transition times.
 
     Args:
-        observed: None when the region gave no answer.
-        action: what is left to do; None when converged.
-        stalled_reason: code of the permanent failure, "" when there is none.
-        unseen_reason: code of what kept us from looking, when `observed` is None.
-        message: sentence about what is waited for or went wrong.
+        observed: None if the cluster could not be observed.
+        action: the next action; None if the cluster has converged.
+        stalled_reason: error code of the permanent failure, or "".
+        unobserved_reason: error code that explains why `observed` is None.
+        message: what the cluster is waiting for, or what went wrong.
     """
-    unseen = _camel(unseen_reason)
-    available, reason = (Truth.UNKNOWN, unseen) if observed is None else _availability(desired, observed)
-    applied = (Truth.UNKNOWN, unseen, "") if observed is None else _applied(desired, observed)
-    found = (
+    unknown_reason = _camel_case(unseen_reason)
+    available, reason = (Truth.UNKNOWN, unknown_reason) if observed is None else _availability(desired, observed)
+    applied = (Truth.UNKNOWN, unknown_reason, "") if observed is None else _applied(desired, observed)
+    entries = (
         (ConditionType.ACCEPTED, Truth.TRUE, "Accepted", ""),
         (ConditionType.APPLIED, *applied),
         (ConditionType.AVAILABLE, available, reason, "" if available is Truth.TRUE else message),
         (
             ConditionType.UP_TO_DATE,
-            _truth(observed is not None and action is None and not stalled_reason),
-            "Converged" if action is None else _camel(action.step),
+            _status(observed is not None and action is None and not stalled_reason),
+            "Converged" if action is None else _camel_case(action.step),
             "" if action is None else STEP_TITLES[action.step],
         ),
         (
             ConditionType.STALLED,
-            _truth(bool(stalled_reason)),
-            _camel(stalled_reason) if stalled_reason else "NotStalled",
+            _status(bool(stalled_reason)),
+            _camel_case(stalled_reason) if stalled_reason else "NotStalled",
             message if stalled_reason else "",
         ),
-        (ConditionType.DELETING, _truth(deletion_requested), "Requested" if deletion_requested else "NotRequested", ""),
+        (
+            ConditionType.DELETING,
+            _status(deletion_requested),
+            "Requested" if deletion_requested else "NotRequested",
+            "",
+        ),
     )
     return tuple(
-        Condition(kind, status, why, said, observed_generation=desired.spec_generation)
-        for kind, status, why, said in found
+        Condition(kind, status, code, detail, observed_generation=desired.spec_generation)
+        for kind, status, code, detail in entries
     )
 
 
 def with_transitions(
     conditions: Sequence[Condition], previous: Sequence[Condition], *, now: str
 ) -> tuple[Condition, ...]:
-    """The conditions with their transition times: `now` where the status changed, else the former time."""
+    """Add transition times: `now` where the status changed, otherwise the previous time."""
     before = {condition.type: condition for condition in previous}
 
     def since(condition: Condition) -> str:
-        former = before.get(condition.type)
-        return former.last_transition_at if former and former.status is condition.status else now
+        old = before.get(condition.type)
+        return old.last_transition_at if old and old.status is condition.status else now
 
     return tuple(replace(condition, last_transition_at=since(condition)) for condition in conditions)
 
 
 def to_json(conditions: Sequence[Condition]) -> list[dict[str, Any]]:
-    """The conditions as the row keeps them and the API shows them."""
+    """Serialize conditions for the database and the API."""
     # Not `asdict`, which copies deeply and costs as much as the rest of deriving them.
     return [{name: getattr(condition, name) for name in _NAMES} for condition in conditions]
 
 
 def from_json(rows: Sequence[Mapping[str, Any]]) -> tuple[Condition, ...]:
-    """The conditions from a row; what is none is left out, for the next turn derives all of them anew."""
-    found: list[Condition] = []
+    """Parse stored conditions. Invalid entries are skipped, because the next reconciliation replaces them all."""
+    parsed: list[Condition] = []
     for row in rows if isinstance(rows, list) else ():
         with suppress(KeyError, TypeError, ValueError):
-            found.append(Condition(**{**row, "type": ConditionType(row["type"]), "status": Truth(row["status"])}))
-    return tuple(found)
+            parsed.append(Condition(**{**row, "type": ConditionType(row["type"]), "status": Truth(row["status"])}))
+    return tuple(parsed)
 
 
 def code_of(condition: Condition) -> str:
-    """The error code that a condition's reason was made from."""
+    """Convert a condition's reason back to its error code."""
     return re.sub(r"(?<!^)(?=[A-Z])", "_", condition.reason).lower()
 
 
 def _availability(desired: DesiredCluster, observed: ObservedCluster) -> tuple[Truth, str]:
-    """Whether the engine serves. Whether it does so as it is wished is `UpToDate`'s to say."""
+    """Return whether the engine serves clients. `UpToDate` reports whether it matches the desired state."""
     if desired.lifecycle is not Lifecycle.RUNNING:
-        return Truth.FALSE, _camel(desired.lifecycle)
+        return Truth.FALSE, _camel_case(desired.lifecycle)
     if observed.available:
-        is_reached = observed.answers_clients
-        return (Truth.TRUE, "PartitionsHealthy") if is_reached else (Truth.FALSE, "NoGatewayReady")
+        is_reachable = observed.answers_clients
+        return (Truth.TRUE, "PartitionsHealthy") if is_reachable else (Truth.FALSE, "NoGatewayReady")
     return Truth.FALSE, "PartitionsNotHealthy" if observed.running else "EngineNotRunning"
 
 
 def _applied(desired: DesiredCluster, observed: ObservedCluster) -> tuple[Truth, str, str]:
-    if all(observed.broker(node).digest == desired.digest for node in desired.nodes):
+    if all(observed.broker(node_id).digest == desired.digest for node_id in desired.nodes):
         return Truth.TRUE, "DigestMatches", ""
     return Truth.FALSE, "DigestDiffers" if observed.exists else "NothingThere", ""
 
 
-def _truth(holds: bool) -> Truth:
-    return Truth.TRUE if holds else Truth.FALSE
+def _status(value: bool) -> Truth:
+    return Truth.TRUE if value else Truth.FALSE
 
 
-def _camel(words: str) -> str:
-    return "".join(word.capitalize() for word in words.split("_"))
+def _camel_case(code: str) -> str:
+    return "".join(word.capitalize() for word in code.split("_"))

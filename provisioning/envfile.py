@@ -1,7 +1,7 @@
-"""What the official clients need to reach an engine, as variables and as files for the places where they run. Pure.
+"""Connection settings for the official clients, as variables and as files for each platform. Pure.
 
-No setting turns a check off. A variable that replaces a program's trusted authorities names a bundle that holds the
-public ones too.
+No setting disables a check. A variable that replaces a program's trusted authorities points to a bundle that also holds
+the public ones.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from uuid import UUID
 
 from provisioning.spec import Endpoint
 
-# Stands for what only its owner knows; replaced by hand.
+# The user replaces these with the real values.
 CLIENT_ID_PLACEHOLDER = "<your client id>"
-SECRET_PLACEHOLDER = "<your client secret>"  # noqa: S105 - not one
+SECRET_PLACEHOLDER = "<your client secret>"  # noqa: S105 - not a secret
 
 _DOWNLOAD_FOLDER = "flowplane-trust"
 _MOUNT = "/etc/flowplane-trust"
@@ -26,25 +26,25 @@ _MOUNT = "/etc/flowplane-trust"
 
 @dataclass(frozen=True, slots=True)
 class TrustPaths:
-    """Where a client finds our authority alone, bundled with the public ones, and that bundle for Java, if at all."""
+    """Paths of the installation's CA, of its bundle with the public CAs, and of an optional Java trust store."""
 
     authority: str
     bundle: str
     trust_store: str = ""
 
     def below(self, folder: str) -> TrustPaths:
-        """These file names inside a folder."""
+        """Return these file names as paths inside a folder."""
         return TrustPaths(f"{folder}/{self.authority}", f"{folder}/{self.bundle}", f"{folder}/{self.trust_store}")
 
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """One client's way to one engine; id and secret are empty where they are not known.
+    """One client's connection settings for one engine. The id and the secret are empty if unknown.
 
     Attributes:
         authority: the installation's certificate authority as PEM; "" if the web process cannot read it.
         local_paths: the trust files on Flowplane's own host.
-        downloads: the names of the trust files below `download_url`.
+        downloads: the names of the trust files under `download_url`.
     """
 
     cluster_id: UUID
@@ -68,15 +68,15 @@ class Format:
     write_lines: Callable[[Access], Iterator[str]]
 
     def render(self, access: Access) -> str:
-        """The file's text. Its first lines say how to use it."""
+        """Return the file's text. Its first lines explain how to use it."""
         lines = list(self.write_lines(access))
         if not access.client_secret:
-            lines.insert(0, "# The secret was shown once, when it was made: put it in place of the placeholder below.")
+            lines.insert(0, "# The secret was shown once, when it was created. Replace the placeholder below with it.")
         return "\n".join(lines) + "\n"
 
 
 def variables(access: Access, paths: TrustPaths) -> dict[str, str]:
-    """Name -> value, in the order a reader would look for them."""
+    """Return the variables by name, in the order a reader would look for them."""
     return _connection_variables(access) | _trust_variables(paths)
 
 
@@ -94,7 +94,7 @@ def _connection_variables(access: Access) -> dict[str, str]:
         "CAMUNDA_CREDENTIALS_SCOPES": "Zeebe",
         "CAMUNDA_OAUTH_URL": access.token_url,
         "CAMUNDA_AUTH_STRATEGY": "OAUTH",
-        # From 8.8 on, the Java client uses REST unless it is told otherwise.
+        # Since 8.8, the Java client uses REST by default.
         "CAMUNDA_PREFER_REST": "false",
         **_as_variables(_spring_connection(access)),
     }
@@ -121,7 +121,7 @@ def _trust_variables(paths: TrustPaths) -> dict[str, str]:
 
 
 def _spring_connection(access: Access) -> dict[str, str]:
-    """Properties below `camunda.client`. Starters before 8.8 read `auth.issuer` and those below `zeebe`."""
+    """Return the properties under `camunda.client`. Starters before 8.8 read `auth.issuer` and `zeebe.*`."""
     return {
         "mode": "self-managed",
         "prefer-rest-over-grpc": "false",
@@ -154,7 +154,7 @@ def _powershell(access: Access) -> Iterator[str]:
 
 
 def _script(access: Access, template: str, assign: Callable[[str, str], str], assign_path: str) -> Iterator[str]:
-    """A script that carries the authority's certificate, and builds the trust files on the client's machine."""
+    """Yield a script that embeds the CA certificate and builds the trust files on the client's machine."""
     values = _connection_variables(access) if access.authority else variables(access, access.local_paths)
     yield from (assign(name, value) for name, value in values.items())
     if not access.authority:
@@ -227,7 +227,7 @@ def _yaml_members(values: Mapping[str, str]) -> Iterator[str]:
 
 
 def _export(name: str, value: str) -> str:
-    """Always in single quotes, whatever is inside."""
+    """Return an export line whose value is always single-quoted."""
     quoted = shlex.quote(value)
     return f"export {name}={quoted}" if quoted.startswith("'") else f"export {name}='{value}'"
 

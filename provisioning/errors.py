@@ -1,4 +1,4 @@
-"""What can go wrong with an engine cluster, each with a stable code."""
+"""Cluster errors, each with a stable code."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from common.errors import Conflict, InvalidRequest, Permanent, Temporary
 
 
 class InvalidSpec(InvalidRequest):
-    """A wish names something that is not on offer; `field` in the details says which part."""
+    """The request names something that is not available. The `field` detail identifies it."""
 
     code = "invalid_spec"
 
 
 class StaleGeneration(Conflict):
-    """The wish changed since the caller read it."""
+    """The desired state changed since the caller read it."""
 
     code = "stale_generation"
     http_status = 412
@@ -31,19 +31,19 @@ class AlreadyDeleting(Conflict):
 
 
 class NotCancellable(Conflict):
-    """The operation is past the point where it could be called off."""
+    """The operation can no longer be cancelled."""
 
     code = "not_cancellable"
 
 
 class NotRetryable(Conflict):
-    """The operation did not fail, so there is nothing to try again."""
+    """The operation did not fail, so there is nothing to retry."""
 
     code = "not_retryable"
 
 
 class ChangeUnderWay(Conflict):
-    """Another change has to come to its end, or be called off, before this one can be accepted."""
+    """Another operation must complete, or be cancelled, before this change can be accepted."""
 
     code = "change_under_way"
 
@@ -55,26 +55,26 @@ class NotAvailable(Conflict):
 
 
 class PathBlocked(InvalidRequest):
-    """The engine cannot go from where it is to what was asked for; `field` in the details says which part."""
+    """The engine cannot go from its current state to the requested one. The `field` detail identifies the cause."""
 
     code = "path_blocked"
     http_status = 409
 
 
 class BackupNotUsable(Conflict):
-    """The backup is not there (any more), or does not fit what is to be started on it."""
+    """The backup is missing, or is incompatible with the target cluster."""
 
     code = "backup_not_usable"
 
 
 class NotForceable(Conflict):
-    """The operation is not one that can be ended by force, or has not come to the point where that is needed."""
+    """The operation cannot be forced, or does not need to be forced yet."""
 
     code = "not_forceable"
 
 
 class ThrowAwayCopy(Conflict):
-    """The cluster is a drill's copy: it proves a backup and is removed by itself."""
+    """The cluster is a temporary copy for a restore test, and is deleted automatically."""
 
     code = "throw_away_copy"
 
@@ -86,7 +86,7 @@ class Unmanaged(Conflict):
 
     @classmethod
     def of(cls, release: str) -> Unmanaged:
-        """Name the release that the cluster runs."""
+        """Return the error for a cluster on this release."""
         return cls(
             f"Flowplane now has an engine of its own, and does not manage clusters on engine release {release} any "
             "more. The engine and its data are left as they are until the cluster’s owner stops it, starts the cluster "
@@ -107,83 +107,83 @@ class FormerEngineRuns(Conflict):
 
 
 class NotAvailableYet(Conflict):
-    """Flowplane's engine, or the region's kind, cannot do this yet; `feature` in the details says what."""
+    """The engine or the region's backend does not support this yet. The `feature` detail names what is missing."""
 
     code = "not_available_yet"
 
 
 class NoEndpointYet(Conflict):
-    """The cluster's engine has not been placed yet, so nobody can say where it will be reached."""
+    """The cluster's engine has not been placed yet, so it has no address."""
 
     code = "no_endpoint_yet"
 
 
 class Fenced(Temporary):
-    """A newer turn has taken over; whoever gets this must do nothing more."""
+    """A newer reconciliation has taken over. The caller must stop."""
 
     code = "fenced"
 
 
 class RegionUnreachable(Temporary):
-    """The region does not answer."""
+    """The region is not responding."""
 
     code = "region_unreachable"
 
 
 class NoPlace(Conflict):
-    """No region can take one more cluster of this kind; the sentence says which rule excludes which."""
+    """No region can accept this cluster. The message gives the reason for each region."""
 
     code = "no_place"
 
 
 class InMaintenance(Temporary):
-    """The region is in maintenance: what is wished waits for its end."""
+    """The region is in maintenance. Changes wait until that ends."""
 
     code = "in_maintenance"
 
 
 class NoCapacity(Temporary):
-    """Memory, disk or ports are missing in the region; nothing was started. `resource` in the details says which."""
+    """The region lacks memory, disk or ports, so nothing was started. The `resource` detail says which."""
 
     code = "no_capacity"
 
 
 class PortTaken(Temporary):
-    """A port of this cluster's is used by another program, so its engine cannot start."""
+    """Another program uses one of the cluster's ports, so the engine cannot start."""
 
     code = "port_taken"
 
 
 class EngineKeepsEnding(Temporary):
-    """The engine ended soon after its start; the next start waits longer each time."""
+    """The engine exited soon after it started. Restarts are delayed with backoff."""
 
     code = "engine_keeps_ending"
 
 
 class RemovalsHeld(Temporary):
-    """Many clusters would be removed at once and nobody asked for it: an operator has to look first."""
+    """Too many unrequested deletions are due at once. An operator must review them."""
 
     code = "removals_held"
     sentence = (
-        "This cluster would be removed now, and others with it, although nobody asked for that. Nothing is removed "
-        "until an operator has looked; the engine goes on as it is."
+        "Deletion paused: too many clusters would be deleted without a request. The engine keeps running. An "
+        "operator must review this."
     )
 
 
 class HeldBack(Temporary):
-    """Nothing is done for this cluster until an operator has looked: what we know of it may be out of date."""
+    """The cluster's row may be out of date, so reconciliation is paused until an operator has reviewed it."""
 
     code = "held_back"
 
 
 class FormerEngineIsBack(Permanent):
-    """A former engine runs again whose data was to be deleted, as when Kubernetes has replaced its pod."""
+    """A former engine whose data was to be deleted is running again, for example in a replacement pod."""
 
     code = "former_engine_is_back"
 
 
 class DataGone(Permanent):
-    """What ran in the region is not there any more, and it was not we who removed it."""
+    """The cluster has disappeared from its region, and Flowplane did not delete it."""
 
     code = "data_gone"
 
@@ -195,7 +195,7 @@ class DataDamaged(Permanent):
 
 
 class BackupFailed(Permanent):
-    """The engine did not complete a backup, or there is no store to put it into."""
+    """The engine did not complete a backup, or no backup store is configured."""
 
     code = "backup_failed"
 
@@ -219,6 +219,6 @@ class ReleaseUnavailable(Permanent):
 
 
 class WorkerKeepsDying(Permanent):
-    """Several turns in a row ended with their worker, so the next one was not begun."""
+    """Several reconciliations in a row crashed their worker, so the next one was not started."""
 
     code = "worker_keeps_dying"

@@ -1,4 +1,4 @@
-"""Carry an action to the region's backend, and know which backend a region has."""
+"""Find a region's backend and execute actions on it."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ from provisioning.planner import (
 from provisioning.spec import DesiredCluster, Lifecycle
 
 
-def _local(region_slug: str) -> ClusterBackend:
+def _create_local_backend(region_slug: str) -> ClusterBackend:
     return LocalBackend(
         LocalSettings(
             region_home=settings.HOME_DIR / region_slug,
@@ -51,12 +51,12 @@ def _local(region_slug: str) -> ClusterBackend:
     )
 
 
-def _kubernetes(region_slug: str) -> ClusterBackend:
-    """The Kubernetes client's package alone costs 35 MiB, which a process without such a region does not pay."""
-    make: Callable[[KubernetesSettings], ClusterBackend] = import_string(
+def _create_kubernetes_backend(region_slug: str) -> ClusterBackend:
+    """Create the backend. The import is lazy, because the Kubernetes client alone takes 35 MiB of memory."""
+    backend_class: Callable[[KubernetesSettings], ClusterBackend] = import_string(
         "provisioning.backends.kubernetes.backend.KubernetesBackend"
     )
-    return make(
+    return backend_class(
         KubernetesSettings(
             region=region_slug,
             kubeconfig=settings.KUBECONFIG_DIR and settings.KUBECONFIG_DIR / f"{region_slug}.yaml",
@@ -81,86 +81,89 @@ def _store() -> BackupStore | None:
     return BackupStore(**settings.BACKUP_STORE) if settings.BACKUP_STORE else None
 
 
-# Region.backend -> how to reach a region of that kind.
-BACKENDS: dict[str, Callable[[str], ClusterBackend]] = {"local": _local, "kubernetes": _kubernetes}
+# Backend factories, by `Region.backend`.
+BACKENDS: dict[str, Callable[[str], ClusterBackend]] = {
+    "local": _create_local_backend,
+    "kubernetes": _create_kubernetes_backend,
+}
 
 
 @cache
 def backend_of(region_slug: str, backend: str) -> ClusterBackend:
-    """The backend of a region; one per process and region."""
+    """Return a region's backend. Each process has one instance per region."""
     return BACKENDS[backend](region_slug)
 
 
 class Effect(Enum):
-    """What came of an action."""
+    """The result of executing an action."""
 
-    NONE = "nothing was begun"
-    BEGUN = "it goes on by itself"
-    # As far as a backend says so: only of a removal, and of what is done to a former engine.
-    THROUGH = "it has come to its end"
+    NONE = "nothing was started"
+    BEGUN = "continues in the background"
+    # Backends report completion only for removals and for actions on a former engine.
+    THROUGH = "completed"
 
 
 def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *, epoch: int) -> Effect:
-    """Begin the action. Quick, and may run twice.
+    """Start the action. Returns quickly, and is idempotent.
 
     Raises whatever the backend raises: `Temporary`, `Permanent`, or `Fenced`.
     """
     match action:
         case PrepareRelease():
             backend.prepare(desired.release)
-        case StartEngine(nodes):
-            backend.start(desired, nodes, epoch=epoch)
-        case StopEngine(nodes):
-            backend.stop(desired, nodes, epoch=epoch)
-        case RetireBrokers(nodes):
-            backend.retire(desired, nodes, epoch=epoch)
+        case StartEngine(node_ids):
+            backend.start(desired, node_ids, epoch=epoch)
+        case StopEngine(node_ids):
+            backend.stop(desired, node_ids, epoch=epoch)
+        case RetireBrokers(node_ids):
+            backend.retire(desired, node_ids, epoch=epoch)
         case RemoveCluster():
             return Effect.THROUGH if backend.delete(desired.cluster_id, epoch=epoch) else Effect.BEGUN
         case CloseCluster():
-            # Nothing is there. The call still tells the region this turn's epoch: nobody looks after a tombstone any
-            # more, so an older turn that overslept must not be able to start an engine for it.
+            # Nothing is left to delete, but the call gives the region the current fencing token. A soft-deleted row is
+            # never reconciled again, so a delayed worker must not be able to start an engine for it.
             if not backend.delete(desired.cluster_id, epoch=epoch):
-                raise Temporary("Something of the cluster has come back meanwhile; it is removed first.")
+                raise Temporary("Some of the cluster’s resources have reappeared. They will be deleted first.")
             return Effect.NONE
         case StopFormerEngine() | DeleteFormerData():
             return Effect.THROUGH if _retire_former(action, backend, desired, epoch) else Effect.BEGUN
         case Wait():
             return Effect.NONE
         case _:
-            _ask(action, backend, desired, epoch)
+            _start_task(action, backend, desired, epoch)
     return Effect.BEGUN
 
 
 def _retire_former(
-    action: StopFormerEngine | DeleteFormerData, backend: ClusterBackend, desired: DesiredCluster, epoch: int
+    action: StopFormerEngine | DeleteFormerData, backend: ClusterBackend, desired: DesiredCluster, fencing_token: int
 ) -> bool:
-    """Return whether the action is completed."""
+    """Stop the former engine or delete its data. Return whether that is completed."""
     former, cluster_id = backend.former, desired.cluster_id
     if isinstance(action, DeleteFormerData):
-        # An engine that ended by itself was never stopped, and only the stop keeps the endpoint for the new engine.
-        return former.stop(cluster_id, epoch=epoch) and former.delete_data(cluster_id, epoch=epoch)
+        # Stop even an engine that has already exited: only `stop` reserves its endpoint for the new engine.
+        return former.stop(cluster_id, epoch=fencing_token) and former.delete_data(cluster_id, epoch=fencing_token)
     if desired.lifecycle is Lifecycle.RUNNING:
-        # If this raises, the former engine goes on serving.
+        # If this raises, the former engine keeps serving.
         backend.check_move(desired)
-    return former.stop(cluster_id, epoch=epoch)
+    return former.stop(cluster_id, epoch=fencing_token)
 
 
-def _ask(
+def _start_task(
     action: Rescale | Rebalance | TakeBackup | RestoreData | LetGo,
     backend: ClusterBackend,
     desired: DesiredCluster,
-    epoch: int,
+    fencing_token: int,
 ) -> None:
     match action:
         case Rescale():
-            backend.rescale(desired, epoch=epoch)
+            backend.rescale(desired, epoch=fencing_token)
         case Rebalance():
-            backend.rebalance(desired, epoch=epoch)
+            backend.rebalance(desired, epoch=fencing_token)
         case TakeBackup():
-            backend.back_up(desired, epoch=epoch)
+            backend.back_up(desired, epoch=fencing_token)
         case RestoreData():
-            backend.restore(desired, epoch=epoch)
+            backend.restore(desired, epoch=fencing_token)
         case LetGo():
-            backend.let_go(desired, epoch=epoch)
+            backend.let_go(desired, epoch=fencing_token)
         case _:
             assert_never(action)

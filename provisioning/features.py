@@ -1,9 +1,8 @@
-"""What each kind of region can do with Flowplane's engine so far. Pure."""
+"""The engine features that each backend supports so far. Pure."""
 
 from __future__ import annotations
 
-# Values of Region.backend. The region that tests keep in memory runs several nodes, so that the planner's rules for
-# them stay tested.
+# Values of `Region.backend`. The tests' in-memory region runs several nodes, which keeps that planner logic tested.
 _SINGLE_NODE_BACKENDS = frozenset({"local", "kubernetes"})
 
 

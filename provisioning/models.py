@@ -1,4 +1,4 @@
-"""Rows about what can be had, what is wished, what was seen of it, and what was done about it."""
+"""Models for the catalogue, clusters, operations, backups and orphans."""
 
 from __future__ import annotations
 
@@ -46,12 +46,12 @@ BACKEND_NAMES = {"local": "local process", "kubernetes": "Kubernetes"}
 MAX_BACKUP_PERIODS = 2
 
 
-def _choices(words: type[StrEnum]) -> list[tuple[str, str]]:
-    return [(word.value, label_of(word)) for word in words]
+def _choices(enum: type[StrEnum]) -> list[tuple[str, str]]:
+    return [(member.value, label_of(member)) for member in enum]
 
 
 class Region(models.Model):
-    """A place where engine clusters live: this machine, or one Kubernetes cluster."""
+    """Where clusters run: this machine, or one Kubernetes cluster."""
 
     slug = models.SlugField(primary_key=True, max_length=32)
     name = models.CharField(max_length=50)
@@ -70,30 +70,30 @@ class Region(models.Model):
     max_clusters = models.PositiveIntegerField(
         null=True, blank=True, help_text="How many clusters may be here. Empty: nobody counts."
     )
-    # How many are, whatever their state. Triggers of the database keep it (docs/adr/0015).
+    # Counts clusters in any state. Database triggers maintain it (docs/adr/0015).
     placed = models.PositiveIntegerField(default=0, db_default=0, editable=False)
     draining_since = models.DateTimeField(null=True, blank=True, editable=False)
     maintenance_since = models.DateTimeField(null=True, blank=True, editable=False)
     maintenance_note = models.CharField(max_length=200, default="", db_default="", blank=True, editable=False)
-    # By the clock's own question, every ten seconds; `silence` is the sentence why there is no answer.
+    # Results of the clock process's check, which runs every ten seconds.
     answered_at = models.DateTimeField(null=True, blank=True, editable=False)
     silent_since = models.DateTimeField(null=True, blank=True, editable=False)
     silence = models.CharField(max_length=300, default="", db_default="", blank=True, editable=False)
-    # The highest beat that this database has ever sent here: a region that remembers a higher one had it from a newer
-    # database, whatever this one has counted since.
+    # The highest sequence number that this database has sent to the region. If the region holds a higher one, that came
+    # from a newer database, however far this one has counted since.
     beat = models.PositiveBigIntegerField(default=0, db_default=0, editable=False)
 
     def __str__(self) -> str:
         return self.name
 
     def clean(self) -> None:
-        """Refuse labels that nobody could ask for."""
-        if wrong := [label for label in self.labels if not LABEL.fullmatch(label)]:
-            raise ValidationError({"labels": f"“{wrong[0]}” is no label. Write it as name=value, such as country=de."})
+        """Reject malformed labels, which no request could match."""
+        if invalid := [label for label in self.labels if not LABEL.fullmatch(label)]:
+            raise ValidationError({"labels": f"“{invalid[0]}” is not a label. Use name=value, such as country=de."})
 
     @property
     def place(self) -> Place:
-        """The region as placement sees it."""
+        """The region's input to placement."""
         return Place(
             slug=self.slug,
             labels=frozenset(self.labels),
@@ -107,7 +107,7 @@ class Region(models.Model):
 
     @property
     def state(self) -> RegionState:
-        """The one word for its state: what an operator has said of it."""
+        """The state that operators have set."""
         if self.maintenance_since is not None:
             return RegionState.MAINTENANCE
         if self.draining_since is not None:
@@ -116,7 +116,7 @@ class Region(models.Model):
 
 
 class PlanType(models.Model):
-    """Hardware and layout of an engine cluster; sizes in MiB."""
+    """Resources and layout of a cluster."""
 
     slug = models.SlugField(primary_key=True, max_length=32)
     name = models.CharField(max_length=50)
@@ -141,7 +141,7 @@ class PlanType(models.Model):
 
 
 class Release(models.Model):
-    """An engine release, and which releases it can follow."""
+    """An engine release, and the releases that can be upgraded to it."""
 
     version = models.CharField(primary_key=True, max_length=20)
     licence = models.CharField(max_length=32, db_default="apache-2.0", default="apache-2.0", editable=False)
@@ -178,34 +178,34 @@ class Channel(models.Model):
         return self.name
 
 
-# `spec.is_managed`, asked of rows of clusters or backups.
+# `spec.is_managed` as a filter for clusters and backups.
 IS_MANAGED = Q(release__version__startswith=MANAGED_RELEASES)
 
 
 class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
-    """Clusters, and the claims that make concurrent turns safe."""
+    """Cluster filters, and the leases that make concurrent reconciliation safe."""
 
     def live(self) -> ClusterQuerySet:
-        """All that are not tombstones."""
+        """Exclude soft-deleted rows."""
         return self.filter(deleted_at=None)
 
     def managed(self) -> ClusterQuerySet:
-        """All that are on Flowplane's own engine; see `spec.is_managed`."""
+        """Return clusters on Flowplane's own engine; see `spec.is_managed`."""
         return self.live().filter(IS_MANAGED)
 
     def named(self) -> ClusterQuerySet:
-        """Those whose names nobody else in the organization can have."""
+        """Return clusters that reserve their name within the organization."""
         return self.live().exclude(lifecycle=Lifecycle.DELETED).filter(drill_of=None)
 
     def counted(self) -> ClusterQuerySet:
-        """Those that count against the plan: a deletion frees its place when it is accepted, a drill takes none.
+        """Return clusters that count against the plan's limit.
 
-        Nor does a cluster on a former engine.
+        A cluster stops counting when its deletion is accepted. Restore tests and former engines never count.
         """
         return self.named().filter(IS_MANAGED)
 
     def backup_overdue(self) -> ClusterQuerySet:
-        """Running ones that have missed a scheduled backup. `newest_at` is their last backup, or their creation."""
+        """Return running clusters that missed a scheduled backup. `newest_at` is their last backup or creation."""
         completed = Backup.objects.filter(IS_MANAGED, cluster=OuterRef("pk"), state=BackupState.COMPLETED)
         newest_at = Coalesce(Subquery(completed.order_by("-number").values("finished_at")[:1]), F("created_at"))
         allowed = ExpressionWrapper(
@@ -215,58 +215,59 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
         return scheduled.annotate(newest_at=newest_at).filter(newest_at__lt=Now() - allowed)
 
     def due(self) -> ClusterQuerySet:
-        """Those whose time has come and that no turn holds; a tombstone's never comes again."""
+        """Return live clusters that are due and not leased."""
         return self.live().filter(due_at__lte=Now()).filter(Q(lease_expires_at=None) | Q(lease_expires_at__lte=Now()))
 
     def under_way(self) -> ClusterQuerySet:
-        """Those that a turn holds."""
+        """Return clusters that a worker is reconciling."""
         return self.live().filter(lease_expires_at__gt=Now())
 
     def claim(self, cluster_id: UUID | None = None, *, ttl: timedelta, is_forgiven: bool = False) -> Cluster | None:
-        """Take the reconcile lease of a due cluster; None when none is due, or others hold all that are.
+        """Lease a due cluster. Return None if none is due, or other workers hold all that are.
 
-        Without an id it is the fairest row's turn: organizations go round, and whoever was served longest ago is next.
+        Without an id, organizations are served round-robin, least recently served first.
 
-        One prepared statement, which also brings the relations and annotations that a turn decides on, see
-        `selectors.turn_subject`. The winner's fencing epoch is the row's
-        `lease_epoch`. The due time moves to the lease's end, so a turn that dies is taken up again; a wake-up during
-        the turn sets it to an earlier time, which `give_back` keeps.
+        One prepared statement also loads the relations and annotations of `selectors.load_reconcile_input`. The claim
+        increments `fencing_token`. It moves `due_at` to the end of the lease, so the cluster is retried if the worker
+        crashes. Enqueuing the cluster during the lease sets an earlier time, which `release_lease` keeps.
 
-        With `deaths` the row is a suspect: its last turn never came back, or it was parked for that. Such a turn is
-        taken alone, after `begin_alone`. With `is_forgiven` a lease that has run out makes nobody a suspect: nobody
-        could give it back.
+        A row with `worker_crashes` did not finish its last reconciliation, or was quarantined for that. It is
+        reconciled in isolation, after `begin_isolated`. With `is_after_outage`, an expired lease does not count as a
+        crash, because the worker could not release it.
         """
-        statement = _claim_statement(ttl=ttl, is_named=cluster_id is not None, is_forgiven=is_forgiven)
+        statement = _claim_statement(ttl=ttl, by_id=cluster_id is not None, is_after_outage=is_forgiven)
         values = statements.fetch(statement, {"cluster_id": cluster_id})
-        return _claimed(values) if values else None
+        return _build_claimed_cluster(values) if values else None
 
     def begin_alone(self, cluster: Cluster, *, ttl: timedelta) -> bool:
-        """Count a suspect's turn as a death until it comes back, and renew its lease; False when it is overtaken.
+        """Count a crash in advance and renew the lease. Return False if the lease was lost.
 
-        Not the claim counts: who waits to be alone may be killed by another suspect, any number of times.
+        A reconciliation that finishes resets the count. The claim cannot do the counting: while a cluster waits for
+        isolation, another one may crash the worker any number of times.
         """
-        known = {"id": cluster.pk, "lease_epoch": cluster.lease_epoch, "ttl": ttl}
-        return statements.change(statements.BEGIN_ALONE, known) == 1
+        parameters = {"id": cluster.pk, "lease_epoch": cluster.lease_epoch, "ttl": ttl}
+        return statements.change(statements.BEGIN_ALONE, parameters) == 1
 
     def give_back(
         self, cluster: Cluster, *, due_in_seconds: float | None, is_closed: bool = False, **changed: Any
     ) -> bool:
-        """End a lease and write what its turn found; False when another turn has taken over, and nothing was written.
+        """Release a lease and write `changed`. Return False, writing nothing, if the lease was lost.
 
-        One prepared statement. A wake-up during the turn keeps its due time; a tombstone (`is_closed`) has none.
+        One prepared statement. A cluster that was enqueued during the lease stays due. With `is_deleted`, the row is
+        never due again.
         """
-        known = {
+        parameters = {
             "id": cluster.pk,
             "lease_epoch": cluster.lease_epoch,
             "is_closed": is_closed,
             "due_in": None if due_in_seconds is None else timedelta(seconds=due_in_seconds),
         }
-        columns = {name: _as_written(name, value) for name, value in changed.items()}
-        return statements.change(statements.give_back_statement(tuple(columns)), {**columns, **known}) == 1
+        columns = {name: _to_db_value(name, value) for name, value in changed.items()}
+        return statements.change(statements.give_back_statement(tuple(columns)), {**columns, **parameters}) == 1
 
 
-def _lane() -> Combinable:
-    """The organization's lane, as `statements.LANE` has it."""
+def _shard() -> Combinable:
+    """Return the expression for the organization's shard. It must match `sql.SHARD`."""
     last_byte = Func(
         Func(F("organization"), function="uuid_send"), 15, function="get_byte", output_field=models.IntegerField()
     )
@@ -274,13 +275,13 @@ def _lane() -> Combinable:
 
 
 class Cluster(OwnedByOrganization):
-    """An engine cluster: the wish, the lease, and the last sight. Never anything of what the engine works on."""
+    """An engine cluster's desired state, lease and last observed state. It never holds workflow data."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     audience = models.OneToOneField(Audience, on_delete=models.PROTECT, related_name="+")
     name = models.CharField(max_length=MAX_NAME_LENGTH)
     stage = models.CharField(max_length=8, choices=[(stage.value, stage.value) for stage in Stage])
-    # No index on what there are few of: every turn writes each index of this table, and nobody would use these.
+    # Low-cardinality keys have no index: no query would use it, and every reconciliation writes to all indexes.
     region = models.ForeignKey(Region, on_delete=models.PROTECT, related_name="clusters", db_index=False)
     plan_type = models.ForeignKey(
         PlanType, on_delete=models.PROTECT, related_name="clusters", db_index=False, verbose_name="size"
@@ -290,7 +291,7 @@ class Cluster(OwnedByOrganization):
     partitions = models.PositiveSmallIntegerField()
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 
-    # What an upgrade started from, while it has not come to its end.
+    # The release before the upgrade; set only while an upgrade is in progress.
     former_release = models.ForeignKey(
         Release,
         null=True,
@@ -300,7 +301,7 @@ class Cluster(OwnedByOrganization):
         db_index=False,
         verbose_name="upgrading from",
     )
-    # The generation that the last restore of a backup had, which `data_source` names; 0: what the cluster made itself.
+    # The generation of the last restore, whose backup is `data_source`. 0 means the cluster's original data.
     data_epoch = models.PositiveIntegerField(default=0, db_default=0, verbose_name="data version")
     data_source = models.ForeignKey(
         "Backup",
@@ -311,10 +312,10 @@ class Cluster(OwnedByOrganization):
         db_index=False,
         verbose_name="restored from backup",
     )
-    # A new release or restored data has to show that it is well, and until when; else the wish is withdrawn.
+    # An upgrade or restore must be healthy by the deadline, or it is rolled back.
     is_on_trial = models.BooleanField(default=False, db_default=False, verbose_name="upgrade or restore in progress")
     trial_ends_at = models.DateTimeField(null=True, blank=True, verbose_name="rolls back at")
-    # A throw-away copy that proves this backup, and nobody's cluster otherwise.
+    # Set only on a temporary copy: the backup that it tests.
     drill_of = models.ForeignKey(
         "Backup",
         null=True,
@@ -325,12 +326,12 @@ class Cluster(OwnedByOrganization):
         verbose_name="restore test of backup",
     )
 
-    # The former engine (see `spec.is_managed`). Its release is noted here once `release` names the new engine's.
+    # The former engine (see `spec.is_managed`). Its release is recorded here once `release` names the new engine's.
     former_engine_release = models.CharField(max_length=20, default="", db_default="", blank=True)
     former_engine_state = models.CharField(
         max_length=12, choices=[(s.value, s.value) for s in FormerState], default="", db_default="", blank=True
     )
-    # What a worker last observed of it; None before the first time.
+    # The former engine's last observed state; None before the first observation.
     former_engine_runs = models.BooleanField(null=True, blank=True)
     former_engine_places = ArrayField(models.TextField(), default=list, db_default=[], blank=True)
     former_engine_seen_at = models.DateTimeField(null=True, blank=True)
@@ -364,12 +365,12 @@ class Cluster(OwnedByOrganization):
     claimed_at = models.DateTimeField(null=True, blank=True, verbose_name="last taken by a worker")
     lease_epoch = models.PositiveBigIntegerField(default=0, verbose_name="fencing token")
     lease_expires_at = models.DateTimeField(null=True, blank=True, verbose_name="worker’s lease ends")
-    # How many turns in a row were begun and never came back: their worker died, or overslept.
+    # Consecutive reconciliations that never finished, because the worker crashed or outlived its lease.
     deaths = models.PositiveSmallIntegerField(default=0, db_default=0, verbose_name="worker crashes in a row")
     failures = models.PositiveIntegerField(default=0, verbose_name="failures in a row")
     start_attempts = models.PositiveIntegerField(default=0)
     start_after = models.DateTimeField(null=True, blank=True, verbose_name="next start not before")
-    # Why nothing is done for this cluster until an operator has looked; "" for all others.
+    # Why reconciliation is paused until an operator has reviewed the cluster; "" if it is not paused.
     hold = models.CharField(max_length=16, choices=_choices(Hold), default="", db_default="", blank=True)
 
     objects = ClusterQuerySet.as_manager()  # type: ignore[misc] # django-stubs makes each manager its own class
@@ -384,7 +385,7 @@ class Cluster(OwnedByOrganization):
         ]
         indexes = [
             models.Index(fields=["due_at"], condition=Q(due_at__isnull=False), name="cluster_due"),
-            models.Index(_lane(), "due_at", condition=Q(due_at__isnull=False), name="cluster_lane"),
+            models.Index(_shard(), "due_at", condition=Q(due_at__isnull=False), name="cluster_lane"),
             models.Index(fields=["organization", "-claimed_at"], name="cluster_served"),
             models.Index(fields=["organization", "-created_at", "-id"], name="cluster_newest_first"),
         ]
@@ -399,7 +400,7 @@ class Cluster(OwnedByOrganization):
 
     @property
     def requires_data(self) -> bool:
-        """Whether its engine must find data at a start. Only a new cluster and a restore may begin on an empty disk."""
+        """Whether its engine must find data at startup. Only a new cluster or a restore may start on an empty disk."""
         is_restoring = self.is_on_trial and self.former_release_id is None
         return self.was_healthy and not is_restoring
 
@@ -410,9 +411,9 @@ class Cluster(OwnedByOrganization):
 
 
 class Operation(OwnedByOrganization):
-    """One accepted change, with its steps: history and progress for people.
+    """An accepted change and its steps, which show history and progress to users.
 
-    The pair of generations on the cluster stays the truth for programs.
+    For programs, the cluster's `spec_generation` and `observed_generation` remain the source of truth.
     """
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
@@ -422,7 +423,7 @@ class Operation(OwnedByOrganization):
         max_length=12, choices=[(s.value, s.value) for s in OperationState], default=OperationState.PENDING.value
     )
     changes = models.JSONField(default=dict)
-    # Of a deletion, written before anything goes: kinds and names of what it removes, and which backups are kept.
+    # Written before a deletion starts: the kinds and names of the deleted resources, and the backups that are kept.
     receipt = models.JSONField(null=True, blank=True)
     spec_generation = models.PositiveIntegerField()
     actor_kind = models.CharField(max_length=12)
@@ -449,7 +450,7 @@ class Operation(OwnedByOrganization):
 
 
 class OperationStep(OwnedByOrganization):
-    """One step of an operation; `waits_for` is a sentence of ours or of the region's, never of the engine's log."""
+    """One step of an operation. `waits_for` comes from Flowplane or the region, never from the engine's log."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     operation = models.ForeignKey(Operation, on_delete=models.CASCADE, related_name="steps")
@@ -475,10 +476,10 @@ class OperationStep(OwnedByOrganization):
 
 
 class Backup(OwnedByOrganization):
-    """A backup of one cluster: that it was asked for, where it lies, and what is known of its worth.
+    """A backup of one cluster: its request, its location and the result of its last restore test.
 
-    It outlives its cluster. `number` is what the engine calls it; numbers rise within a cluster and are never used
-    twice, not even for another try of one that failed.
+    It outlives its cluster. The engine identifies it by `number`. Numbers increase within a cluster and are never
+    reused, not even to retry a failed backup.
     """
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
@@ -488,7 +489,7 @@ class Backup(OwnedByOrganization):
     state = models.CharField(
         max_length=12, choices=[(s.value, s.value) for s in BackupState], default=BackupState.WANTED.value
     )
-    # The layout that a cluster needs to be started on it.
+    # The layout that a cluster needs to restore this backup.
     release = models.ForeignKey(Release, on_delete=models.PROTECT, related_name="+")
     brokers = models.PositiveSmallIntegerField()
     partitions = models.PositiveSmallIntegerField()
@@ -496,7 +497,7 @@ class Backup(OwnedByOrganization):
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     finished_at = models.DateTimeField(null=True, blank=True)
     error_message = models.TextField(blank=True)
-    # By the last drill: when its copy was healthy, how long that took, and how much time the copy lacked.
+    # From the last restore test: when the copy was healthy, the recovery time and the data loss.
     verified_at = models.DateTimeField(null=True, blank=True, verbose_name="restore tested")
     recovery_seconds = models.FloatField(null=True, blank=True)
     loss_seconds = models.FloatField(null=True, blank=True)
@@ -514,7 +515,7 @@ class Backup(OwnedByOrganization):
         return f"{self.number} of {self.cluster_id}"
 
 
-# What a claim brings: a cluster and its relations, each under its alias in the statement.
+# The tables that a claim returns, by their aliases in the statement.
 _CLAIMED: tuple[tuple[str, type[models.Model]], ...] = (
     ("claimed", Cluster),
     ("audience", Audience),
@@ -527,33 +528,33 @@ _CLAIMED: tuple[tuple[str, type[models.Model]], ...] = (
 
 
 @cache
-def _claim_statement(*, ttl: timedelta, is_named: bool, is_forgiven: bool) -> str:
+def _claim_statement(*, ttl: timedelta, by_id: bool, is_after_outage: bool) -> str:
     columns = statements.columns_of(_CLAIMED)
-    return statements.claim_statement(columns, ttl=ttl, is_named=is_named, is_forgiven=is_forgiven)
+    return statements.claim_statement(columns, ttl=ttl, is_named=by_id, is_forgiven=is_after_outage)
 
 
-def _as_written(name: str, value: Any) -> Any:
+def _to_db_value(name: str, value: Any) -> Any:
     field = cast("models.Field[Any, Any]", Cluster._meta.get_field(name))
     return field.get_db_prep_save(value, connection)
 
 
-def _claimed(values: Sequence[Any]) -> Cluster:
-    """The row that a claim returned, as a query set with `select_related` and annotations would have made it."""
+def _build_claimed_cluster(values: Sequence[Any]) -> Cluster:
+    """Build the claimed cluster as a query set with `select_related` and annotations would."""
     rest = iter(values)
     cluster, *related = (cast(Any, statements.instance(model, rest)) for _, model in _CLAIMED)
     for (name, _), row in zip(_CLAIMED[1:], related, strict=True):
         setattr(cluster, name, row)
     for name in ("now", "open_operation_id", "open_operation_kind", "tried_steps"):
         setattr(cluster, name, next(rest))
-    cluster.wanted_number, cluster.wanted_reason = rest
+    cluster.pending_backup_number, cluster.pending_backup_reason = rest
     return cast(Cluster, cluster)
 
 
 class Leftover(models.Model):
-    """Something in a region that no wish stands for: what a forced end left behind, or what was found there.
+    """A resource in a region that belongs to no known cluster, or a known cluster that is missing from its region.
 
-    A ledger: rows stay when the thing is gone. What was found waits for an operator; what was left by a person's own
-    force is removed as soon as the region allows. And the other way round: what is wished there, and missing.
+    An orphan that an inventory finds waits for an operator. One left by a force delete is deleted as soon as the region
+    allows. Rows are kept after the resource is gone.
     """
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
@@ -561,11 +562,11 @@ class Leftover(models.Model):
     organization = models.ForeignKey(Organization, null=True, blank=True, on_delete=models.PROTECT, related_name="+")
     kind = models.CharField(max_length=12, choices=[(k.value, k.value) for k in LeftoverKind])
     cluster_id = models.UUIDField()
-    # Of a backup, its number; "" otherwise.
+    # A backup's number; "" for other kinds.
     reference = models.CharField(max_length=20, blank=True)
     state = models.CharField(max_length=12, choices=[(s.value, s.value) for s in LeftoverState])
     reason = models.CharField(max_length=200)
-    # Our own card of the cluster, as it lay beside the engine, and what there is: processes, folders, ports, sizes.
+    # The manifest stored next to the engine, and the resources found: processes, folders, ports, sizes.
     card = models.JSONField(default=dict)
     found = models.JSONField(default=list)
     found_at = models.DateTimeField(db_default=Now(), editable=False)
@@ -592,20 +593,20 @@ class Leftover(models.Model):
 
 
 class Installation(models.Model):
-    """One row: what this database knows of itself.
+    """A single row that is used to detect a stale database.
 
-    `beat` rises with the clock while anything is changed, and is written into every region. A region that has seen a
-    higher one was served by a newer database than this: it was restored from an older copy.
+    While anything changes, the clock process increments `sequence` and writes it to every region. If a region holds a
+    higher number, this database was restored from an older copy.
     """
 
     id = models.PositiveSmallIntegerField(primary_key=True, default=1)
     beat = models.PositiveBigIntegerField(default=0)
-    # By the database's clock, which may have gone back since.
+    # In database time, which may have jumped backwards since.
     beat_at = models.DateTimeField(null=True, blank=True)
-    # Whether a turn has done something in a region since.
+    # Whether a reconciliation has acted in a region since then.
     has_acted = models.BooleanField(default=False, db_default=False)
     set_back_at = models.DateTimeField(null=True, blank=True)
-    # What the regions' registers name and this database does not: credentials issued since the copy was made.
+    # Credentials that the region records list and this database lacks, because they are newer than the copy.
     report = models.JSONField(default=dict)
 
     def __str__(self) -> str:
@@ -613,7 +614,7 @@ class Installation(models.Model):
 
 
 class Announcement(models.Model):
-    """An operator's message to everybody, shown above the console's pages."""
+    """An operator's message to all users, shown above the console's pages."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     text = models.CharField(max_length=300)

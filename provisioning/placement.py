@@ -1,4 +1,4 @@
-"""Decide where a new cluster goes: which regions may take it, and which of them is filled least. Pure."""
+"""Choose the region for a new cluster: the least utilized one that can accept it. Pure."""
 
 from __future__ import annotations
 
@@ -8,8 +8,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from fractions import Fraction
 
-# What one Kubernetes cluster is good for: its limit of 10,000 Services, of which each engine cluster has two, with room
-# for everything else that lives there.
+# A Kubernetes cluster supports 10,000 Services, and each engine cluster uses two. The rest is left for other workloads.
 KUBERNETES_CAP = 4000
 
 MAX_LABELS = 20
@@ -18,14 +17,14 @@ LABEL = re.compile(r"[a-z0-9](?:[a-z0-9._-]{0,61}[a-z0-9])?=[a-z0-9](?:[a-z0-9._
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """A region as placement sees it.
+    """A region's input to placement.
 
     Attributes:
-        labels: what it is, such as "country=de"; a cluster may ask for some of them.
-        is_open: whether it takes new clusters at all.
-        draining_since, maintenance_since, silent_since: None when it is not so.
-        placed: clusters that are there, whatever their state; a deleted one until nothing of it is left.
-        max_clusters: how many may be; None when nobody has said.
+        labels: such as "country=de". A new cluster may require some of them.
+        is_open: whether the region accepts new clusters.
+        draining_since, maintenance_since, unreachable_since: None unless the region is in that state.
+        cluster_count: clusters in any state. A deleted cluster counts until all its resources are gone.
+        max_clusters: the limit; None if there is none.
     """
 
     slug: str
@@ -39,68 +38,70 @@ class Place:
 
     @property
     def has_room(self) -> bool:
-        """Whether one more cluster may be there."""
+        """Whether the region is below its limit."""
         return self.max_clusters is None or self.placed < self.max_clusters
 
     @property
     def fill(self) -> Fraction | None:
-        """The share of its room that is taken; None when nobody has said how much there is."""
+        """The used share of the limit; None without a limit."""
         return Fraction(self.placed, max(self.max_clusters, 1)) if self.max_clusters is not None else None
 
 
 def refusal(place: Place, labels: Iterable[str] = ()) -> str:
-    """Return why a cluster that names this region cannot go there, "" when it can.
+    """Return why a cluster cannot be created in this region, or "" if it can.
 
-    In maintenance, or while it does not answer, it waits there.
+    A region that is in maintenance or unreachable still accepts a cluster that requests it. The cluster waits.
     """
-    lacking = sorted(set(labels) - place.labels)
-    if lacking:
-        return f"it is not {', '.join(lacking)}"
+    missing = sorted(set(labels) - place.labels)
+    if missing:
+        return f"it is not labelled {', '.join(missing)}"
     if place.draining_since is not None:
-        return f"it has been emptied since {minute(place.draining_since)} and takes no new clusters"
+        return f"it has been draining since {minute(place.draining_since)} and accepts no new clusters"
     if not place.is_open:
-        return "it takes no new clusters"
+        return "it accepts no new clusters"
     if not place.has_room:
-        # How many others have is not for a customer to read.
+        # Customers must not learn how many clusters others have.
         return "it is full"
     return ""
 
 
 def exclusion(place: Place, labels: Iterable[str] = ()) -> str:
-    """Return why this region is not chosen for a cluster that names none, "" when it may be."""
-    if why := refusal(place, labels):
-        return why
+    """Return why automatic placement skips this region, or "" if it is a candidate."""
+    if reason := refusal(place, labels):
+        return reason
     if place.maintenance_since is not None:
         return f"it has been in maintenance since {minute(place.maintenance_since)}"
     if place.silent_since is not None:
-        return f"it has not answered since {minute(place.silent_since)}"
+        return f"it has been unreachable since {minute(place.silent_since)}"
     return ""
 
 
 def choose(places: Iterable[Place], labels: Iterable[str] = ()) -> Place | None:
-    """Return the region that is filled least in proportion; of equals the first by its slug; None when none fits.
+    """Return the least utilized candidate, or None. The slug breaks ties.
 
-    One without a limit has no proportion: it comes after all others, the one with the fewest clusters first.
+    Regions without a limit come last, ordered by cluster count.
     """
-    wanted = tuple(labels)
-    fitting = [place for place in places if not exclusion(place, wanted)]
-    return min(fitting, key=_rank, default=None)
+    required = tuple(labels)
+    candidates = [region for region in places if not exclusion(region, required)]
+    return min(candidates, key=_rank, default=None)
 
 
 def why_none(places: Sequence[Place], labels: Iterable[str] = ()) -> str:
-    """Return the sentence that says which rule has excluded which region."""
-    wanted = tuple(labels)
+    """Return a message that gives the reason why each region was excluded."""
+    required = tuple(labels)
     if not places:
         return "There is no region yet."
-    reasons = "; ".join(f"{place.slug}: {exclusion(place, wanted)}" for place in sorted(places, key=lambda p: p.slug))
-    return f"No region can take this cluster. {reasons}."
+    reasons = "; ".join(
+        f"{region.slug}: {exclusion(region, required)}" for region in sorted(places, key=lambda p: p.slug)
+    )
+    return f"No region can accept this cluster. {reasons}."
 
 
 def minute(moment: datetime) -> str:
-    """A moment as sentences say it."""
+    """Format a time for messages."""
     return f"{moment:%Y-%m-%d %H:%M} UTC"
 
 
-def _rank(place: Place) -> tuple[bool, Fraction, str]:
-    fill = place.fill
-    return (fill is None, Fraction(place.placed) if fill is None else fill, place.slug)
+def _rank(region: Place) -> tuple[bool, Fraction, str]:
+    utilization = region.fill
+    return (utilization is None, Fraction(region.placed) if utilization is None else utilization, region.slug)

@@ -1,6 +1,6 @@
-"""Decide the next action from two snapshots, and nothing else. Pure.
+"""Choose the next action from the desired and the observed state alone. Pure.
 
-Level-triggered: the event that woke the loop is no argument, so a lost or repeated wake-up cannot change the outcome.
+The planner is level-triggered. It never sees the triggering event, so a lost or repeated one cannot change the result.
 """
 
 from __future__ import annotations
@@ -25,28 +25,28 @@ Nodes = tuple[int, ...]
 
 @dataclass(frozen=True, slots=True)
 class PrepareRelease:
-    """Begin to fetch and unpack the wished release."""
+    """Start fetching and unpacking the desired release."""
 
     step: StepKind = StepKind.PREPARE_RELEASE
 
 
 @dataclass(frozen=True, slots=True)
 class TakeBackup:
-    """Have the engine begin the wished backup."""
+    """Start the pending backup."""
 
     step: StepKind = StepKind.TAKE_BACKUP
 
 
 @dataclass(frozen=True, slots=True)
 class RestoreData:
-    """Begin to fetch the wished data out of its backup, beside what the engine works on now."""
+    """Start downloading the backup's data, next to the data that the engine is using."""
 
     step: StepKind = StepKind.RESTORE_DATA
 
 
 @dataclass(frozen=True, slots=True)
 class StartEngine:
-    """Lay down the configuration of these brokers and start them, with the clients' entrance where there is one."""
+    """Configure and start these nodes, and the proxy if the cluster has one."""
 
     nodes: Nodes
     step: StepKind = StepKind.START_ENGINE
@@ -54,7 +54,7 @@ class StartEngine:
 
 @dataclass(frozen=True, slots=True)
 class StopEngine:
-    """Ask these brokers to stop, or end those that did not within the grace period."""
+    """Stop these nodes gracefully, or kill them once the grace period is over."""
 
     nodes: Nodes
     step: StepKind = StepKind.STOP_ENGINE
@@ -62,14 +62,14 @@ class StopEngine:
 
 @dataclass(frozen=True, slots=True)
 class Rescale:
-    """Have the engine take new brokers in, or let some go."""
+    """Add nodes to the engine's membership, or remove them from it."""
 
     step: StepKind = StepKind.RESCALE
 
 
 @dataclass(frozen=True, slots=True)
 class RetireBrokers:
-    """End brokers that the engine has let go, and remove their copies of the data."""
+    """Stop nodes that are no longer members, and delete their replicas."""
 
     nodes: Nodes
     step: StepKind = StepKind.RETIRE_BROKERS
@@ -77,21 +77,21 @@ class RetireBrokers:
 
 @dataclass(frozen=True, slots=True)
 class Rebalance:
-    """Have the engine spread its partitions' leaders."""
+    """Spread the partition leaders across the nodes."""
 
     step: StepKind = StepKind.REBALANCE
 
 
 @dataclass(frozen=True, slots=True)
 class LetGo:
-    """Remove what was kept for going back: all is well with the new."""
+    """Delete the rollback data after a successful rollout."""
 
     step: StepKind = StepKind.LET_GO
 
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """Nothing to do but to look again: a step that was begun is not through yet."""
+    """Do nothing and observe again later, because a step is still in progress."""
 
     step: StepKind
 
@@ -105,21 +105,21 @@ class RemoveCluster:
 
 @dataclass(frozen=True, slots=True)
 class CloseCluster:
-    """Nothing is left in the region: turn the row into a tombstone (our finalizer)."""
+    """Soft-delete the row once nothing is left in the region, like a Kubernetes finalizer."""
 
     step: StepKind = StepKind.CLOSE
 
 
 @dataclass(frozen=True, slots=True)
 class StopFormerEngine:
-    """Stop the former engine for good. Only its owner's request leads to this, never `plan`."""
+    """Stop the former engine permanently. Only the owner can request this; `next_action` never returns it."""
 
     step: StepKind = StepKind.STOP_FORMER
 
 
 @dataclass(frozen=True, slots=True)
 class DeleteFormerData:
-    """Delete the former engine's data. Only its owner's request leads to this, never `plan`."""
+    """Delete the former engine's data. Only the owner can request this; `next_action` never returns it."""
 
     step: StepKind = StepKind.DELETE_FORMER
 
@@ -148,65 +148,68 @@ def plan(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
         case Lifecycle.DELETED:
             return RemoveCluster() if observed.exists else CloseCluster()
         case Lifecycle.SUSPENDED:
-            return _stop(observed) if observed.running or observed.entrance else None
+            return _stop_all(observed) if observed.running or observed.entrance else None
         case Lifecycle.RUNNING:
-            return _run(desired, observed)
+            return _plan_running(desired, observed)
         case _:
             assert_never(desired.lifecycle)
 
 
 def is_steady(desired: DesiredCluster, observed: ObservedCluster) -> bool:
-    """Whether every broker that the engine counts on is well, so that one of them may be taken away for a while."""
-    return observed.available and all(broker.healthy for broker in _counted(desired, observed))
+    """Return whether all member nodes are healthy, so that one of them can be taken down."""
+    return observed.available and all(node.healthy for node in _member_nodes(desired, observed))
 
 
 def is_served(desired: DesiredCluster, observed: ObservedCluster) -> bool:
-    """Whether, besides, exactly those answer clients that are wished: no gateway from before still takes old tokens."""
+    """Return whether the cluster is steady and only current gateways serve clients.
+
+    An outdated gateway still accepts revoked tokens.
+    """
     return is_steady(desired, observed) and observed.answers_clients and observed.is_entrance_current
 
 
-def _run(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
-    if observed.entrance is False and any(one.running and not one.stopping for one in observed.brokers):
-        # It needs neither the release nor room for a broker, and without it nobody reaches those that run.
+def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
+    if observed.entrance is False and any(node.running and not node.stopping for node in observed.brokers):
+        # Start the proxy first. Running nodes are unreachable without it, and it needs no release or node capacity.
         return StartEngine(())
     if observed.data is not Work.DONE:
-        return _restore(observed)
-    nodes = _nodes_to_run(desired, observed)
-    brokers = _brokers(nodes, observed)
-    running = [broker for broker in brokers if broker.running]
-    outdated = [broker for broker in running if broker.digest != desired.digest or not broker.has_wished_data]
-    absent = tuple(broker.node for broker in brokers if not broker.running)
-    ending = [broker for broker in running if broker.stopping]
-    if not outdated and not absent and not ending:
-        return _settle(desired, observed)
-    # Whatever has to be restarted goes on serving until its successor is ready to start.
+        return _plan_restore(observed)
+    node_ids = _node_ids_to_run(desired, observed)
+    nodes = _observed_nodes(node_ids, observed)
+    running = [node for node in nodes if node.running]
+    outdated = [node for node in running if node.digest != desired.digest or not node.has_wished_data]
+    absent = tuple(node.node for node in nodes if not node.running)
+    stopping = [node for node in running if node.stopping]
+    if not outdated and not absent and not stopping:
+        return _plan_after_startup(desired, observed)
+    # Outdated nodes keep serving until their replacements are ready to start.
     if observed.release is not ReleaseState.READY:
-        return _prepare(observed)
-    if aliens := _aliens_to_end(desired, observed):
-        return _end(aliens, StepKind.ROLL_BROKERS)
-    if _is_whole_restart(desired, running):
-        return _stop(observed)
-    step = StepKind.ROLL_BROKERS if _is_rolling(desired, brokers) else StepKind.START_ENGINE
-    if ending:
-        return _end(ending, StepKind.STOP_ENGINE if desired.size.brokers == 1 else step)
+        return _plan_release(observed)
+    if incompatible := _incompatible_nodes(desired, observed):
+        return _stop_nodes(incompatible, StepKind.ROLL_BROKERS)
+    if _needs_full_restart(desired, running):
+        return _stop_all(observed)
+    step = StepKind.ROLL_BROKERS if _is_rolling(desired, nodes) else StepKind.START_ENGINE
+    if stopping:
+        return _stop_nodes(stopping, StepKind.STOP_ENGINE if desired.size.brokers == 1 else step)
     if absent:
         return StartEngine(absent, step)
-    following = _next_to_replace(desired, observed, outdated)
-    return Wait(step) if following is None else StopEngine((following.node,), step)
+    next_node = _next_to_replace(desired, observed, outdated)
+    return Wait(step) if next_node is None else StopEngine((next_node.node,), step)
 
 
-def _settle(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
-    """All brokers run as they are wished: what is left to do with the engine's help."""
-    if not is_served(desired, observed) or not all(observed.broker(node).answers for node in desired.nodes):
+def _plan_after_startup(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
+    """Return the next action for a cluster whose nodes all run with the desired configuration."""
+    if not is_served(desired, observed) or not all(observed.broker(node_id).answers for node_id in desired.nodes):
         return Wait(StepKind.AWAIT_HEALTHY)
     if observed.is_rescaling:
         return Wait(StepKind.RESCALE)
     if observed.members and set(observed.members) != set(desired.nodes):
         return Rescale()
-    if retired := tuple(one.node for one in observed.brokers if one.node not in desired.nodes):
-        # An engine of several that does not say whom it counts on has let nobody go. A single broker never says.
-        is_let_go = bool(observed.members) or desired.size.brokers == 1
-        return RetireBrokers(retired) if is_let_go else Wait(StepKind.AWAIT_HEALTHY)
+    if retired := tuple(node.node for node in observed.brokers if node.node not in desired.nodes):
+        # Without a membership report, any node may still be a member. A single-node engine never reports one.
+        have_left = bool(observed.members) or desired.size.brokers == 1
+        return RetireBrokers(retired) if have_left else Wait(StepKind.AWAIT_HEALTHY)
     if desired.backup is not None and observed.backup is not Work.DONE:
         return Wait(StepKind.TAKE_BACKUP) if observed.backup is Work.RUNNING else TakeBackup()
     if not observed.is_balanced:
@@ -214,103 +217,106 @@ def _settle(desired: DesiredCluster, observed: ObservedCluster) -> Action | None
     return LetGo() if observed.keeps_former else None
 
 
-def _prepare(observed: ObservedCluster) -> Action:
-    is_under_way = observed.release is ReleaseState.PREPARING
-    return Wait(StepKind.PREPARE_RELEASE) if is_under_way else PrepareRelease()
+def _plan_release(observed: ObservedCluster) -> Action:
+    is_preparing = observed.release is ReleaseState.PREPARING
+    return Wait(StepKind.PREPARE_RELEASE) if is_preparing else PrepareRelease()
 
 
-def _restore(observed: ObservedCluster) -> Action:
-    """Fetch the wished data; the engine, if it runs, serves the former one until all of it is there."""
+def _plan_restore(observed: ObservedCluster) -> Action:
+    """Fetch the desired data. A running engine serves the previous data until the download is complete."""
     if observed.release is not ReleaseState.READY:
-        return _prepare(observed)
+        return _plan_release(observed)
     return Wait(StepKind.RESTORE_DATA) if observed.data is Work.RUNNING else RestoreData()
 
 
-def _nodes_to_run(desired: DesiredCluster, observed: ObservedCluster) -> list[int]:
-    """The wished brokers, and those that the engine has not let go yet."""
+def _node_ids_to_run(desired: DesiredCluster, observed: ObservedCluster) -> list[int]:
+    """Return the ids of the desired nodes and of all current members."""
     return sorted({*desired.nodes, *observed.members})
 
 
-def _brokers(nodes: Iterable[int], observed: ObservedCluster) -> list[ObservedBroker]:
-    return [observed.broker(node) for node in nodes]
+def _observed_nodes(node_ids: Iterable[int], observed: ObservedCluster) -> list[ObservedBroker]:
+    return [observed.broker(node_id) for node_id in node_ids]
 
 
-def _counts(broker: ObservedBroker, observed: ObservedCluster) -> bool:
-    """Whether the engine counts on this broker: one that it has not taken in yet is not healthy, and need not be."""
-    return not observed.members or broker.node in observed.members
+def _is_member(node: ObservedBroker, observed: ObservedCluster) -> bool:
+    """Return whether the engine relies on this node. A node that has not joined yet is expected to be unhealthy."""
+    return not observed.members or node.node in observed.members
 
 
-def _counted(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedBroker]:
-    return [one for one in _brokers(_nodes_to_run(desired, observed), observed) if _counts(one, observed)]
+def _member_nodes(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedBroker]:
+    return [
+        node for node in _observed_nodes(_node_ids_to_run(desired, observed), observed) if _is_member(node, observed)
+    ]
 
 
-def _aliens_to_end(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedBroker]:
-    """The brokers that tried a release which was taken back, while the others serve on the wished one: they alone end.
+def _incompatible_nodes(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedBroker]:
+    """Return the nodes on a rolled-back release, if they can stop while the others serve the desired release.
 
-    They are too few to hold a partition, so all that was said yes to is on the others as well, and what they begin
-    with anew comes from there. Once they were told to stop, a bad look at one of the others does not stop all.
+    They must be too few to form a quorum. Then the other nodes hold every acknowledged write, and the restarted nodes
+    catch up from them. Once these nodes are stopping, a failed health check on another does not stop the whole cluster.
     """
-    counted = _counted(desired, observed)
-    aliens = [one for one in counted if one.running and _is_alien(one, desired)]
-    others = [one for one in counted if one not in aliens]
-    are_few = len(aliens) <= (desired.size.replication_factor - 1) // 2
-    were_told = all(one.stopping for one in aliens)
-    serve = all(_serves_as_wished(one, desired) and (one.healthy or were_told) for one in others)
-    return aliens if are_few and serve else []
+    members = _member_nodes(desired, observed)
+    incompatible = [node for node in members if node.running and _is_incompatible(node, desired)]
+    others = [node for node in members if node not in incompatible]
+    are_minority = len(incompatible) <= (desired.size.replication_factor - 1) // 2
+    are_stopping = all(node.stopping for node in incompatible)
+    others_serve = all(_runs_as_desired(node, desired) and (node.healthy or are_stopping) for node in others)
+    return incompatible if are_minority and others_serve else []
 
 
-def _is_alien(broker: ObservedBroker, desired: DesiredCluster) -> bool:
-    """Whether it works on the wished data, and is of a release that the wished one cannot work beside."""
-    fitting = {desired.release.version, *desired.release.rolls_from}
-    return broker.has_wished_data and broker.digest != desired.digest and broker.release not in fitting
+def _is_incompatible(node: ObservedBroker, desired: DesiredCluster) -> bool:
+    """Return whether the node has the desired data, but a release that cannot run next to the desired one."""
+    compatible = {desired.release.version, *desired.release.rolls_from}
+    return node.has_wished_data and node.digest != desired.digest and node.release not in compatible
 
 
-def _serves_as_wished(broker: ObservedBroker, desired: DesiredCluster) -> bool:
-    is_up = broker.running and not broker.stopping
-    return is_up and broker.digest == desired.digest and broker.has_wished_data
+def _runs_as_desired(node: ObservedBroker, desired: DesiredCluster) -> bool:
+    is_up = node.running and not node.stopping
+    return is_up and node.digest == desired.digest and node.has_wished_data
 
 
 def _next_to_replace(
     desired: DesiredCluster, observed: ObservedCluster, outdated: list[ObservedBroker]
 ) -> ObservedBroker | None:
-    """One after the other, from the highest number, while all are well: the others hold every partition meanwhile.
+    """Return the next node of a rolling restart, or None to wait.
 
-    One that is not well itself comes first: nobody has it anyway, and what it is sick of may be what the change mends.
+    Nodes restart from the highest id down, and only while all are healthy, so the others keep every partition
+    available. A single unhealthy node goes first: it is not serving anyway, and the change may fix it.
     """
     if is_steady(desired, observed):
         return outdated[-1]
-    sick = [one for one in _counted(desired, observed) if not one.healthy]
-    return sick[0] if len(sick) == 1 and sick[0] in outdated else None
+    unhealthy = [node for node in _member_nodes(desired, observed) if not node.healthy]
+    return unhealthy[0] if len(unhealthy) == 1 and unhealthy[0] in outdated else None
 
 
-def _is_whole_restart(desired: DesiredCluster, running: list[ObservedBroker]) -> bool:
-    """Whether all brokers have to end before one starts anew: there is one only, or they cannot work side by side."""
-    if any(not broker.has_wished_data for broker in running):
+def _needs_full_restart(desired: DesiredCluster, running: list[ObservedBroker]) -> bool:
+    """Return whether all nodes must stop before any restarts: they have no replicas, or cannot run side by side."""
+    if any(not node.has_wished_data for node in running):
         return True
-    outdated = [broker for broker in running if broker.digest != desired.digest]
+    outdated = [node for node in running if node.digest != desired.digest]
     if not outdated:
         return False
-    others = {broker.release for broker in outdated} - {desired.release.version}
+    others = {node.release for node in outdated} - {desired.release.version}
     return desired.size.replication_factor == 1 or not others <= set(desired.release.rolls_from)
 
 
-def _is_rolling(desired: DesiredCluster, brokers: list[ObservedBroker]) -> bool:
-    """Whether brokers are being replaced one by one: some serve, and some were last started as something else."""
-    were_started = [one for one in brokers if one.running or one.digest]
-    return any(one.running for one in brokers) and any(one.digest != desired.digest for one in were_started)
+def _is_rolling(desired: DesiredCluster, nodes: list[ObservedBroker]) -> bool:
+    """Return whether a rolling restart is in progress: some nodes are running, and some have an outdated digest."""
+    started = [node for node in nodes if node.running or node.digest]
+    return any(node.running for node in nodes) and any(node.digest != desired.digest for node in started)
 
 
-def _stop(observed: ObservedCluster) -> Action:
-    return _end([broker for broker in observed.brokers if broker.running], StepKind.STOP_ENGINE)
+def _stop_all(observed: ObservedCluster) -> Action:
+    return _stop_nodes([node for node in observed.brokers if node.running], StepKind.STOP_ENGINE)
 
 
-def _end(brokers: list[ObservedBroker], step: StepKind) -> Action:
-    patient = all(one.stopping and one.stopping_seconds < STOP_GRACE_SECONDS for one in brokers)
-    return Wait(step) if patient and brokers else StopEngine(tuple(one.node for one in brokers), step)
+def _stop_nodes(nodes: list[ObservedBroker], step: StepKind) -> Action:
+    in_grace_period = all(node.stopping and node.stopping_seconds < STOP_GRACE_SECONDS for node in nodes)
+    return Wait(step) if in_grace_period and nodes else StopEngine(tuple(node.node for node in nodes), step)
 
 
 def foresee(desired: DesiredCluster, observed: ObservedCluster) -> tuple[StepKind, ...]:
-    """The steps that lie ahead when all goes well: the planner run against the expected effect of each action."""
+    """Return the remaining steps, by running the planner against the expected result of each action."""
     steps: list[StepKind] = []
     while action := plan(desired, observed):
         if not steps or steps[-1] is not action.step:
@@ -322,54 +328,55 @@ def foresee(desired: DesiredCluster, observed: ObservedCluster) -> tuple[StepKin
 
 
 def expected_after(action: Action, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
-    """What is to be seen once the action has had its effect."""
+    """Return the state that should be observed once the action has succeeded."""
     match action:
         case StartEngine():
-            return _started(action.nodes, desired, observed)
+            return _after_start(action.nodes, desired, observed)
         case StopEngine():
-            left = tuple(_ended(one) if one.node in action.nodes else one for one in observed.brokers)
-            is_over = not any(one.running for one in left)
-            entrance = observed.entrance and not is_over
-            return replace(observed, brokers=left, available=not is_over and observed.available, entrance=entrance)
+            nodes = tuple(_as_stopped(node) if node.node in action.nodes else node for node in observed.brokers)
+            all_stopped = not any(node.running for node in nodes)
+            proxy = observed.entrance and not all_stopped
+            return replace(observed, brokers=nodes, available=not all_stopped and observed.available, entrance=proxy)
         case RetireBrokers():
-            return replace(observed, brokers=tuple(one for one in observed.brokers if one.node not in action.nodes))
+            return replace(observed, brokers=tuple(node for node in observed.brokers if node.node not in action.nodes))
         case RemoveCluster() | CloseCluster():
             return ObservedCluster(release=observed.release)
         case _:
-            return _waited(action.step, desired, observed)
+            return _after_step(action.step, desired, observed)
 
 
-def _started(nodes: Nodes, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
-    before = _brokers(nodes, observed)
-    others = [one for one in observed.brokers if one.node not in nodes]
-    fresh = [
-        ObservedBroker(node, running=True, digest=desired.digest, release=desired.release.version) for node in nodes
+def _after_start(node_ids: Nodes, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
+    before = _observed_nodes(node_ids, observed)
+    others = [node for node in observed.brokers if node.node not in node_ids]
+    started = [
+        ObservedBroker(node_id, running=True, digest=desired.digest, release=desired.release.version)
+        for node_id in node_ids
     ]
-    has_changed = any(one.release not in ("", desired.release.version) or not one.has_wished_data for one in before)
+    has_changed = any(node.release not in ("", desired.release.version) or not node.has_wished_data for node in before)
     return replace(
         observed,
         exists=True,
-        brokers=tuple(sorted([*others, *fresh], key=lambda one: one.node)),
+        brokers=tuple(sorted([*others, *started], key=lambda node: node.node)),
         entrance=None if observed.entrance is None else True,
         available=observed.available and bool(others),
         keeps_former=observed.keeps_former or has_changed,
     )
 
 
-def _ended(broker: ObservedBroker) -> ObservedBroker:
-    return replace(broker, running=False, stopping=False, answers=False, healthy=False)
+def _as_stopped(node: ObservedBroker) -> ObservedBroker:
+    return replace(node, running=False, stopping=False, answers=False, healthy=False)
 
 
-def _waited(step: StepKind, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
+def _after_step(step: StepKind, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
     match step:
         case StepKind.PREPARE_RELEASE:
             return replace(observed, release=ReleaseState.READY)
         case StepKind.RESTORE_DATA:
             return replace(observed, data=Work.DONE)
         case StepKind.AWAIT_HEALTHY | StepKind.ROLL_BROKERS:
-            left = [_ended(one) if one.stopping else one for one in observed.brokers]
-            healthy = tuple(replace(one, healthy=one.running, answers=one.running) for one in left)
-            members = observed.members or tuple(one.node for one in healthy)
+            nodes = [_as_stopped(node) if node.stopping else node for node in observed.brokers]
+            healthy = tuple(replace(node, healthy=node.running, answers=node.running) for node in nodes)
+            members = observed.members or tuple(node.node for node in healthy)
             return replace(
                 observed,
                 brokers=healthy,
@@ -379,7 +386,7 @@ def _waited(step: StepKind, desired: DesiredCluster, observed: ObservedCluster) 
                 is_entrance_current=True,
             )
         case StepKind.RESCALE:
-            healthy = tuple(replace(one, healthy=True) for one in observed.brokers)
+            healthy = tuple(replace(node, healthy=True) for node in observed.brokers)
             return replace(observed, brokers=healthy, members=tuple(desired.nodes), is_rescaling=False)
         case StepKind.TAKE_BACKUP:
             return replace(observed, backup=Work.DONE)
@@ -388,5 +395,5 @@ def _waited(step: StepKind, desired: DesiredCluster, observed: ObservedCluster) 
         case StepKind.LET_GO:
             return replace(observed, keeps_former=False)
         case _:
-            ended = tuple(_ended(one) if one.stopping else one for one in observed.brokers)
-            return replace(observed, brokers=ended)
+            updated = tuple(_as_stopped(node) if node.stopping else node for node in observed.brokers)
+            return replace(observed, brokers=updated)

@@ -1,6 +1,6 @@
-"""Let one turn at a time try a region that did not answer, so that it never holds all threads of a process. Pure.
+"""A circuit breaker that keeps an unreachable region from occupying all threads of a process. Pure.
 
-A call to a region whose API server is silent waits for seconds, in a thread that could serve the other regions.
+A call to an unresponsive API server blocks for seconds, in a thread that could serve other regions.
 """
 
 from __future__ import annotations
@@ -11,39 +11,39 @@ from threading import Lock
 
 from provisioning.errors import RegionUnreachable
 
-# Whoever is turned away comes again after the one that tries has its answer, or has waited in vain.
+# By then, the probe that caused a rejection has succeeded or timed out.
 AGAIN_SECONDS = 10.0
 
 
 class Silences:
-    """Which regions did not answer this process last time; for any number of threads."""
+    """Tracks the regions that did not respond to this process's last call. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = Lock()
-        self._silent: set[str] = set()
-        self._tried: set[str] = set()
+        self._unreachable: set[str] = set()
+        self._probing: set[str] = set()
 
     @contextmanager
     def visiting(self, region: str) -> Iterator[None]:
-        """Visit a region: with others while it answers, alone while it does not.
+        """Allow parallel calls while the region responds, and one probe at a time while it does not.
 
         Raises:
-            RegionUnreachable: it did not answer last time, and somebody tries it just now.
+            RegionUnreachable: the last call got no response, and another thread is probing the region.
         """
         with self._lock:
-            is_trial = region in self._silent
-            if is_trial and region in self._tried:
-                raise RegionUnreachable("The region does not answer.", retry_after_seconds=AGAIN_SECONDS)
-            if is_trial:
-                self._tried.add(region)
-        is_silent = False
+            is_probe = region in self._unreachable
+            if is_probe and region in self._probing:
+                raise RegionUnreachable("The region is not responding.", retry_after_seconds=AGAIN_SECONDS)
+            if is_probe:
+                self._probing.add(region)
+        is_unreachable = False
         try:
             yield
         except RegionUnreachable:
-            is_silent = True
+            is_unreachable = True
             raise
         finally:
             with self._lock:
-                (self._silent.add if is_silent else self._silent.discard)(region)
-                if is_trial:
-                    self._tried.discard(region)
+                (self._unreachable.add if is_unreachable else self._unreachable.discard)(region)
+                if is_probe:
+                    self._probing.discard(region)

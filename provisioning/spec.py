@@ -1,4 +1,4 @@
-"""Frozen snapshots the planner decides on: what is wished of an engine cluster, and what was last seen of it.
+"""Immutable snapshots of a cluster's desired and observed state, which are the planner's input.
 
 Pure: no Django, no clock, no input or output.
 """
@@ -11,12 +11,12 @@ from enum import StrEnum
 from hashlib import sha256
 from uuid import UUID
 
-# A node writes a snapshot when it is asked to stop. Past this it is ended by force, which loses nothing.
+# A node writes a snapshot when it stops. After this time it is killed, which loses no data.
 STOP_GRACE_SECONDS = 30.0
 
 
 class Lifecycle(StrEnum):
-    """The wish. Only services change it, and every change adds one to `spec_generation`."""
+    """A cluster's desired lifecycle. Only services change it, and every change increments `spec_generation`."""
 
     RUNNING = "running"
     SUSPENDED = "suspended"
@@ -24,14 +24,14 @@ class Lifecycle(StrEnum):
 
 
 class Gateway(StrEnum):
-    """Who answers clients: every broker itself, or processes of their own before them."""
+    """Whether clients connect to the nodes themselves, or to separate processes in front of them."""
 
     EMBEDDED = "embedded"
     STANDALONE = "standalone"
 
 
 class ReleaseState(StrEnum):
-    """How far a region has come with making an engine release runnable."""
+    """A region's progress in preparing an engine release."""
 
     ABSENT = "absent"
     PREPARING = "preparing"
@@ -40,7 +40,7 @@ class ReleaseState(StrEnum):
 
 
 class Work(StrEnum):
-    """How far something is that a region does by itself once it was begun, such as a backup."""
+    """The progress of a region's background task, such as a backup."""
 
     ABSENT = "absent"
     RUNNING = "running"
@@ -67,7 +67,7 @@ class DesiredRelease:
 
     Attributes:
         version: such as "1.0.0"; `is_managed` holds for it.
-        rolls_from: releases whose brokers this one's work beside while they are replaced one by one.
+        rolls_from: releases whose nodes can run next to this release's during a rolling restart.
     """
 
     version: str
@@ -76,11 +76,11 @@ class DesiredRelease:
 
 @dataclass(frozen=True, slots=True)
 class DesiredSize:
-    """Hardware and layout of one engine cluster; sizes in MiB.
+    """Resources and layout of one cluster.
 
-    `memory_mib` is what admission reserves for each broker, `disk_mib` what must be free before it starts. Our engine
-    has no use for `heap_mib`, but running nodes' digests contain it. Partitions and replication are fixed when the
-    cluster is created; the number of brokers may change as long as it does not fall below the replication factor.
+    The capacity check reserves `memory_mib` for each node, and requires `disk_mib` to be free before it starts. The
+    engine ignores `heap_mib`, but running nodes' digests contain it. Partitions and replication are fixed at creation.
+    The number of nodes can change, but cannot fall below the replication factor.
     """
 
     brokers: int
@@ -93,7 +93,7 @@ class DesiredSize:
 
 @dataclass(frozen=True, slots=True)
 class BackupRef:
-    """One backup in the region's store: `number` rises within its cluster, whose id names the folder it lies in."""
+    """A backup's location in the store. `cluster_id` names the folder, and `number` increases within it."""
 
     cluster_id: UUID
     number: int
@@ -101,9 +101,9 @@ class BackupRef:
 
 @dataclass(frozen=True, slots=True)
 class DesiredData:
-    """Which data the engine is to work on.
+    """The data that the engine should run on.
 
-    `epoch` is 0 for what the cluster has made itself; every restore adds one and names the backup to start from.
+    `timeline` is 0 for the cluster's original data. Each restore raises it, and sets `source` to the restored backup.
     """
 
     epoch: int = 0
@@ -112,17 +112,18 @@ class DesiredData:
 
 @dataclass(frozen=True, slots=True)
 class DesiredCluster:
-    """All a backend needs to make one engine cluster real.
+    """Everything that a backend needs to run one cluster.
 
     Attributes:
-        lifecycle: the wish as of now (a cluster inside its undo window arrives here as SUSPENDED).
-        audience: what an access token must carry for this engine.
-        data: which data it works on.
-        requires_data: it has served on that data, so an empty folder or volume is a loss. A change restarts nothing.
-        backup: a backup that is to be taken, None when none is.
+        lifecycle: the effective lifecycle. A cluster inside its undo window is SUSPENDED.
+        audience: the audience that access tokens must carry for this engine.
+        data: the data to run on.
+        requires_data: the cluster has served this data, so an empty folder or volume means data loss. A change restarts
+            nothing.
+        backup: the pending backup, if any.
         gateway: has no effect, but running nodes' digests contain it.
-        card: who this is, in words and ids of the account database; kept beside the engine, so that a cluster whose
-            row was lost can be found and adopted. Nothing about it restarts an engine.
+        manifest: the cluster's names and ids in the account database. It is stored next to the engine, so that a
+            cluster whose row was lost can be found and adopted. A change restarts nothing.
     """
 
     cluster_id: UUID
@@ -140,19 +141,19 @@ class DesiredCluster:
 
     @property
     def digest(self) -> str:
-        """Fingerprint of all that a running broker would have to be restarted for (not its name, not its lifecycle).
+        """A hash of the settings that require a node restart. Name and lifecycle are not among them.
 
-        The number of brokers is left out: the engine itself takes brokers in and lets them go.
+        The node count is left out too, because the engine adds and removes members while it runs.
         """
         layout = replace(self.size, brokers=self.size.replication_factor)
         parts = (self.release.version, layout, self.audience, self.host_name)
         if self.gateway is not Gateway.EMBEDDED:
-            parts = (*parts, self.gateway.value)  # type: ignore[assignment] # brokers that answer clients keep theirs
+            parts = (*parts, self.gateway.value)  # type: ignore[assignment] # embedded gateways keep their digest
         return sha256(repr(parts).encode()).hexdigest()[:16]
 
     @property
     def nodes(self) -> range:
-        """The brokers' numbers."""
+        """The ids of the desired nodes."""
         return range(self.size.brokers)
 
 
@@ -166,16 +167,16 @@ class Endpoint:
 
 @dataclass(frozen=True, slots=True)
 class ObservedBroker:
-    """What a backend saw of one broker.
+    """The observed state of one node.
 
     Attributes:
-        node: its number in the cluster, from 0.
-        running: its process (or pod) is alive.
-        stopping: it was told to stop and has not ended yet; `stopping_seconds` for how long.
-        digest, release: what it was (last) started with, "" when never.
-        answers: its management interface answers.
-        healthy: it calls itself healthy, its replicas included.
-        has_wished_data: what it would work on is of the wished data epoch; also true while it has nothing yet.
+        node_id: its number in the cluster, from 0.
+        running: its process or pod is running.
+        stopping: a stop was requested `stopping_seconds` ago, and it has not exited yet.
+        digest, release: the values it was last started with; "" if it never started.
+        responds: its management interface responds.
+        healthy: it reports itself and its replicas healthy.
+        has_desired_data: its data belongs to the desired timeline, or it has no data yet.
     """
 
     node: int
@@ -191,35 +192,35 @@ class ObservedBroker:
 
 @dataclass(frozen=True, slots=True)
 class ObservedCluster:
-    """What a backend saw of one engine cluster.
+    """The observed state of one cluster.
 
     Attributes:
-        exists: anything of it is left in the region (folder, namespace, volume).
-        brokers: every broker of which anything is there, by number.
-        entrance: whether the process that leads clients to the brokers runs; None where the brokers are it themselves.
-        answers_clients: whether anybody does; False where gateways of their own do that and none is ready.
-        is_entrance_current: whether all who do were started as it is wished, and nobody else does any more.
-        available: the engine itself says that every partition is led and healthy.
-        healthy_partitions: how many are.
-        members: brokers that the engine's own topology counts in; () when it did not say.
-        is_rescaling: the engine is taking brokers in or letting them go.
-        is_balanced: leaders are spread as evenly as the region can have them.
-        release: how far the region is with the wished release.
-        release_detail: sentence about it, such as progress or what failed.
-        data: whether the wished data is in the region, ready to be started on (DONE), or how far its restore is.
-        data_detail: sentence about that.
-        backup: how far the wished backup is; ABSENT when none is wished.
-        backup_detail: sentence about that.
-        keeps_former: something is kept for going back: data from before a restore or an upgrade.
-        damage: sentence about data that the engine cannot read, so that it never comes up; "" when it says none.
-        waits_for: one sentence naming what is being waited for now, "" when nothing.
-        endpoint: where clients reach it, None before it has one.
-        age_seconds: how old this sight is; 0 for a fresh look.
-        look_requests: what a look at a cluster at rest asks of a server that all clusters of the region share; 0 where
-            there is none.
-        restarts: how often an engine of it was started, for spotting a crash loop.
-        failed_starts: how often it has ended where the region starts it again by itself; 0 while it runs.
-        last_exit: sentence about the last unexpected end, "" when there was none.
+        exists: any of its resources exist in the region (folder, namespace, volume).
+        nodes: every node that has any resources, ordered by id.
+        proxy: whether the proxy in front of the nodes is running; None if clients connect to the nodes directly.
+        serves_clients: False if the cluster has standalone gateways and none is ready.
+        is_proxy_current: every gateway that still serves clients has the desired configuration.
+        available: the engine reports that every partition has a leader and is healthy.
+        healthy_partitions: the number of such partitions.
+        members: the node ids in the engine's own topology; () if it reported none.
+        is_rescaling: the engine is adding or removing members.
+        is_balanced: leaders are spread as evenly as the region allows.
+        release: the region's progress in preparing the desired release.
+        release_detail: a progress or error message for `release`.
+        data: DONE if the desired data is ready in the region, otherwise the state of its restore.
+        data_detail: a message for `data`.
+        backup: the state of the pending backup; ABSENT if there is none.
+        backup_detail: a message for `backup`.
+        keeps_previous: rollback data from before a restore or an upgrade exists.
+        damage: a message about unreadable data that keeps the engine from starting, or "".
+        waits_for: a message that says what the cluster is waiting for, or "".
+        endpoint: the address for clients; None until the cluster has one.
+        age_seconds: the age of this observation; 0 if it is fresh.
+        observe_requests: how many requests to the region's shared API server it takes to observe an idle cluster; 0
+            without such a server.
+        restarts: how often the engine was started, for detecting a crash loop.
+        failed_starts: how often the engine has exited, in regions that restart it automatically; 0 while it runs.
+        last_exit: a message about the last unexpected exit, or "".
     """
 
     exists: bool = False
@@ -250,20 +251,20 @@ class ObservedCluster:
 
     @property
     def running(self) -> bool:
-        """Whether any broker of it is alive."""
-        return any(broker.running for broker in self.brokers)
+        """Whether any node is running."""
+        return any(node.running for node in self.brokers)
 
     def broker(self, node: int) -> ObservedBroker:
-        """The broker with this number; one of which nothing is there, too."""
-        return next((one for one in self.brokers if one.node == node), ObservedBroker(node))
+        """Return the node with this id, or an empty observation if it does not exist."""
+        return next((candidate for candidate in self.brokers if candidate.node == node), ObservedBroker(node))
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterRequest:
-    """What somebody asks for when creating a cluster; `release` is the channel's default when empty.
+    """A request to create a cluster. An empty `release` means the channel's default.
 
-    Without a `region` the service chooses one, which has all of the `labels`; with a backup, the backup's own.
-    `from_backup` starts it on a copy of another cluster's data, with as many partitions and a release that can read it.
+    Without a `region`, the service chooses one that has all `labels`, preferring the backup's region if there is a
+    backup. `from_backup` clones another cluster's data. That needs the same partition count and a compatible release.
     """
 
     name: str

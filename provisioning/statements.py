@@ -1,7 +1,7 @@
-"""The statements that every turn runs: written by hand, and prepared once for each connection.
+"""Handwritten SQL for hot paths, prepared once per connection.
 
-From query sets, compiling them costs us 4 ms of CPU a turn, and planning the claim costs the server 2 ms; running it
-takes a tenth of that. Whatever runs less often stays a query set.
+As query sets, these statements take 4 ms of CPU per reconciliation to compile. The server needs 2 ms to plan the claim,
+and a tenth of that to run it. Less frequent queries use query sets.
 """
 
 from __future__ import annotations
@@ -20,76 +20,78 @@ from psycopg.errors import IdleInTransactionSessionTimeout, ReadOnlySqlTransacti
 
 from provisioning.spec import MANAGED_RELEASES
 
-# A turn whose worker died so often in a row is not tried any more before a person has looked.
+# A cluster is quarantined after this many consecutive worker crashes.
 MAX_DEATHS = 3
 
 
 def is_away(error: BaseException) -> bool:
-    """Whether a statement failed because the database is away, takes no changes now, or has ended our session.
+    """Return whether a statement failed because the database is down, is read-only, or closed the session.
 
-    No row is to blame then, and the connection may be gone. The last two are internal errors to Django, as is much that
-    does have its cause in a row or in us.
+    Such an error is not caused by a row, and the connection may be lost. Django reports the last two cases as
+    `InternalError`, which it also raises for bad rows and bugs, so the cause is checked.
     """
-    refusals = (IdleInTransactionSessionTimeout, ReadOnlySqlTransaction)
-    return isinstance(error, OperationalError | InterfaceError) or isinstance(error.__cause__, refusals)
+    causes = (IdleInTransactionSessionTimeout, ReadOnlySqlTransaction)
+    return isinstance(error, OperationalError | InterfaceError) or isinstance(error.__cause__, causes)
 
 
-# So many due rows, the oldest, are compared whatever happens; up to here "whose turn is it?" is answered exactly.
+# A claim always compares this many of the oldest due rows. Up to this backlog, the fair order is exact.
 WINDOW = 32
 
-# Past that, the oldest and the newest row of each lane are compared as well. An organization is always in the same
-# lane, so that a backlog of any length hides nobody but those who share its lane, and them only while their rows are
-# neither the lane's oldest nor its newest. The index `cluster_lane` has the same expression. Rows are ordered by it as
-# well: behind row-level security the planner does not take from the condition that it is the same for all of them.
+# With a longer backlog, a claim also compares the oldest and the newest row of each shard. An organization always maps
+# to the same shard. Its backlog can therefore hide only organizations in that shard, and only while their rows are
+# neither its oldest nor its newest.
+#
+# The index `cluster_lane` uses the same expression. The query also orders by it: under row-level security, the query
+# planner does not infer from the filter that it is constant.
 LANES = 32
 LANE = f"(get_byte(uuid_send(organization_id), 15) & {LANES - 1})"
 
-# So many may claim at the same moment from one organization's backlog, each passing over what the others have locked.
+# This many workers can claim from one organization's backlog at once, each skipping the rows that others have locked.
 CLAIMERS = 8
 
 _DUE = """
     due_at <= statement_timestamp() AND deleted_at IS NULL
     AND (lease_expires_at IS NULL OR lease_expires_at <= statement_timestamp())
 """
-# For looking through all rows. Compared with a value that is not known before, the server expects a third of the rows
-# to be due and reads them off an index in their order; from statistics of a quiet hour it would expect none, and sort
-# the whole backlog for each lane.
-_DUE_OF_MANY = _DUE.replace("statement_timestamp()", "(SELECT statement_timestamp())")
-_SEEN = "SELECT id, organization_id, due_at, lease_epoch FROM provisioning_cluster"
+# For scans of all rows. The subquery hides the time from the query planner, which then expects a third of the rows to
+# be due and reads them in index order. With statistics from a quiet hour, it would otherwise expect none, and sort the
+# whole backlog for each shard.
+_DUE_FOR_SCAN = _DUE.replace("statement_timestamp()", "(SELECT statement_timestamp())")
+_CANDIDATE = "SELECT id, organization_id, due_at, lease_epoch FROM provisioning_cluster"
 
-_ONE = f"{_SEEN} WHERE id = %(cluster_id)s AND {_DUE}"
+_BY_ID = f"{_CANDIDATE} WHERE id = %(cluster_id)s AND {_DUE}"
 
-_ANY = f"""
-    WITH oldest AS MATERIALIZED ({_SEEN} WHERE {_DUE_OF_MANY} ORDER BY due_at LIMIT {WINDOW})
+_FAIR_CANDIDATES = f"""
+    WITH oldest AS MATERIALIZED ({_CANDIDATE} WHERE {_DUE_FOR_SCAN} ORDER BY due_at LIMIT {WINDOW})
     SELECT * FROM oldest
     UNION
-    SELECT edge.* FROM generate_series(0, {LANES - 1}) AS lane CROSS JOIN LATERAL (
-        ({_SEEN} WHERE {LANE} = lane AND {_DUE_OF_MANY} ORDER BY {LANE}, due_at LIMIT 1)
+    SELECT edge.* FROM generate_series(0, {LANES - 1}) AS shard CROSS JOIN LATERAL (
+        ({_CANDIDATE} WHERE {LANE} = shard AND {_DUE_FOR_SCAN} ORDER BY {LANE}, due_at LIMIT 1)
         UNION ALL
-        ({_SEEN} WHERE {LANE} = lane AND {_DUE_OF_MANY} ORDER BY {LANE} DESC, due_at DESC LIMIT 1)
+        ({_CANDIDATE} WHERE {LANE} = shard AND {_DUE_FOR_SCAN} ORDER BY {LANE} DESC, due_at DESC LIMIT 1)
     ) AS edge
     WHERE (SELECT count(*) FROM oldest) = {WINDOW}
 """  # noqa: S608 - made of constants
 
-# Each organization's first row before anybody's second; among those, whoever was served longest ago.
+# Every organization's first row comes before any second row. Ties go to the least recently served organization.
 #
-# A row that changed after the statement's snapshot was taken is passed over, locked or not: the rest of what a turn
-# reads (operation, audience) is as old as the snapshot, and half of a wish would be taken for the whole of it.
+# A row that changed after the statement's snapshot is skipped, whether it is locked or not. The joined rows (operation,
+# audience) come from the snapshot, so the worker would see only half of the change.
 _CLAIM = """
 WITH candidate AS ({candidates}),
-placed AS (
-    SELECT candidate.*, row_number() OVER (PARTITION BY organization_id ORDER BY due_at) AS place FROM candidate
+ranked AS (
+    SELECT candidate.*, row_number() OVER (PARTITION BY organization_id ORDER BY due_at) AS row_rank FROM candidate
 ),
 queue AS (
-    SELECT placed.*,
+    SELECT ranked.*,
         (SELECT max(claimed_at) FROM provisioning_cluster AS other
-         WHERE other.organization_id = placed.organization_id) AS served_at
-    FROM placed WHERE place <= {claimers}
+         WHERE other.organization_id = ranked.organization_id) AS served_at
+    FROM ranked WHERE row_rank <= {claimers}
 ),
 picked AS (
     SELECT cluster.id FROM queue JOIN provisioning_cluster AS cluster USING (id)
     WHERE cluster.due_at = queue.due_at AND cluster.lease_epoch = queue.lease_epoch
-    ORDER BY place, served_at NULLS FIRST, queue.due_at
+    ORDER BY row_rank, served_at NULLS FIRST, queue.due_at
     LIMIT 1 FOR NO KEY UPDATE OF cluster SKIP LOCKED
 ),
 claimed AS (
@@ -98,7 +100,7 @@ claimed AS (
         lease_epoch = lease_epoch + 1,
         lease_expires_at = statement_timestamp() + {ttl},
         due_at = statement_timestamp() + {ttl},
-        deaths = CASE WHEN {is_no_death} THEN LEAST(deaths, {max_deaths} - 1) ELSE GREATEST(deaths, 1) END
+        deaths = CASE WHEN {is_no_crash} THEN LEAST(deaths, {max_crashes} - 1) ELSE GREATEST(deaths, 1) END
     FROM picked WHERE cluster.id = picked.id
     RETURNING cluster.*
 )
@@ -125,8 +127,9 @@ UPDATE provisioning_cluster SET
 WHERE id = %(id)s AND lease_epoch = %(lease_epoch)s
 """
 
-# What is due by now stays so: it was woken during the turn, or the lease has run out, and then a wake-up left no trace.
-_GIVE_BACK = """
+# A row that is already due stays due. Either it was enqueued during the lease, or the lease has expired, after which
+# enqueuing leaves no trace.
+_RELEASE_LEASE = """
 UPDATE provisioning_cluster SET
     lease_expires_at = NULL,
     due_at = CASE
@@ -138,15 +141,15 @@ UPDATE provisioning_cluster SET
 WHERE id = %(id)s AND lease_epoch = %(lease_epoch)s
 """
 
-_WAKE = """
-UPDATE provisioning_cluster SET due_at = LEAST(due_at, statement_timestamp()) {forget}
+_ENQUEUE = """
+UPDATE provisioning_cluster SET due_at = LEAST(due_at, statement_timestamp()) {reset}
 WHERE id = %(cluster_id)s AND deleted_at IS NULL {unless}
 """
-WAKE = _WAKE.format(forget="", unless=f"AND deaths < {MAX_DEATHS}")
-WAKE_BY_HAND = _WAKE.format(forget=", deaths = 0", unless="")
+WAKE = _ENQUEUE.format(reset="", unless=f"AND deaths < {MAX_DEATHS}")
+WAKE_BY_HAND = _ENQUEUE.format(reset=", deaths = 0", unless="")
 
-# Clusters as people and programs read them: the rows first, then what belongs to them and what is derived from both.
-# Compiling this from a query set costs us 5 ms of CPU at each reading, and planning it the server as much again.
+# Clusters for display: select the rows first, then join their relations and derived values. As a query set, each read
+# takes 5 ms of CPU to compile, and the server needs as long again to plan it.
 _VIEW = """
 SELECT {columns}, statement_timestamp(), operation.id, operation.kind,
     ARRAY(
@@ -161,7 +164,7 @@ SELECT {columns}, statement_timestamp(), operation.id, operation.kind,
         SELECT count(*) FROM provisioning_backup WHERE cluster_id = cluster.id AND state = 'completed'
             AND NOT {is_own_backup}
     ) END,
-    proof.id, proof.verified_at, proof.recovery_seconds, proof.loss_seconds
+    drill.id, drill.verified_at, drill.recovery_seconds, drill.loss_seconds
 FROM (
     SELECT * FROM provisioning_cluster
     WHERE organization_id = %(organization_id)s AND deleted_at IS NULL AND {which}
@@ -177,7 +180,7 @@ LEFT JOIN LATERAL (
     SELECT id, verified_at, recovery_seconds, loss_seconds FROM provisioning_backup
     WHERE cluster_id = cluster.id AND state = 'completed' AND verified_at IS NOT NULL AND {is_own_backup} = {is_managed}
     ORDER BY verified_at DESC LIMIT 1
-) AS proof ON true
+) AS drill ON true
 ORDER BY cluster.created_at DESC, cluster.id DESC
 """
 _IS_MANAGED = f"starts_with(release_id, '{MANAGED_RELEASES}')"
@@ -190,22 +193,22 @@ _AFTER = "AND (created_at, id) < (%(created_at)s, %(id)s)"
 
 
 def view_statement(columns: str) -> str:
-    """Read one cluster of an organization; see `selectors.cluster`."""
+    """Return SQL that reads one cluster of an organization; see `selectors.cluster`."""
     return _VIEW.format(columns=columns, which="id = %(cluster_id)s", **_ENGINES)
 
 
 def list_statement(columns: str, *, limit: int, is_first: bool, matching: Iterable[str] = ()) -> str:
-    """Read so many clusters of an organization, newest first; see `selectors.clusters_of`.
+    """Return SQL that lists an organization's clusters, newest first; see `selectors.clusters_of`.
 
-    The limit stands in the text: not knowing it, the server would take it for a tenth of all rows. Each column in
-    `matching` has to equal the parameter of its name.
+    The limit is inlined, because the server would estimate a parameter at a tenth of all rows. Each column in
+    `matching` must equal the parameter of the same name.
     """
     which = "".join(f"{column} = %({column})s AND " for column in matching)
     which += _NEWEST_FIRST.format(after="" if is_first else _AFTER, limit=limit)
     return _VIEW.format(columns=columns, which=which, **_ENGINES)
 
 
-# One operation as it is read; its steps and the organization's history of steps come beside it.
+# One operation. Its steps and the organization's step history are read separately.
 _OPERATION = """
 SELECT {columns}, statement_timestamp(), EXISTS (
     SELECT FROM provisioning_cluster AS other
@@ -215,7 +218,7 @@ SELECT {columns}, statement_timestamp(), EXISTS (
 FROM provisioning_operation AS operation
 JOIN provisioning_cluster AS cluster ON cluster.id = operation.cluster_id
 LEFT JOIN provisioning_backup AS drill_of ON drill_of.id = cluster.drill_of_id
-LEFT JOIN provisioning_cluster AS proven ON proven.id = drill_of.cluster_id
+LEFT JOIN provisioning_cluster AS source_cluster ON source_cluster.id = drill_of.cluster_id
 WHERE operation.id = %(operation_id)s AND operation.organization_id = %(organization_id)s
 """
 _STEPS = (
@@ -224,39 +227,39 @@ _STEPS = (
 
 
 def operation_statement(columns: str) -> str:
-    """Read one operation of an organization; see `selectors.operation`."""
+    """Return SQL that reads one operation of an organization; see `selectors.operation`."""
     return _OPERATION.format(columns=columns)
 
 
 def steps_statement(columns: str) -> str:
-    """Read an operation's steps in their order."""
+    """Return SQL that reads an operation's steps in order."""
     return _STEPS.format(columns=columns)
 
 
 def histories_statement(limit: int) -> str:
-    """Read `history_statement` for several organizations at once."""
+    """Return `history_statement` for several organizations at once."""
     return f"""
-        SELECT * FROM unnest(%(organization_ids)s::uuid[]) AS asked (id),
-        LATERAL ({history_statement(limit, "asked.id")}) AS history
-    """  # noqa: S608 - a statement of ours
+        SELECT * FROM unnest(%(organization_ids)s::uuid[]) AS requested (id),
+        LATERAL ({history_statement(limit, "requested.id")}) AS history
+    """  # noqa: S608 - no user input
 
 
 def history_statement(limit: int, organization: str = "%(organization_id)s") -> str:
-    """Read which steps the organization's clusters finished lately and how long each took; see `selectors`."""
+    """Return SQL that reads the kinds and durations of an organization's recent steps; see `selectors.paces_of`."""
     return f"""
         SELECT kind, finished_at - started_at FROM provisioning_operationstep
         WHERE organization_id = {organization} AND state = 'done' AND started_at IS NOT NULL
             AND finished_at > statement_timestamp() - interval '90 days'
         ORDER BY finished_at DESC LIMIT {limit}
-    """  # noqa: S608 - a number of ours
+    """  # noqa: S608 - no user input
 
 
-# What a new cluster is made of, of which any may be missing. Whoever waits for the region's row reads it as it is then,
-# with every cluster that was put there meanwhile.
-_OFFER = """
+# The catalogue rows for a new cluster; any of them may be missing. A transaction that waits for the region's lock reads
+# the updated row, which counts every cluster added in the meantime.
+_CATALOGUE = """
 WITH region AS (SELECT * FROM provisioning_region WHERE slug = %(region)s::text FOR NO KEY UPDATE)
 SELECT {columns}
-FROM (SELECT) AS asked
+FROM (SELECT) AS requested
 LEFT JOIN region ON true
 LEFT JOIN provisioning_plantype AS plan_type ON plan_type.slug = %(plan_type)s::text AND plan_type.is_offered
 LEFT JOIN provisioning_channel AS channel ON channel.slug = %(channel)s::text
@@ -271,54 +274,54 @@ END
 
 
 def offer_statement(columns: str) -> str:
-    """Read what a new cluster is made of by its names, and lock its region; see `placing.offered`."""
-    return _OFFER.format(columns=columns)
+    """Return SQL that reads a new cluster's catalogue rows and locks its region; see `services.region_choice`."""
+    return _CATALOGUE.format(columns=columns)
 
 
 def claim_statement(columns: str, *, ttl: timedelta, is_named: bool, is_forgiven: bool = False) -> str:
-    """Claim one due row and return all that a turn decides on; see `ClusterQuerySet.claim`.
+    """Return SQL that claims one due row and loads its inputs; see `ClusterQuerySet.claim`.
 
-    The lease's length stands in the text: a statement without parameters has one plan, which is always kept.
+    The lease duration is inlined: a statement without parameters has a single plan, which is always cached.
     """
-    candidates = _ONE if is_named else _ANY
+    candidates = _BY_ID if is_named else _FAIR_CANDIDATES
     lease = f"interval '{ttl.total_seconds()} seconds'"
     return _CLAIM.format(
         candidates=candidates,
         columns=columns,
-        max_deaths=MAX_DEATHS,
+        max_crashes=MAX_DEATHS,
         claimers=CLAIMERS,
         ttl=lease,
-        is_no_death="true" if is_forgiven else "lease_expires_at IS NULL",
+        is_no_crash="true" if is_forgiven else "lease_expires_at IS NULL",
     )
 
 
 def give_back_statement(columns: tuple[str, ...]) -> str:
-    """Write these columns and end the lease, if it is still the newest; see `ClusterQuerySet.give_back`."""
-    return _GIVE_BACK.format(assignments="".join(f", {column} = %({column})s" for column in columns))
+    """Return SQL that writes these columns and releases a current lease; see `ClusterQuerySet.release_lease`."""
+    return _RELEASE_LEASE.format(assignments="".join(f", {column} = %({column})s" for column in columns))
 
 
 def columns_of(sources: Iterable[tuple[str, type[Model]]]) -> str:
-    """All columns of these tables, each under its alias, in the order in which `instance` reads them."""
+    """Return the select list for these aliased tables, in the order that `read_instance` expects."""
     return ", ".join(f"{alias}.{field.column}" for alias, model in sources for field in model._meta.concrete_fields)
 
 
 def instance(model: type[Model], values: Iterator[Any]) -> Model | None:
-    """Take one row's columns from the values; None when there was no row to join."""
-    names, converters = _reading(model)
+    """Consume one model's columns from `values`. Return None if the join found no row."""
+    names, converters = _read_plan(model)
     columns = list(islice(values, len(names)))
     if all(column is None for column in columns):
         return None
-    for place, convert in converters:
-        columns[place] = convert(columns[place], None, connection)
+    for index, convert in converters:
+        columns[index] = convert(columns[index], None, connection)
     return model.from_db(DEFAULT_DB_ALIAS, names, columns)
 
 
 @cache
-def _reading(model: type[Model]) -> tuple[list[str], list[tuple[int, Callable[..., Any]]]]:
-    """A model's attributes, and which of their columns Django reads in a way of its own."""
+def _read_plan(model: type[Model]) -> tuple[list[str], list[tuple[int, Callable[..., Any]]]]:
+    """Return a model's attribute names, and Django's value converters with their column positions."""
     fields = model._meta.concrete_fields
     converters = [
-        (place, convert) for place, field in enumerate(fields) for convert in field.get_db_converters(connection)
+        (index, convert) for index, field in enumerate(fields) for convert in field.get_db_converters(connection)
     ]
     return [field.attname for field in fields], converters
 
@@ -326,7 +329,7 @@ def _reading(model: type[Model]) -> tuple[list[str], list[tuple[int, Callable[..
 def fetch(statement: str, parameters: Mapping[str, Any]) -> tuple[Any, ...] | None:
     """Run a prepared statement and return its first row, None when there is none."""
     with connection.cursor() as cursor:
-        _prepare(cursor, statement, parameters)
+        _execute_prepared(cursor, statement, parameters)
         row: tuple[Any, ...] | None = cursor.fetchone()
         return row
 
@@ -334,35 +337,35 @@ def fetch(statement: str, parameters: Mapping[str, Any]) -> tuple[Any, ...] | No
 def fetch_all(statement: str, parameters: Mapping[str, Any]) -> list[tuple[Any, ...]]:
     """Run a prepared statement and return its rows."""
     with connection.cursor() as cursor:
-        _prepare(cursor, statement, parameters)
+        _execute_prepared(cursor, statement, parameters)
         return list(cursor.fetchall())
 
 
 def change(statement: str, parameters: Mapping[str, Any]) -> int:
     """Run a prepared statement and return how many rows it changed."""
     with connection.cursor() as cursor:
-        _prepare(cursor, statement, parameters)
+        _execute_prepared(cursor, statement, parameters)
         return int(cursor.rowcount)
 
 
 def insert(*rows: Model) -> None:
-    """Write new rows of one model by one prepared statement, as saving each of them would; no signals are sent.
+    """Insert rows of one model with one prepared statement, as `save` would, but without signals.
 
-    What they leave to the database they are told of, if there is one row. Values must be values, not expressions.
+    Database defaults are read back if there is a single row. Field values must not be expressions.
     """
     model = type(rows[0])
     values: list[Any] = []
-    left = [field for field in model._meta.concrete_fields if isinstance(_value(field, rows[0]), DatabaseDefault)]
-    given = [field for field in model._meta.concrete_fields if field not in left]
+    defaulted = [field for field in model._meta.concrete_fields if isinstance(_value(field, rows[0]), DatabaseDefault)]
+    given = [field for field in model._meta.concrete_fields if field not in defaulted]
     for row in rows:
         values += [field.get_db_prep_save(_value(field, row), connection) for field in given]
-    statement = _insertion(
-        model._meta.db_table, tuple(f.column for f in given), len(rows), tuple(f.column for f in left)
+    statement = _insert_statement(
+        model._meta.db_table, tuple(f.column for f in given), len(rows), tuple(f.column for f in defaulted)
     )
     with connection.cursor() as cursor:
-        _prepare(cursor, statement, values)
-        told = cursor.fetchone() if left else ()
-    for field, value in zip(left, told, strict=True):
+        _execute_prepared(cursor, statement, values)
+        returned = cursor.fetchone() if defaulted else ()
+    for field, value in zip(defaulted, returned, strict=True):
         setattr(rows[0], field.attname, value)
     for row in rows:
         row._state.adding, row._state.db = False, DEFAULT_DB_ALIAS
@@ -373,15 +376,15 @@ def _value(field: Field[Any, Any], row: Model) -> Any:
 
 
 @cache
-def _insertion(table: str, columns: tuple[str, ...], rows: int, told: tuple[str, ...]) -> str:
-    places = ", ".join(["(" + ", ".join(["%s"] * len(columns)) + ")"] * rows)
-    returning = f" RETURNING {', '.join(told)}" if told else ""
-    return f"INSERT INTO {table} ({', '.join(columns)}) VALUES {places}{returning}"  # noqa: S608 - our own names
+def _insert_statement(table: str, columns: tuple[str, ...], rows: int, returned: tuple[str, ...]) -> str:
+    placeholders = ", ".join(["(" + ", ".join(["%s"] * len(columns)) + ")"] * rows)
+    returning = f" RETURNING {', '.join(returned)}" if returned else ""
+    return f"INSERT INTO {table} ({', '.join(columns)}) VALUES {placeholders}{returning}"  # noqa: S608 - no user input
 
 
-def _prepare(cursor: Any, statement: str, parameters: Mapping[str, Any] | Sequence[Any]) -> None:
-    """Run it through a cursor that prepares, inside Django's own wrapper, which counts it and translates errors."""
+def _execute_prepared(cursor: Any, statement: str, parameters: Mapping[str, Any] | Sequence[Any]) -> None:
+    """Execute on a cursor that prepares statements. Django's wrapper still counts the query and translates errors."""
     server: psycopg.Connection[Any] = connection.connection
-    server.prepare_threshold = 0  # at the first use; Django's own cursors put values into the text and never prepare
+    server.prepare_threshold = 0  # prepare on first use; Django's own cursors inline values and never prepare
     cursor.cursor = psycopg.Cursor(server)
     cursor.execute(statement, parameters)

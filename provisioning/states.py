@@ -1,4 +1,4 @@
-"""Words for the state of clusters and operations. Pure.
+"""Enums for the state of clusters and operations. Pure.
 
 Conditions are for programs, phases for people: nothing branches on a phase.
 """
@@ -14,7 +14,7 @@ from provisioning.spec import Lifecycle
 
 
 class ConditionType(StrEnum):
-    """Each is True, False or Unknown; the last two are negative ones."""
+    """The kinds of condition. The last two have negative polarity."""
 
     ACCEPTED = "Accepted"
     APPLIED = "Applied"
@@ -34,7 +34,7 @@ class Truth(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """One fact about a cluster, with a CamelCase reason for programs and a sentence for people."""
+    """One fact about a cluster, with a CamelCase reason for programs and a message for people."""
 
     type: ConditionType
     status: Truth
@@ -45,7 +45,7 @@ class Condition:
 
 
 class Phase(StrEnum):
-    """The one word for people, computed on read."""
+    """A one-word summary of a cluster for display, computed on read."""
 
     CREATING = "creating"
     UPDATING = "updating"
@@ -69,23 +69,23 @@ class Stage(StrEnum):
 
 
 class StoredWord(StrEnum):
-    """A word that stands in a column.
+    """A stored enum that tolerates unknown values.
 
-    While a release is rolled out, the newer code writes words that this code has never heard of: such a word is read
-    as it stands. It equals no member and is none, so nothing here offers or chooses it.
+    During a Flowplane upgrade, newer code writes values that this code does not define. They are kept as read. They
+    never become members, so this code only offers or chooses defined values.
     """
 
     @classmethod
     def _missing_(cls, value: object) -> Self | None:
         if not isinstance(value, str):
             return None
-        word = str.__new__(cls, value)
-        word._name_, word._value_ = value.upper(), value
-        return word
+        unknown = str.__new__(cls, value)
+        unknown._name_, unknown._value_ = value.upper(), value
+        return unknown
 
 
 class OperationKind(StoredWord):
-    """What was asked for."""
+    """The kind of change that was requested."""
 
     CREATE = "create"
     UPDATE = "update"
@@ -104,7 +104,7 @@ class OperationKind(StoredWord):
 
 
 class OperationState(StrEnum):
-    """How far an operation is. The last three are final, except that a failed one can be retried."""
+    """An operation's progress. The last three are final, except that a failed one can be retried."""
 
     PENDING = "pending"
     RUNNING = "running"
@@ -117,7 +117,7 @@ OPEN_STATES = (OperationState.PENDING, OperationState.RUNNING)
 
 
 class StepKind(StoredWord):
-    """The single steps an operation is made of; each is one kind of action of the planner's."""
+    """The steps of an operation. Each corresponds to a kind of planner action."""
 
     TAKE_BACKUP = "take_backup"
     PREPARE_RELEASE = "prepare_release"
@@ -138,7 +138,7 @@ class StepKind(StoredWord):
 
 
 class StepState(StrEnum):
-    """How far a step is."""
+    """A step's progress."""
 
     PENDING = "pending"
     RUNNING = "running"
@@ -147,7 +147,7 @@ class StepState(StrEnum):
     SKIPPED = "skipped"
 
 
-# Steps that are behind an operation.
+# States of the steps that an operation has moved past.
 PASSED_STEPS = (StepState.DONE, StepState.SKIPPED)
 
 
@@ -160,7 +160,7 @@ class BackupReason(StrEnum):
 
 
 class BackupState(StrEnum):
-    """How far a backup is. What failed or is not kept any more is removed from the store."""
+    """A backup's progress. Failed and expired backups are deleted from the store."""
 
     WANTED = "wanted"
     COMPLETED = "completed"
@@ -170,7 +170,7 @@ class BackupState(StrEnum):
 
 
 class Hold(StrEnum):
-    """Why nothing is done for a cluster until an operator has looked."""
+    """Why a cluster's reconciliation is paused until an operator has reviewed it."""
 
     NONE = ""
     SET_BACK = "set_back"
@@ -178,7 +178,7 @@ class Hold(StrEnum):
 
 
 class FormerState(StrEnum):
-    """What the owner has requested for a cluster's former engine, and how far that is."""
+    """The progress of the owner's request for a cluster's former engine."""
 
     UNTOUCHED = ""
     STOPPING = "stopping"
@@ -188,7 +188,7 @@ class FormerState(StrEnum):
 
 
 class RegionState(StrEnum):
-    """What an operator has said of a region. Clusters that are there are served in all of them but maintenance."""
+    """A region's state, set by operators. Existing clusters are reconciled in every state except maintenance."""
 
     OPEN = "open"
     CLOSED = "closed"
@@ -197,7 +197,7 @@ class RegionState(StrEnum):
 
 
 class LeftoverKind(StrEnum):
-    """What is left over; or what is not there any more."""
+    """The kind of entry in the orphan list."""
 
     CLUSTER = "cluster"
     BACKUP = "backup"
@@ -205,45 +205,45 @@ class LeftoverKind(StrEnum):
 
 
 class LeftoverState(StrEnum):
-    """What is to become of it: found and missing things wait for an operator, forced ones are removed."""
+    """The state of an orphan. FOUND and MISSING wait for an operator; a force delete starts at REMOVING."""
 
     FOUND = "found"
-    # Of a loss: it is wished there and has been there, and nothing of it is.
+    # The cluster should be in the region and once was, but none of its resources exist.
     MISSING = "missing"
     REMOVING = "removing"
     GONE = "gone"
     ADOPTED = "adopted"
-    # Of a loss: it is there again, or not wished any more.
+    # A missing cluster has reappeared, or is no longer desired.
     SETTLED = "settled"
 
 
 STEP_TITLES: dict[StepKind, str] = {
-    StepKind.TAKE_BACKUP: "Take a backup",
-    StepKind.PREPARE_RELEASE: "Make the engine release ready",
-    StepKind.RESTORE_DATA: "Fetch the backup’s data ahead of the start",
+    StepKind.TAKE_BACKUP: "Create a backup",
+    StepKind.PREPARE_RELEASE: "Prepare the engine release",
+    StepKind.RESTORE_DATA: "Download the backup",
     StepKind.STOP_ENGINE: "Stop the engine, keeping its data",
     StepKind.START_ENGINE: "Start the engine",
-    StepKind.ROLL_BROKERS: "Restart the brokers one after the other, while the others serve",
-    StepKind.AWAIT_HEALTHY: "Wait until the engine reports every partition healthy",
-    StepKind.RESCALE: "Have the engine spread its partitions over the new brokers",
-    StepKind.RETIRE_BROKERS: "Stop the brokers that are not needed any more and remove their copies",
-    StepKind.REBALANCE: "Spread the partitions’ leaders evenly",
-    StepKind.LET_GO: "Let go of what was kept for going back",
-    StepKind.UNDO_WINDOW: "Keep everything until the undo window closes",
-    StepKind.REMOVE: "Remove the engine and its data",
-    StepKind.CLOSE: "Close the books on this cluster",
-    StepKind.STOP_FORMER: "Stop the former engine for good, keeping its data",
+    StepKind.ROLL_BROKERS: "Restart nodes one at a time, while the others serve",
+    StepKind.AWAIT_HEALTHY: "Wait until all partitions are healthy",
+    StepKind.RESCALE: "Redistribute partitions across nodes",
+    StepKind.RETIRE_BROKERS: "Stop unused nodes and delete their replicas",
+    StepKind.REBALANCE: "Rebalance partition leaders",
+    StepKind.LET_GO: "Delete rollback data",
+    StepKind.UNDO_WINDOW: "Wait until the undo window closes",
+    StepKind.REMOVE: "Delete the engine and its data",
+    StepKind.CLOSE: "Finish deletion",
+    StepKind.STOP_FORMER: "Stop the former engine permanently, keeping its data",
     StepKind.DELETE_FORMER: "Delete the former engine’s data",
 }
 
 
 def label_of(word: str) -> str:
-    """Return a stored word as people read it: "Deletion scheduled" for deletion_scheduled."""
+    """Return the display label of a stored value: "Deletion scheduled" for deletion_scheduled."""
     return word.replace("_", " ").capitalize()
 
 
 def is_true(conditions: Iterable[Condition], kind: ConditionType) -> bool:
-    """Whether the condition is known to hold."""
+    """Return whether the condition's status is True."""
     return any(c.type is kind and c.status is Truth.TRUE for c in conditions)
 
 
@@ -257,27 +257,27 @@ def summarize(
     is_gone: bool = False,
     undo_window_open: bool = False,
 ) -> Phase:
-    """The one word for people.
+    """Return the cluster's phase.
 
     Args:
-        operation: the one in progress, if any.
+        operation: the kind of the open operation, if any.
         was_healthy: the cluster has been available at some time.
-        is_seen: a turn has looked since the latest wish; the conditions speak of an older one otherwise.
+        is_observed: the latest generation has been observed. Otherwise the conditions describe an older one.
     """
-    facts = tuple(conditions)
-    is_settled = is_true(facts, ConditionType.UP_TO_DATE) and (is_seen or operation is None)
+    current = tuple(conditions)
+    is_converged = is_true(current, ConditionType.UP_TO_DATE) and (is_seen or operation is None)
     if is_gone:
         return Phase.DELETED
     if lifecycle is Lifecycle.DELETED:
         return Phase.DELETION_SCHEDULED if undo_window_open else Phase.DELETING
     if lifecycle is Lifecycle.SUSPENDED:
-        return Phase.SUSPENDED if is_settled else Phase.SUSPENDING
-    if is_settled and is_true(facts, ConditionType.AVAILABLE):
+        return Phase.SUSPENDED if is_converged else Phase.SUSPENDING
+    if is_converged and is_true(current, ConditionType.AVAILABLE):
         return Phase.HEALTHY
     if not was_healthy:
         return Phase.CREATING
     if operation in (OperationKind.RESUME, OperationKind.RESTORE):
         return Phase.RESUMING
-    # An engine that serves is not unhealthy, whatever is still to be done about it.
-    is_changing = operation is not None or is_true(facts, ConditionType.AVAILABLE)
+    # An available engine is never shown as unhealthy, even with actions pending.
+    is_changing = operation is not None or is_true(current, ConditionType.AVAILABLE)
     return Phase.UPDATING if is_changing else Phase.UNHEALTHY

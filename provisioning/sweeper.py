@@ -1,6 +1,6 @@
-"""What the clock does at every tick: ring for due clusters, and take over what nobody took up.
+"""The clock process's periodic tasks: poll for due clusters, and keep regions in sync.
 
-Several clocks may run: whatever they do is claimed in the database.
+Several clock processes may run, because they claim all work in the database.
 """
 
 from __future__ import annotations
@@ -32,264 +32,263 @@ logger = logging.getLogger(__name__)
 
 Answer = TypeVar("Answer")
 
-# Constant work: one tick looks at so many due rows, however many there are.
+# One tick reads at most this many due rows, so its cost is constant.
 BATCH = 100
 
-# A message serves whatever is due, so a few of them bring as many workers to it as there are; the rest would only wait.
+# Each message makes a worker process all due clusters. A few occupy every worker, and more would only queue up.
 MAX_RINGS = 8
 
-# A due row that was rung for is given this long before it is rung for again.
+# The minimum interval between notifications for the same due cluster.
 RING_AGAIN_SECONDS = 5.0
 
-# Overdue by more than this, the message was lost or the workers are deaf: the clock takes turns itself.
+# If a cluster is this overdue, its message was lost or no worker is listening. The clock process then reconciles it.
 TAKE_OVER_SECONDS = 15.0
 
-# For so long in each tick, because the clock has other things to do as well.
+# The time per tick for such reconciliations, which must not starve the other periodic tasks.
 HELP_SECONDS = 1.0
 
-# A region has so long for an answer to the clock, which has other things to do; and for all that there is in it.
+# How long the clock process waits for a region: for an ordinary call, and for a full inventory.
 ANSWER_SECONDS = 5.0
 INVENTORY_SECONDS = 60.0
 
 REMOVALS_AT_ONCE = 20
 REMOVAL_TTL = timedelta(minutes=2)
 
-# The fencing number of a removal after which no turn of the cluster may ever come: above any that turns count up to.
+# Higher than any token that claims will reach, so that no reconciliation can act after this removal.
 LAST_EPOCH = 2**62
 
-# The store is asked by number, and nobody knows these.
+# Backups are deleted by number, and these numbers are not in the database.
 UNKNOWN_BACKUPS = (
-    "Its engine and its data are gone. The region's store has backups of it that are not known here by their numbers: "
-    "remove the folder {}/ from the store. The entry ends by itself then."
+    "The engine and its data are deleted. The region's store still has backups whose numbers are unknown. Delete the "
+    "folder {}/ from the store. This entry then closes automatically."
 )
 
 
 class Sweeper:
-    """Rings for due clusters; remembers only whom it rang for lately, so as not to flood the broker."""
+    """Notifies workers of due clusters. It remembers recent notifications to avoid flooding the broker."""
 
     def __init__(self) -> None:
-        self._rung: dict[UUID, float] = {}
+        self._notified_at: dict[UUID, float] = {}
 
     def sweep(self, *, now: float) -> int:
-        """One tick; `now` is monotonic seconds. Returns how many due rows were found. One statement when idle.
+        """Poll once and return the number of due rows. `now` is monotonic seconds. One statement when idle.
 
-        Takes turns itself, in fair order, for what is long overdue or could not be rung for.
+        If a cluster is long overdue or the broker is down, reconcile in this process, in fair order.
         """
         with reconciler.noting_absence():
             due = read.due_clusters(BATCH)
-        self._rung = {pk: at for pk, at in self._rung.items() if now - at < RING_AGAIN_SECONDS}
-        are_heard = self._ring([pk for pk, overdue_seconds in due if overdue_seconds <= TAKE_OVER_SECONDS], now)
-        if not are_heard or (due and due[0][1] > TAKE_OVER_SECONDS):
+        self._notified_at = {pk: at for pk, at in self._notified_at.items() if now - at < RING_AGAIN_SECONDS}
+        is_notified = self._notify([pk for pk, overdue_seconds in due if overdue_seconds <= TAKE_OVER_SECONDS], now)
+        if not is_notified or (due and due[0][1] > TAKE_OVER_SECONDS):
             reconciler.serve(seconds=HELP_SECONDS)
         return len(due)
 
-    def _ring(self, cluster_ids: list[UUID], now: float) -> bool:
-        """Ring for those that were not rung for lately; False when the broker does not answer."""
-        fresh = [cluster_id for cluster_id in cluster_ids if cluster_id not in self._rung]
+    def _notify(self, cluster_ids: list[UUID], now: float) -> bool:
+        """Notify workers of clusters without a recent notification. Return False if the broker is unreachable."""
+        unnotified = [cluster_id for cluster_id in cluster_ids if cluster_id not in self._notified_at]
         try:
-            for cluster_id in fresh[:MAX_RINGS]:
+            for cluster_id in unnotified[:MAX_RINGS]:
                 wakeups.send(cluster_id)
         except OperationalError:
-            logger.warning("the broker does not answer; the clock takes turns itself")
+            logger.warning("broker unreachable; reconciling in the clock process")
             return False
-        self._rung |= dict.fromkeys(fresh, now)
+        self._notified_at |= dict.fromkeys(unnotified, now)
         return True
 
 
 def keep_registers() -> None:
-    """Have every region remember this database's beat; find out whether one remembers a later one, or none answers.
+    """Sync the database sequence number with every region, and detect a stale database or an unreachable region.
 
-    Writes to no region while nothing happens.
+    Nothing is written to the regions while the installation is idle.
 
-    The first thing that a clock and a worker do: on a database that was restored from an older copy nothing else may
-    happen before.
+    Clock processes and workers run this first, because a stale database must not cause any action.
     """
-    remembered = {}
-    for region, answer in ask_all(read.regions(), lambda backend: backend.read_register()):
-        if isinstance(answer, Exception):
-            _note_silence(region, answer)
+    sequences = {}
+    for region, response in ask_all(read.regions(), lambda backend: backend.read_register()):
+        if isinstance(response, Exception):
+            _record_unreachable(region, response)
             continue
-        with _rim(region, "could not compare the register of region %s"):
+        with _error_boundary(region, "could not compare the record of region %s"):
             regions.note_answer(region)
-            if installation.compare(region, answer):
-                logger.error("the database is an older copy than region %s knows: everything is held back", region.slug)
-            remembered[region.slug] = answer.get("beat")
-    count = installation.beat()
-    # What was not compared may be all that is left to tell that this database is an older copy.
-    behind = [region for region in _touchable() if remembered.get(region.slug, count) != count]
-    register = installation.register(count, [region.slug for region in behind]) if behind else {}
-    for region, refusal in ask_all(behind, lambda backend: backend.write_register(register)):
-        _complain(region, refusal, "could not write the register of region %s: %s")
+            if installation.compare(region, response):
+                logger.error("the database is stale according to region %s; reconciliation is paused", region.slug)
+            sequences[region.slug] = response.get("beat")
+    sequence = installation.beat()
+    # Never overwrite a record we could not read: it may be the only proof that this database is stale.
+    behind = [region for region in _writable_regions() if sequences.get(region.slug, sequence) != sequence]
+    record = installation.register(sequence, [region.slug for region in behind]) if behind else {}
+    for region, error in ask_all(behind, lambda backend: backend.write_register(record)):
+        _log_if_error(region, error, "could not write the record of region %s: %s")
 
 
 def tidy_stores() -> None:
-    """Remove backups that are not kept any more, and leftovers whose time has come. Not on a database set back.
+    """Delete expired backups and due orphans, unless the database is stale.
 
-    One by one, because what fails decides on what is next: a region that does not do its part would have the clock wait
-    for each of its removals, so it is left alone for the rest of the pass.
+    Deletions run one at a time, so that a region with a temporary error can be skipped for the rest of the pass.
+    Otherwise the clock process would wait for each of its deletions.
     """
     if installation.is_set_back():
         return
-    silent = {region.slug for region in read.regions()} - {region.slug for region in _touchable()}
+    skipped = {region.slug for region in read.regions()} - {region.slug for region in _writable_regions()}
     for _ in range(REMOVALS_AT_ONCE):
-        for backup in (due := backups.due_removals(1, but_not=silent)):
-            _remove_backup(backup, silent)
+        for backup in (due := backups.due_removals(1, but_not=skipped)):
+            _remove_backup(backup, skipped)
         if not due:
             break
     for _ in range(REMOVALS_AT_ONCE):
-        for entry in (claimed := leftovers.claim_due(1, ttl=REMOVAL_TTL, but_not=silent)):
-            _remove_leftover(entry, silent)
+        for orphan in (claimed := leftovers.claim_due(1, ttl=REMOVAL_TTL, but_not=skipped)):
+            _remove_orphan(orphan, skipped)
         if not claimed:
             break
 
 
-def _remove_backup(backup: Backup, silent: set[str]) -> None:
-    """Try it once; should it not go, the ledger takes over, which waits ever longer and shows why."""
+def _remove_backup(backup: Backup, skipped: set[str]) -> None:
+    """Try once to delete a backup. On failure, the orphan list retries with backoff and shows the error."""
     ref = read.ref_of(backup)
-    is_gone, refusal = _try(backup.cluster.region, lambda backend: backend.drop_backup(ref), silent)
+    is_gone, error_message = _try_remove(backup.cluster.region, lambda backend: backend.drop_backup(ref), skipped)
     if is_gone:
         backups.note_removed(backup)
     else:
-        leftovers.hand_over(backup, refusal)
+        leftovers.hand_over(backup, error_message)
 
 
-def _remove_leftover(entry: Leftover, silent: set[str]) -> None:
-    has_former_engine = entry.kind == LeftoverKind.CLUSTER and leftovers.has_former_engine(entry)
+def _remove_orphan(orphan: Leftover, skipped: set[str]) -> None:
+    has_former_engine = orphan.kind == LeftoverKind.CLUSTER and leftovers.has_former_engine(orphan)
 
     def remove(backend: ClusterBackend) -> bool:
-        if entry.kind == LeftoverKind.BACKUP:
-            return backend.drop_backup(BackupRef(entry.cluster_id, int(entry.reference)))
-        if has_former_engine and not backend.former.stop(entry.cluster_id, epoch=LAST_EPOCH):
+        if orphan.kind == LeftoverKind.BACKUP:
+            return backend.drop_backup(BackupRef(orphan.cluster_id, int(orphan.reference)))
+        if has_former_engine and not backend.former.stop(orphan.cluster_id, epoch=LAST_EPOCH):
             return False
-        return backend.delete(entry.cluster_id, epoch=LAST_EPOCH)
+        return backend.delete(orphan.cluster_id, epoch=LAST_EPOCH)
 
-    is_gone, refusal = _try(entry.region, remove, silent)
-    if refusal:
-        leftovers.note_remaining(entry, refusal)
+    is_gone, error_message = _try_remove(orphan.region, remove, skipped)
+    if error_message:
+        leftovers.note_remaining(orphan, error_message)
     elif not is_gone:
-        leftovers.note_getting_on(entry)
-    elif entry.kind == LeftoverKind.CLUSTER and leftovers.has_unknown_backups(entry):
-        leftovers.note_remaining(entry, UNKNOWN_BACKUPS.format(entry.cluster_id))
+        leftovers.note_getting_on(orphan)
+    elif orphan.kind == LeftoverKind.CLUSTER and leftovers.has_unknown_backups(orphan):
+        leftovers.note_remaining(orphan, UNKNOWN_BACKUPS.format(orphan.cluster_id))
     else:
-        leftovers.note_gone(entry)
+        leftovers.note_gone(orphan)
 
 
-def _try(region: Region, remove: Callable[[ClusterBackend], bool], silent: set[str]) -> tuple[bool, str]:
-    """Whether something is gone, and the sentence why not when that was refused; notes a region that is silent."""
+def _try_remove(region: Region, remove: Callable[[ClusterBackend], bool], skipped: set[str]) -> tuple[bool, str]:
+    """Run `remove` and return (is gone, error message). After a temporary error, add the region to `skipped`."""
     try:
         return remove(executor.backend_of(region.slug, region.backend)), ""
     except ControlPlaneError as error:
-        logger.warning("region %s does not remove something: %s (%s)", region.slug, error.code, error.internal)
+        logger.warning("deletion failed in region %s: %s (%s)", region.slug, error.code, error.internal)
         if isinstance(error, Temporary):
-            silent.add(region.slug)
+            skipped.add(region.slug)
         return False, error.message
-    except Exception:  # a region's rim: one thing that cannot be removed must not hold up the others
-        logger.exception("something could not be removed in region %s", region.slug)
-        return False, "Something unexpected went wrong. The clock's log has it."
+    except Exception:  # error boundary: one failed deletion must not block the others
+        logger.exception("deletion failed in region %s", region.slug)
+        return False, "An unexpected error occurred. See the clock process's log."
 
 
 def take_inventories() -> None:
-    """Look for what is in the regions and not wished, and the other way round: the ledger has both, nothing is done."""
-    for region, answer in ask_all(_answering(), lambda backend: list(backend.inventory()), INVENTORY_SECONDS):
-        if isinstance(answer, Exception):
-            _complain(region, answer, "could not take the inventory of region %s: %s")
+    """Record orphans and missing clusters in the orphan list. This changes nothing in the regions."""
+    for region, response in ask_all(_reachable_regions(), lambda backend: list(backend.inventory()), INVENTORY_SECONDS):
+        if isinstance(response, Exception):
+            _log_if_error(region, response, "could not take the inventory of region %s: %s")
             continue
-        with _rim(region, "could not enter what is in region %s"):
-            # A region that is being renewed may answer before it has all of its state again.
-            if region.maintenance_since is None and (missing := leftovers.note_missing(region, answer)):
-                logger.error("%s clusters that should be in region %s are not there", missing, region.slug)
-            if fresh := leftovers.note_finds(region, answer):
-                logger.warning("%s things in region %s belong to no cluster of ours", fresh, region.slug)
+        with _error_boundary(region, "could not record the inventory of region %s"):
+            # A region that is being rebuilt may respond before all of its state is back.
+            if region.maintenance_since is None and (missing := leftovers.note_missing(region, response)):
+                logger.error("%s clusters are missing from region %s", missing, region.slug)
+            if new_orphans := leftovers.note_finds(region, response):
+                logger.warning("found %s new orphans in region %s", new_orphans, region.slug)
 
 
 def publish_keys() -> None:
-    """Bring the public token keys to every region's mirror, so that engines never have to ask us for them.
+    """Copy the public token keys to every region, so that engines never have to request them from Flowplane.
 
-    One region's failure is logged and does not keep the others waiting.
+    A region's failure is logged and does not delay the others.
     """
     jwks = tokens.engine_keys()
-    # Also where the register cannot be read: an engine without the keys refuses every new token.
-    asked = [region for region in read.regions() if region.maintenance_since is None]
-    for region, answer in ask_all(asked, lambda backend: backend.publish_keys(jwks)):
-        _complain(region, answer, "could not publish token keys to region %s: %s")
+    # Include regions whose record cannot be read: an engine without the keys rejects every new token.
+    targets = [region for region in read.regions() if region.maintenance_since is None]
+    for region, response in ask_all(targets, lambda backend: backend.publish_keys(jwks)):
+        _log_if_error(region, response, "could not publish token keys to region %s: %s")
 
 
-def _answering() -> list[Region]:
-    """Regions worth asking: of one that is silent, only the register is asked for again and again."""
+def _reachable_regions() -> list[Region]:
+    """Return the reachable regions. `sync_region_records` keeps probing the others."""
     return [region for region in read.regions() if region.silent_since is None]
 
 
-def _touchable() -> list[Region]:
-    """Regions in which something may be changed."""
-    return [region for region in _answering() if region.maintenance_since is None]
+def _writable_regions() -> list[Region]:
+    """Return the regions that are reachable and not in maintenance."""
+    return [region for region in _reachable_regions() if region.maintenance_since is None]
 
 
 def ask_all(
     asked: list[Region], question: Callable[[ClusterBackend], Answer], seconds: float = ANSWER_SECONDS
 ) -> list[tuple[Region, Answer | Exception]]:
-    """Ask several regions at once, so that a silent one keeps nobody waiting; who is late counts as silent.
+    """Call several regions in parallel, so that none delays the others. A late one counts as unreachable.
 
-    A late one's thread goes on until its own timeout, and the region is not asked the same again before.
+    A late call's thread runs until its own timeout. Until then, the same request is not sent to that region again.
     """
-    calls = {region.slug: _Call(region, question) for region in asked}
-    end = time.monotonic() + seconds
-    return [(region, calls[region.slug].result(end - time.monotonic())) for region in asked]
+    calls = {region.slug: _RegionCall(region, question) for region in asked}
+    deadline = time.monotonic() + seconds
+    return [(region, calls[region.slug].result(deadline - time.monotonic())) for region in asked]
 
 
-class _Call(Generic[Answer]):
-    """One question to one region, in a thread of its own that never keeps the process from ending."""
+class _RegionCall(Generic[Answer]):
+    """One request to one region, in a daemon thread that never blocks process exit."""
 
-    _open: ClassVar[set[tuple[str, str]]] = set()
+    _in_flight: ClassVar[set[tuple[str, str]]] = set()
 
-    def __init__(self, region: Region, question: Callable[[ClusterBackend], Answer]) -> None:
-        self._region, self._question = region, question
-        self._answer: Answer | Exception = RegionUnreachable("The region does not answer.")
-        self._thread = threading.Thread(target=self._ask, name=f"ask-{region.slug}", daemon=True)
-        # What takes long to answer one question may answer another.
-        self._key = region.slug, question.__qualname__
-        if self._key not in self._open:
-            self._open.add(self._key)
+    def __init__(self, region: Region, request: Callable[[ClusterBackend], Answer]) -> None:
+        self._region, self._request = region, request
+        self._result: Answer | Exception = RegionUnreachable("The region is not responding.")
+        self._thread = threading.Thread(target=self._run, name=f"call-{region.slug}", daemon=True)
+        # Keyed by request too: a region that is slow for one request may still respond to another.
+        self._key = region.slug, request.__qualname__
+        if self._key not in self._in_flight:
+            self._in_flight.add(self._key)
             self._thread.start()
 
-    def _ask(self) -> None:
+    def _run(self) -> None:
         try:
-            self._answer = self._question(executor.backend_of(self._region.slug, self._region.backend))
-        except Exception as error:  # noqa: BLE001 - the region's rim: it is the answer
-            self._answer = error
+            self._result = self._request(executor.backend_of(self._region.slug, self._region.backend))
+        except Exception as error:  # noqa: BLE001 - error boundary: the error is the result
+            self._result = error
         finally:
-            self._open.discard(self._key)
+            self._in_flight.discard(self._key)
 
     def result(self, seconds: float) -> Answer | Exception:
         if self._thread.ident is not None:
             self._thread.join(max(0.0, seconds))
-        return self._answer
+        return self._result
 
 
 @contextmanager
-def _rim(region: Region, sentence: str) -> Iterator[None]:
-    """Go on with the next region whatever one has said; not without the database."""
+def _error_boundary(region: Region, log_format: str) -> Iterator[None]:
+    """Log a region's error, so that the caller continues with the next region. A database outage propagates."""
     try:
         yield
-    except Exception as error:  # a region's rim: the next tick tries again
+    except Exception as error:  # error boundary: the next tick retries
         if is_away(error):
             raise
-        logger.exception(sentence, region.slug)
+        logger.exception(log_format, region.slug)
 
 
-def _note_silence(region: Region, error: Exception) -> None:
-    _complain(region, error, "region %s does not say what it remembers: %s")
-    regions.note_silence(region.slug, _sentence_of(error))
+def _record_unreachable(region: Region, error: Exception) -> None:
+    _log_if_error(region, error, "could not read the record of region %s: %s")
+    regions.note_silence(region.slug, _message_of(error))
 
 
-def _sentence_of(error: Exception) -> str:
-    """What people read of a region's failure."""
+def _message_of(error: Exception) -> str:
+    """Return the user-facing message for a region's error."""
     if isinstance(error, ControlPlaneError):
         return error.message
-    return "Something unexpected went wrong. The clock's log has it."
+    return "An unexpected error occurred. See the clock process's log."
 
 
-def _complain(region: Region, answer: object, sentence: str) -> None:
-    if isinstance(answer, ControlPlaneError):
-        logger.warning(sentence, region.slug, f"{answer.message} ({answer.internal})")
-    elif isinstance(answer, Exception):
-        logger.error(sentence, region.slug, repr(answer), exc_info=answer)
+def _log_if_error(region: Region, response: object, log_format: str) -> None:
+    if isinstance(response, ControlPlaneError):
+        logger.warning(log_format, region.slug, f"{response.message} ({response.internal})")
+    elif isinstance(response, Exception):
+        logger.error(log_format, region.slug, repr(response), exc_info=response)

@@ -1,4 +1,4 @@
-"""Celery's door: messages say that something is due, never what to do with it."""
+"""Celery entry points. A message only signals that work is due; it never says what to do."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ logger = logging.getLogger(__name__)
 
 @shared_task(name=wakeups.RECONCILE, acks_late=False)
 def reconcile(cluster_id: str) -> None:
-    """Take turns for whatever is due, in fair order. Whose id it is does not matter, see `wakeups.send`."""
+    """Reconcile all due clusters in fair order. The id does not select one; see `workqueue.notify`."""
     wakeups.hear()
     try:
         is_more_due = reconciler.serve()
     except Exception as error:
         if not is_away(error):
             raise
-        # It rings for everything that is due then. A failed task would be a page in the log for each wish meanwhile.
-        logger.warning("the database does not answer; the clock rings when it is back")
+        # Failing the task would log a traceback for every message during the outage.
+        logger.warning("database unavailable; the clock process will notify workers when it is back")
         return
     if is_more_due:
         wakeups.send(UUID(cluster_id))
@@ -33,9 +33,9 @@ def reconcile(cluster_id: str) -> None:
 
 @celeryd_after_setup.connect
 def compare_registers(**_: object) -> None:
-    """Before the first turn: on a database that was restored from an older copy nothing may be done."""
+    """Compare the region records before the first reconciliation: a stale database must not cause any action."""
     try:
         sweeper.keep_registers()
     except (DatabaseError, InterfaceError):
-        # Turns fail, too, until it is back; and the clock compares again and again.
-        logger.warning("the database does not answer yet")
+        # Reconciliations also fail until the database is back, and the clock process keeps repeating this check.
+        logger.warning("database not available yet")

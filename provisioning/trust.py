@@ -1,4 +1,4 @@
-"""The files with which clients trust the installation's certificate authority in addition to the public ones."""
+"""Files that let clients trust the installation's certificate authority in addition to the public ones."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----\n[A-Za-z0-9+/=\s]+-----E
 
 
 def read_certificates(file: Path) -> str:
-    """The certificates of a PEM file, without a key that it may also hold; "" if it cannot be read."""
+    """Return the certificates in a PEM file, without any key; "" if the file cannot be read."""
     try:
         return _distinct(file.read_text(encoding="ascii", errors="replace"))
     except OSError:
@@ -41,14 +41,14 @@ def read_certificates(file: Path) -> str:
 
 @lru_cache(maxsize=2)
 def build_files(authority: str) -> dict[str, bytes]:
-    """File name -> content. This host's authorities are included, because one of them may sign the token endpoint."""
+    """Return the files by name. They include this host's authorities, since one may sign the token endpoint."""
     sources = filter(None, (certifi.where(), ssl.get_default_verify_paths().cafile))
     bundle = _distinct(authority + "".join(read_certificates(Path(source)) for source in sources))
     return {BUNDLE: bundle.encode(), TRUST_STORE: _java_trust_store(bundle), AUTHORITY: authority.encode()}
 
 
 def publish(authority_file: Path) -> None:
-    """Write the files beside the authority's certificate, for clients on this host. A read-only folder is no error."""
+    """Write the files next to the CA certificate, for clients on this host. A read-only folder is not an error."""
     if not (authority := read_certificates(authority_file)):
         return
     folder = authority_file.with_name(_FOLDER)
@@ -66,7 +66,7 @@ def publish(authority_file: Path) -> None:
 
 
 def published_folder(authority_file: Path) -> Path | None:
-    """Where `publish` has written the files of the current authority, if it has."""
+    """Return the folder where `publish` wrote the files of the current authority, or None."""
     folder = authority_file.with_name(_FOLDER)
     published = read_certificates(folder / AUTHORITY)
     return folder if published and published == read_certificates(authority_file) else None

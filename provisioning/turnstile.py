@@ -1,7 +1,7 @@
-"""Let turns go on together in one process, and a suspect only while it is alone. Pure.
+"""A lock that lets reconciliations run concurrently, but isolates one that may crash the process. Pure.
 
-A turn that ends its process takes the turns beside it along. All their leases run out at the same time, so they would
-meet again, and again, and be counted as often as the culprit.
+A crash also aborts the other reconciliations in the process. Their leases all expire at once, so without isolation they
+would run together again, and collect as many crashes as the cluster that causes them.
 """
 
 from __future__ import annotations
@@ -12,33 +12,33 @@ from threading import Condition
 
 
 class Turnstile:
-    """Any number at a time, or one."""
+    """A lock with any number of shared holders, or one exclusive holder."""
 
     def __init__(self) -> None:
         self._changed = Condition()
-        self._inside = 0
+        self._shared_holders = 0
         self._is_reserved = False
 
     @contextmanager
     def together(self) -> Iterator[None]:
-        """Go in with others; waits while somebody is alone inside, or waits to be."""
+        """Acquire in shared mode. Blocks while another thread holds, or waits for, exclusive mode."""
         with self._changed:
             self._changed.wait_for(lambda: not self._is_reserved)
-            self._inside += 1
+            self._shared_holders += 1
         try:
             yield
         finally:
             with self._changed:
-                self._inside -= 1
+                self._shared_holders -= 1
                 self._changed.notify_all()
 
     @contextmanager
     def alone(self, *, patience_seconds: float) -> Iterator[None]:
-        """Go in when all others have left. Those that are in for longer than our patience are company after all."""
+        """Acquire in exclusive mode. After the timeout, proceed even if shared holders remain."""
         with self._changed:
             self._changed.wait_for(lambda: not self._is_reserved)
             self._is_reserved = True
-            self._changed.wait_for(lambda: not self._inside, timeout=patience_seconds)
+            self._changed.wait_for(lambda: not self._shared_holders, timeout=patience_seconds)
         try:
             yield
         finally:

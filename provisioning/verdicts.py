@@ -1,4 +1,4 @@
-"""A verdict instead of a status: is an operation on its way, slow, stuck, or waiting for somebody? Pure."""
+"""Judge whether an operation is progressing, slow, stuck, or waiting for a person. Pure."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from provisioning.states import OperationState, StepKind
 
 
 class Verdict(StrEnum):
-    """What a person should make of an operation that is not over."""
+    """The assessment of an open or failed operation."""
 
     PROGRESSING = "progressing"
     SLOW = "slow"
@@ -21,14 +21,14 @@ class Verdict(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """How long a step usually takes, in seconds: half of them at most `median`, 95 of 100 at most `p95`."""
+    """A step's usual duration in seconds: the median and the 95th percentile."""
 
     median: float
     p95: float
 
 
-# For as long as an installation has no history of its own. Estimates, generous for a machine with two busy cores:
-# fetching an image is bound by the network, a start by the data that the node has to read.
+# Used until there is enough history. These are generous estimates for a machine with two busy cores. The network limits
+# an image pull, and the amount of data limits a node's start.
 PRIORS: dict[StepKind, Pace] = {
     StepKind.PREPARE_RELEASE: Pace(median=40.0, p95=180.0),
     StepKind.START_ENGINE: Pace(median=1.0, p95=5.0),
@@ -47,10 +47,10 @@ PRIORS: dict[StepKind, Pace] = {
     StepKind.DELETE_FORMER: Pace(median=2.0, p95=30.0),
 }
 
-# Fewer finished steps than this say less than the priors do.
+# With fewer samples than this, the priors are more reliable.
 MIN_HISTORY = 5
 
-# What goes bit by bit is asked for at every look until nothing of it is left: how often says nothing.
+# These steps repeat their action until they complete, so many attempts do not indicate a problem.
 ASKED_AGAIN = frozenset(
     {
         StepKind.ROLL_BROKERS,
@@ -62,12 +62,12 @@ ASKED_AGAIN = frozenset(
     }
 )
 
-# Past this multiple of its 95th percentile a step is not slow any more but stuck.
+# A step is stuck, rather than slow, after this multiple of its 95th percentile.
 STUCK_FACTOR = 4.0
 
 
 def pace_of(step: StepKind, history_seconds: Sequence[float]) -> Pace | None:
-    """The pace from finished steps, or the committed prior; None for a step whose length is a date, not work."""
+    """Return the pace from the history, or the prior. None for a step that only waits for a date."""
     if step is StepKind.UNDO_WINDOW:
         return None
     if len(history_seconds) < MIN_HISTORY:
@@ -85,13 +85,13 @@ def judge(
     attempts: int = 0,
     can_free_capacity: bool = False,
 ) -> Verdict | None:
-    """The verdict on an operation; None when it is over and well, or was called off.
+    """Return the verdict on an operation, or None if it succeeded or was cancelled.
 
     Args:
         step_seconds: how long the current step has been running.
-        error_code: code of the failure, or of what the current step was last refused with; "" when nothing was.
-        attempts: how often the current step was begun, 0 for one that is begun again and again by its nature.
-        can_free_capacity: the organization runs other clusters where capacity is missing, and could suspend one.
+        error_code: the code of the failure, or of the current step's last error; "" if there is none.
+        attempts: how often the current step was started; 0 for `REPEATING_STEPS`.
+        can_free_capacity: the organization runs other clusters in the region, and could suspend one.
     """
     if state in (OperationState.SUCCEEDED, OperationState.CANCELLED):
         return None
@@ -107,11 +107,11 @@ def judge(
 
 
 def percent_done(paces: Sequence[Pace | None], *, finished: int, step_seconds: float) -> int:
-    """How much of the usual time lies behind, 0 to 99; the caller says 100 when the operation succeeded."""
+    """Estimate progress from the usual step durations, 0 to 99. The caller reports 100 on success."""
     weights = [pace.median if pace else 0.0 for pace in paces]
     total = sum(weights)
     if not total:
         return 0
     current = weights[finished] if finished < len(weights) else 0.0
-    behind = sum(weights[:finished]) + min(step_seconds, 0.95 * current)
-    return min(99, int(100 * behind / total))
+    elapsed = sum(weights[:finished]) + min(step_seconds, 0.95 * current)
+    return min(99, int(100 * elapsed / total))

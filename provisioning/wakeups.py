@@ -1,4 +1,4 @@
-"""Ask for a turn soon. The row says that a cluster is due; the message only rings."""
+"""Enqueue a cluster. The database row is the queue entry; the message only notifies a worker."""
 
 from __future__ import annotations
 
@@ -18,28 +18,28 @@ logger = logging.getLogger(__name__)
 
 RECONCILE = "provisioning.reconcile"
 
-# A message that nobody took for so long is worthless: the sweep has rung again since.
+# An older message is useless, because the poller has sent another since.
 RING_EXPIRES_SECONDS = 30
 
-# While this key stands in the broker, a message is on its way that will have a worker look from then on, so that
-# another one is not worth sending: a thousand wishes at once make a handful of messages, and no mail waits behind them.
-# It falls when the look begins, or by itself within a tick of the clock, should the message have been lost.
+# While this Redis key exists, a notification is pending and another would add nothing. A thousand concurrent changes
+# thus send a handful of messages, and no mail queues up behind them. A worker deletes the key before it polls. If the
+# message is lost, the key expires within one tick of the clock process.
 RINGING = "flowplane.ringing"
 RINGING_MILLISECONDS = 1000
 
-# While this key stands in the broker, a process hears of the region's changes; its value says how many seconds old the
-# last news were when it was set. It falls by itself once none does.
+# This Redis key exists while a process is watching the region, and expires otherwise. Its value is the age of the
+# watch's data, in seconds, at the time the key was set.
 WATCHED = "flowplane.watched.{}"
 WATCHED_MILLISECONDS = 60_000
 
 
 def send(cluster_id: UUID, *, delay_seconds: float = 0.0) -> None:
-    """Send the message now, to be taken up after the delay. Whoever takes it serves the fairest row that is due.
+    """Send a notification, to be handled after the delay. The worker processes due clusters in fair order.
 
-    The id is there for workers of older code, which look after that cluster only.
+    The id is for workers of an older release, which reconcile only that cluster.
 
     Raises:
-        kombu.exceptions.OperationalError: the broker does not answer.
+        kombu.exceptions.OperationalError: the broker is unreachable.
     """
     with current_app.producer_or_acquire() as producer:
         _publish(producer, cluster_id, delay_seconds)
@@ -57,107 +57,110 @@ def _publish(producer: Any, cluster_id: UUID, delay_seconds: float = 0.0) -> Non
 
 
 def send_once(cluster_id: UUID) -> None:
-    """Send the message unless one is on its way.
+    """Send a notification unless one is pending.
 
     Raises:
-        kombu.exceptions.OperationalError: the broker does not answer.
+        kombu.exceptions.OperationalError: the broker is unreachable.
     """
     with current_app.producer_or_acquire() as producer:
-        if _asked(producer, lambda redis: redis.set(RINGING, 1, nx=True, px=RINGING_MILLISECONDS)):
+        if _call_redis(producer, lambda redis: redis.set(RINGING, 1, nx=True, px=RINGING_MILLISECONDS)):
             _publish(producer, cluster_id)
 
 
 def hear() -> None:
-    """Begin to look: whoever rings from now on has to send a message. Without a broker the key falls by itself."""
+    """Clear the pending flag, so that the next change sends a message. If the broker is down, the flag expires."""
     with suppress(OperationalError), current_app.producer_or_acquire() as producer:
-        _asked(producer, lambda redis: redis.delete(RINGING))
+        _call_redis(producer, lambda redis: redis.delete(RINGING))
 
 
 def note_watch(region_slug: str, *, age_seconds: float) -> None:
-    """Tell that a region is heard. Without a broker nobody knows, and clusters are looked at more often."""
+    """Record that a region is watched. If the broker is down, its clusters are polled more often instead."""
     with suppress(OperationalError), current_app.producer_or_acquire() as producer:
-        _asked(producer, lambda redis: redis.set(WATCHED.format(region_slug), age_seconds, px=WATCHED_MILLISECONDS))
+        _call_redis(
+            producer, lambda redis: redis.set(WATCHED.format(region_slug), age_seconds, px=WATCHED_MILLISECONDS)
+        )
 
 
 def forget_watch(region_slug: str) -> None:
-    """Tell that a region is not heard any more. Without a broker it is forgotten by itself."""
+    """Record that a region is no longer watched. If the broker is down, the key expires."""
     with suppress(OperationalError), current_app.producer_or_acquire() as producer:
-        _asked(producer, lambda redis: redis.delete(WATCHED.format(region_slug)))
+        _call_redis(producer, lambda redis: redis.delete(WATCHED.format(region_slug)))
 
 
 def is_broker_reachable() -> bool:
-    """Whether the broker answers a ping."""
+    """Return whether the broker responds to a ping."""
     with suppress(OperationalError), current_app.producer_or_acquire() as producer:
-        return bool(_asked(producer, lambda redis: redis.ping()))
+        return bool(_call_redis(producer, lambda redis: redis.ping()))
     return False
 
 
 def is_watched(region_slug: str) -> bool:
-    """Whether a process hears of a region's changes; False when the broker does not answer."""
+    """Return whether a process is watching the region; False if the broker is unreachable."""
     with suppress(OperationalError), current_app.producer_or_acquire() as producer:
-        return bool(_asked(producer, lambda redis: redis.exists(WATCHED.format(region_slug))))
+        return bool(_call_redis(producer, lambda redis: redis.exists(WATCHED.format(region_slug))))
     return False
 
 
 def watch_age_seconds(region_slug: str) -> float | None:
-    """How many seconds ago all of a region was heard; None when no process hears it, or the broker does not answer."""
+    """Return the age of the region's watch data; None without a watch, or if the broker is unreachable."""
 
-    def ask(redis: Any) -> tuple[bytes | None, int]:
+    def read_with_ttl(redis: Any) -> tuple[bytes | None, int]:
         key = WATCHED.format(region_slug)
-        value, left = redis.pipeline(transaction=True).get(key).pttl(key).execute()
-        return value, left
+        value, ttl = redis.pipeline(transaction=True).get(key).pttl(key).execute()
+        return value, ttl
 
     with suppress(OperationalError), current_app.producer_or_acquire() as producer:
-        value, left_milliseconds = _asked(producer, ask)
+        value, ttl_milliseconds = _call_redis(producer, read_with_ttl)
         if value is not None:
-            # By the broker's own clock: nobody else's says when the key was set.
-            age: float = float(value) + (WATCHED_MILLISECONDS - left_milliseconds) / 1000
+            # Use the TTL, because only the broker's clock knows when the key was set.
+            age: float = float(value) + (WATCHED_MILLISECONDS - ttl_milliseconds) / 1000
             return age
     return None
 
 
-def _asked(producer: Any, question: Callable[[Any], Any]) -> Any:
-    """What the broker's own server answers to something that messages cannot say."""
+def _call_redis(producer: Any, command: Callable[[Any], Any]) -> Any:
+    """Run a command directly on the broker's Redis connection."""
     broker = producer.connection
     try:
-        return question(producer.channel.client)
+        return command(producer.channel.client)
     except (*broker.connection_errors, *broker.channel_errors) as error:
         raise OperationalError(str(error)) from error
 
 
 def remind(cluster_id: UUID, *, delay_seconds: float) -> None:
-    """Send the message for a cluster that will be due after the delay. Without a broker the sweep finds it later."""
+    """Notify workers of a cluster that is due after the delay. If the broker is down, the poller finds it later."""
     try:
         send(cluster_id, delay_seconds=delay_seconds)
     except OperationalError:
-        _note_silence(cluster_id)
+        _log_broker_unreachable(cluster_id)
 
 
-def _note_silence(cluster_id: UUID) -> None:
-    logger.warning("the broker does not answer; the sweep will find it", extra={"cluster_id": cluster_id})
+def _log_broker_unreachable(cluster_id: UUID) -> None:
+    logger.warning("broker unreachable; the poller will find the cluster", extra={"cluster_id": cluster_id})
 
 
 def ring(cluster_id: UUID) -> None:
-    """Send the message after commit. Losing it is harmless: the sweep finds due rows.
+    """Send a notification after the commit. Losing it is harmless, because the poller finds due rows.
 
-    A broker that is down must not fail an accepted wish, hence `robust`. The hook is a function of its own because
-    Django names a failed hook by its `__qualname__`, which a `partial` does not have.
+    A broker outage must not fail an accepted change, hence `robust`. The hook is a named function because Django logs a
+    failed hook by its `__qualname__`, which a `partial` lacks.
     """
 
-    def ring_after_commit() -> None:
+    def notify_after_commit() -> None:
         try:
             send_once(cluster_id)
         except OperationalError:
-            _note_silence(cluster_id)  # Django would write a page about it, for every wish of an outage
+            _log_broker_unreachable(cluster_id)  # Django would log a traceback for every change during an outage
 
-    transaction.on_commit(ring_after_commit, robust=True)
+    transaction.on_commit(notify_after_commit, robust=True)
 
 
 def wake(cluster_id: UUID, *, is_by_hand: bool = False) -> None:
-    """Make a cluster due and ring. A cluster that is due already keeps its time, so that the sweep sees its true age.
+    """Make a cluster due and notify a worker. One statement.
 
-    It is rung for all the same: its own due time may just have passed, and the clock that should ring may be dead.
-    A cluster that is left alone, because its turns ended their workers, is only woken by hand. One statement.
+    A cluster that is already due keeps its time, so that the poller sees its true age. A worker is still notified: the
+    cluster may have just become due, and the clock process may be down. A quarantined cluster is enqueued only with
+    `is_manual`.
     """
     statement = statements.WAKE_BY_HAND if is_by_hand else statements.WAKE
     if statements.change(statement, {"cluster_id": cluster_id}):

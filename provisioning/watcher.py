@@ -1,6 +1,6 @@
-"""Turn a region's changes into wake-ups; no decisions.
+"""Enqueue the clusters that change in a region. This module makes no decisions.
 
-A dead watcher costs latency only: the clock's sweep of due rows is the safety net.
+A failed watch only adds latency, because the clock process also polls for due rows.
 """
 
 from __future__ import annotations
@@ -25,18 +25,18 @@ logger = logging.getLogger(__name__)
 
 Answer = TypeVar("Answer")
 
-# A region that refuses us is asked again so much later: a person has to act first.
+# The retry delay after a region refuses the watch. An operator has to fix that first.
 REFUSED_AGAIN_SECONDS = 30.0
-# Long before what was told last is forgotten, and often enough for the age that is shown.
+# Well within the TTL of the last report, and often enough for the displayed age.
 TELL_EVERY_SECONDS = 5.0
 
-# A database that does not answer; it is told once, and nothing that the region says meanwhile is lost.
+# The retry delay during a database outage. The outage is logged once, and no event from the region is lost.
 AWAY_AGAIN_SECONDS = 2.0
 
 
 def insist(ask: Callable[[], Answer], *, pause: Callable[[float], object] = time.sleep) -> Answer:
-    """Ask the database until it answers, however long it is away: to end for it would not bring it back."""
-    is_told = False
+    """Retry a query for as long as the database is unavailable. Exiting would not bring it back."""
+    is_logged = False
     while True:
         close_old_connections()
         try:
@@ -44,20 +44,20 @@ def insist(ask: Callable[[], Answer], *, pause: Callable[[float], object] = time
         except Exception as error:
             if not is_away(error):
                 raise
-            if not is_told:
-                logger.warning("the database does not answer; the watch waits for it")
-            is_told = True
+            if not is_logged:
+                logger.warning("database unavailable; the watch is waiting for it")
+            is_logged = True
         pause(AWAY_AGAIN_SECONDS)
 
 
 def watch_region(region: Region) -> None:
-    """Wake every cluster that the region's backend reports, for ever; tell that it is watched while it is heard."""
-    for cluster_id in executor.backend_of(region.slug, region.backend).changes(_telling(region.slug)):
+    """Enqueue every cluster that the backend reports, indefinitely, and record whether the watch is live."""
+    for cluster_id in executor.backend_of(region.slug, region.backend).changes(_age_reporter(region.slug)):
         insist(partial(wakeups.wake, cluster_id))
 
 
-def _is_refused(region: Region) -> bool:
-    """Watch a region; True when it does not let us, which is no reason to end the other regions' watches."""
+def _watch_until_refused(region: Region) -> bool:
+    """Watch a region. Return True if it refuses, which must not stop the other regions' watches."""
     try:
         watch_region(region)
     except Permanent as error:
@@ -67,39 +67,39 @@ def _is_refused(region: Region) -> bool:
 
 
 def watch(watched: list[Region]) -> threading.Event:
-    """Watch each region in a thread of its own; the event is set when one of them ends, which it never should.
+    """Watch each region in its own thread. The returned event is set if a thread stops, which should never happen.
 
-    The process must then exit and be started anew: a watch that is silently dead serves a frozen picture.
+    The process must then exit and be restarted, because a stopped watch would silently serve stale data.
     """
-    ended = threading.Event()
+    stopped = threading.Event()
 
     def run(region: Region) -> None:
         try:
-            while _is_refused(region):
+            while _watch_until_refused(region):
                 time.sleep(REFUSED_AGAIN_SECONDS)
-        except Exception:  # the thread's rim: whatever it was, the process ends and its runner starts it again
-            logger.exception("the watch of region %s ended", region.slug)
+        except Exception:  # error boundary: the process exits, and its supervisor restarts it
+            logger.exception("the watch of region %s stopped", region.slug)
         finally:
-            ended.set()
+            stopped.set()
 
     for region in watched:
         threading.Thread(target=run, args=[region], name=f"watch-{region.slug}", daemon=True).start()
-    return ended
+    return stopped
 
 
-def _telling(region_slug: str) -> Callable[[float], None]:
-    """Return what lets the workers know that a region is heard: they look at what rests there more rarely."""
-    told_at = -math.inf
+def _age_reporter(region_slug: str) -> Callable[[float], None]:
+    """Return a callback that records whether the watch is live. Workers then poll idle clusters less often."""
+    reported_at = -math.inf
 
-    def tell(age_seconds: float) -> None:
-        nonlocal told_at
-        is_heard = age_seconds < math.inf
-        if is_heard and time.monotonic() - told_at >= TELL_EVERY_SECONDS:
-            told_at = time.monotonic()
+    def report_age(age_seconds: float) -> None:
+        nonlocal reported_at
+        is_live = age_seconds < math.inf
+        if is_live and time.monotonic() - reported_at >= TELL_EVERY_SECONDS:
+            reported_at = time.monotonic()
             wakeups.note_watch(region_slug, age_seconds=age_seconds)
-        elif not is_heard and told_at > -math.inf:
-            told_at = -math.inf
+        elif not is_live and reported_at > -math.inf:
+            reported_at = -math.inf
             wakeups.forget_watch(region_slug)
             insist(partial(regions.look_sooner, region_slug))
 
-    return tell
+    return report_age

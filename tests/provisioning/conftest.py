@@ -1,4 +1,4 @@
-"""Fixtures of the provisioning tests: a region that lives in memory, and clusters in it."""
+"""Fixtures for the provisioning tests: an in-memory region, and clusters in it."""
 
 from __future__ import annotations
 
@@ -27,25 +27,25 @@ from tests.provisioning.shared_region import SharedRegion
 
 @pytest.fixture(autouse=True)
 def database_is_there(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What another test had the database refuse forgives no death here."""
-    monkeypatch.setattr(reconciler, "_absence", Absence(reconciler.FORGIVING_SECONDS))
+    """Keep another test's database outage from hiding a worker crash in this one."""
+    monkeypatch.setattr(reconciler, "_outage", Absence(reconciler.FORGIVING_SECONDS))
 
 
 @pytest.fixture
 def region(db: None) -> Iterator[PretendRegion]:
-    """A region in memory, on offer under the name `pretend`."""
-    pretend = PretendRegion()
-    executor.BACKENDS["pretend"] = lambda _slug: pretend
+    """An in-memory region with the slug `pretend`."""
+    fake = PretendRegion()
+    executor.BACKENDS["pretend"] = lambda _slug: fake
     executor.backend_of.cache_clear()
     Region.objects.create(slug="pretend", name="Pretend", backend="pretend", domain="pretend.example")
-    yield pretend
+    yield fake
     del executor.BACKENDS["pretend"]
     executor.backend_of.cache_clear()
 
 
 @pytest.fixture
 def nothing_else(region: PretendRegion) -> Iterator[None]:
-    """The bench's own region remembers beats of tests whose rows were rolled back: nobody asks it here."""
+    """Replace the local region, whose record holds sequence numbers from tests that were rolled back."""
     local, other = executor.BACKENDS["local"], PretendRegion()
     executor.BACKENDS["local"] = lambda _slug: other
     executor.backend_of.cache_clear()
@@ -56,7 +56,7 @@ def nothing_else(region: PretendRegion) -> Iterator[None]:
 
 @pytest.fixture
 def committed(django_db_setup: None, django_db_blocker: DjangoDbBlocker) -> Iterator[Person]:
-    """A person of a committed organization; what it owns is left behind, with nothing due."""
+    """A member of a committed organization. Its rows remain after the test, but none is due."""
     with django_db_blocker.unblock():
         see_everything()
         person = make_person()
@@ -73,13 +73,13 @@ def see_everything() -> None:
 
 @pytest.fixture
 def slow_to_connect(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A hundred threads connect at once and take turns at it: each waits far longer than one alone ever does."""
+    """Allow for a hundred threads that connect at once, which takes far longer than a single connection."""
     monkeypatch.setitem(connection.settings_dict["OPTIONS"], "connect_timeout", 120)  # all threads share them
 
 
 @pytest.fixture
 def shared(committed: Person, tmp_path: Path) -> Iterator[SharedRegion]:
-    """A committed region that processes of ours share, named as its folder is; nothing but its clusters is due."""
+    """A committed region that several processes share. Its slug is its folder's name. No other clusters are due."""
     folder = tmp_path / f"shared-{uuid4().hex[:8]}"
     folder.mkdir()
     Cluster.objects.update(due_at=None)
@@ -93,14 +93,14 @@ def shared(committed: Person, tmp_path: Path) -> Iterator[SharedRegion]:
 
 
 def messages() -> int:
-    """How many wait in the broker for a worker."""
+    """Return the number of messages waiting in the broker."""
     with current_app.connection_for_read() as connected:
-        channel: Any = connected.default_channel  # the stubs know channels of every broker, not Redis' own
+        channel: Any = connected.default_channel  # the stubs lack the Redis-specific channel
         return int(channel.client.llen(current_app.conf.task_default_queue))
 
 
 def forget_messages() -> None:
-    """Have none wait, and nobody ringing."""
+    """Drop all messages and clear the pending flag."""
     current_app.control.purge()
     wakeups.hear()
 
@@ -113,7 +113,7 @@ def put_on_plan(person: Person, slug: str) -> None:
 def make_clusters(
     organization: Organization, number: int, *, region: str = "pretend", due_seconds_ago: float | None = 1.0
 ) -> list[Cluster]:
-    """Many clusters without operations, the first of them due longest; None: not due."""
+    """Create clusters without operations, the most overdue first. With `due_seconds_ago=None`, none is due."""
     size, channel = PlanType.objects.get(slug="small"), Channel.objects.get(slug="stable")
     audiences = Audience.objects.bulk_create(Audience(organization=organization) for _ in range(number))
     rows = [
@@ -128,15 +128,15 @@ def make_clusters(
             channel=channel,
             release=channel.default_release,
             partitions=1,
-            due_at=None if due_seconds_ago is None else Now() - timedelta(seconds=due_seconds_ago - place / 1e6),
+            due_at=None if due_seconds_ago is None else Now() - timedelta(seconds=due_seconds_ago - index / 1e6),
         )
-        for place, audience in enumerate(audiences)
+        for index, audience in enumerate(audiences)
     ]
     return Cluster.objects.bulk_create(rows)
 
 
 def ask(**overrides: Any) -> ClusterRequest:
-    """A request for a small cluster in the pretended region."""
+    """Return a request for a small cluster in the in-memory region."""
     fields = {
         "name": "orders",
         "stage": "dev",

@@ -1,4 +1,4 @@
-"""Work that may kill the process that does it."""
+"""Run code that may kill its own process."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 
 def is_killed_in(work: Callable[[], object]) -> bool:
-    """Do it in a process of its own; whether that was killed. It must not fail."""
+    """Run `work` in a child process, and return whether the child was killed. It must not raise."""
     child = os.fork()
     if child == 0:
         failed = 1
@@ -16,10 +16,10 @@ def is_killed_in(work: Callable[[], object]) -> bool:
             work()
             failed = 0
         finally:
-            os._exit(failed)  # or this process would go on as a second run of the tests
+            os._exit(failed)  # otherwise the child would continue as a second test run
     _, status = os.waitpid(child, 0)
     if os.WIFEXITED(status):
-        assert os.WEXITSTATUS(status) == 0, "something broke in the process"
+        assert os.WEXITSTATUS(status) == 0, "the child process raised an exception"
         return False
     assert os.WTERMSIG(status) == signal.SIGKILL
     return True

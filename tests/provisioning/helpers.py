@@ -1,4 +1,4 @@
-"""Steps that several test modules take: reconcile a cluster, back it up, race changes."""
+"""Shared test steps: reconcile a cluster, back it up, race changes."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def turn(cluster: Cluster, times: int = 1) -> None:
 
 
 def turn_until_rest(cluster: Cluster, *, most: int = 30) -> None:
-    """Take turns as the worker and the sweep would, with waiting times left out, until nothing is under way."""
+    """Reconcile as a worker would, skipping all delays, until no operation is in progress."""
     for _ in range(most):
         make_due(cluster)
         if not reconciler.turn(cluster.pk) and not cluster.operations.filter(state__in=OPEN_STATES).exists():
@@ -77,7 +77,7 @@ def fresh(cluster: Cluster) -> Cluster:
 
 
 def race(changes: list[Callable[[], object]]) -> list[ControlPlaneError | None]:
-    """Run all changes at once, each on a connection of its own; returns what each was refused with."""
+    """Run all changes at once, each on its own connection. Return their errors, with None for each success."""
     results: list[ControlPlaneError | None] = []
     gate = threading.Barrier(len(changes))
 

@@ -1,6 +1,6 @@
-"""Worker processes that die where a test wants them to: forked, killed for real, on committed rows.
+"""Forked workers that run on committed rows and are killed at a chosen point.
 
-The region lives in a folder, or is a real one, so that what a killed worker began in it stays begun.
+The region is real or stored in a folder, so a killed worker's actions persist.
 """
 
 from __future__ import annotations
@@ -28,17 +28,17 @@ from tests.factories import Person
 from tests.provisioning.dying import is_killed_in
 from tests.provisioning.shared_region import SharedRegion
 
-# What a turn is for; None when nothing is left to do.
+# A reconciliation's action; None if nothing is left to do.
 Step = planner.Action | None
 
 
 def step_of(action: Step) -> Step:
-    """What a turn was for, but for which of several brokers that begin at once had not begun yet: that is chance."""
+    """Normalize an action. Which of several concurrently starting nodes still need a start depends on timing."""
     return replace(action, nodes=()) if isinstance(action, planner.StartEngine) else action
 
 
 class Point(StrEnum):
-    """Where in a turn the worker dies."""
+    """The point in a reconciliation at which the worker is killed."""
 
     BEFORE_CALL = "before_call"
     AFTER_CALL = "after_call"
@@ -47,29 +47,31 @@ class Point(StrEnum):
 
 
 class Owner(Protocol):
-    """Somebody with committed rows, in whichever region."""
+    """A user with committed rows, in any kind of region."""
 
     @property
     def person(self) -> Person: ...
 
     def create(self, **overrides: Any) -> Operation:
-        """Have a new cluster of theirs wished."""
+        """Request a new cluster."""
 
     def backed_up(self, **overrides: Any) -> Backup:
-        """The only backup of a new cluster of theirs."""
+        """Create a cluster and return its only backup."""
 
     def healthy(self, **overrides: Any) -> Cluster:
-        """A new cluster of theirs, at rest."""
+        """Create a cluster and wait until it has converged."""
 
     def run(self, cluster: Cluster) -> Cluster:
-        """Take turns until nothing is left to do."""
+        """Reconcile until nothing is left to do."""
 
-    def ask(self, service: Callable[..., Operation], cluster: Cluster, **wish: Any) -> Operation:
-        """Have a wish of theirs recorded."""
+    def ask(self, service: Callable[..., Operation], cluster: Cluster, **arguments: Any) -> Operation:
+        """Request a change by calling a service."""
 
 
-def from_healthy(service: Callable[..., Operation], size: str = "small", **wish: Any) -> Callable[[Owner], Operation]:
-    return lambda owner: owner.ask(service, owner.healthy(plan_type=size), **wish)
+def from_healthy(
+    service: Callable[..., Operation], size: str = "small", **arguments: Any
+) -> Callable[[Owner], Operation]:
+    return lambda owner: owner.ask(service, owner.healthy(plan_type=size), **arguments)
 
 
 def resumption(owner: Owner) -> Operation:
@@ -89,11 +91,11 @@ def shrinking(owner: Owner) -> Operation:
 
 
 def restoring(size: str) -> Callable[[Owner], Operation]:
-    def wish(owner: Owner) -> Operation:
+    def start(owner: Owner) -> Operation:
         backup = owner.backed_up(plan_type=size)
         return owner.ask(services.restore_backup, backup.cluster, backup_id=backup.pk)
 
-    return wish
+    return start
 
 
 def copying(owner: Owner) -> Operation:
@@ -105,15 +107,15 @@ def drilling(owner: Owner) -> Operation:
 
 
 def facts_of(region: SharedRegion, cluster_id: UUID) -> dict[str, Any]:
-    """What is there of a cluster in the end, without how often it was tried."""
+    """Return a cluster's state in the region, without the fields that depend on the number of attempts."""
     state = region.read()
     former = {"former": state.former_engines[cluster_id]} if cluster_id in state.former_engines else {}
     cluster = state.clusters.get(cluster_id)
     if cluster is None:
         return former
-    kept = {one.name: getattr(cluster, one.name) for one in fields(cluster) if one.name not in _HISTORY}
-    brokers = {node: (one.running, one.release, one.former) for node, one in cluster.brokers.items()}
-    return {**kept, **former, "brokers": brokers, "endpoint": bool(cluster.endpoint), "restored": len(cluster.restored)}
+    kept = {field.name: getattr(cluster, field.name) for field in fields(cluster) if field.name not in _HISTORY}
+    nodes = {node_id: (node.running, node.release, node.former) for node_id, node in cluster.brokers.items()}
+    return {**kept, **former, "brokers": nodes, "endpoint": bool(cluster.endpoint), "restored": len(cluster.restored)}
 
 
 _HISTORY = ("starts", "last_exit", "backups", "card")
@@ -123,73 +125,73 @@ NOTHING = services.TurnOutcome(None, None)
 
 
 def take_turn(cluster_id: UUID) -> services.TurnOutcome:
-    """Take the cluster's next turn here, and return what came of it."""
-    outcomes: list[services.TurnOutcome] = []
+    """Reconcile the cluster once in this process, and return the result."""
+    results: list[services.TurnOutcome] = []
     record = services.record_turn
 
-    def note(subject: Any, outcome: services.TurnOutcome) -> None:
-        outcomes.append(outcome)
-        record(subject, outcome)
+    def capture(inputs: Any, result: services.TurnOutcome) -> None:
+        results.append(result)
+        record(inputs, result)
 
     let_come(cluster_id)
-    with patch.object(services, "record_turn", note):
+    with patch.object(services, "record_turn", capture):
         reconciler.turn(cluster_id)
-    return outcomes[0] if outcomes else NOTHING
+    return results[0] if results else NOTHING
 
 
 def let_come(cluster_id: UUID) -> None:
-    """Pass the time that has to pass before the next turn, a dead worker's lease included."""
+    """Skip all delays before the next reconciliation, including a crashed worker's lease."""
     past = Now() - timedelta(seconds=1)
     rows = Cluster.objects.filter(pk=cluster_id, deleted_at=None)
     rows.update(due_at=past, lease_expires_at=None, start_after=F("start_after") - timedelta(minutes=10))
 
 
 def die_in_turn(cluster_id: UUID, point: Point) -> None:
-    """Take the cluster's next turn in a process that is killed at this point."""
-    assert turn_or_die(cluster_id, point), "the worker came to its end"
+    """Reconcile once in a process that is killed at this point."""
+    assert turn_or_die(cluster_id, point), "the worker was not killed"
 
 
 @contextmanager
-def _deadly(point_of: Callable[[Any], Point | None], tell: Callable[[Any], object]) -> Iterator[None]:
-    """Die in the next turn at the point there is for its action; it is told first."""
+def _kill_at(point_of: Callable[[Any], Point | None], report: Callable[[Any], object]) -> Iterator[None]:
+    """Kill this process at the point that `point_of` returns for an action, after reporting the action."""
     execute, record = executor.execute, services.record_turn
 
-    def dying(action: Any, before: Point, after: Point, do: Callable[[], Any]) -> Any:
+    def run_or_kill(action: Any, before: Point, after: Point, do: Callable[[], Any]) -> Any:
         point = point_of(action)
         if point not in (before, after):
             return do()
         if point is after:
             do()
-        tell(action)
+        report(action)
         os.kill(os.getpid(), signal.SIGKILL)
         return None
 
-    def executing(action: Any, *arguments: Any, **named: Any) -> Any:
-        return dying(action, Point.BEFORE_CALL, Point.AFTER_CALL, lambda: execute(action, *arguments, **named))
+    def patched_execute(action: Any, *arguments: Any, **kwargs: Any) -> Any:
+        return run_or_kill(action, Point.BEFORE_CALL, Point.AFTER_CALL, lambda: execute(action, *arguments, **kwargs))
 
-    def recording(subject: Any, outcome: services.TurnOutcome) -> Any:
-        return dying(outcome.action, Point.BEFORE_RECORD, Point.AFTER_RECORD, lambda: record(subject, outcome))
+    def patched_record(inputs: Any, result: services.TurnOutcome) -> Any:
+        return run_or_kill(result.action, Point.BEFORE_RECORD, Point.AFTER_RECORD, lambda: record(inputs, result))
 
-    with patch.object(executor, "execute", executing), patch.object(services, "record_turn", recording):
+    with patch.object(executor, "execute", patched_execute), patch.object(services, "record_turn", patched_record):
         yield
 
 
 def act_as_system() -> None:
-    """See every organization, as worker and clock do."""
+    """Access all organizations, as the worker and clock processes do."""
     with connection.cursor() as cursor:
         cursor.execute("SET ROLE flowplane_system")
 
 
 def turn_or_die(cluster_id: UUID, point: Point, action: type = object) -> bool:
-    """Take the next turn in a process that is killed at this point of it if the turn is for such an action.
+    """Reconcile once in a process that is killed at `point` if the action has this type. Return whether it was.
 
-    For regions whose own pace decides how many turns there are. Returns whether it was killed.
+    This is for regions whose timing decides the number of reconciliations.
     """
-    return _is_killed(cluster_id, lambda one: point if isinstance(one, action) else None)
+    return _is_killed(cluster_id, lambda planned: point if isinstance(planned, action) else None)
 
 
 def turn_among_deaths(cluster_id: UUID, points: Mapping[Step, Point]) -> list[Step]:
-    """Take the next turn in a process that is killed where its step has a point; that step, if it was."""
+    """Reconcile once in a process that is killed if its step is in `points`. Return that step if it was killed."""
     reader, writer = os.pipe()
     try:
         _is_killed(
@@ -198,33 +200,33 @@ def turn_among_deaths(cluster_id: UUID, points: Mapping[Step, Point]) -> list[St
             lambda action: os.write(writer, repr(step_of(action)).encode()),
         )
         os.close(writer)
-        told = os.read(reader, 1000).decode()
-        return [step for step in points if repr(step) == told]
+        reported = os.read(reader, 1000).decode()
+        return [step for step in points if repr(step) == reported]
     finally:
         os.close(reader)
 
 
 def _is_killed(
-    cluster_id: UUID, point_of: Callable[[Any], Point | None], tell: Callable[[Any], object] = lambda _: None
+    cluster_id: UUID, point_of: Callable[[Any], Point | None], report: Callable[[Any], object] = lambda _: None
 ) -> bool:
-    def take() -> None:
+    def reconcile() -> None:
         act_as_system()
-        with _deadly(point_of, tell):
+        with _kill_at(point_of, report):
             reconciler.turn(cluster_id)
 
     let_come(cluster_id)
     connection.close()
     try:
-        return is_killed_in(take)
+        return is_killed_in(reconcile)
     finally:
         act_as_system()
 
 
-def is_over(outcome: TurnOutcome, cluster: Cluster) -> bool:
-    """Whether nothing is left to do."""
-    return isinstance(outcome.action, planner.CloseCluster) or (outcome.action is None and not is_busy(cluster))
+def is_over(result: TurnOutcome, cluster: Cluster) -> bool:
+    """Return whether nothing is left to do."""
+    return isinstance(result.action, planner.CloseCluster) or (result.action is None and not is_busy(cluster))
 
 
 def is_busy(cluster: Cluster) -> bool:
-    """Whether an operation is under way."""
+    """Return whether an operation is in progress."""
     return Operation.objects.filter(cluster=cluster, state__in=OPEN_STATES).exists()

@@ -1,6 +1,6 @@
-"""A region in memory that does what it is told, or misbehaves on demand: for the loop's own tests.
+"""An in-memory region with fault injection, for testing the reconciler.
 
-It shows the behaviour that the contract suite asks of every backend, without an engine.
+It behaves as the contract suite requires of every backend, without running an engine.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from provisioning.spec import (
 
 @dataclass
 class PretendBroker:
-    """One broker: a process and its data."""
+    """One node: a process and its data."""
 
     running: bool = False
     stopping: bool = False
@@ -35,7 +35,7 @@ class PretendBroker:
     release: str = ""
     healthy: bool = False
     data_epoch: int = 0
-    # (release, data epoch) of what is kept for going back.
+    # (release, timeline) of the rollback data.
     former: tuple[str, int] | None = None
 
 
@@ -58,18 +58,18 @@ class PretendCluster:
 
 @dataclass
 class PretendRegion:
-    """Engines as facts in a dictionary.
+    """A backend whose engines are entries in a dictionary.
 
     Attributes:
-        calls: every call that arrived, in order, as `(verb, epoch)`.
-        faults: verb -> errors to raise, one for each call, before anything is done.
-        after: verb -> errors to raise after the thing was done, as when an answer is lost on its way.
-        slow: boots, stops, backups, restores and releases do not finish by themselves; `finish()` lets them.
-        crash_on_start: engines end right after their start.
-        crashing_release: those of this release do.
-        damaged: data of this epoch cannot be read: engines that begin with it do not come up, and say so.
-        failing: work that comes to nothing: "backup", "restore".
-        age_seconds: how old every sight is.
+        calls: every call, in order, as `(verb, fencing token)`.
+        faults: verb -> errors to raise before the call takes effect, one per call.
+        faults_after: verb -> errors to raise after the call took effect, as when a response is lost.
+        slow: starts, stops, backups, restores and releases stay in progress until `finish()`.
+        crash_on_start: engines exit right after they start.
+        crashing_release: engines of this release exit right after they start.
+        damaged: the timeline whose data is unreadable. Engines on it report damage and never become healthy.
+        failing: the tasks that fail: "backup", "restore".
+        age_seconds: the age of every observation.
     """
 
     clusters: dict[UUID, PretendCluster] = field(default_factory=dict)
@@ -102,54 +102,54 @@ class PretendRegion:
 
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
         self._raise("observe", self.faults)
-        known = ObservedCluster(release=self.release, release_detail=self.release_detail)
+        base = ObservedCluster(release=self.release, release_detail=self.release_detail)
         cluster = self.clusters.get(desired.cluster_id)
         if cluster is None:
             data = Work.ABSENT if desired.data.epoch else Work.DONE
-            return replace(known, data=data)
-        brokers = tuple(self._see(node, one, desired) for node, one in sorted(cluster.brokers.items()))
-        members = cluster.members if any(one.running for one in brokers) else ()
-        counted = [one for one in brokers if one.node in (members or desired.nodes)]
+            return replace(base, data=data)
+        nodes = tuple(self._observe_node(node_id, node, desired) for node_id, node in sorted(cluster.brokers.items()))
+        members = cluster.members if any(node.running for node in nodes) else ()
+        member_nodes = [node for node in nodes if node.node in (members or desired.nodes)]
         return replace(
-            known,
+            base,
             exists=True,
-            brokers=brokers,
-            available=bool(counted) and sum(one.healthy for one in counted) > len(counted) // 2,
+            brokers=nodes,
+            available=bool(member_nodes) and sum(node.healthy for node in member_nodes) > len(member_nodes) // 2,
             members=members,
             is_balanced=cluster.is_balanced,
             data=self._data_of(cluster, desired),
             data_detail="The backup cannot be read." if "restore" in self.failing else "",
             backup=cluster.backups.get(desired.backup.number, Work.ABSENT) if desired.backup else Work.ABSENT,
             backup_detail="The store does not answer." if "backup" in self.failing else "",
-            keeps_former=any(one.former for one in cluster.brokers.values()),
+            keeps_former=any(node.former for node in cluster.brokers.values()),
             endpoint=cluster.endpoint,
             age_seconds=self.age_seconds,
             restarts=cluster.starts,
             last_exit=cluster.last_exit,
             damage=cluster.damage
-            if all(one.data_epoch == desired.data.epoch for one in cluster.brokers.values())
+            if all(node.data_epoch == desired.data.epoch for node in cluster.brokers.values())
             else "",
             entrance=cluster.entrance,
         )
 
     @staticmethod
-    def _see(node: int, broker: PretendBroker, desired: DesiredCluster) -> ObservedBroker:
+    def _observe_node(node_id: int, node: PretendBroker, desired: DesiredCluster) -> ObservedBroker:
         return ObservedBroker(
-            node=node,
-            running=broker.running,
-            stopping=broker.stopping,
-            digest=broker.digest,
-            release=broker.release,
-            answers=broker.running and not broker.stopping,
-            healthy=broker.running and broker.healthy,
-            has_wished_data=broker.data_epoch == desired.data.epoch,
+            node=node_id,
+            running=node.running,
+            stopping=node.stopping,
+            digest=node.digest,
+            release=node.release,
+            answers=node.running and not node.stopping,
+            healthy=node.running and node.healthy,
+            has_wished_data=node.data_epoch == desired.data.epoch,
         )
 
     @staticmethod
     def _data_of(cluster: PretendCluster, desired: DesiredCluster) -> Work:
-        epochs = {one.data_epoch for one in cluster.brokers.values()}
-        formers = {one.former[1] for one in cluster.brokers.values() if one.former}
-        if desired.data.epoch in epochs | formers or (not epochs and not desired.data.epoch):
+        timelines = {node.data_epoch for node in cluster.brokers.values()}
+        previous_timelines = {node.former[1] for node in cluster.brokers.values() if node.former}
+        if desired.data.epoch in timelines | previous_timelines or (not timelines and not desired.data.epoch):
             return Work.DONE
         return cluster.restored.get(desired.data.epoch, Work.ABSENT)
 
@@ -163,77 +163,77 @@ class PretendRegion:
 
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
         assert not self.former.look(desired.cluster_id).is_running, "the former engine still has the endpoint"
-        cluster = self._reach("start", desired.cluster_id, epoch)
-        for node in nodes:
-            broker = cluster.brokers.setdefault(node, PretendBroker(data_epoch=desired.data.epoch))
-            if not broker.running:
-                self._launch(cluster, broker, desired)
+        cluster = self._enter_cluster("start", desired.cluster_id, epoch)
+        for node_id in nodes:
+            node = cluster.brokers.setdefault(node_id, PretendBroker(data_epoch=desired.data.epoch))
+            if not node.running:
+                self._launch(cluster, node, desired)
         cluster.endpoint = Endpoint(f"{desired.host_name}:26500")
         cluster.entrance = None if cluster.entrance is None else True
         cluster.card = desired.card
         cluster.members = cluster.members or tuple(sorted(cluster.brokers))
         self._raise("start", self.after)
 
-    def _launch(self, cluster: PretendCluster, broker: PretendBroker, desired: DesiredCluster) -> None:
-        was = (broker.release, broker.data_epoch)
-        now = (desired.release.version, desired.data.epoch)
-        if broker.former == now:
-            broker.former = None
-        elif broker.release and was != now:
-            broker.former = was
+    def _launch(self, cluster: PretendCluster, node: PretendBroker, desired: DesiredCluster) -> None:
+        previous = (node.release, node.data_epoch)
+        current = (desired.release.version, desired.data.epoch)
+        if node.former == current:
+            node.former = None
+        elif node.release and previous != current:
+            node.former = previous
         crashes = self.crash_on_start or self.crashing_release == desired.release.version
-        broker.release, broker.data_epoch = now
-        broker.digest, broker.running, broker.stopping = desired.digest, not crashes, False
-        is_damaged = broker.data_epoch == self.damaged
-        broker.healthy = not crashes and not self.slow and not is_damaged
+        node.release, node.data_epoch = current
+        node.digest, node.running, node.stopping = desired.digest, not crashes, False
+        is_damaged = node.data_epoch == self.damaged
+        node.healthy = not crashes and not self.slow and not is_damaged
         cluster.damage = "Files are damaged." if is_damaged else ""
         cluster.starts += 1
-        cluster.last_exit = "The engine ended right after its start." if crashes else cluster.last_exit
+        cluster.last_exit = "The engine exited right after it started." if crashes else cluster.last_exit
         cluster.is_balanced = len(cluster.brokers) == 1
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
-        cluster = self._reach("stop", desired.cluster_id, epoch)
+        cluster = self._enter_cluster("stop", desired.cluster_id, epoch)
         cluster.card = desired.card
         cluster.damage = ""
-        for node in nodes:
-            broker = cluster.brokers[node]
-            broker.running, broker.stopping, broker.healthy = self.slow, self.slow, False
+        for node_id in nodes:
+            node = cluster.brokers[node_id]
+            node.running, node.stopping, node.healthy = self.slow, self.slow, False
         self._raise("stop", self.after)
 
     def rescale(self, desired: DesiredCluster, *, epoch: int) -> None:
-        cluster = self._reach("rescale", desired.cluster_id, epoch)
+        cluster = self._enter_cluster("rescale", desired.cluster_id, epoch)
         cluster.members = tuple(desired.nodes)
-        for broker in cluster.brokers.values():
-            broker.healthy = broker.running
+        for node in cluster.brokers.values():
+            node.healthy = node.running
         self._raise("rescale", self.after)
 
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
-        cluster = self._reach("retire", desired.cluster_id, epoch)
-        for node in nodes:
-            assert node not in cluster.members, "a broker was retired that the engine counts on"
-            cluster.brokers.pop(node, None)
+        cluster = self._enter_cluster("retire", desired.cluster_id, epoch)
+        for node_id in nodes:
+            assert node_id not in cluster.members, "a node was retired while it was still a member"
+            cluster.brokers.pop(node_id, None)
         self._raise("retire", self.after)
 
     def rebalance(self, desired: DesiredCluster, *, epoch: int) -> None:
-        self._reach("rebalance", desired.cluster_id, epoch).is_balanced = True
+        self._enter_cluster("rebalance", desired.cluster_id, epoch).is_balanced = True
         self._raise("rebalance", self.after)
 
     def back_up(self, desired: DesiredCluster, *, epoch: int) -> None:
-        cluster = self._reach("back_up", desired.cluster_id, epoch)
+        cluster = self._enter_cluster("back_up", desired.cluster_id, epoch)
         assert desired.backup is not None
-        over = Work.FAILED if "backup" in self.failing else Work.DONE
-        cluster.backups.setdefault(desired.backup.number, Work.RUNNING if self.slow else over)
+        final_state = Work.FAILED if "backup" in self.failing else Work.DONE
+        cluster.backups.setdefault(desired.backup.number, Work.RUNNING if self.slow else final_state)
         self._raise("back_up", self.after)
 
     def restore(self, desired: DesiredCluster, *, epoch: int) -> None:
-        cluster = self._reach("restore", desired.cluster_id, epoch)
-        over = Work.FAILED if "restore" in self.failing else Work.DONE
-        cluster.restored[desired.data.epoch] = Work.RUNNING if self.slow else over
+        cluster = self._enter_cluster("restore", desired.cluster_id, epoch)
+        final_state = Work.FAILED if "restore" in self.failing else Work.DONE
+        cluster.restored[desired.data.epoch] = Work.RUNNING if self.slow else final_state
         self._raise("restore", self.after)
 
     def let_go(self, desired: DesiredCluster, *, epoch: int) -> None:
-        for broker in self._reach("let_go", desired.cluster_id, epoch).brokers.values():
-            broker.former = None
+        for node in self._enter_cluster("let_go", desired.cluster_id, epoch).brokers.values():
+            node.former = None
         self._raise("let_go", self.after)
 
     def delete(self, cluster_id: UUID, *, epoch: int) -> bool:
@@ -246,8 +246,8 @@ class PretendRegion:
 
     def belongings(self, cluster_id: UUID) -> tuple[str, ...]:
         self._raise("belongings", self.faults)
-        brokers = self.clusters.get(cluster_id, PretendCluster()).brokers
-        return (*(f"Broker {node}" for node in sorted(brokers)), *self.former.look(cluster_id).places)
+        nodes = self.clusters.get(cluster_id, PretendCluster()).brokers
+        return (*(f"Broker {node_id}" for node_id in sorted(nodes)), *self.former.look(cluster_id).places)
 
     def drop_backup(self, backup: BackupRef) -> bool:
         self._enter("drop_backup", 0)
@@ -276,30 +276,30 @@ class PretendRegion:
         yield from list(self.clusters)
 
     def finish(self) -> None:
-        """Let everything that was begun be done."""
+        """Complete all tasks in progress."""
         if self.release is ReleaseState.PREPARING:
             self.release = ReleaseState.READY
         for cluster in self.clusters.values():
-            for broker in cluster.brokers.values():
-                broker.running = broker.running and not broker.stopping
-                broker.stopping, broker.healthy = False, broker.running
-            for work in (cluster.backups, cluster.restored):
-                work.update({key: Work.DONE for key, how_far in work.items() if how_far is Work.RUNNING})
+            for node in cluster.brokers.values():
+                node.running = node.running and not node.stopping
+                node.stopping, node.healthy = False, node.running
+            for tasks in (cluster.backups, cluster.restored):
+                tasks.update({key: Work.DONE for key, state in tasks.items() if state is Work.RUNNING})
 
     def kill(self, cluster_id: UUID, node: int = 0) -> None:
-        """A broker dies without being told to."""
-        broker = self.clusters[cluster_id].brokers[node]
-        broker.running, broker.healthy = False, False
+        """Simulate a node crash."""
+        target = self.clusters[cluster_id].brokers[node]
+        target.running, target.healthy = False, False
 
     def is_running(self, cluster_id: UUID) -> bool:
-        """Whether any broker of a cluster lives."""
-        return any(broker.running for broker in self.clusters[cluster_id].brokers.values())
+        """Return whether any node of the cluster is running."""
+        return any(node.running for node in self.clusters[cluster_id].brokers.values())
 
     def verbs(self) -> list[str]:
-        """What was asked of the region, in order."""
+        """Return the verbs of all calls, in order."""
         return [verb for verb, _ in self.calls]
 
-    def _reach(self, verb: str, cluster_id: UUID, epoch: int) -> PretendCluster:
+    def _enter_cluster(self, verb: str, cluster_id: UUID, epoch: int) -> PretendCluster:
         self._fence(cluster_id, epoch)
         self._enter(verb, epoch)
         return self.clusters.setdefault(cluster_id, PretendCluster())
@@ -310,7 +310,7 @@ class PretendRegion:
 
     def _fence(self, cluster_id: UUID, epoch: int) -> None:
         if epoch < self.epochs.get(cluster_id, 0):
-            raise Fenced("A newer turn has taken over.")
+            raise Fenced("A newer reconciliation has taken over.")
         self.epochs[cluster_id] = epoch
 
     @staticmethod
@@ -321,7 +321,7 @@ class PretendRegion:
 
 @dataclass
 class PretendFormerEngines:
-    """The region's former engines. In a `slow` region, nothing that is begun here comes to its end."""
+    """The region's former engines. In a `slow` region, their actions never complete."""
 
     region: PretendRegion
 

@@ -1,13 +1,17 @@
-"""The lease and fencing protocol, small enough to visit every state it can get into. Pure.
+"""A model of the lease and fencing protocol, small enough to explore exhaustively. Pure.
 
-One cluster's row, its region, the messages about it, and a few workers that may die, oversleep, or be overtaken at any
-point. Time is what may have happened by now: a due time comes, and a lease runs out, whenever that is worst. Numbers of
-epochs and turns are only compared, so states that differ in nothing else are one state.
+It has one cluster row, its region, its messages, and a few workers that may crash, stall or be superseded at any point.
+Time is nondeterministic: a row may become due, and a lease may expire, at the worst moment. Fencing tokens and claim
+numbers are only compared, so states that differ only in their absolute values are merged.
 
-`Rules()` is what the product does; each other value of a rule is a way in which it could have been built wrong. Where
-the model says a word, the product has: claim `statements._CLAIM`, record `statements._GIVE_BACK`, wish
-`services.operations.make_due`, wake `statements.WAKE`, the bell `wakeups.send_once` and `hear`, and the fence
-`ClusterBackend`'s promise about `epoch`.
+`Rules()` describes the product. Disabling a rule models a possible bug. The model maps to the code as follows:
+
+- claim: `sql._CLAIM`
+- record: `sql._RELEASE_LEASE`
+- accepting a change: `services.operations.make_due`
+- enqueue: `sql.ENQUEUE`
+- the pending flag: `workqueue.notify_once` and `workqueue.clear_pending`
+- the fence: `ClusterBackend`'s guarantee about `fencing_token`
 """
 
 from __future__ import annotations
@@ -20,7 +24,7 @@ from typing import NamedTuple
 
 
 class Wish(IntEnum):
-    """What is wanted: an engine, none, or that nothing is left and nobody ever looks again."""
+    """The desired state: one engine, no engine, or a deleted cluster that is never reconciled again."""
 
     RUN = 0
     REST = 1
@@ -28,7 +32,7 @@ class Wish(IntEnum):
 
 
 class Due(IntEnum):
-    """When the row's next turn is: `LATER` and `LEASE_END` become claimable by time alone."""
+    """When the row is next due. `LATER` and `LEASE_END` become claimable as time passes."""
 
     NEVER = 0
     LATER = 1
@@ -37,7 +41,7 @@ class Due(IntEnum):
 
 
 class Lease(IntEnum):
-    """Whether a turn has the row."""
+    """The state of the row's lease."""
 
     FREE = 0
     HELD = 1
@@ -45,7 +49,7 @@ class Lease(IntEnum):
 
 
 class Stage(IntEnum):
-    """Where in a turn a worker is; between any two it can die, sleep, or meet anybody."""
+    """A worker's position in a reconciliation. Between any two, it can crash, stall or interleave with others."""
 
     IDLE = 0
     LOOKING = 1
@@ -57,7 +61,7 @@ class Stage(IntEnum):
 
 
 class Worker(NamedTuple):
-    """One worker, with what it knows of its turn; `is_current`: no newer wish was accepted since its claim."""
+    """A worker's local state. `is_current` means that no change was accepted since its claim."""
 
     stage: Stage = Stage.IDLE
     epoch: int = 0
@@ -70,12 +74,12 @@ class Worker(NamedTuple):
 
     @property
     def is_content(self) -> bool:
-        """What it saw is what is wished; the last one to see a cluster that is to be gone closes it."""
+        """Whether its observation matches the desired state. For a deleted cluster, it then closes the row."""
         return self.saw_engine == (self.wish is Wish.RUN)
 
 
 class State(NamedTuple):
-    """Everything there is. `turns`, `acted` and `recorded` are our own book-keeping, which no rule may look at."""
+    """The whole system. `claims`, `acted` and `recorded` exist only to check invariants; no rule may read them."""
 
     due: Due = Due.NOW
     lease: Lease = Lease.FREE
@@ -98,7 +102,7 @@ class State(NamedTuple):
 
     @property
     def is_due(self) -> bool:
-        """Whether its time has come; a turn's lease and its due time run out at the same moment."""
+        """Whether the row is due. A claimed row becomes due at the moment its lease expires."""
         return self.due is Due.NOW or (self.due is Due.LEASE_END and self.lease is Lease.EXPIRED)
 
     @property
@@ -108,14 +112,14 @@ class State(NamedTuple):
 
     @property
     def has_converged(self) -> bool:
-        """The engine is as it is wished, the wish's operation is over, and no change is waiting to be noticed."""
-        is_as_wished = self.engines == int(self.wish is Wish.RUN) and self.is_closed == (self.wish is Wish.GONE)
-        return self.is_done and is_as_wished and not self.is_unseen_change
+        """Whether the engine is as desired, the operation is completed, and the watch has no event pending."""
+        is_as_desired = self.engines == int(self.wish is Wish.RUN) and self.is_closed == (self.wish is Wish.GONE)
+        return self.is_done and is_as_desired and not self.is_unseen_change
 
 
 @dataclass(frozen=True)
 class Rules:
-    """How the protocol is built; without a broker, anybody may look at any time, as a late message has it."""
+    """The protocol's design choices. Without a broker, a worker may poll at any time, as after a late message."""
 
     has_broker: bool = False
     has_fence: bool = True
@@ -131,7 +135,7 @@ class Rules:
 
 
 class Step(NamedTuple):
-    """Something that can happen: who does it, whether it is a fault, and what is so afterwards."""
+    """A transition: its actor, whether it is a fault, and the resulting state."""
 
     actor: str
     is_fault: bool
@@ -142,40 +146,40 @@ MOST_MESSAGES = 2
 
 
 def steps(state: State, rules: Rules) -> Iterator[Step]:
-    """All that can happen next."""
-    yield from _world(state, rules)
+    """Yield all possible transitions."""
+    yield from _environment_steps(state, rules)
     if rules.has_broker:
-        yield from _messages(state)
-    for place, worker in enumerate(state.workers):
+        yield from _message_steps(state)
+    for index, worker in enumerate(state.workers):
         if worker.stage is not Stage.IDLE:
-            yield Step(f"worker {place}", True, _with(state, place, Worker()))  # it dies here
-        for actor, after in _worker_steps(state, place, worker, rules):
+            yield Step(f"worker {index}", True, _with_worker(state, index, Worker()))  # the worker crashes
+        for actor, after in _worker_steps(state, index, worker, rules):
             yield Step(actor, False, after)
 
 
-# --- The world: wishes, deaths, time ---
+# --- The environment: changes, crashes, time ---
 
 
-def _world(state: State, rules: Rules) -> Iterator[Step]:
+def _environment_steps(state: State, rules: Rules) -> Iterator[Step]:
     if state.wishes_left and not state.is_closed:
         for wish in Wish:
             if wish is not state.wish:
                 yield Step("person", True, _accept(state, wish, rules))
     if state.deaths_left and state.engines:
-        died = state._replace(engines=state.engines - 1, deaths_left=state.deaths_left - 1, is_unseen_change=True)
-        yield Step("engine", True, died)
+        crashed = state._replace(engines=state.engines - 1, deaths_left=state.deaths_left - 1, is_unseen_change=True)
+        yield Step("engine", True, crashed)
     if state.is_unseen_change:
-        yield Step("watch", False, _wake(state._replace(is_unseen_change=False), rules))
+        yield Step("watch", False, _enqueue(state._replace(is_unseen_change=False), rules))
     if state.due is Due.LATER:
         yield Step("time", False, state._replace(due=Due.NOW))
     if state.lease is Lease.HELD:
-        is_overslept = any(w.stage > Stage.LOOKING and w.epoch == state.epoch for w in state.workers)
-        yield Step("time", is_overslept, state._replace(lease=Lease.EXPIRED))
+        is_stalled = any(w.stage > Stage.LOOKING and w.epoch == state.epoch for w in state.workers)
+        yield Step("time", is_stalled, state._replace(lease=Lease.EXPIRED))
 
 
 def _accept(state: State, wish: Wish, rules: Rules) -> State:
     workers = tuple(worker._replace(is_current=False) for worker in state.workers)
-    wished = state._replace(
+    changed = state._replace(
         wish=wish,
         is_done=False,
         wishes_left=state.wishes_left - 1,
@@ -184,68 +188,71 @@ def _accept(state: State, wish: Wish, rules: Rules) -> State:
         lease=Lease.FREE,
         workers=workers,
     )
-    return _ring(wished, rules)
+    return _notify(changed, rules)
 
 
-def _wake(state: State, rules: Rules) -> State:
-    """The earlier of its due time and now; a lease's end that has passed is earlier than now."""
+def _enqueue(state: State, rules: Rules) -> State:
+    """Set the due time to now, unless it is earlier. The end of an expired lease is earlier."""
     if state.is_closed:
         return state
-    return _ring(state if state.is_due else state._replace(due=Due.NOW), rules)
+    return _notify(state if state.is_due else state._replace(due=Due.NOW), rules)
 
 
 # --- Messages ---
 
 
-def _ring(state: State, rules: Rules) -> State:
+def _notify(state: State, rules: Rules) -> State:
     if state.is_ringing or not rules.has_broker:
         return state
     return state._replace(is_ringing=True, messages=min(MOST_MESSAGES, state.messages + 1))
 
 
-def _messages(state: State) -> Iterator[Step]:
+def _message_steps(state: State) -> Iterator[Step]:
     if state.messages:
         yield Step("broker", True, state._replace(messages=state.messages - 1))
         if state.messages < MOST_MESSAGES:
             yield Step("broker", True, state._replace(messages=state.messages + 1))
     if state.is_ringing:
-        yield Step("bell", True, state._replace(is_ringing=False))  # it falls by itself, early or late
+        yield Step("flag", True, state._replace(is_ringing=False))  # the flag may expire at any time
 
 
 # --- Workers ---
 
 
-def _worker_steps(state: State, place: int, worker: Worker, rules: Rules) -> Iterator[tuple[str, State]]:
-    me = f"worker {place}"
+def _worker_steps(state: State, index: int, worker: Worker, rules: Rules) -> Iterator[tuple[str, State]]:
+    actor = f"worker {index}"
     match worker.stage:
         case Stage.IDLE:
             if not rules.has_broker:
-                yield "clock" if state.is_claimable else "nobody", _with(state, place, Worker(Stage.LOOKING))
+                yield (
+                    "clock" if state.is_claimable else "late message",
+                    _with_worker(state, index, Worker(Stage.LOOKING)),
+                )
                 return
             if state.messages:
-                bell = state.is_ringing and not rules.bell_falls_before_look
-                heard = state._replace(messages=state.messages - 1, is_ringing=bell)
-                yield me, _with(heard, place, Worker(Stage.LOOKING))
+                flag = state.is_ringing and not rules.bell_falls_before_look
+                received = state._replace(messages=state.messages - 1, is_ringing=flag)
+                yield actor, _with_worker(received, index, Worker(Stage.LOOKING))
             if state.is_claimable:
-                yield "clock", _with(state, place, Worker(Stage.LOOKING))
+                yield "clock", _with_worker(state, index, Worker(Stage.LOOKING))
         case Stage.LOOKING:
-            yield me, _claim(state, place, rules)
+            yield actor, _claim(state, index, rules)
         case Stage.CLAIMED:
-            seen = worker._replace(stage=Stage.OBSERVED, saw_engine=state.engines > 0)
-            yield me, _with(state, place, seen)
+            observed = worker._replace(stage=Stage.OBSERVED, saw_engine=state.engines > 0)
+            yield actor, _with_worker(state, index, observed)
         case Stage.OBSERVED:
-            yield me, _begin(state, place, worker, rules)
+            yield actor, _plan(state, index, worker, rules)
         case Stage.CHECKED:
-            yield me, _act(state, place, worker, rules)
+            yield actor, _act(state, index, worker, rules)
         case Stage.ACTED:
-            yield me, _record(state, place, worker, rules)
+            yield actor, _record(state, index, worker, rules)
         case Stage.LEAVING:
-            yield me, _with(state._replace(is_ringing=False), place, Worker())
+            yield actor, _with_worker(state._replace(is_ringing=False), index, Worker())
 
 
-def _claim(state: State, place: int, rules: Rules) -> State:
+def _claim(state: State, index: int, rules: Rules) -> State:
     if not state.is_claimable:
-        return _with(state, place, Worker(Stage.IDLE if rules.bell_falls_before_look else Stage.LEAVING))
+        return _with_worker(state, index, Worker(Stage.IDLE if rules.bell_falls_before_look else Stage.LEAVING))
     epoch = state.epoch + 1 if rules.claim_raises_epoch else state.epoch
     claimed = state._replace(
         epoch=epoch,
@@ -253,28 +260,28 @@ def _claim(state: State, place: int, rules: Rules) -> State:
         due=Due.LEASE_END if rules.claim_comes_back else Due.NEVER,
         turns=state.turns + 1,
     )
-    turn = Worker(Stage.CLAIMED, epoch, claimed.turns, state.wish, is_current=True)
-    return _with(claimed, place, turn)
+    worker = Worker(Stage.CLAIMED, epoch, claimed.turns, state.wish, is_current=True)
+    return _with_worker(claimed, index, worker)
 
 
-def _begin(state: State, place: int, worker: Worker, rules: Rules) -> State:
-    """Plan on what was seen; an act is the region's, in one piece unless the fence is not where it belongs."""
+def _plan(state: State, index: int, worker: Worker, rules: Rules) -> State:
+    """Plan from the observation, then act. Acting is atomic unless the fence is checked outside the lock."""
     if worker.is_content and not (worker.wish is Wish.GONE and rules.closing_raises_fence):
-        return _with(state, place, worker._replace(stage=Stage.ACTED))
+        return _with_worker(state, index, worker._replace(stage=Stage.ACTED))
     if not rules.has_fence or rules.checks_fence_under_lock:
-        return _act(state, place, worker, rules)
+        return _act(state, index, worker, rules)
     if worker.epoch < state.fence:
-        return _with(state, place, worker._replace(stage=Stage.ACTED, was_refused=True))
-    return _with(state._replace(fence=worker.epoch), place, worker._replace(stage=Stage.CHECKED))
+        return _with_worker(state, index, worker._replace(stage=Stage.ACTED, was_refused=True))
+    return _with_worker(state._replace(fence=worker.epoch), index, worker._replace(stage=Stage.CHECKED))
 
 
-def _act(state: State, place: int, worker: Worker, rules: Rules) -> State:
+def _act(state: State, index: int, worker: Worker, rules: Rules) -> State:
     if rules.has_fence and rules.checks_fence_under_lock:
         if worker.epoch < state.fence:
-            return _with(state, place, worker._replace(stage=Stage.ACTED, was_refused=True))
+            return _with_worker(state, index, worker._replace(stage=Stage.ACTED, was_refused=True))
         state = state._replace(fence=worker.epoch)
     if worker.turn < state.acted:
-        state = state._replace(broken="an older turn acted after a newer one")
+        state = state._replace(broken="an older claim acted after a newer one")
     engines = state.engines
     if worker.wish is not Wish.RUN:
         engines = 0
@@ -287,47 +294,47 @@ def _act(state: State, place: int, worker: Worker, rules: Rules) -> State:
     acted = state._replace(
         engines=engines,
         acted=max(worker.turn, state.acted),
-        # Whoever did it: the watch sees each change, and forgets none while it lives.
+        # A running watch sees every change, whatever caused it.
         is_unseen_change=state.is_unseen_change or engines != state.engines,
     )
-    return _with(acted, place, worker._replace(stage=Stage.ACTED, has_begun=not worker.is_content))
+    return _with_worker(acted, index, worker._replace(stage=Stage.ACTED, has_begun=not worker.is_content))
 
 
-def _record(state: State, place: int, worker: Worker, rules: Rules) -> State:
-    """Give the lease back and look again: a worker goes on until nothing is due."""
-    looking = Worker(Stage.LOOKING)
+def _record(state: State, index: int, worker: Worker, rules: Rules) -> State:
+    """Release the lease and poll again. A worker continues until nothing is due."""
+    polling = Worker(Stage.LOOKING)
     if rules.record_checks_epoch and worker.epoch != state.epoch:
-        return _with(state, place, looking)
+        return _with_worker(state, index, polling)
     if worker.turn < state.recorded or worker.epoch != state.epoch:
-        state = state._replace(broken="a result of an older turn was recorded")
-    is_over = not worker.has_begun and not worker.was_refused
-    # After the lease's end a wake-up finds the row due, and leaves no trace of its own.
-    is_woken = rules.record_keeps_wake_ups and (
+        state = state._replace(broken="a result of an older claim was recorded")
+    is_finished = not worker.has_begun and not worker.was_refused
+    # Once the lease has expired, the row is already due, so enqueuing leaves no trace.
+    is_enqueued = rules.record_keeps_wake_ups and (
         state.is_due if rules.record_keeps_what_is_due else state.due is Due.NOW
     )
-    is_closed = is_over and worker.wish is Wish.GONE
+    is_closed = is_finished and worker.wish is Wish.GONE
     recorded = state._replace(
-        due=Due.NEVER if is_closed else Due.NOW if is_woken else Due.NEVER if is_over else Due.LATER,
+        due=Due.NEVER if is_closed else Due.NOW if is_enqueued else Due.NEVER if is_finished else Due.LATER,
         lease=Lease.FREE,
         is_closed=state.is_closed or is_closed,
-        is_done=state.is_done or (is_over and worker.is_current),
+        is_done=state.is_done or (is_finished and worker.is_current),
         is_unseen_change=state.is_unseen_change and not is_closed,
         recorded=max(worker.turn, state.recorded),
     )
-    return _with(recorded, place, looking)
+    return _with_worker(recorded, index, polling)
 
 
-def _with(state: State, place: int, worker: Worker) -> State:
-    workers = (*state.workers[:place], worker, *state.workers[place + 1 :])
+def _with_worker(state: State, index: int, worker: Worker) -> State:
+    workers = (*state.workers[:index], worker, *state.workers[index + 1 :])
     return _canonical(state, workers)
 
 
 def _canonical(state: State, workers: tuple[Worker, ...]) -> State:
-    """The state with these workers in one order, and with the smallest numbers: neither says anything."""
+    """Sort the workers and minimize the numbers, because neither order nor magnitude matters."""
     return state._replace(**_renumbered(workers, state.epoch, state.fence, state.turns, state.acted, state.recorded))
 
 
-@cache  # millions of steps have few of these among them
+@cache  # millions of steps share few distinct arguments
 def _renumbered(workers: tuple[Worker, ...], epoch: int, fence: int, turns: int, acted: int, recorded: int) -> dict:
     epoch_rank = sorted({0, epoch, fence, *(worker.epoch for worker in workers)}).index
     turn_rank = sorted({0, turns, acted, recorded, *(worker.turn for worker in workers)}).index
@@ -347,53 +354,53 @@ def _renumbered(workers: tuple[Worker, ...], epoch: int, fence: int, turns: int,
 
 @dataclass
 class Explored:
-    """Every state that can be reached, and what can happen in it.
+    """All reachable states and their transitions.
 
     Attributes:
-        steps: what can happen in each state; a broken state is not followed any further.
-        came_from: how each state was first reached.
+        steps: the transitions from each state. A broken state has none.
+        came_from: the state from which each state was first reached.
     """
 
     steps: dict[State, list[Step]]
     came_from: dict[State, State | None]
 
     def path_to(self, state: State) -> list[State]:
-        """A shortest way there."""
+        """Return a shortest path to the state."""
         path = [state]
         while (before := self.came_from[path[-1]]) is not None:
             path.append(before)
         return path[::-1]
 
     def broken(self) -> State | None:
-        """A nearest state that must not be."""
+        """Return a nearest state that violates an invariant."""
         return next((state for state in self.came_from if state.broken), None)
 
 
 def explore(
     start: State, rules: Rules, *, allows: Callable[[Step], bool] = lambda _: True, is_patient: bool = True
 ) -> Explored:
-    """Visit every state in order of its distance, by the steps that are allowed; impatient: until one is broken."""
+    """Search breadth-first along the allowed steps. Unless `is_exhaustive`, stop at the first broken state."""
     start = _canonical(start, start.workers)
-    found = Explored({}, {start: None})
+    graph = Explored({}, {start: None})
     # One object for each state, not for each step that leads there: less memory, and quicker to compare.
     known = {start: start}
-    ring = [start]
-    while ring and (is_patient or not any(state.broken for state in ring)):
-        further: list[State] = []
-        for state in ring:
-            found.steps[state] = possible = []
+    frontier = [start]
+    while frontier and (is_patient or not any(state.broken for state in frontier)):
+        next_frontier: list[State] = []
+        for state in frontier:
+            graph.steps[state] = possible = []
             for step in () if state.broken else filter(allows, steps(state, rules)):
                 if (after := known.get(step.after)) is None:
                     known[step.after] = after = step.after
-                    found.came_from[after] = state
-                    further.append(after)
+                    graph.came_from[after] = state
+                    next_frontier.append(after)
                 possible.append(Step(step.actor, step.is_fault, after))
-        ring = further
-    return found
+        frontier = next_frontier
+    return graph
 
 
 def cannot_converge(explored: Explored) -> list[State]:
-    """States from which not even good luck leads to convergence."""
+    """Return the states from which no path leads to convergence."""
     before: dict[State, list[State]] = {}
     for state, after in explored.steps.items():
         for step in after:
@@ -409,10 +416,10 @@ def cannot_converge(explored: Explored) -> list[State]:
 
 
 def may_never_converge(explored: Explored) -> State | None:
-    """A state from which a fair schedule without further faults goes on for ever, or stops, without convergence.
+    """Return a state from which a fair schedule without further faults loops or stops without converging.
 
-    Fair: whoever can do something all the time does it at some time. So a round trip goes on for ever only if everybody
-    acts in it, or is held up somewhere on it.
+    In a fair schedule, an actor that is always enabled eventually acts. A cycle can therefore repeat forever only if
+    every actor either acts in it or is blocked somewhere on it.
     """
     graph = {
         state: [step for step in after if not step.is_fault]
@@ -426,16 +433,16 @@ def may_never_converge(explored: Explored) -> State | None:
             if not graph[state]:
                 return state
             continue
-        everybody = {actor for actor, _ in inside}
+        actors = {actor for actor, _ in inside}
         acting = {actor for actor, stays in inside if stays}
-        held_up = {actor for actor in everybody if any(actor not in {s.actor for s in graph[q]} for q in component)}
-        if everybody <= acting | held_up:
+        blocked = {actor for actor in actors if any(actor not in {s.actor for s in graph[q]} for q in component)}
+        if actors <= acting | blocked:
             return next(iter(component))
     return None
 
 
 def _components(graph: dict[State, list[Step]]) -> Iterator[set[State]]:
-    """Tarjan's strongly connected components, without recursion."""
+    """Yield the strongly connected components by Tarjan's algorithm, without recursion."""
     index: dict[State, int] = {}
     low: dict[State, int] = {}
     stack: list[State] = []

@@ -1,4 +1,4 @@
-"""Rows as they are after the loop has done its work, for tests in which no turn is taken."""
+"""Rows as the reconciler would leave them, for tests that do not run it."""
 
 from __future__ import annotations
 
@@ -19,14 +19,16 @@ from provisioning.states import (
     Truth,
 )
 
-_WELL = (ConditionType.ACCEPTED, ConditionType.APPLIED, ConditionType.AVAILABLE, ConditionType.UP_TO_DATE)
+_HEALTHY_CONDITIONS = (ConditionType.ACCEPTED, ConditionType.APPLIED, ConditionType.AVAILABLE, ConditionType.UP_TO_DATE)
 
 
 def make_healthy(cluster: Cluster) -> Cluster:
-    """Have a cluster be as it is wished, and what was asked for be done."""
-    facts = [Condition(kind, Truth.TRUE, "Well", observed_generation=cluster.spec_generation) for kind in _WELL]
+    """Mark a cluster as converged and its open operation as completed."""
+    conditions = [
+        Condition(kind, Truth.TRUE, "Well", observed_generation=cluster.spec_generation) for kind in _HEALTHY_CONDITIONS
+    ]
     Cluster.objects.filter(pk=cluster.pk).update(
-        conditions=to_json(facts), was_healthy=True, observed_generation=cluster.spec_generation
+        conditions=to_json(conditions), was_healthy=True, observed_generation=cluster.spec_generation
     )
     for operation in Operation.objects.filter(cluster=cluster, state__in=OPEN_STATES):
         operation.steps.update(state=StepState.DONE, started_at=Now(), finished_at=Now())
@@ -38,7 +40,7 @@ def make_healthy(cluster: Cluster) -> Cluster:
 
 
 def put_on_former_engine(cluster: Cluster, /, **fields: Any) -> Cluster:
-    """Have a cluster be one that an earlier Flowplane made."""
+    """Turn a cluster into one that an earlier Flowplane release created."""
     release, _ = Release.objects.get_or_create(version="8.5.8", licence="zeebe-community-1.1", is_offered=False)
     Cluster.objects.filter(pk=cluster.pk).update(release=release, **fields)
     cluster.refresh_from_db()
@@ -46,7 +48,7 @@ def put_on_former_engine(cluster: Cluster, /, **fields: Any) -> Cluster:
 
 
 def make_backup(cluster: Cluster, /, **overrides: Any) -> Backup:
-    """A complete backup of a cluster, of its release and layout."""
+    """Create a completed backup with the cluster's release and layout."""
     fields: dict[str, Any] = {
         "organization_id": cluster.organization_id,
         "number": 1 + Backup.objects.filter(cluster=cluster).count(),

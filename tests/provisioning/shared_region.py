@@ -1,10 +1,10 @@
-"""The region in memory, kept in a folder: several processes of ours see the same engines and meet the same fence.
+"""A fake region stored in a folder, so that several processes share its engines and fencing tokens.
 
-As a program it is our own worker, clock or watch, with this region on offer:
+As a program, this module runs the real worker, clock or watch process with that region available:
 
     python -m tests.provisioning.shared_region worker|clock|watch
 
-and does to its own process what the test has planned for it.
+The process then suffers the faults that the test has injected.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 
 @dataclass
 class Plan:
-    """What processes meet in the region.
+    """Faults for the processes that call the region.
 
     Attributes:
-        deadly: a start of one of these ends the process that tries it, with the signal named.
-        is_deadly_once: only the first process that tries it.
-        slow_seconds: how long each look takes.
+        crash_signals: starting one of these clusters kills the calling process with the given signal.
+        crashes_once: only the first such process is killed.
+        slow_seconds: the duration of each observation.
     """
 
     deadly: dict[UUID, int] = field(default_factory=dict)
@@ -49,14 +49,14 @@ class Plan:
 
 
 class SharedRegion:
-    """A `PretendRegion` that is read from its file and written back at every call, under a lock."""
+    """A `FakeRegion` that is read from its file and written back at every call, under a lock."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
 
     @contextmanager
     def opened(self) -> Iterator[PretendRegion]:
-        """The region's state, while nobody else has it."""
+        """Yield the region's state under an exclusive lock, and save it afterwards."""
         with (self.folder / "lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             file = self.folder / "region"
@@ -64,50 +64,50 @@ class SharedRegion:
             try:
                 yield region
             finally:
-                unfinished = file.with_suffix(".new")  # whoever writes may be killed
+                unfinished = file.with_suffix(".new")  # the writer may be killed
                 unfinished.write_bytes(pickle.dumps(region))
                 unfinished.rename(file)
 
     @property
     def plan(self) -> Plan:
-        """What is planned for those who call."""
+        """The injected faults."""
         file = self.folder / "plan"
         plan: Plan = pickle.loads(file.read_bytes()) if file.exists() else Plan()
         return plan
 
     def expect(self, plan: Plan) -> None:
-        """Plan it."""
+        """Set the faults for all processes."""
         (self.folder / "plan").write_bytes(pickle.dumps(plan))
 
     def deaths(self) -> list[UUID]:
-        """Of what processes have died, in order."""
-        file = self.folder / "deaths"
+        """Return the ids of the clusters that crashed a process, in order."""
+        file = self.folder / "crashes"
         return [UUID(line) for line in file.read_text().split()] if file.exists() else []
 
     def read(self) -> PretendRegion:
-        """The region as it is now."""
+        """Return the region's current state."""
         with self.opened() as region:
             return region
 
     def __getattr__(self, verb: str) -> Any:
-        """Every other verb of the region's, carried out on its state."""
+        """Forward every other method to the stored region."""
         if not callable(getattr(PretendRegion, verb, None)):
             raise AttributeError(verb)
 
-        def call(*arguments: Any, **named: Any) -> Any:
+        def call(*arguments: Any, **kwargs: Any) -> Any:
             with self.opened() as region:
-                answer = getattr(region, verb)(*arguments, **named)
-                return list(answer) if isinstance(answer, Generator) else answer
+                result = getattr(region, verb)(*arguments, **kwargs)
+                return list(result) if isinstance(result, Generator) else result
 
         return call
 
     @property
     def former(self) -> SimpleNamespace:
-        """Its former engines, in the same way."""
+        """The former engines, forwarded in the same way."""
 
-        def call(verb: str, *arguments: Any, **named: Any) -> Any:
+        def call(verb: str, *arguments: Any, **kwargs: Any) -> Any:
             with self.opened() as region:
-                return getattr(region.former, verb)(*arguments, **named)
+                return getattr(region.former, verb)(*arguments, **kwargs)
 
         return SimpleNamespace(**{verb: partial(call, verb) for verb in ("look", "stop", "delete_data")})
 
@@ -117,29 +117,29 @@ class SharedRegion:
             return region.observe(desired)
 
     def changes(self, hears: Callable[[float], None]) -> Iterator[UUID]:
-        """Hear of nothing, for ever."""
+        """Report a live watch that never yields a change."""
         while True:
             hears(0.0)
             time.sleep(0.2)
             yield from ()
 
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
-        self._die_of(desired.cluster_id)
+        self._crash_if_planned(desired.cluster_id)
         with self.opened() as region:
             region.start(desired, nodes, epoch=epoch)
 
-    def _die_of(self, cluster_id: UUID) -> None:
+    def _crash_if_planned(self, cluster_id: UUID) -> None:
         plan = self.plan
         number = plan.deadly.get(cluster_id)
         if number is not None and not (plan.is_deadly_once and cluster_id in self.deaths()):
-            with (self.folder / "deaths").open("a") as file:
+            with (self.folder / "crashes").open("a") as file:
                 file.write(f"{cluster_id}\n")
             os.kill(os.getpid(), number)
-            time.sleep(60)  # the signal is on its way
+            time.sleep(60)  # wait for the signal
 
 
 def spawn(what: str, folder: Path, *, log: Path) -> subprocess.Popen[bytes]:
-    """Start our worker, clock or watch, as the database role it has in production, with the region of that folder."""
+    """Start a worker, clock or watch process with its production database role and the region in `folder`."""
     environment = {
         **os.environ,
         "FLOWPLANE_DATABASE_URL": os.environ["FLOWPLANE_DATABASE_URL"].replace("flowplane_app@", "flowplane_system@"),
@@ -156,12 +156,12 @@ def spawn(what: str, folder: Path, *, log: Path) -> subprocess.Popen[bytes]:
 
 
 def end(process: subprocess.Popen[bytes]) -> None:
-    """Kill a process of ours and collect it."""
+    """Kill a child process and reap it."""
     process.kill()
     process.wait(timeout=30)
 
 
-def _main(what: str) -> None:
+def _main(program: str) -> None:
     import django  # noqa: PLC0415 - only as a program
 
     os.environ.setdefault("DJANGO_SETTINGS_MODULE", "config.settings")
@@ -178,12 +178,12 @@ def _main(what: str) -> None:
         return cast(ClusterBackend, SharedRegion(Path(os.environ[FOLDER_VARIABLE])))
 
     executor.BACKENDS["shared"] = shared
-    if what == "watch":
-        # Regions of other tests are left in the database, and one that cannot be watched ends the process.
+    if program == "watch":
+        # Other tests leave regions in the database, and the process exits if it cannot watch one.
         for backend in Region.objects.values_list("backend", flat=True):
             executor.BACKENDS.setdefault(backend, shared)
-    if what != "worker":
-        call_command(what)
+    if program != "worker":
+        call_command(program)
     else:
         quiet = ["--without-gossip", "--without-mingle", "--without-heartbeat", "--loglevel", "INFO"]
         app.worker_main(["worker", "--pool", "threads", "--concurrency", "4", *quiet])

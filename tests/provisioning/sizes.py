@@ -1,4 +1,4 @@
-"""Sizes of several nodes or partitions. Only the tests' regions in memory can run them so far."""
+"""Sizes with several nodes or partitions. So far, only the in-memory regions can run them."""
 
 from __future__ import annotations
 
@@ -16,6 +16,6 @@ LARGER_SIZES = (
 
 
 def offer_larger_sizes() -> None:
-    """Add them to the catalogue."""
+    """Add these sizes to the catalogue."""
     for size in LARGER_SIZES:
         PlanType.objects.get_or_create(slug=size.slug, defaults=asdict(size))

@@ -21,8 +21,8 @@ SIZE = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=640
 
 
 def desired(lifecycle: Lifecycle = Lifecycle.RUNNING, *, audience: str = "a/1", **overrides: Any) -> DesiredCluster:
-    wish = DesiredCluster(UUID(int=1), 1, lifecycle, RELEASE, SIZE, audience=audience, host_name="a.example")
-    return replace(wish, **overrides)
+    base = DesiredCluster(UUID(int=1), 1, lifecycle, RELEASE, SIZE, audience=audience, host_name="a.example")
+    return replace(base, **overrides)
 
 
 DIGEST = desired().digest

@@ -1,22 +1,22 @@
-"""What ran out while the database was away is forgiven, and nothing else."""
+"""The period in which an outage explains an expired lease."""
 
 from __future__ import annotations
 
 from provisioning.absence import Absence
 
 
-def test_leases_are_forgiven_while_the_database_is_away_and_for_a_while_after_its_return() -> None:
+def test_an_outage_is_recent_while_it_lasts_and_during_the_grace_period() -> None:
     times = [0.0]
-    absence = Absence(40.0, lambda: times[-1])
-    absence.end()
-    seen = [absence.forgives]
-    absence.note()
+    outage = Absence(40.0, lambda: times[-1])
+    outage.end()
+    readings = [outage.forgives]
+    outage.note()
     times.append(600.0)
-    seen.append(absence.forgives)
-    absence.end()
+    readings.append(outage.forgives)
+    outage.end()
     times.append(639.0)
-    absence.end()
-    seen.append(absence.forgives)
+    outage.end()
+    readings.append(outage.forgives)
     times.append(640.0)
-    seen.append(absence.forgives)
-    assert seen == [False, True, True, False]
+    readings.append(outage.forgives)
+    assert readings == [False, True, True, False]

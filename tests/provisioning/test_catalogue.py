@@ -11,7 +11,7 @@ from tests.provisioning.helpers import migrate_catalogue
 VERSIONS = {release.version: release for release in RELEASES}
 
 
-def test_only_our_own_engines_releases_are_in_the_catalogue() -> None:
+def test_the_catalogue_has_only_managed_releases() -> None:
     assert all(is_managed(release.version) for release in RELEASES)
 
 
@@ -23,7 +23,7 @@ def test_channels_and_upgrade_paths_name_releases_that_exist() -> None:
         assert set(release.upgrades_from) <= VERSIONS.keys() - {release.version}
 
 
-def test_sizes_fit_together() -> None:
+def test_sizes_are_consistent() -> None:
     for size in PLAN_TYPES:
         assert size.heap_mib < size.memory_mib
         assert size.replication_factor <= size.brokers
@@ -32,7 +32,7 @@ def test_sizes_fit_together() -> None:
 
 @pytest.mark.django_db
 @pytest.mark.usefixtures("nothing_else")
-def test_a_size_that_comes_with_an_upgrade_is_offered_by_an_operator() -> None:
+def test_a_size_added_by_an_upgrade_starts_disabled() -> None:
     was_offered = set(PlanType.objects.filter(is_offered=True).exclude(slug="single-4g").values_list("slug", flat=True))
     PlanType.objects.filter(slug="single-4g").delete()
     call_command("bootstrap")
@@ -41,14 +41,14 @@ def test_a_size_that_comes_with_an_upgrade_is_offered_by_an_operator() -> None:
 
 
 def offered_sizes() -> dict[str, tuple[str, int, int]]:
-    return {one.slug: (one.name, one.memory_mib, one.disk_mib) for one in PlanType.objects.filter(is_offered=True)}
+    return {size.slug: (size.name, size.memory_mib, size.disk_mib) for size in PlanType.objects.filter(is_offered=True)}
 
 
 @pytest.mark.django_db
 def test_a_migrated_catalogue_offers_the_sizes_of_a_new_installation() -> None:
     PlanType.objects.filter(slug__in=("micro", "single-4g")).delete()
     migrate_catalogue()
-    assert offered_sizes() == {one.slug: (one.name, one.memory_mib, one.disk_mib) for one in PLAN_TYPES}
+    assert offered_sizes() == {size.slug: (size.name, size.memory_mib, size.disk_mib) for size in PLAN_TYPES}
 
 
 @pytest.mark.django_db
@@ -75,7 +75,7 @@ def test_the_migration_keeps_what_operators_named_or_added() -> None:
 
 @pytest.mark.django_db
 @pytest.mark.usefixtures("nothing_else")
-def test_one_warning_tells_an_older_installation_what_has_no_effect(caplog: pytest.LogCaptureFixture) -> None:
+def test_an_older_installation_gets_one_warning_about_unused_fields(caplog: pytest.LogCaptureFixture) -> None:
     call_command("bootstrap")
     assert "no effect" not in caplog.text
     Release.objects.create(version="8.6.0", serves_rest=True)

@@ -1,4 +1,4 @@
-"""Who is served next, how a claim is taken and given back, and what becomes of a cluster that kills its workers."""
+"""Fair ordering, claiming and releasing leases, and quarantine of clusters that crash workers."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ PATIENCE_SECONDS = 60.0
 
 @pytest.fixture(autouse=True)
 def only_ours(region: PretendRegion) -> None:
-    """Whatever other tests committed is not this test's to claim."""
+    """Keep this test from claiming rows that other tests committed."""
     Cluster.objects.update(due_at=None)
 
 
@@ -38,19 +38,18 @@ def cluster(alice: Person) -> Cluster:
     return services.create_cluster(actor=alice.actor, request=ask()).cluster
 
 
-def in_lane(lane: int) -> Organization:
-    """An organization of that lane."""
-    return make_organization(id=UUID(bytes=uuid4().bytes[:15] + bytes([lane])))
+def in_lane(shard: int) -> Organization:
+    return make_organization(id=UUID(bytes=uuid4().bytes[:15] + bytes([shard])))
 
 
 def claimed_by(number: int) -> list[UUID]:
-    """Whose rows the next claims take."""
+    """Claim `number` times, and return the organizations of the claimed rows."""
     rows = [Cluster.objects.claim(ttl=TTL) for _ in range(number)]
     return [row.organization_id for row in rows if row is not None]
 
 
 def let_the_worker_die(cluster: Cluster) -> None:
-    """Take the lease as a worker does that then dies, and let the lease's time pass."""
+    """Simulate a worker that takes the lease and crashes, so that the lease expires."""
     make_due(cluster)
     claimed = Cluster.objects.claim(cluster.pk, ttl=TTL)
     assert claimed is not None
@@ -60,7 +59,6 @@ def let_the_worker_die(cluster: Cluster) -> None:
 
 
 def end_the_lease(cluster: Cluster) -> None:
-    """Its time has passed."""
     past = Now() - timedelta(seconds=1)
     Cluster.objects.filter(pk=cluster.pk).update(due_at=past, lease_expires_at=past)
 
@@ -69,7 +67,7 @@ def make_due(cluster: Cluster) -> None:
     Cluster.objects.filter(pk=cluster.pk, lease_expires_at=None).update(due_at=Now() - timedelta(seconds=1))
 
 
-def test_organizations_go_round(acorn: Organization, birch: Organization) -> None:
+def test_organizations_are_served_round_robin(acorn: Organization, birch: Organization) -> None:
     cedar = make_organization(name="Cedar")
     make_clusters(acorn, 6, due_seconds_ago=9)
     make_clusters(birch, 2, due_seconds_ago=5)
@@ -78,7 +76,7 @@ def test_organizations_go_round(acorn: Organization, birch: Organization) -> Non
     assert claimed_by(12) == [organization.pk for organization in expected]
 
 
-def test_who_was_served_longest_ago_is_next(acorn: Organization, birch: Organization) -> None:
+def test_the_least_recently_served_organization_is_next(acorn: Organization, birch: Organization) -> None:
     served = make_clusters(acorn, 2, due_seconds_ago=9)[0]
     make_clusters(birch, 1, due_seconds_ago=1)
     old = make_clusters(birch, 1, due_seconds_ago=None)[0]
@@ -93,73 +91,73 @@ def test_an_organizations_own_rows_come_oldest_first(acorn: Organization) -> Non
     assert [row.pk for row in claimed if row is not None] == [row.pk for row in rows]
 
 
-def test_two_long_backlogs_do_not_hide_who_came_in_between() -> None:
-    older, between, newer = (in_lane(lane) for lane in (1, 2, 3))
+def test_two_long_backlogs_do_not_hide_a_row_between_them() -> None:
+    older, between, newer = (in_lane(shard) for shard in (1, 2, 3))
     make_clusters(older, 300, due_seconds_ago=9)
     make_clusters(between, 1, due_seconds_ago=5)
     make_clusters(newer, 300, due_seconds_ago=1)
     assert between.pk in claimed_by(3)
 
 
-def test_who_shares_the_backlogs_lane_is_seen_when_it_comes() -> None:
-    hog, guest = in_lane(7), in_lane(7)
-    make_clusters(hog, 300, due_seconds_ago=9)
+def test_a_new_row_in_the_shard_of_a_backlog_is_claimed() -> None:
+    busy, newcomer = in_lane(7), in_lane(7)
+    make_clusters(busy, 300, due_seconds_ago=9)
     claimed_by(5)
-    make_clusters(guest, 1, due_seconds_ago=0)
-    assert claimed_by(1) == [guest.pk]
+    make_clusters(newcomer, 1, due_seconds_ago=0)
+    assert claimed_by(1) == [newcomer.pk]
 
 
-@pytest.mark.parametrize("lane", [7, 8], ids=["the same lane", "another lane"])
-def test_behind_a_thousand_of_one_organization_another_is_the_very_next(lane: int) -> None:
-    hog, guest = in_lane(7), in_lane(lane)
-    make_clusters(hog, 1000, due_seconds_ago=9)
-    assert claimed_by(5) == [hog.pk] * 5
-    make_clusters(guest, 2, due_seconds_ago=0)
-    assert claimed_by(3) == [guest.pk, hog.pk, guest.pk]
+@pytest.mark.parametrize("shard", [7, 8], ids=["same shard", "other shard"])
+def test_a_backlog_of_a_thousand_does_not_delay_another_organization(shard: int) -> None:
+    busy, newcomer = in_lane(7), in_lane(shard)
+    make_clusters(busy, 1000, due_seconds_ago=9)
+    assert claimed_by(5) == [busy.pk] * 5
+    make_clusters(newcomer, 2, due_seconds_ago=0)
+    assert claimed_by(3) == [newcomer.pk, busy.pk, newcomer.pk]
 
 
-def test_the_index_and_the_statement_mean_the_same_lane() -> None:
+def test_the_index_and_the_statement_use_the_same_shard_expression() -> None:
     with connection.cursor() as cursor:
         cursor.execute("SELECT indexdef FROM pg_indexes WHERE indexname = 'cluster_lane'")
         (definition,) = cursor.fetchone() or ("",)
     assert "".join(statements.LANE.split()).strip("()") in "".join(definition.split())
 
 
-@pytest.mark.parametrize("is_named", [True, False])
+@pytest.mark.parametrize("by_id", [True, False])
 @pytest.mark.parametrize("due", [None, -1, 1])
 @pytest.mark.parametrize("lease", [None, -1, 1])
-@pytest.mark.parametrize("is_gone", [True, False])
-def test_exactly_what_is_due_can_be_claimed(
-    cluster: Cluster, is_named: bool, due: int | None, lease: int | None, is_gone: bool
+@pytest.mark.parametrize("is_deleted", [True, False])
+def test_a_cluster_is_claimable_exactly_when_it_is_due(
+    cluster: Cluster, by_id: bool, due: int | None, lease: int | None, is_deleted: bool
 ) -> None:
     Cluster.objects.filter(pk=cluster.pk).update(
         due_at=None if due is None else Now() + timedelta(minutes=due),
         lease_expires_at=None if lease is None else Now() + timedelta(minutes=lease),
-        deleted_at=Now() if is_gone else None,
+        deleted_at=Now() if is_deleted else None,
     )
     is_due = Cluster.objects.due().filter(pk=cluster.pk).exists()
-    claimed = Cluster.objects.claim(cluster.pk if is_named else None, ttl=TTL)
-    assert is_due == (due == -1 and lease != 1 and not is_gone)
+    claimed = Cluster.objects.claim(cluster.pk if by_id else None, ttl=TTL)
+    assert is_due == (due == -1 and lease != 1 and not is_deleted)
     assert (claimed is not None) == is_due
 
 
-def test_a_claim_brings_all_that_a_turn_decides_on(cluster: Cluster) -> None:
+def test_a_claim_loads_all_inputs_in_one_query(cluster: Cluster) -> None:
     with CaptureQueriesContext(connection) as queries:
         claimed = Cluster.objects.claim(ttl=TTL)
         assert claimed is not None
-        subject = selectors.subject_of(claimed)
-        assert subject.row.region.backend == "pretend"
+        inputs = selectors.subject_of(claimed)
+        assert inputs.row.region.backend == "pretend"
     assert len(queries) == 1
-    read = selectors.turn_subject(cluster.pk)
-    assert subject.desired == read.desired
-    assert subject.open_operation_id == read.open_operation_id == Operation.objects.get(cluster=cluster).pk
-    assert subject.open_operation_kind is read.open_operation_kind is OperationKind.CREATE
-    assert subject.tried_steps == read.tried_steps == frozenset()
+    loaded = selectors.turn_subject(cluster.pk)
+    assert inputs.desired == loaded.desired
+    assert inputs.open_operation_id == loaded.open_operation_id == Operation.objects.get(cluster=cluster).pk
+    assert inputs.open_operation_kind is loaded.open_operation_kind is OperationKind.CREATE
+    assert inputs.tried_steps == loaded.tried_steps == frozenset()
     for field in Cluster._meta.concrete_fields:
-        assert getattr(claimed, field.attname) == getattr(read.row, field.attname), field.name
+        assert getattr(claimed, field.attname) == getattr(loaded.row, field.attname), field.name
 
 
-def test_what_did_not_change_is_not_written(cluster: Cluster) -> None:
+def test_releasing_a_lease_writes_only_changed_columns(cluster: Cluster) -> None:
     claimed = Cluster.objects.claim(ttl=TTL)
     assert claimed is not None
     Cluster.objects.filter(pk=cluster.pk).update(endpoint_rest="as it was")
@@ -171,19 +169,19 @@ def test_what_did_not_change_is_not_written(cluster: Cluster) -> None:
     assert not Cluster.objects.give_back(claimed.__class__(pk=claimed.pk, lease_epoch=0), due_in_seconds=5)
 
 
-def test_serving_goes_on_until_nothing_is_due(acorn: Organization, birch: Organization) -> None:
+def test_processing_continues_until_nothing_is_due(acorn: Organization, birch: Organization) -> None:
     rows = [*make_clusters(acorn, 5), *make_clusters(birch, 3)]
     assert reconciler.serve(seconds=PATIENCE_SECONDS) is False
     assert Cluster.objects.filter(pk__in=[row.pk for row in rows], seen_at=None).count() == 0
 
 
-def test_serving_ends_when_its_time_is_over(acorn: Organization) -> None:
+def test_processing_stops_after_its_time_slice(acorn: Organization) -> None:
     make_clusters(acorn, 3)
     assert reconciler.serve(seconds=0) is True
     assert Cluster.objects.due().count() == 2
 
 
-def test_serving_waits_for_nobody(cluster: Cluster, acorn: Organization, region: PretendRegion) -> None:
+def test_processing_does_not_wait_for_actions(cluster: Cluster, acorn: Organization, region: PretendRegion) -> None:
     region.slow = True
     others = make_clusters(acorn, 3)
     reconciler.serve(seconds=PATIENCE_SECONDS)
@@ -191,13 +189,11 @@ def test_serving_waits_for_nobody(cluster: Cluster, acorn: Organization, region:
     row = Cluster.objects.get(pk=cluster.pk)
     assert row.due_at is not None
     assert row.claimed_at is not None
-    assert (row.due_at - row.claimed_at).total_seconds() < 60, "not as late as a look at what rests"
+    assert (row.due_at - row.claimed_at).total_seconds() < 60, "due sooner than an idle cluster"
     assert Cluster.objects.filter(pk__in=[other.pk for other in others], seen_at=None).count() == 0
 
 
-def test_a_row_that_cannot_be_understood_is_given_back_and_holds_up_nobody(
-    cluster: Cluster, birch: Organization
-) -> None:
+def test_a_malformed_row_is_released_and_does_not_block_others(cluster: Cluster, birch: Organization) -> None:
     Cluster.objects.filter(pk=cluster.pk).update(lifecycle="unheard of")
     other = make_clusters(birch, 1)[0]
     reconciler.serve(seconds=PATIENCE_SECONDS)
@@ -209,10 +205,10 @@ def test_a_row_that_cannot_be_understood_is_given_back_and_holds_up_nobody(
     assert Cluster.objects.get(pk=other.pk).seen_at is not None
 
 
-def test_three_deaths_in_a_row_park_the_operation(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_three_crashes_in_a_row_quarantine_the_cluster(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
     for _ in range(statements.MAX_DEATHS):
         let_the_worker_die(cluster)
-    region.faults["observe"] = [AssertionError("it was looked at")]
+    region.faults["observe"] = [AssertionError("a quarantined cluster was observed")]
     assert reconciler.turn(cluster.pk) is False
     row = Cluster.objects.get(pk=cluster.pk)
     operation = selectors.operation(alice.actor, Operation.objects.get(cluster=cluster).pk)
@@ -222,12 +218,12 @@ def test_three_deaths_in_a_row_park_the_operation(alice: Person, cluster: Cluste
     assert operation.verdict is Verdict.NEEDS_US
     assert operation.can_retry
     view = selectors.cluster(alice.actor, cluster.pk)
-    facts = {fact.type: (fact.status, fact.reason) for fact in view.conditions}
-    assert facts[ConditionType.STALLED] == (Truth.TRUE, "WorkerKeepsDying")
-    assert facts[ConditionType.AVAILABLE] == (Truth.UNKNOWN, "WorkerKeepsDying")
+    conditions = {condition.type: (condition.status, condition.reason) for condition in view.conditions}
+    assert conditions[ConditionType.STALLED] == (Truth.TRUE, "WorkerKeepsDying")
+    assert conditions[ConditionType.AVAILABLE] == (Truth.UNKNOWN, "WorkerKeepsDying")
 
 
-def test_who_only_waited_to_be_alone_is_not_counted(cluster: Cluster, region: PretendRegion) -> None:
+def test_crashes_while_waiting_for_isolation_are_not_counted(cluster: Cluster, region: PretendRegion) -> None:
     for _ in range(2 * statements.MAX_DEATHS):
         make_due(cluster)
         assert Cluster.objects.claim(cluster.pk, ttl=TTL) is not None
@@ -236,7 +232,7 @@ def test_who_only_waited_to_be_alone_is_not_counted(cluster: Cluster, region: Pr
     assert region.verbs() == ["prepare"]
 
 
-def test_a_wake_up_during_a_suspects_turn_is_not_lost(cluster: Cluster, region: PretendRegion) -> None:
+def test_an_enqueue_during_an_isolated_reconciliation_is_not_lost(cluster: Cluster, region: PretendRegion) -> None:
     let_the_worker_die(cluster)
     claimed = Cluster.objects.claim(cluster.pk, ttl=TTL)
     assert claimed is not None
@@ -246,18 +242,16 @@ def test_a_wake_up_during_a_suspects_turn_is_not_lost(cluster: Cluster, region: 
     assert Cluster.objects.due().filter(pk=cluster.pk).exists()
 
 
-def test_a_wake_up_after_the_lease_ran_out_is_not_lost(cluster: Cluster) -> None:
+def test_an_enqueue_after_the_lease_expired_is_not_lost(cluster: Cluster) -> None:
     claimed = Cluster.objects.claim(cluster.pk, ttl=TTL)
     assert claimed is not None
     end_the_lease(cluster)
     wakeups.wake(cluster.pk)
-    assert Cluster.objects.give_back(claimed, due_in_seconds=300), "nobody else has claimed it"
+    assert Cluster.objects.give_back(claimed, due_in_seconds=300), "no other worker has claimed it"
     assert Cluster.objects.due().filter(pk=cluster.pk).exists()
 
 
-def test_a_suspect_that_was_overtaken_while_it_waited_does_not_begin(
-    alice: Person, cluster: Cluster, region: PretendRegion
-) -> None:
+def test_a_superseded_claim_does_not_start_in_isolation(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
     let_the_worker_die(cluster)
     claimed = Cluster.objects.claim(cluster.pk, ttl=TTL)
     assert claimed is not None
@@ -266,7 +260,7 @@ def test_a_suspect_that_was_overtaken_while_it_waited_does_not_begin(
     assert Cluster.objects.get(pk=cluster.pk).deaths == 0
 
 
-def test_a_turn_that_comes_back_ends_the_row_of_deaths(cluster: Cluster, region: PretendRegion) -> None:
+def test_a_finished_reconciliation_resets_the_crash_count(cluster: Cluster, region: PretendRegion) -> None:
     for _ in range(statements.MAX_DEATHS - 1):
         let_the_worker_die(cluster)
     assert reconciler.turn(cluster.pk) is True
@@ -278,10 +272,10 @@ def test_a_turn_that_comes_back_ends_the_row_of_deaths(cluster: Cluster, region:
     assert claimed.deaths == 1
 
 
-def test_what_nobody_could_give_back_is_no_death(
+def test_a_lease_that_expired_during_an_outage_is_not_a_crash(
     cluster: Cluster, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The database goes away during a turn, and is back when the lease has run out; again and again."""
+    """The database repeatedly fails during a reconciliation, and returns after the lease has expired."""
     for _ in range(statements.MAX_DEATHS + 1):
         make_due(cluster)
         assert Cluster.objects.claim(cluster.pk, ttl=TTL, is_forgiven=True) is not None
@@ -289,12 +283,12 @@ def test_what_nobody_could_give_back_is_no_death(
         assert Cluster.objects.get(pk=cluster.pk).deaths == 0
     with pytest.raises(OperationalError), reconciler.noting_absence():
         raise OperationalError("too many connections")
-    monkeypatch.setattr(statements, "BEGIN_ALONE", "a statement of suspects only, which nobody understands")
+    monkeypatch.setattr(statements, "BEGIN_ALONE", "invalid SQL, which fails if the cluster is isolated")
     assert reconciler.turn(cluster.pk) is True
     assert region.verbs() == ["prepare"]
 
 
-def test_a_death_during_an_outage_counts_when_it_comes_again(cluster: Cluster) -> None:
+def test_a_crash_during_an_outage_counts_only_if_it_recurs(cluster: Cluster) -> None:
     for _ in range(statements.MAX_DEATHS):
         let_the_worker_die(cluster)
     claimed = Cluster.objects.claim(cluster.pk, ttl=TTL, is_forgiven=True)
@@ -308,7 +302,7 @@ def park(cluster: Cluster) -> None:
     reconciler.turn(cluster.pk)
 
 
-def test_a_retry_forgets_the_deaths(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_a_retry_resets_the_crash_count(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
     park(cluster)
     services.retry_operation(actor=alice.actor, operation_id=Operation.objects.get(cluster=cluster).pk)
     assert reconciler.turn(cluster.pk) is True
@@ -316,14 +310,14 @@ def test_a_retry_forgets_the_deaths(alice: Person, cluster: Cluster, region: Pre
     assert Cluster.objects.get(pk=cluster.pk).deaths == 0
 
 
-def test_a_new_wish_forgets_the_deaths(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_a_new_change_resets_the_crash_count(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
     park(cluster)
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk, purge=True)
     reconciler.serve(seconds=PATIENCE_SECONDS)
     assert Cluster.objects.get(pk=cluster.pk).deleted_at is not None
 
 
-def test_a_rename_does_not_end_the_stall(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_a_rename_does_not_lift_the_quarantine(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
     park(cluster)
     services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name="other")
     let_the_worker_die(cluster)
@@ -332,7 +326,7 @@ def test_a_rename_does_not_end_the_stall(alice: Person, cluster: Cluster, region
     assert region.calls == []
 
 
-def test_only_a_person_wakes_a_cluster_that_is_left_alone(cluster: Cluster) -> None:
+def test_a_quarantined_cluster_is_only_enqueued_manually(cluster: Cluster) -> None:
     park(cluster)
     wakeups.wake(cluster.pk)
     assert Cluster.objects.get(pk=cluster.pk).due_at is None
@@ -342,7 +336,7 @@ def test_only_a_person_wakes_a_cluster_that_is_left_alone(cluster: Cluster) -> N
     assert row.deaths == 0
 
 
-def test_without_an_operation_it_is_tried_again_in_an_hour(
+def test_quarantine_without_an_operation_is_retried_in_an_hour(
     alice: Person, cluster: Cluster, region: PretendRegion
 ) -> None:
     for _ in range(6):
@@ -356,7 +350,7 @@ def test_without_an_operation_it_is_tried_again_in_an_hour(
     assert (row.due_at - row.claimed_at).total_seconds() == pytest.approx(3600, abs=5)
     region.kill(cluster.pk)
     let_the_worker_die(cluster)
-    assert reconciler.turn(cluster.pk) is False, "one more death is enough"
+    assert reconciler.turn(cluster.pk) is False, "one more crash is enough"
     assert region.starts == 1
     make_due(cluster)
     Cluster.objects.filter(pk=cluster.pk).update(start_after=None)
@@ -366,7 +360,7 @@ def test_without_an_operation_it_is_tried_again_in_an_hour(
 
 
 def test_old_code_can_insert_a_row_and_hold_its_lease(cluster: Cluster) -> None:
-    """What the release before this one does to the new columns: nothing."""
+    """The previous release does not write the new columns."""
     with connection.cursor() as cursor:
         cursor.execute(
             "SELECT column_name FROM information_schema.columns WHERE table_name = 'provisioning_cluster'"

@@ -1,4 +1,4 @@
-"""The database's clock goes back: what it had set before the leap waits no longer than it would have."""
+"""When the database clock jumps backwards, existing deadlines move with it."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ HOUR = timedelta(hours=1)
 
 @pytest.fixture
 def held(alice: Person) -> Cluster:
-    """A cluster whose turn began an hour from now, holds its lease for 20 s, is due then, and may be started then."""
+    """A cluster claimed an hour in the future. Its lease, due time and start delay all end 20 s after that."""
     (row,) = make_clusters(alice.organization, 1)
     ends = Now() + HOUR + timedelta(seconds=20)
     Cluster.objects.filter(pk=row.pk).update(
@@ -36,13 +36,13 @@ def seconds_until(row: Cluster, name: str) -> float:
 
 
 def beat_with_the_last(seconds_from_now: float) -> None:
-    """Beat, when the one before was so long from now."""
+    """Advance the sequence, with its previous timestamp at this offset from now."""
     Installation.objects.get_or_create(pk=1)
     Installation.objects.update(beat_at=Now() + timedelta(seconds=seconds_from_now))
     installation.beat()
 
 
-def test_a_clock_that_has_gone_back_is_followed_once(held: Cluster) -> None:
+def test_a_backward_jump_shifts_deadlines_once(held: Cluster) -> None:
     beat_with_the_last(3600)
     seconds = {"claimed_at": 0, "lease_expires_at": 20, "due_at": 20, "start_after": 20}
     for name in seconds:
@@ -52,22 +52,20 @@ def test_a_clock_that_has_gone_back_is_followed_once(held: Cluster) -> None:
     assert Cluster.objects.values(*seconds).get(pk=held.pk) == before
 
 
-@pytest.mark.parametrize("last_beat", [-10, 1800])
-def test_a_clock_that_leaps_forwards_and_back_between_two_beats_is_followed(held: Cluster, last_beat: float) -> None:
-    beat_with_the_last(last_beat)
+@pytest.mark.parametrize("last_check", [-10, 1800])
+def test_a_jump_forwards_and_back_between_two_checks_shifts_deadlines(held: Cluster, last_check: float) -> None:
+    beat_with_the_last(last_check)
     assert seconds_until(held, "lease_expires_at") == pytest.approx(20, abs=10)
 
 
 @pytest.mark.parametrize("seconds", [-10.0, -3600.0, 30.0])
-def test_a_clock_that_goes_on_leaps_forwards_or_is_set_right_by_a_little_changes_no_cluster(
-    held: Cluster, seconds: float
-) -> None:
+def test_normal_time_forward_jumps_and_small_corrections_shift_nothing(held: Cluster, seconds: float) -> None:
     Cluster.objects.filter(pk=held.pk).update(claimed_at=Now() + timedelta(seconds=seconds))
     beat_with_the_last(seconds)
     assert seconds_until(held, "due_at") == pytest.approx(3620, abs=10)
 
 
-def test_a_removal_that_is_tried_again_does_not_wait_longer(alice: Person) -> None:
+def test_a_backward_jump_does_not_delay_an_orphan_retry(alice: Person) -> None:
     (row,) = make_clusters(alice.organization, 1)
     entry = Leftover.objects.create(
         region_id="pretend", cluster_id=row.pk, kind="cluster", state="removing", due_at=Now() + HOUR
@@ -76,7 +74,7 @@ def test_a_removal_that_is_tried_again_does_not_wait_longer(alice: Person) -> No
     assert Leftover.objects.filter(pk=entry.pk, due_at__lt=Now() + timedelta(seconds=10)).exists()
 
 
-def test_what_was_never_claimed_and_is_not_due_stays_so(alice: Person) -> None:
+def test_unset_deadlines_stay_unset(alice: Person) -> None:
     (row,) = make_clusters(alice.organization, 1, due_seconds_ago=None)
     Cluster.objects.filter(pk=row.pk).update(claimed_at=Now() + HOUR, lease_expires_at=None)
     beat_with_the_last(3600)

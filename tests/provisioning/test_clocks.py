@@ -1,4 +1,4 @@
-"""Several clocks, as real processes: whatever they find is done once, and the death of one loses nothing."""
+"""With several real clock processes, work is done once, and a crash of one loses nothing."""
 
 from __future__ import annotations
 
@@ -31,60 +31,60 @@ PATIENCE_SECONDS = 120.0
 
 @pytest.fixture
 def clocks(shared: SharedRegion, tmp_path: Path) -> Iterator[list[subprocess.Popen[bytes]]]:
-    """Three of them; there is no worker in these tests."""
+    """Three clock processes. These tests run no worker."""
     running = [shared_region.spawn("clock", shared.folder, log=tmp_path / "clocks.log") for _ in range(3)]
     yield running
     for process in running:
         shared_region.end(process)
 
 
-def test_what_an_outage_of_an_hour_has_left_is_done_once(
+def test_the_backlog_of_a_one_hour_outage_is_processed_once(
     committed: Person, shared: SharedRegion, clocks: list[subprocess.Popen[bytes]]
 ) -> None:
     rows = make_clusters(committed.organization, 40, region=shared.folder.name, due_seconds_ago=None)
-    ours = Cluster.objects.filter(pk__in=[row.pk for row in rows])
-    ours.update(lifecycle=Lifecycle.SUSPENDED, due_at=Now() - timedelta(hours=1))
+    clusters = Cluster.objects.filter(pk__in=[row.pk for row in rows])
+    clusters.update(lifecycle=Lifecycle.SUSPENDED, due_at=Now() - timedelta(hours=1))
     deadline = time.monotonic() + PATIENCE_SECONDS
-    while ours.filter(seen_at=None).exists():
+    while clusters.filter(seen_at=None).exists():
         assert time.monotonic() < deadline
         time.sleep(0.1)
     time.sleep(2 * 1.0)  # two more ticks of each
-    assert set(ours.values_list("lease_epoch", "deaths")) == {(1, 0)}
+    assert set(clusters.values_list("lease_epoch", "deaths")) == {(1, 0)}
 
 
-def test_a_clock_that_dies_on_its_tick_loses_nothing_and_doubles_nothing(
+def test_a_crash_during_a_tick_loses_and_duplicates_nothing(
     committed: Person, shared: SharedRegion, clocks: list[subprocess.Popen[bytes]]
 ) -> None:
     put_on_plan(committed, "team")
-    made = [
+    operations = [
         services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name, name=f"cluster {number}"))
         for number in range(6)
     ]
-    shared.expect(Plan(deadly={made[3].cluster_id: int(signal.SIGKILL)}, is_deadly_once=True, slow_seconds=0.05))
-    ours = Cluster.objects.filter(organization=committed.organization)
+    shared.expect(Plan(deadly={operations[3].cluster_id: int(signal.SIGKILL)}, is_deadly_once=True, slow_seconds=0.05))
+    clusters = Cluster.objects.filter(organization=committed.organization)
     deadline = time.monotonic() + PATIENCE_SECONDS
-    while Operation.objects.filter(cluster__in=ours, state__in=OPEN_STATES).exists():
+    while Operation.objects.filter(cluster__in=clusters, state__in=OPEN_STATES).exists():
         assert time.monotonic() < deadline
         if shared.deaths():
-            ours.filter(pk=made[3].cluster_id, deaths=0).update(lease_expires_at=Now(), due_at=Now())
-        # Nobody rings here, so what is due must be long due before the clocks take it themselves.
-        ours.filter(due_at__lte=Now()).update(due_at=Now() - timedelta(seconds=sweeper.TAKE_OVER_SECONDS + 1))
+            clusters.filter(pk=operations[3].cluster_id, deaths=0).update(lease_expires_at=Now(), due_at=Now())
+        # There is no worker, and the clock processes only take over clusters that are long overdue.
+        clusters.filter(due_at__lte=Now()).update(due_at=Now() - timedelta(seconds=sweeper.TAKE_OVER_SECONDS + 1))
         time.sleep(0.1)
-    assert shared.deaths() == [made[3].cluster_id]
-    # The others may have done all the rest while the kernel took the killed one away.
-    wait_for(lambda: sum(clock.poll() is not None for clock in clocks) or None, seconds=30, what="A clock's end")
+    assert shared.deaths() == [operations[3].cluster_id]
+    # The other processes may have finished the work before the killed one exited.
+    wait_for(lambda: sum(clock.poll() is not None for clock in clocks) or None, seconds=30, what="A clock's exit")
     assert sum(clock.poll() is not None for clock in clocks) == 1
     with shared.opened() as region:
-        assert region.starts == len(made)
-    for operation in made:
+        assert region.starts == len(operations)
+    for operation in operations:
         operation.refresh_from_db()
         assert operation.state == OperationState.SUCCEEDED
 
 
-def test_a_schedule_that_has_come_due_is_begun_by_one_of_three_clocks(
+def test_only_one_of_three_clocks_starts_a_due_backup(
     committed: Person, shared: SharedRegion, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """All three are held at the same row: each has found it due, and none has claimed it."""
+    """All three block on the same row: each has found it due, and none has claimed it."""
     monkeypatch.setitem(executor.BACKENDS, "shared", lambda _slug: cast(ClusterBackend, shared))
     cluster = services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name)).cluster
     while Operation.objects.filter(cluster=cluster, state__in=OPEN_STATES).exists():
@@ -98,14 +98,14 @@ def test_a_schedule_that_has_come_due_is_begun_by_one_of_three_clocks(
         wait_for(lambda: held_up() == len(clocks) or None, seconds=PATIENCE_SECONDS, what="All clocks at the row")
     for clock in clocks:
         clock.terminate()
-    # A clock that is told to stop ends its tick first.
+    # A clock process finishes its current task before it exits.
     assert [clock.wait(timeout=PATIENCE_SECONDS) for clock in clocks] == [0, 0, 0]
     assert Operation.objects.filter(cluster=cluster, kind=OperationKind.BACK_UP).count() == 1
-    assert row.filter(backup_due_at__gt=Now() + timedelta(hours=23)).exists(), "its next time is tomorrow's"
+    assert row.filter(backup_due_at__gt=Now() + timedelta(hours=23)).exists(), "the next backup is due tomorrow"
 
 
 def held_up() -> int:
-    """How many sessions wait for somebody else's lock."""
+    """Return the number of sessions that are waiting for a lock."""
     with connection.cursor() as cursor:
         cursor.execute("SELECT count(DISTINCT pid) FROM pg_locks WHERE NOT granted")
         (number,) = cursor.fetchone() or (0,)

@@ -12,50 +12,50 @@ from tests.provisioning.snapshots import HEALTHY, STOPPED, desired
 
 
 def facts(
-    wish: DesiredCluster, observed: ObservedCluster | None, *, stalled: str = ""
+    target: DesiredCluster, observed: ObservedCluster | None, *, stalled: str = ""
 ) -> dict[ConditionType, Condition]:
-    action = plan(wish, observed) if observed else None
-    derived = derive(wish, observed, action, deletion_requested=False, stalled_reason=stalled, message="why")
+    action = plan(target, observed) if observed else None
+    derived = derive(target, observed, action, deletion_requested=False, stalled_reason=stalled, message="why")
     assert {condition.type for condition in derived} == set(ConditionType)
     return {condition.type: condition for condition in derived}
 
 
 def test_a_healthy_engine_is_available_and_up_to_date() -> None:
-    found = facts(desired(), HEALTHY)
-    assert found[ConditionType.AVAILABLE].status is Truth.TRUE
-    assert found[ConditionType.UP_TO_DATE].status is Truth.TRUE
-    assert found[ConditionType.STALLED].status is Truth.FALSE
+    conditions = facts(desired(), HEALTHY)
+    assert conditions[ConditionType.AVAILABLE].status is Truth.TRUE
+    assert conditions[ConditionType.UP_TO_DATE].status is Truth.TRUE
+    assert conditions[ConditionType.STALLED].status is Truth.FALSE
 
 
-def test_an_engine_whose_gateways_are_not_there_is_not_available_and_says_why() -> None:
-    found = facts(desired(), replace(HEALTHY, answers_clients=False, is_entrance_current=False))
-    assert found[ConditionType.AVAILABLE].status is Truth.FALSE
-    assert found[ConditionType.AVAILABLE].reason == "NoGatewayReady"
-    assert found[ConditionType.UP_TO_DATE].status is Truth.FALSE
+def test_an_engine_without_a_ready_gateway_is_unavailable() -> None:
+    conditions = facts(desired(), replace(HEALTHY, answers_clients=False, is_entrance_current=False))
+    assert conditions[ConditionType.AVAILABLE].status is Truth.FALSE
+    assert conditions[ConditionType.AVAILABLE].reason == "NoGatewayReady"
+    assert conditions[ConditionType.UP_TO_DATE].status is Truth.FALSE
 
 
 def test_an_engine_about_to_be_replaced_serves_and_is_not_up_to_date() -> None:
-    found = facts(desired(audience="a/2"), HEALTHY)
-    assert found[ConditionType.AVAILABLE].status is Truth.TRUE
-    assert found[ConditionType.APPLIED].reason == "DigestDiffers"
-    assert found[ConditionType.UP_TO_DATE].status is Truth.FALSE
-    assert found[ConditionType.UP_TO_DATE].reason == "StopEngine"
+    conditions = facts(desired(audience="a/2"), HEALTHY)
+    assert conditions[ConditionType.AVAILABLE].status is Truth.TRUE
+    assert conditions[ConditionType.APPLIED].reason == "DigestDiffers"
+    assert conditions[ConditionType.UP_TO_DATE].status is Truth.FALSE
+    assert conditions[ConditionType.UP_TO_DATE].reason == "StopEngine"
 
 
-def test_no_answer_is_unknown_and_never_absent() -> None:
-    found = facts(desired(), None)
-    assert found[ConditionType.AVAILABLE].status is Truth.UNKNOWN
-    assert found[ConditionType.APPLIED].status is Truth.UNKNOWN
-    assert found[ConditionType.UP_TO_DATE].status is Truth.FALSE
+def test_an_unobserved_cluster_is_unknown_rather_than_absent() -> None:
+    conditions = facts(desired(), None)
+    assert conditions[ConditionType.AVAILABLE].status is Truth.UNKNOWN
+    assert conditions[ConditionType.APPLIED].status is Truth.UNKNOWN
+    assert conditions[ConditionType.UP_TO_DATE].status is Truth.FALSE
 
 
 def test_a_suspended_cluster_is_up_to_date_and_not_available() -> None:
-    found = facts(desired(Lifecycle.SUSPENDED), STOPPED)
-    assert found[ConditionType.AVAILABLE].reason == "Suspended"
-    assert found[ConditionType.UP_TO_DATE].status is Truth.TRUE
+    conditions = facts(desired(Lifecycle.SUSPENDED), STOPPED)
+    assert conditions[ConditionType.AVAILABLE].reason == "Suspended"
+    assert conditions[ConditionType.UP_TO_DATE].status is Truth.TRUE
 
 
-def test_a_stall_carries_its_reason_and_sentence() -> None:
+def test_a_stall_carries_its_reason_and_message() -> None:
     stalled = facts(desired(), STOPPED, stalled="release_unavailable")[ConditionType.STALLED]
     assert (stalled.status, stalled.reason, stalled.message) == (Truth.TRUE, "ReleaseUnavailable", "why")
 
@@ -74,6 +74,6 @@ def test_a_transition_time_moves_only_when_the_status_does() -> None:
     assert moved == {ConditionType.AVAILABLE, ConditionType.UP_TO_DATE}
 
 
-def test_conditions_survive_the_row() -> None:
-    found = tuple(replace(condition, last_transition_at="t") for condition in facts(desired(), HEALTHY).values())
-    assert from_json(to_json(found)) == found
+def test_conditions_survive_a_json_round_trip() -> None:
+    conditions = tuple(replace(condition, last_transition_at="t") for condition in facts(desired(), HEALTHY).values())
+    assert from_json(to_json(conditions)) == conditions

@@ -1,4 +1,4 @@
-"""An engine that cannot read its data: said, left alone, and brought back by a person's wish."""
+"""An engine with unreadable data is reported, and is not restarted until a user acts."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from tests.provisioning.pretend import PretendRegion
 
 pytestmark = pytest.mark.django_db
 
-# Most damaged engines run on without ever coming up; some end.
-ENDS = pytest.mark.parametrize("ends", [False, True], ids=["runs on", "ends"])
+# Most damaged engines keep running without becoming healthy. Some exit.
+ENDS = pytest.mark.parametrize("exits", [False, True], ids=["keeps running", "exits"])
 
 
 @pytest.fixture
@@ -42,16 +42,16 @@ def resume(person: Person, cluster: Cluster) -> selectors.OperationView:
 
 
 def said_of(person: Person, cluster: Cluster) -> dict[ConditionType, str]:
-    return {one.type: one.message for one in selectors.cluster(person.actor, cluster.pk).conditions}
+    return {condition.type: condition.message for condition in selectors.cluster(person.actor, cluster.pk).conditions}
 
 
 @ENDS
-def test_it_is_started_once_and_a_backup_brings_it_back(
-    alice: Person, healthy: Cluster, region: PretendRegion, ends: bool
+def test_a_damaged_engine_is_started_once_and_a_restore_fixes_it(
+    alice: Person, healthy: Cluster, region: PretendRegion, exits: bool
 ) -> None:
     backup = backed_up(alice, healthy)
     suspended(alice, healthy)
-    region.damaged, region.crash_on_start = 0, ends
+    region.damaged, region.crash_on_start = 0, exits
     starts = region.starts
     operation = resume(alice, healthy)
 
@@ -59,8 +59,8 @@ def test_it_is_started_once_and_a_backup_brings_it_back(
     assert operation.verdict is Verdict.NEEDS_US
     assert operation.error_message.startswith("Files are damaged.")
     assert "Restore a backup" in operation.error_message
-    said = said_of(alice, healthy)
-    assert said[ConditionType.AVAILABLE] == said[ConditionType.STALLED] == operation.error_message
+    messages = said_of(alice, healthy)
+    assert messages[ConditionType.AVAILABLE] == messages[ConditionType.STALLED] == operation.error_message
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.UNHEALTHY
     assert region.starts == starts + 1
 
@@ -71,7 +71,7 @@ def test_it_is_started_once_and_a_backup_brings_it_back(
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_whoever_has_mended_the_files_has_it_started_again(
+def test_a_retry_starts_the_engine_after_its_files_are_repaired(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     suspended(alice, healthy)
@@ -87,11 +87,11 @@ def test_whoever_has_mended_the_files_has_it_started_again(
 
 
 @ENDS
-def test_one_that_comes_back_damaged_by_itself_is_not_started_again_and_again(
-    alice: Person, healthy: Cluster, region: PretendRegion, ends: bool
+def test_damage_after_an_automatic_restart_causes_no_restart_loop(
+    alice: Person, healthy: Cluster, region: PretendRegion, exits: bool
 ) -> None:
     region.kill(healthy.pk)
-    region.damaged, region.crash_on_start = 0, ends
+    region.damaged, region.crash_on_start = 0, exits
     starts = region.starts
     take_turns(healthy)
     assert region.starts == starts + 1
@@ -105,25 +105,23 @@ def test_one_that_comes_back_damaged_by_itself_is_not_started_again_and_again(
 
 
 @ENDS
-def test_restored_data_that_cannot_be_read_is_taken_back_at_once(
-    alice: Person, healthy: Cluster, region: PretendRegion, ends: bool
+def test_a_restore_of_unreadable_data_is_rolled_back_immediately(
+    alice: Person, healthy: Cluster, region: PretendRegion, exits: bool
 ) -> None:
     backup = backed_up(alice, healthy)
     services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
-    region.damaged, region.crash_on_start = fresh(healthy).data_epoch, ends
+    region.damaged, region.crash_on_start = fresh(healthy).data_epoch, exits
     take_turns(healthy, 4)  # fetch, stop, start, and no further start
     operation = latest(healthy, alice)
     assert operation.error_code == "restore_failed"
-    assert operation.error_message == "Files are damaged. The cluster goes back to the data it had before."
+    assert operation.error_message == "Files are damaged. The cluster is rolled back to its previous data."
     region.crash_on_start = False
     turn_until_rest(healthy)
     assert region.clusters[healthy.pk].brokers[0].data_epoch == 0
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_a_cluster_of_which_nothing_is_left_is_started_only_on_a_backup(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
+def test_a_missing_cluster_starts_only_from_a_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     backup = backed_up(alice, healthy)
     del region.clusters[healthy.pk]
     take_turns(healthy, 2)

@@ -1,4 +1,4 @@
-"""The variables of a stock client: the names it reads, quoted for any shell."""
+"""Env files contain the variables that the official clients read, quoted for any shell."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ ACCESS = Access(
 )
 
 
-def test_every_name_that_a_stock_client_reads_is_there() -> None:
+def test_all_variables_of_the_official_clients_are_set() -> None:
     assert variables(ACCESS, NAMES) == {
         "ZEEBE_ADDRESS": "engine.example:26500",
         "ZEEBE_GRPC_ADDRESS": "grpcs://engine.example:26500",
@@ -139,17 +139,17 @@ def test_the_shell_file_adds_to_what_the_machine_trusts(shell, home, variable, t
     ensure_certificates(company)
     text = render("shell", authority=settings.CA_CERT_FILE.read_text()) + 'echo "$REQUESTS_CA_BUNDLE"\n'
     machine = {"PATH": os.defpath, "HOME": tmp_path / home, "TMPDIR": tmp_path, "JAVA_HOME": tmp_path / "absent"}
-    done = subprocess.run(
+    result = subprocess.run(
         [shell, "-euc", text * 2],
         env=machine | {variable: company.certificate},
         capture_output=True,
         text=True,
         check=True,
     )
-    first, second = map(Path, done.stdout.splitlines())
+    first, second = map(Path, result.stdout.splitlines())
     for source in (settings.CA_CERT_FILE, company.certificate, *Path("/etc/ssl/certs").glob("ca-certificates.crt")):
         assert authorities(first) >= authorities(source)
-    assert (first.read_text(), done.stderr) == (second.read_text(), "")
+    assert (first.read_text(), result.stderr) == (second.read_text(), "")
 
 
 @pytest.mark.parametrize(
@@ -157,7 +157,7 @@ def test_the_shell_file_adds_to_what_the_machine_trusts(shell, home, variable, t
 )
 def test_a_shell_file_that_cannot_build_its_bundle_keeps_what_was_trusted(defect, tmp_path, settings):
     (tmp_path / "cluster.env").write_text(render("shell", authority=settings.CA_CERT_FILE.read_text()))
-    done = subprocess.run(
+    result = subprocess.run(
         ["sh", "-c", f'{defect}; . ./cluster.env; echo "$? $SSL_CERT_FILE"'],
         env={"PATH": os.defpath, "HOME": tmp_path, "JAVA_HOME": tmp_path / "absent", "SSL_CERT_FILE": "own.pem"},
         cwd=tmp_path,
@@ -165,16 +165,16 @@ def test_a_shell_file_that_cannot_build_its_bundle_keeps_what_was_trusted(defect
         text=True,
         check=True,
     )
-    assert done.stdout == "1 own.pem\n"
-    assert "Clients will not trust Flowplane" in done.stderr
+    assert result.stdout == "1 own.pem\n"
+    assert "Clients will not trust Flowplane" in result.stderr
 
 
 @pytest.mark.parametrize("value", ["it's", "$(echo x)", "a\nb", "`id`", "\\", "''", '"'])
-def test_a_shell_reads_back_just_what_was_written(value):
+def test_a_shell_reads_values_back_unchanged(value):
     script = render("dotenv", region=value) + 'printf %s "$CAMUNDA_CLUSTER_REGION"'
     assert subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout == value
 
 
 @given(st.text(st.characters(exclude_characters="'", codec="utf-8")))
-def test_without_an_apostrophe_a_value_stands_in_the_quotes_as_it_is(value):
+def test_a_value_without_an_apostrophe_is_quoted_verbatim(value):
     assert f"\nexport CAMUNDA_CLUSTER_REGION='{value}'\n" in render("dotenv", region=value)

@@ -1,4 +1,4 @@
-"""Whoever freezes in a transaction: the database ends the session, others go on, and so does it when it wakes up."""
+"""The database closes a session that freezes in a transaction. Others proceed, and the frozen process recovers."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.provisioning.shared_region import SharedRegion
 
 @pytest.fixture
 def as_system(committed: Person, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Connections of the system's."""
+    """Connect as the system role."""
     monkeypatch.setitem(connection.settings_dict, "USER", "flowplane_system")
     connection.close()
     yield
@@ -34,45 +34,45 @@ def as_system(committed: Person, monkeypatch: pytest.MonkeyPatch) -> Iterator[No
 
 @pytest.fixture
 def other(as_system: None) -> Iterator[psycopg.Connection]:
-    """Somebody else's session."""
+    """A second database session."""
     with psycopg.connect(**connection.get_connection_params(), autocommit=True) as session:
         yield session
 
 
 def freeze(other: psycopg.Connection) -> None:
-    """Say nothing until the database has ended our session: after a second, for what is half a minute in earnest.
+    """Stay idle until the database closes this session: after one second here, and half a minute in production.
 
-    Only from here on, because a busy machine may pause for a second anywhere.
+    The short timeout is set only now, because a busy machine may pause for a second anywhere.
     """
-    us = connection.connection.info.backend_pid
+    pid = connection.connection.info.backend_pid
     with connection.cursor() as cursor:
         cursor.execute("SET LOCAL idle_in_transaction_session_timeout = '1s'")
-    while other.execute("SELECT FROM pg_stat_activity WHERE pid = %s", [us]).fetchone() is not None:
+    while other.execute("SELECT FROM pg_stat_activity WHERE pid = %s", [pid]).fetchone() is not None:
         time.sleep(0.05)
 
 
-def test_a_creation_that_freezes_holds_its_region_no_longer_than_that(
+def test_a_frozen_creation_locks_its_region_only_until_the_timeout(
     committed: Person, shared: SharedRegion, other: psycopg.Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     region = "SELECT FROM provisioning_region WHERE slug = %s FOR UPDATE NOWAIT"
 
-    def freeze_while_others_wait(*arguments: Any, **named: Any) -> Any:
+    def freeze_while_others_wait(*arguments: Any, **kwargs: Any) -> Any:
         with pytest.raises(psycopg.errors.LockNotAvailable):
             other.execute(region, [shared.folder.name])
         freeze(other)
         assert other.execute(region, [shared.folder.name]).fetchone() is not None
-        return open_operation(*arguments, **named)
+        return open_operation(*arguments, **kwargs)
 
     monkeypatch.setattr("provisioning.services.wishes.open_operation", freeze_while_others_wait)
-    with pytest.raises(InternalError) as ended:
+    with pytest.raises(InternalError) as caught:
         services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name))
-    assert problems.problem_of(ended.value) == problems.DATABASE_AWAY
+    assert problems.problem_of(caught.value) == problems.DATABASE_AWAY
     monkeypatch.setattr("provisioning.services.wishes.open_operation", open_operation)
     assert not Cluster.objects.filter(organization=committed.organization).exists()
     services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name))
 
 
-def test_a_turn_that_freezes_is_no_death_of_a_worker(
+def test_a_frozen_reconciliation_is_not_a_worker_crash(
     committed: Person, shared: SharedRegion, other: psycopg.Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     operation = services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name))

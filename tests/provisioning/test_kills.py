@@ -1,7 +1,7 @@
-"""A worker dies at every step of every lifecycle, before and after each thing it does: always the same end.
+"""Kill a worker before and after every action of every lifecycle. The final state must always be the same.
 
-The scenarios are told as wishes; which actions they lead to is read off the planner, and an action of the planner's
-that no scenario comes by fails this module.
+Each scenario requests a change, and the planner determines its actions. A test fails if a planner action occurs in no
+scenario.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ from tests.provisioning.rows import put_on_former_engine
 from tests.provisioning.shared_region import SharedRegion
 
 MOST_TURNS = 60
-# Enough for an action to fail, for the way back, and to see that nothing else follows.
+# Enough for an action to fail, for the rollback, and to see that nothing else follows.
 FAILING_TURNS = 10
 
 
@@ -66,12 +66,12 @@ class Stage:
         return self.run(self.create(name="base", **overrides).cluster)
 
     def run(self, cluster: Cluster) -> Cluster:
-        """Take turns until nothing is left to do."""
+        """Reconcile until nothing is left to do."""
         for _ in range(MOST_TURNS):
             if is_over(take_turn(cluster.pk), cluster):
                 break
         else:
-            pytest.fail("the cluster did not come to rest")
+            pytest.fail("the cluster did not converge")
         cluster.refresh_from_db()
         return cluster
 
@@ -81,72 +81,72 @@ class Stage:
         self.run(cluster)
         return Backup.objects.get(cluster=cluster)
 
-    def ask(self, service: Callable[..., Operation], cluster: Cluster, **wish: Any) -> Operation:
-        return service(actor=self.person.actor, cluster_id=cluster.pk, **wish)
+    def ask(self, service: Callable[..., Operation], cluster: Cluster, **arguments: Any) -> Operation:
+        return service(actor=self.person.actor, cluster_id=cluster.pk, **arguments)
 
 
 @dataclass(frozen=True)
 class Scenario:
-    """A lifecycle: from what it starts, and the wish whose fulfilment is disturbed."""
+    """A lifecycle to disrupt. `start` sets up the initial state and requests the change."""
 
     name: str
     wish: Callable[[Stage], Operation]
 
 
-def undeletion(stage: Stage) -> Operation:
-    cluster = stage.healthy()
-    stage.ask(services.request_deletion, cluster)
+def undeletion(harness: Stage) -> Operation:
+    cluster = harness.healthy()
+    harness.ask(services.request_deletion, cluster)
     take_turn(cluster.pk)
-    return stage.ask(services.restore_cluster, cluster)
+    return harness.ask(services.restore_cluster, cluster)
 
 
-def going_back(stage: Stage) -> Operation:
-    cluster = stage.healthy()
-    with stage.region.opened() as region:
+def going_back(harness: Stage) -> Operation:
+    cluster = harness.healthy()
+    with harness.region.opened() as region:
         region.crashing_release = "1.0.1"
-    return stage.ask(services.upgrade_cluster, cluster, release="1.0.1")
+    return harness.ask(services.upgrade_cluster, cluster, release="1.0.1")
 
 
-def calling_off(stage: Stage) -> Operation:
-    operation = stage.ask(services.upgrade_cluster, stage.healthy(), release="1.0.1", without_backup=True)
+def calling_off(harness: Stage) -> Operation:
+    operation = harness.ask(services.upgrade_cluster, harness.healthy(), release="1.0.1", without_backup=True)
     for _ in range(2):
         take_turn(operation.cluster_id)
-    return services.cancel_operation(actor=stage.person.actor, operation_id=operation.pk)
+    return services.cancel_operation(actor=harness.person.actor, operation_id=operation.pk)
 
 
 def from_former(service: Callable[..., Operation], *, is_stopped: bool = False) -> Callable[[Stage], Operation]:
-    def wish(stage: Stage) -> Operation:
-        cluster = put_on_former_engine(stage.healthy())
-        with stage.region.opened() as region:
+    def start(harness: Stage) -> Operation:
+        cluster = put_on_former_engine(harness.healthy())
+        with harness.region.opened() as region:
             del region.clusters[cluster.pk]
             region.former_engines[cluster.pk] = FormerEngine(True, ("Volume data-broker-0",))
-        stage.run(cluster)
+        harness.run(cluster)
         if is_stopped:
-            stage.ask(services.stop_former_engine, cluster)
-            stage.run(cluster)
-        return stage.ask(service, cluster)
+            harness.ask(services.stop_former_engine, cluster)
+            harness.run(cluster)
+        return harness.ask(service, cluster)
 
-    return wish
+    return start
 
 
 SCENARIOS = [
-    Scenario("create", lambda stage: stage.create()),
-    Scenario("create three brokers", lambda stage: stage.create(plan_type="resilient")),
+    Scenario("create", lambda harness: harness.create()),
+    Scenario("create three nodes", lambda harness: harness.create(plan_type="resilient")),
     Scenario("suspend", from_healthy(services.suspend_cluster)),
     Scenario("resume", resumption),
     Scenario("revoke access", from_healthy(services.revoke_access)),
-    Scenario("revoke access broker by broker", from_healthy(services.revoke_access, "resilient")),
-    Scenario("a broker more", from_healthy(services.resize_cluster, "resilient", plan_type="resilient-4")),
-    Scenario("a broker less", shrinking),
+    Scenario("revoke access node by node", from_healthy(services.revoke_access, "resilient")),
+    Scenario("add a node", from_healthy(services.resize_cluster, "resilient", plan_type="resilient-4")),
+    Scenario("remove a node", shrinking),
     Scenario("more memory", from_healthy(services.resize_cluster, plan_type="small-plus")),
     Scenario("upgrade", from_healthy(services.upgrade_cluster, release="1.0.1")),
-    Scenario("upgrade three brokers", from_healthy(services.upgrade_cluster, "resilient", release="1.0.1")),
-    Scenario("upgrade that goes back", going_back),
-    Scenario("upgrade called off", calling_off),
+    Scenario("upgrade three nodes", from_healthy(services.upgrade_cluster, "resilient", release="1.0.1")),
+    Scenario("rolled-back upgrade", going_back),
+    Scenario("cancelled upgrade", calling_off),
     Scenario("back up", from_healthy(services.back_up_cluster)),
     Scenario("restore a backup", restoring("small")),
-    Scenario("restore a backup of three brokers", restoring("resilient")),
-    Scenario("copy", copying),
+    Scenario("restore a backup of three nodes", restoring("resilient")),
+    Scenario("clone", copying),
     Scenario("drill", drilling),
     Scenario("delete", deletion_after_window),
     Scenario("delete at once", from_healthy(services.request_deletion, purge=True)),
@@ -159,7 +159,7 @@ SCENARIOS = [
 
 @pytest.fixture
 def stage(django_db_setup: None, django_db_blocker: DjangoDbBlocker, tmp_path: Path) -> Iterator[Callable[[], Stage]]:
-    """`stage()` sets a new one: committed rows, nothing due when the test is over."""
+    """A factory for harnesses with committed rows. Nothing is due after the test."""
     people: list[Person] = []
     with django_db_blocker.unblock():
         act_as_system()
@@ -182,14 +182,14 @@ def stage(django_db_setup: None, django_db_blocker: DjangoDbBlocker, tmp_path: P
         Leftover.objects.filter(organization__in=owned).update(due_at=None)
         Backup.objects.filter(organization__in=owned, state="removing").update(state="removed")
         Region.objects.filter(slug="killing").update(is_open=False)
-        executor.BACKENDS.pop("killing", None)  # whoever has set no stage has put none there
+        executor.BACKENDS.pop("killing", None)  # absent if the test created no harness
         executor.backend_of.cache_clear()
         connection.close()
 
 
 @dataclass(frozen=True)
 class End:
-    """All that may be told of how a wish came out."""
+    """Everything observable about the outcome of a change."""
 
     in_region: dict[str, Any]
     cluster: tuple[Any, ...]
@@ -197,12 +197,12 @@ class End:
     audit: tuple[str, ...]
 
 
-def end_of(stage: Stage, cluster: Cluster) -> End:
+def end_of(harness: Stage, cluster: Cluster) -> End:
     cluster.refresh_from_db()
-    rows = Operation.objects.for_organization(stage.person.organization.pk).order_by("created_at")
-    events = AuditEvent.objects.for_organization(stage.person.organization.pk).order_by("at")
+    rows = Operation.objects.for_organization(harness.person.organization.pk).order_by("created_at")
+    events = AuditEvent.objects.for_organization(harness.person.organization.pk).order_by("at")
     return End(
-        in_region=facts_of(stage.region, cluster.pk),
+        in_region=facts_of(harness.region, cluster.pk),
         cluster=(
             cluster.lifecycle, cluster.deleted_at is not None, cluster.release_id, cluster.former_release_id,
             cluster.plan_type_id, cluster.is_on_trial, cluster.observed_generation >= cluster.spec_generation,
@@ -214,76 +214,80 @@ def end_of(stage: Stage, cluster: Cluster) -> End:
 
 @dataclass(frozen=True)
 class Way:
-    """The turns that a wish leads to when nothing happens, and its end."""
+    """A scenario's reconciliation results and final state when there are no faults."""
 
     turns: list[TurnOutcome]
     end: End
 
     @property
     def actions(self) -> set[type]:
-        """The kinds of what was done on it."""
-        return {type(turn.action) for turn in self.turns if turn.executed or turn.action == planner.CloseCluster()}
+        """The types of the executed actions."""
+        return {
+            type(result.action) for result in self.turns if result.executed or result.action == planner.CloseCluster()
+        }
 
 
 WAYS: dict[str, Way] = {}
 
 
 def undisturbed(stage: Callable[[], Stage], scenario: Scenario) -> Way:
-    """Go the scenario's way, once for all tests of this module."""
+    """Run the scenario without faults, once for all tests in this module."""
     if scenario.name not in WAYS:
-        there = stage()
-        cluster = scenario.wish(there).cluster
-        turns: list[TurnOutcome] = []
-        while not turns or not is_over(turns[-1], cluster):
-            turns.append(take_turn(cluster.pk))
-            assert len(turns) < MOST_TURNS
-        WAYS[scenario.name] = Way(turns, end_of(there, cluster))
+        harness = stage()
+        cluster = scenario.wish(harness).cluster
+        results: list[TurnOutcome] = []
+        while not results or not is_over(results[-1], cluster):
+            results.append(take_turn(cluster.pk))
+            assert len(results) < MOST_TURNS
+        WAYS[scenario.name] = Way(results, end_of(harness, cluster))
     return WAYS[scenario.name]
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.name)
-def test_a_worker_that_dies_anywhere_changes_nothing(
+def test_a_worker_crash_at_any_point_does_not_change_the_outcome(
     stage: Callable[[], Stage], scenario: Scenario, request: pytest.FixtureRequest
 ) -> None:
-    way = undisturbed(stage, scenario)
-    for index, point in kills(way.turns, SCENARIOS.index(scenario), everywhere=request.config.getoption("every_kill")):
-        there = stage()
-        cluster = scenario.wish(there).cluster
+    baseline = undisturbed(stage, scenario)
+    for index, point in kills(
+        baseline.turns, SCENARIOS.index(scenario), everywhere=request.config.getoption("every_kill")
+    ):
+        harness = stage()
+        cluster = scenario.wish(harness).cluster
         for _ in range(index):
             take_turn(cluster.pk)
         die_in_turn(cluster.pk, point)
-        there.run(cluster)
-        assert end_of(there, cluster) == way.end, f"killed {point} of {way.turns[index].action}"
+        harness.run(cluster)
+        assert end_of(harness, cluster) == baseline.end, f"killed {point} of {baseline.turns[index].action}"
 
 
-def kills(turns: list[TurnOutcome], number: int, *, everywhere: bool) -> Iterator[tuple[int, Point]]:
-    """Where to kill: in every turn, at one point of it (another one in every scenario) or at all of them."""
-    for index, turn in enumerate(turns):
-        # A turn that asks nothing of the region can only die around its record.
-        points = list(Point) if turn.executed and turn.action else [Point.BEFORE_RECORD, Point.AFTER_RECORD]
+def kills(results: list[TurnOutcome], number: int, *, everywhere: bool) -> Iterator[tuple[int, Point]]:
+    """Yield kill points for every reconciliation: all of them, or one that varies by scenario."""
+    for index, result in enumerate(results):
+        # A reconciliation that does not call the region can only be killed around recording its result.
+        points = list(Point) if result.executed and result.action else [Point.BEFORE_RECORD, Point.AFTER_RECORD]
         for point in points if everywhere else [points[(index + number) % len(points)]]:
             yield index, point
 
 
-def test_every_action_of_the_planners_is_somewhere_on_these_ways(stage: Callable[[], Stage]) -> None:
+def test_the_scenarios_cover_every_planner_action(stage: Callable[[], Stage]) -> None:
     done = set().union(*(undisturbed(stage, scenario).actions for scenario in SCENARIOS))
     assert set(get_args(planner.Action)) - {Wait} <= done
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.name)
-def test_doing_every_action_twice_is_doing_it_once(stage: Callable[[], Stage], scenario: Scenario) -> None:
+def test_every_action_is_idempotent(stage: Callable[[], Stage], scenario: Scenario) -> None:
     expected = undisturbed(stage, scenario).end
     execute = executor.execute
 
-    def twice(*arguments: Any, **named: Any) -> executor.Effect:
-        execute(*arguments, **named)
-        return execute(*arguments, **named)
+    def twice(*arguments: Any, **kwargs: Any) -> executor.Effect:
+        execute(*arguments, **kwargs)
+        return execute(*arguments, **kwargs)
 
-    there = stage()
-    cluster = scenario.wish(there).cluster
+    harness = stage()
+    cluster = scenario.wish(harness).cluster
     with patch.object(executor, "execute", twice):
-        there.run(cluster)
-    assert end_of(there, cluster) == expected
+        harness.run(cluster)
+    assert end_of(harness, cluster) == expected
 
 
 VERBS = {
@@ -302,65 +306,65 @@ VERBS = {
 }
 
 
-# What is not tried again but taken back, by itself: an upgrade, or a restore, that has a way back; a drill.
+# Failures that are rolled back automatically, not retried: in a reversible upgrade or restore, or in a restore test.
 TAKEN_BACK = {
     "upgrade": {"back_up", "stop", "start", "let_go"},
-    "upgrade three brokers": {"back_up", "stop", "start"},
-    "upgrade that goes back": {"back_up", "stop", "start"},
+    "upgrade three nodes": {"back_up", "stop", "start"},
+    "rolled-back upgrade": {"back_up", "stop", "start"},
     "restore a backup": {"stop", "restore", "start", "let_go"},
-    "restore a backup of three brokers": {"stop", "restore", "start", "rebalance", "let_go"},
+    "restore a backup of three nodes": {"stop", "restore", "start", "rebalance", "let_go"},
     "drill": {"restore", "start"},
 }
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.name)
-def test_an_action_that_fails_for_good_is_shown_and_comes_right_when_its_cause_is_mended(
+def test_a_permanent_failure_is_reported_and_then_retried_or_rolled_back(
     stage: Callable[[], Stage], scenario: Scenario, request: pytest.FixtureRequest
 ) -> None:
     assert set(VERBS) == set(get_args(planner.Action)) - {planner.Wait, planner.CloseCluster}
-    way = undisturbed(stage, scenario)
-    taken_back = TAKEN_BACK.get(scenario.name, set())
-    verbs = {VERBS[type(turn.action)] for turn in way.turns if type(turn.action) in VERBS}
-    assert taken_back <= verbs
-    turns = MOST_TURNS if request.config.getoption("every_kill") else len(way.turns) + FAILING_TURNS
+    baseline = undisturbed(stage, scenario)
+    rolled_back = TAKEN_BACK.get(scenario.name, set())
+    verbs = {VERBS[type(result.action)] for result in baseline.turns if type(result.action) in VERBS}
+    assert rolled_back <= verbs
+    limit = MOST_TURNS if request.config.getoption("every_kill") else len(baseline.turns) + FAILING_TURNS
     for verb in sorted(verbs):
-        there = stage()
-        wished = scenario.wish(there)
-        cluster = wished.cluster
-        with there.region.opened() as region:
+        harness = stage()
+        operation = scenario.wish(harness)
+        cluster = operation.cluster
+        with harness.region.opened() as region:
             region.faults[verb] = [Permanent("It cannot be done.") for _ in range(99)]
-        for _ in range(turns):
+        for _ in range(limit):
             take_turn(cluster.pk)
-        # A drill has come out by the time its copy is removed, which is an operation of its own.
-        failed = Operation.objects.filter(cluster=cluster).latest("created_at") if verb == "delete" else wished
+        # A restore test is finished before its copy is deleted, which is a separate operation.
+        failed = Operation.objects.filter(cluster=cluster).latest("created_at") if verb == "delete" else operation
         assert told_of(failed) == (OperationState.FAILED, "stalled", "It cannot be done."), verb
-        with there.region.opened() as region:
+        with harness.region.opened() as region:
             region.faults.clear()
-        assert read.can_retry(failed) == (verb not in taken_back), verb
-        if verb not in taken_back:
-            services.retry_operation(actor=there.person.actor, operation_id=failed.pk)
-        there.run(cluster)
+        assert read.can_retry(failed) == (verb not in rolled_back), verb
+        if verb not in rolled_back:
+            services.retry_operation(actor=harness.person.actor, operation_id=failed.pk)
+        harness.run(cluster)
         state, _, _ = told_of(failed)
-        if verb not in taken_back:
+        if verb not in rolled_back:
             assert state == OperationState.SUCCEEDED, verb
-            assert facts_of(there.region, cluster.pk) == way.end.in_region, verb
+            assert facts_of(harness.region, cluster.pk) == baseline.end.in_region, verb
         else:
             assert state == OperationState.FAILED, verb
-            assert_as_before(there, cluster)
+            assert_as_before(harness, cluster)
         assert not cluster.is_on_trial
 
 
 def told_of(operation: Operation) -> tuple[str, str, str]:
-    """How an operation came out, as people are told."""
+    """Return the operation's state and error, as users see them."""
     operation.refresh_from_db()
     return operation.state, operation.error_code, operation.error_message
 
 
-def assert_as_before(stage: Stage, cluster: Cluster) -> None:
-    """It runs on the release that it had; a drill's copy is gone."""
-    facts = facts_of(stage.region, cluster.pk)
+def assert_as_before(harness: Stage, cluster: Cluster) -> None:
+    """Assert that the cluster runs its previous release, or that a restore test's copy is deleted."""
+    state = facts_of(harness.region, cluster.pk)
     if cluster.drill_of_id is not None:
-        assert (facts, cluster.deleted_at is not None) == ({}, True)
+        assert (state, cluster.deleted_at is not None) == ({}, True)
         return
     assert (cluster.release_id, cluster.former_release_id) == ("1.0.0", None)
-    assert set(facts["brokers"].values()) == {(True, "1.0.0", None)}
+    assert set(state["brokers"].values()) == {(True, "1.0.0", None)}

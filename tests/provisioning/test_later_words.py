@@ -1,4 +1,4 @@
-"""What the next release writes while it is rolled out is shown by this one, in words that it has never heard of."""
+"""During a Flowplane upgrade, this release handles enum values that only the next release defines."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.django_db
 
 @pytest.fixture
 def operation(alice: Person, region: PretendRegion) -> Operation:
-    """An operation under way as the next release might have made it, with one step done and one at work."""
+    """An open operation as the next release might write it, with one step completed and one in progress."""
     operation = services.create_cluster(actor=alice.actor, request=ask())
     reconciler.turn(operation.cluster_id)
     Operation.objects.filter(pk=operation.pk).update(kind="teleport")
@@ -32,24 +32,24 @@ def operation(alice: Person, region: PretendRegion) -> Operation:
     return operation
 
 
-@pytest.mark.parametrize("words", [OperationKind, StepKind])
-def test_a_later_word_is_itself_and_no_member(words: type[StoredWord]) -> None:
-    word = words("teleport")
-    assert (word, str(word), word.value, word.name) == ("teleport", "teleport", "teleport", "TELEPORT")
-    assert word not in list(words)
-    assert words(next(iter(words)).value) is next(iter(words))
+@pytest.mark.parametrize("enum", [OperationKind, StepKind])
+def test_an_unknown_value_is_kept_but_is_not_a_member(enum: type[StoredWord]) -> None:
+    unknown = enum("teleport")
+    assert (unknown, str(unknown), unknown.value, unknown.name) == ("teleport", "teleport", "teleport", "TELEPORT")
+    assert unknown not in list(enum)
+    assert enum(next(iter(enum)).value) is next(iter(enum))
     with pytest.raises(ValueError, match="7 is not a valid"):
-        words(7)  # type: ignore[arg-type]
+        enum(7)  # type: ignore[arg-type]
 
 
-def test_programs_and_people_are_shown_an_operation_of_a_later_kind(
+def test_the_api_and_the_console_show_an_operation_of_an_unknown_kind(
     alice: Person, operation: Operation, api: Callable[[Person], APIClient], browser: Callable[[Person], WebClient]
 ) -> None:
     program, person = api(alice), browser(alice)
     (listed,) = program.get("/api/v1/operations").json()["items"]
     shown = program.get(f"/api/v1/operations/{operation.pk}").json()
-    for answer in (listed, shown):
-        assert answer["kind"] == "teleport"
+    for body in (listed, shown):
+        assert body["kind"] == "teleport"
     assert [step["title"] for step in shown["steps"][:2]] == ["Pack up", "Beam over"]
     for address in ("/api/v1/clusters", f"/api/v1/clusters/{operation.cluster_id}"):
         assert program.get(address).status_code == 200
@@ -58,15 +58,13 @@ def test_programs_and_people_are_shown_an_operation_of_a_later_kind(
         assert person.get(page).status_code == 200, page
 
 
-def test_a_later_kind_of_step_is_judged_without_a_pace_and_called_off_by_nobody(
-    alice: Person, operation: Operation
-) -> None:
+def test_an_unknown_step_has_no_pace_and_cannot_be_cancelled(alice: Person, operation: Operation) -> None:
     view = selectors.operation(alice.actor, operation.pk)
     assert view.verdict is Verdict.PROGRESSING
     assert not view.can_cancel
 
 
-def test_a_turn_for_it_is_taken_all_the_same(operation: Operation) -> None:
+def test_an_operation_of_an_unknown_kind_is_still_reconciled(operation: Operation) -> None:
     Cluster.objects.filter(pk=operation.cluster_id).update(due_at=operation.created_at)
     reconciler.reconcile(operation.cluster_id)
     operation.refresh_from_db()

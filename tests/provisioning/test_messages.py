@@ -1,4 +1,4 @@
-"""Real messages and a real worker: doubled, reordered, late or lost, they have one effect."""
+"""With a real broker and worker, duplicated, reordered, late or lost messages do not change the result."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ PATIENCE_SECONDS = 90.0
 
 @pytest.fixture
 def worker(shared: SharedRegion, tmp_path: Path) -> Iterator[Callable[[], None]]:
-    """Call it to start the worker and await it: messages expire while it begins. There is no clock in these tests."""
+    """A function that starts the worker and waits for it, since messages expire meanwhile. No clock process runs."""
     running = []
     log = tmp_path / "worker.log"
 
@@ -43,10 +43,9 @@ def worker(shared: SharedRegion, tmp_path: Path) -> Iterator[Callable[[], None]]
         shared_region.end(process)
 
 
-def until(is_so: Callable[[], object]) -> None:
-    """Wait for it."""
+def until(predicate: Callable[[], object]) -> None:
     deadline = time.monotonic() + PATIENCE_SECONDS
-    while not is_so():
+    while not predicate():
         assert time.monotonic() < deadline
         time.sleep(0.05)
 
@@ -56,22 +55,22 @@ def open_operations(person: Person) -> QuerySet[Operation]:
 
 
 def create(person: Person, shared: SharedRegion, *names: str) -> list[Cluster]:
-    request = [ask(region=shared.folder.name, name=name) for name in names]
-    return [services.create_cluster(actor=person.actor, request=one).cluster for one in request]
+    requests = [ask(region=shared.folder.name, name=name) for name in names]
+    return [services.create_cluster(actor=person.actor, request=request).cluster for request in requests]
 
 
 @dataclass
 class Late:
-    """Messages that come an hour late, by their ids."""
+    """The ids of messages that arrive an hour late."""
 
     kept: set[str] = field(default_factory=set)
     expired: set[str] = field(default_factory=set)
 
 
-def deliver(cluster_ids: list[UUID], chance: random.Random) -> Late:
-    """Each message two to five times, in any order: fresh ones, those of older code, and such that come an hour late.
+def deliver(cluster_ids: list[UUID], rng: random.Random) -> Late:
+    """Send each message two to five times, shuffled: fresh ones, ones from older code, and ones an hour late.
 
-    Of these last, the worker drops those that say until when they hold, and takes up those that do not.
+    The worker drops late messages that have an expiry, and processes the others.
     """
     an_hour_ago = datetime.now(UTC) - timedelta(hours=1)
     kinds: list[dict[str, Any]] = [
@@ -80,12 +79,12 @@ def deliver(cluster_ids: list[UUID], chance: random.Random) -> Late:
         {"eta": an_hour_ago, "expires": an_hour_ago + timedelta(seconds=wakeups.RING_EXPIRES_SECONDS)},
         {"eta": an_hour_ago},
     ]
-    waiting = [cluster_id for cluster_id in cluster_ids for _ in range(chance.randint(2, 5))]
-    chance.shuffle(waiting)
+    waiting = [cluster_id for cluster_id in cluster_ids for _ in range(rng.randint(2, 5))]
+    rng.shuffle(waiting)
     late = Late()
-    # Whatever chance says, each kind comes.
-    for place, cluster_id in enumerate(waiting):
-        kind = kinds[place] if place < len(kinds) else chance.choice(kinds)
+    # Send each kind at least once.
+    for index, cluster_id in enumerate(waiting):
+        kind = kinds[index] if index < len(kinds) else rng.choice(kinds)
         message = current_app.send_task(wakeups.RECONCILE, args=[str(cluster_id)], **kind)
         if "eta" in kind:
             (late.expired if "expires" in kind else late.kept).add(str(message.id))
@@ -93,22 +92,22 @@ def deliver(cluster_ids: list[UUID], chance: random.Random) -> Late:
 
 
 def served(log: Path) -> set[str]:
-    """The ids of messages that the worker has served to their end."""
+    """Return the ids of the messages that the worker has finished."""
     return set(re.findall(r"Task \S+\[([0-9a-f-]{36})\] succeeded", log.read_text()))
 
 
 @pytest.mark.parametrize("seed", [1, 2])
-def test_doubled_reordered_and_late_messages_have_one_effect(
+def test_duplicated_reordered_and_late_messages_take_effect_once(
     committed: Person, shared: SharedRegion, worker: Callable[[], None], tmp_path: Path, seed: int
 ) -> None:
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     log = tmp_path / "worker.log"
     put_on_plan(committed, "team")
     clusters = [row.pk for row in create(committed, shared, "a", "b", "c", "d")]
-    before = deliver(clusters, chance)
+    before = deliver(clusters, rng)
     worker()
     until(lambda: not open_operations(committed).exists())
-    after = deliver(clusters, chance)
+    after = deliver(clusters, rng)
     until(lambda: not messages() and before.kept | after.kept <= served(log))
     assert not (before.expired | after.expired) & served(log)
     with shared.opened() as region:
@@ -120,7 +119,7 @@ def test_doubled_reordered_and_late_messages_have_one_effect(
     assert set(starts.values_list("attempts", flat=True)) == {1}
 
 
-def test_what_was_begun_goes_on_without_a_clock(
+def test_an_operation_completes_without_a_clock_process(
     committed: Person, shared: SharedRegion, worker: Callable[[], None]
 ) -> None:
     worker()
@@ -130,25 +129,25 @@ def test_what_was_begun_goes_on_without_a_clock(
         assert region.verbs() == ["prepare", "start"]
 
 
-def test_a_message_may_name_a_cluster_that_is_not_there(
+def test_a_message_may_name_an_unknown_cluster(
     committed: Person, shared: SharedRegion, worker: Callable[[], None]
 ) -> None:
     create(committed, shared, "orders")
     current_app.control.purge()
-    # Without a time after which it is worthless, because the worker may take longer to begin.
+    # No expiry, because the worker may take longer than that to start.
     current_app.send_task(wakeups.RECONCILE, args=[str(uuid4())])
     worker()
     until(lambda: not open_operations(committed).exists())
 
 
-def test_a_worker_whose_connections_broke_goes_on(
+def test_a_worker_recovers_from_broken_connections(
     committed: Person, shared: SharedRegion, worker: Callable[[], None]
 ) -> None:
     worker()
     (cluster,) = create(committed, shared, "orders")
     until(lambda: not open_operations(committed).exists())
     with connection.cursor() as cursor:
-        # With a time to wait: until each has ended.
+        # The timeout makes the call wait until each session has closed.
         cursor.execute(
             "SELECT count(pg_terminate_backend(pid, 60000)) FROM pg_stat_activity WHERE usename = current_user"
         )
@@ -159,7 +158,7 @@ def test_a_worker_whose_connections_broke_goes_on(
 
 @dataclass
 class Bomb:
-    """Makes a file when it is unpickled."""
+    """Creates a file when it is unpickled."""
 
     file: Path
 
@@ -167,7 +166,7 @@ class Bomb:
         return Path.touch, (self.file,)
 
 
-def test_a_pickle_is_refused_unopened_and_the_next_message_is_served(
+def test_a_pickle_is_rejected_unread_and_the_next_message_is_processed(
     committed: Person, shared: SharedRegion, worker: Callable[[], None], tmp_path: Path
 ) -> None:
     log, bomb = tmp_path / "worker.log", Bomb(tmp_path / "opened")

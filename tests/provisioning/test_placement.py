@@ -1,4 +1,4 @@
-"""Where a new cluster goes: tables of regions, and what holds for any of them."""
+"""Region choice for a new cluster: example tables and properties."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ PLACES = st.lists(
         placed=st.integers(0, 5),
         max_clusters=st.none() | st.integers(0, 5),
     ),
-    unique_by=lambda place: place.slug,
+    unique_by=lambda region: region.slug,
     max_size=5,
 )
 
@@ -36,49 +36,49 @@ PLACES = st.lists(
     ("change", "refused", "excluded"),
     [
         ({}, "", ""),
-        ({"is_open": False}, "takes no new clusters", "takes no new clusters"),
-        ({"draining_since": NOON, "is_open": False}, "emptied since 2026-11-28 12:00 UTC", "emptied since"),
+        ({"is_open": False}, "accepts no new clusters", "accepts no new clusters"),
+        ({"draining_since": NOON, "is_open": False}, "draining since 2026-11-28 12:00 UTC", "draining since"),
         ({"placed": 4, "max_clusters": 4}, "it is full", "it is full"),
         ({"placed": 5, "max_clusters": 4}, "it is full", "it is full"),
-        ({"labels": frozenset()}, "not country=de", "not country=de"),
+        ({"labels": frozenset()}, "not labelled country=de", "not labelled country=de"),
         ({"maintenance_since": NOON}, "", "in maintenance since 2026-11-28 12:00 UTC"),
-        ({"silent_since": NOON}, "", "not answered since 2026-11-28 12:00 UTC"),
+        ({"silent_since": NOON}, "", "unreachable since 2026-11-28 12:00 UTC"),
     ],
 )
-def test_each_rule_has_its_words(change: dict[str, Any], refused: str, excluded: str) -> None:
-    place = replace(Place("frankfurt", GERMANY, max_clusters=10), **change)
-    for words, found in ((refused, refusal(place, GERMANY)), (excluded, exclusion(place, GERMANY))):
-        assert words in found
-        assert bool(words) is bool(found)
+def test_each_exclusion_has_its_message(change: dict[str, Any], refused: str, excluded: str) -> None:
+    region = replace(Place("frankfurt", GERMANY, max_clusters=10), **change)
+    for expected, actual in ((refused, refusal(region, GERMANY)), (excluded, exclusion(region, GERMANY))):
+        assert expected in actual
+        assert bool(expected) is bool(actual)
 
 
-def test_the_least_filled_in_proportion_comes_first_and_the_name_decides_between_equals() -> None:
+def test_the_least_utilized_region_wins_and_the_slug_breaks_ties() -> None:
     small = Place("small", placed=1, max_clusters=2)
     large = Place("large", placed=100, max_clusters=400)
     other = Place("other", placed=1, max_clusters=4)
-    uncounted = Place("machine", placed=0)
-    assert choose([small, uncounted, other, large]) == large
-    assert choose([other, small, uncounted]) == other
-    assert choose([uncounted]) == uncounted
-    assert choose([replace(uncounted, slug="b"), replace(uncounted, slug="a", placed=1)]) == replace(
-        uncounted, slug="b"
+    unlimited = Place("machine", placed=0)
+    assert choose([small, unlimited, other, large]) == large
+    assert choose([other, small, unlimited]) == other
+    assert choose([unlimited]) == unlimited
+    assert choose([replace(unlimited, slug="b"), replace(unlimited, slug="a", placed=1)]) == replace(
+        unlimited, slug="b"
     )
 
 
-def test_when_none_fits_the_sentence_says_which_rule_excludes_which() -> None:
-    places = [Place("b", is_open=False), Place("a", GERMANY, placed=2, max_clusters=2)]
-    assert why_none(places, GERMANY) == ("No region can take this cluster. a: it is full; b: it is not country=de.")
+def test_the_no_region_message_gives_each_regions_reason() -> None:
+    regions = [Place("b", is_open=False), Place("a", GERMANY, placed=2, max_clusters=2)]
+    assert why_none(regions, GERMANY) == (
+        "No region can accept this cluster. a: it is full; b: it is not labelled country=de."
+    )
     assert why_none([]) == "There is no region yet."
 
 
 @given(PLACES, st.frozensets(st.sampled_from(["country=de", "class=gold"])))
-def test_whatever_the_regions_the_choice_fits_and_does_not_depend_on_their_order(
-    places: list[Place], labels: frozenset[str]
-) -> None:
-    chosen = choose(places, labels)
-    assert chosen == choose(reversed(places), labels)
+def test_the_chosen_region_is_eligible_and_independent_of_order(regions: list[Place], labels: frozenset[str]) -> None:
+    chosen = choose(regions, labels)
+    assert chosen == choose(reversed(regions), labels)
     if chosen is None:
-        assert all(exclusion(place, labels) for place in places)
+        assert all(exclusion(region, labels) for region in regions)
     else:
         assert chosen.has_room
         assert labels <= chosen.labels
@@ -86,7 +86,7 @@ def test_whatever_the_regions_the_choice_fits_and_does_not_depend_on_their_order
 
 
 @pytest.mark.parametrize(
-    ("word", "is_one"), [("a=b", True), ("country=de-be.1", True), ("a", False), ("A=b", False), ("a=b,c=d", False)]
+    ("label", "is_valid"), [("a=b", True), ("country=de-be.1", True), ("a", False), ("A=b", False), ("a=b,c=d", False)]
 )
-def test_a_label_is_a_name_and_a_value(word: str, is_one: bool) -> None:
-    assert bool(LABEL.fullmatch(word)) is is_one
+def test_a_label_is_a_name_and_a_value(label: str, is_valid: bool) -> None:
+    assert bool(LABEL.fullmatch(label)) is is_valid

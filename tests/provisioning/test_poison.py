@@ -1,4 +1,4 @@
-"""A turn that kills its worker, with real workers: it is parked, and nobody else pays for it."""
+"""With real workers: a cluster that crashes its worker is quarantined, and other clusters are unaffected."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ PATIENCE_SECONDS = 120.0
 
 @pytest.fixture
 def log(tmp_path: Path) -> Path:
-    """What the processes say."""
+    """The log file of the worker processes."""
     return tmp_path / "processes.log"
 
 
 class Workers:
-    """One worker at a time, as a process runner keeps it. Each has its own time to begin and to do its part."""
+    """Supervises one worker at a time. Each new worker gets a fresh deadline."""
 
     def __init__(self, folder: Path, log: Path) -> None:
         self._folder, self._log = folder, log
@@ -43,7 +43,7 @@ class Workers:
         self.deadline = 0.0
 
     def keep(self) -> None:
-        """Start one if none runs. The twenty seconds of a dead one's leases are not waited for."""
+        """Start a worker if none is running. Expire a crashed worker's leases instead of waiting twenty seconds."""
         if self._process is not None and (status := self._process.poll()) is not None:
             self.ends.append(status)
             self._process = None
@@ -53,22 +53,22 @@ class Workers:
             self.deadline = time.monotonic() + PATIENCE_SECONDS
 
     def end(self) -> None:
-        """The test is over."""
+        """Kill the current worker."""
         if self._process is not None:
             shared_region.end(self._process)
 
 
 @pytest.fixture
 def workers(shared: SharedRegion, log: Path) -> Iterator[Workers]:
-    """A process runner."""
-    kept = Workers(shared.folder, log)
-    yield kept
-    kept.end()
+    """A worker supervisor."""
+    supervisor = Workers(shared.folder, log)
+    yield supervisor
+    supervisor.end()
 
 
 @pytest.mark.timeout((MAX_DEATHS + 1) * PATIENCE_SECONDS + 60)
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSEGV])
-def test_what_kills_its_worker_is_parked_after_three_deaths(
+def test_a_cluster_is_quarantined_after_crashing_three_workers(
     committed: Person, shared: SharedRegion, workers: Workers, log: Path, number: signal.Signals
 ) -> None:
     put_on_plan(committed, "team")
@@ -96,10 +96,10 @@ def test_what_kills_its_worker_is_parked_after_three_deaths(
         assert region.starts == len(others)
 
 
-def test_a_database_that_refuses_what_a_turn_found_is_no_death_of_a_worker(
+def test_a_failure_to_record_the_result_is_not_a_worker_crash(
     committed: Person, shared: SharedRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Somebody else holds the operation's row, and we do not wait for locks: as a deadlock or a full disk would end."""
+    """A lock timeout on the operation's row simulates a deadlock or a full disk."""
     operation = services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name))
     cluster = operation.cluster
     monkeypatch.setitem(executor.BACKENDS, "shared", lambda _slug: cast(ClusterBackend, shared))

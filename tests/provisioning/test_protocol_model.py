@@ -1,4 +1,4 @@
-"""Every state of the lease and fencing protocol, visited; and proof that the model would find it built wrongly."""
+"""Check every state of the lease and fencing protocol, and show that the model detects faulty variants."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.provisioning.protocol import (
 RULES = Rules()
 THREE = (Worker(),) * 3
 
-# A wish has just been accepted and has rung; from here on nothing is lost, and no clock comes to help.
+# A change was just accepted and its notification sent. From here on, no message is lost and no clock process helps.
 DOORBELL = Rules(has_broker=True)
 RUNG = State(messages=1, is_ringing=True)
 
@@ -35,25 +35,25 @@ def without_garbage_collection():
 
 
 def goes_well(step: Step) -> bool:
-    """Newer wishes and dying engines belong to a good day; lost messages, dying workers and the clock do not."""
+    """Allow new changes and engine crashes. Exclude lost messages, worker crashes and the clock process."""
     return step.actor != "clock" and (not step.is_fault or step.actor in ("person", "engine"))
 
 
 def require_sound(explored: Explored) -> None:
-    """Nothing is broken; whatever happens it can converge, and does so under every fair schedule."""
+    """Assert that no invariant is violated, and that every state converges under every fair schedule."""
     broken = explored.broken()
     assert broken is None, explored.path_to(broken)
     assert cannot_converge(explored) == []
     assert may_never_converge(explored) is None
 
 
-def test_two_workers_that_die_and_oversleep_anywhere() -> None:
+def test_two_workers_that_crash_or_stall_at_any_point() -> None:
     explored = explore(State(), RULES)
     require_sound(explored)
     assert (len(explored.steps), sum(map(len, explored.steps.values()))) == (38_306, 194_006)
 
 
-def test_three_workers_and_a_newer_wish() -> None:
+def test_three_workers_and_a_newer_change() -> None:
     explored = explore(State(workers=THREE, deaths_left=0), RULES)
     require_sound(explored)
     assert len(explored.steps) == 154_381
@@ -67,29 +67,29 @@ def test_messages_alone_suffice_when_none_is_lost(start: State, states: int) -> 
 
 
 @pytest.mark.parametrize(
-    ("rule", "found"),
+    ("rule", "violation"),
     [
-        ("has_fence", "an older turn acted after a newer one"),
-        ("checks_fence_under_lock", "an older turn acted after a newer one"),
-        ("claim_raises_epoch", "an older turn acted after a newer one"),
-        ("record_checks_epoch", "a result of an older turn was recorded"),
+        ("has_fence", "an older claim acted after a newer one"),
+        ("checks_fence_under_lock", "an older claim acted after a newer one"),
+        ("claim_raises_epoch", "an older claim acted after a newer one"),
+        ("record_checks_epoch", "a result of an older claim was recorded"),
         ("looks_for_engine_under_lock", "two engines"),
         ("closing_raises_fence", "an engine of a cluster that is gone"),
     ],
 )
-def test_a_protocol_that_was_built_wrongly_is_found_broken(rule: str, found: str) -> None:
+def test_a_faulty_protocol_violates_an_invariant(rule: str, violation: str) -> None:
     broken = explore(State(), replace(RULES, **{rule: False}), is_patient=False).broken()
     assert broken is not None
-    assert broken.broken == found
+    assert broken.broken == violation
 
 
 @pytest.mark.parametrize("rule", ["claim_comes_back", "record_keeps_wake_ups", "record_keeps_what_is_due"])
-def test_a_protocol_that_forgets_is_found_stuck(rule: str) -> None:
+def test_a_protocol_that_loses_due_times_cannot_converge(rule: str) -> None:
     explored = explore(State(), replace(RULES, **{rule: False}))
     assert cannot_converge(explored)
     assert may_never_converge(explored) is not None
 
 
-def test_a_bell_that_falls_after_the_look_is_found_to_lose_a_ring() -> None:
+def test_clearing_the_pending_flag_after_polling_loses_a_notification() -> None:
     explored = explore(RUNG, replace(DOORBELL, bell_falls_before_look=False), allows=goes_well)
     assert cannot_converge(explored)

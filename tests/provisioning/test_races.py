@@ -1,4 +1,4 @@
-"""Limits and keys hold when everybody comes at once: real threads, real transactions, committed rows."""
+"""Limits and unique keys hold under concurrency: real threads, real transactions, committed rows."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.usefixtures("slow_to_connect")
 AT_ONCE = 100
 
 
-def test_a_hundred_at_once_get_exactly_what_the_plan_allows(committed: Person) -> None:
+def test_concurrent_creations_get_exactly_what_the_plan_allows(committed: Person) -> None:
     def create(number: int) -> Callable[[], object]:
         request = ask(region="local", name=f"cluster {number}")
         return lambda: services.create_cluster(actor=committed.actor, request=request)
@@ -35,8 +35,8 @@ def test_a_hundred_at_once_get_exactly_what_the_plan_allows(committed: Person) -
     assert Cluster.objects.filter(organization=committed.organization).count() == FREE.max_clusters
 
 
-def test_a_hundred_at_once_fill_two_regions_exactly(committed: Person, shared: SharedRegion) -> None:
-    """Half of them name the region, the others take what they get; many organizations, so that no other lock helps."""
+def test_concurrent_creations_fill_two_regions_exactly(committed: Person, shared: SharedRegion) -> None:
+    """Half of the requests name a region. They come from many organizations, so that no other lock serializes them."""
     people = [make_person() for _ in range(10)]
     for person in people:
         put_on_plan(person, "team")
@@ -74,35 +74,40 @@ def test_one_of_many_changes_to_the_same_generation_wins(committed: Person) -> N
     assert {result.code for result in results if result} == {"stale_generation"}
 
 
-def test_calling_off_while_changing_never_deadlocks(committed: Person) -> None:
+def test_cancelling_during_other_changes_never_deadlocks(committed: Person) -> None:
     actor = committed.actor
     cluster = services.create_cluster(actor=actor, request=ask(region="local")).cluster
     for _ in range(10):
         latest = services.suspend_cluster(actor=actor, cluster_id=cluster.pk)
         calls = [services.resume_cluster, services.suspend_cluster, services.revoke_access]
         changes = [partial(call, actor=actor, cluster_id=cluster.pk) for call in calls]
-        endings = [services.cancel_operation, services.retry_operation]
-        race([*changes, *(partial(call, actor=actor, operation_id=latest.pk) for call in endings * 2)])
+        operation_calls = [services.cancel_operation, services.retry_operation]
+        race([*changes, *(partial(call, actor=actor, operation_id=latest.pk) for call in operation_calls * 2)])
         services.resume_cluster(actor=actor, cluster_id=cluster.pk)
     assert cluster.operations.filter(state__in=OPEN_STATES).count() <= 1
 
 
-def test_two_clusters_renamed_alike_at_once(committed: Person) -> None:
-    made = [services.create_cluster(actor=committed.actor, request=ask(region="local", name=n)) for n in ("a", "b")]
+def test_only_one_concurrent_rename_to_the_same_name_succeeds(committed: Person) -> None:
+    operations = [
+        services.create_cluster(actor=committed.actor, request=ask(region="local", name=n)) for n in ("a", "b")
+    ]
     for number in range(5):
         results = race(
             [
                 partial(
-                    services.update_cluster, actor=committed.actor, cluster_id=one.cluster_id, name=f"same {number}"
+                    services.update_cluster,
+                    actor=committed.actor,
+                    cluster_id=operation.cluster_id,
+                    name=f"same {number}",
                 )
-                for one in made
+                for operation in operations
             ]
         )
         assert {result.code for result in results if result} == {"name_taken"}
         assert results.count(None) == 1
 
 
-def test_a_claim_never_reads_half_of_a_wish(committed: Person) -> None:
+def test_a_claim_never_reads_half_of_a_change(committed: Person) -> None:
     cluster = services.create_cluster(actor=committed.actor, request=ask(region="local")).cluster
     read: list[tuple[int, int]] = []
 
@@ -118,4 +123,4 @@ def test_a_claim_never_reads_half_of_a_wish(committed: Person) -> None:
 
     assert race([revoke, revoke, claim, claim, claim, claim]) == [None] * 6
     assert read, "nothing was claimed in between"
-    assert all(generation == epoch for generation, epoch in read), "each revocation adds one to both"
+    assert all(generation == token_version for generation, token_version in read), "each revocation adds one to both"

@@ -1,4 +1,4 @@
-"""The loop on real rows and a region in memory: what it does, what it survives, what it costs."""
+"""The reconciler on real rows and an in-memory region: behaviour, fault tolerance and query counts."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def healthy(cluster: Cluster) -> Cluster:
     return cluster
 
 
-def test_a_wish_becomes_a_healthy_engine(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_a_new_cluster_becomes_healthy(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
     turn_until_rest(cluster)
     view = selectors.cluster(alice.actor, cluster.pk)
     assert view.phase is Phase.HEALTHY
@@ -52,7 +52,7 @@ def test_a_wish_becomes_a_healthy_engine(alice: Person, cluster: Cluster, region
     assert [step.state for step in operation.steps] == [StepState.DONE] * 3
 
 
-def test_each_step_shows_while_it_is_waited_for(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_the_current_step_shows_what_it_waits_for(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
     region.slow = True
     region.release_detail = "200 MB are being fetched"
     reconciler.turn(cluster.pk)
@@ -65,7 +65,7 @@ def test_each_step_shows_while_it_is_waited_for(alice: Person, cluster: Cluster,
     assert selectors.cluster(alice.actor, cluster.pk).phase is Phase.CREATING
 
 
-def test_a_step_that_was_not_needed_counts_for_nothing(
+def test_a_skipped_step_does_not_count_as_progress(
     alice: Person, cluster: Cluster, region: PretendRegion, monkeypatch
 ) -> None:
     # Long enough that the time which this test takes does not count.
@@ -77,9 +77,7 @@ def test_a_step_that_was_not_needed_counts_for_nothing(
     assert operation.percent < 50
 
 
-def test_a_turn_that_finds_nothing_to_do_costs_two_statements_and_no_act(
-    healthy: Cluster, region: PretendRegion
-) -> None:
+def test_a_converged_cluster_costs_two_statements_and_no_action(healthy: Cluster, region: PretendRegion) -> None:
     region.calls.clear()
     make_due(healthy)
     with CaptureQueriesContext(connection) as queries:
@@ -94,27 +92,27 @@ def test_a_cluster_that_is_not_due_costs_one_statement(healthy: Cluster, region:
     assert len(queries) == 1
 
 
-def test_two_turns_never_hold_one_cluster(cluster: Cluster, region: PretendRegion) -> None:
+def test_a_leased_cluster_cannot_be_claimed_again(cluster: Cluster, region: PretendRegion) -> None:
     assert Cluster.objects.claim(cluster.pk, ttl=timedelta(seconds=20))
     make_due(cluster)
     assert not Cluster.objects.claim(cluster.pk, ttl=timedelta(seconds=20))
 
 
-def test_an_overslept_turn_writes_nothing_and_does_nothing(cluster: Cluster, region: PretendRegion) -> None:
+def test_a_superseded_worker_can_neither_act_nor_record(cluster: Cluster, region: PretendRegion) -> None:
     assert Cluster.objects.claim(cluster.pk, ttl=timedelta(seconds=20))
-    overslept = selectors.turn_subject(cluster.pk)
+    superseded = selectors.turn_subject(cluster.pk)
     Cluster.objects.filter(pk=cluster.pk).update(lease_expires_at=Now() - timedelta(seconds=1))
     turn_until_rest(cluster)
     before = Cluster.objects.filter(pk=cluster.pk).values().get()
     with pytest.raises(Fenced):
-        region.start(overslept.desired, [0], epoch=overslept.row.lease_epoch)
+        region.start(superseded.desired, [0], epoch=superseded.row.lease_epoch)
     with pytest.raises(Fenced):
-        services.record_turn(overslept, services.TurnOutcome(None, None, error_code="late", error_message="late"))
+        services.record_turn(superseded, services.TurnOutcome(None, None, error_code="late", error_message="late"))
     assert Cluster.objects.filter(pk=cluster.pk).values().get() == before
     assert region.starts == 1
 
 
-def test_a_turn_that_dies_is_taken_up_when_its_lease_ends(cluster: Cluster, region: PretendRegion) -> None:
+def test_a_crashed_reconciliation_is_retried_when_its_lease_expires(cluster: Cluster, region: PretendRegion) -> None:
     assert Cluster.objects.claim(cluster.pk, ttl=timedelta(seconds=20))
     row = Cluster.objects.get(pk=cluster.pk)
     assert row.due_at == row.lease_expires_at
@@ -125,28 +123,28 @@ def test_a_turn_that_dies_is_taken_up_when_its_lease_ends(cluster: Cluster, regi
     assert region.starts == 1
 
 
-def test_a_wish_that_comes_during_a_turn_takes_its_place(
+def test_a_change_supersedes_the_reconciliation_in_progress(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     make_due(healthy)
     assert Cluster.objects.claim(healthy.pk, ttl=timedelta(seconds=20))
-    subject = selectors.turn_subject(healthy.pk)
+    inputs = selectors.turn_subject(healthy.pk)
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
     with pytest.raises(Fenced):
-        services.record_turn(subject, services.TurnOutcome(None, None, due_in_seconds=300))
+        services.record_turn(inputs, services.TurnOutcome(None, None, due_in_seconds=300))
     assert healthy.pk in [pk for pk, _ in selectors.due_clusters(10)]
 
 
-def test_a_wake_up_that_comes_during_a_turn_is_not_lost(healthy: Cluster, region: PretendRegion) -> None:
+def test_an_enqueue_during_a_reconciliation_is_not_lost(healthy: Cluster, region: PretendRegion) -> None:
     make_due(healthy)
     assert Cluster.objects.claim(healthy.pk, ttl=timedelta(seconds=20))
-    subject = selectors.turn_subject(healthy.pk)
+    inputs = selectors.turn_subject(healthy.pk)
     wakeups.wake(healthy.pk)
-    services.record_turn(subject, services.TurnOutcome(ObservedCluster(), None, due_in_seconds=300))
+    services.record_turn(inputs, services.TurnOutcome(ObservedCluster(), None, due_in_seconds=300))
     assert healthy.pk in [pk for pk, _ in selectors.due_clusters(10)]
 
 
-def test_missing_capacity_is_for_those_to_free_who_hold_some(
+def test_missing_capacity_needs_the_owner_only_if_they_can_free_some(
     alice: Person, cluster: Cluster, region: PretendRegion
 ) -> None:
     def verdict() -> Verdict | None:
@@ -161,7 +159,7 @@ def test_missing_capacity_is_for_those_to_free_who_hold_some(
     assert verdict() is Verdict.NEEDS_YOU
 
 
-def test_a_rename_does_not_end_a_stall(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_a_rename_does_not_clear_a_stall(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
     region.faults["prepare"] = [ReleaseUnavailable("It is not installed.")]
     reconciler.turn(cluster.pk)
     region.calls.clear()
@@ -174,25 +172,25 @@ def test_a_rename_does_not_end_a_stall(alice: Person, cluster: Cluster, region: 
 
 
 @pytest.mark.parametrize("verb", ["observe", "prepare", "start"])
-def test_a_temporary_failure_is_shown_and_tried_again(
+def test_a_temporary_failure_is_shown_and_retried(
     alice: Person, cluster: Cluster, region: PretendRegion, verb: str
 ) -> None:
     region.faults[verb] = [NoCapacity("Memory: 640 MiB are needed and 100 MiB are free.", resource="memory")]
-    seen: list[tuple[Verdict | None, str]] = []
+    statuses: list[tuple[Verdict | None, str]] = []
     for _ in range(3):
         make_due(cluster)
         reconciler.turn(cluster.pk)
         view = latest(cluster, alice)
-        seen.append((view.verdict, view.waits_for))
-    assert (Verdict.NEEDS_US, "Memory: 640 MiB are needed and 100 MiB are free.") in seen
+        statuses.append((view.verdict, view.waits_for))
+    assert (Verdict.NEEDS_US, "Memory: 640 MiB are needed and 100 MiB are free.") in statuses
     turn_until_rest(cluster)
     assert latest(cluster, alice).state is OperationState.SUCCEEDED
     assert region.starts == 1
 
 
-def test_days_of_failures_are_one_more_failure(cluster: Cluster, region: PretendRegion) -> None:
+def test_backoff_does_not_overflow_after_days_of_failures(cluster: Cluster, region: PretendRegion) -> None:
     Cluster.objects.filter(pk=cluster.pk).update(failures=2000)
-    region.faults["observe"] = [RegionUnreachable("The region does not answer.")]
+    region.faults["observe"] = [RegionUnreachable("The region is not responding.")]
     assert reconciler.turn(cluster.pk) is False
     row = Cluster.objects.get(pk=cluster.pk)
     assert row.failures == 2001
@@ -203,16 +201,18 @@ def test_days_of_failures_are_one_more_failure(cluster: Cluster, region: Pretend
 
 
 @pytest.mark.parametrize("verb", ["prepare", "start"])
-def test_an_answer_lost_on_its_way_does_nothing_twice(cluster: Cluster, region: PretendRegion, verb: str) -> None:
-    region.after[verb] = [RegionUnreachable("The region does not answer.")]
+def test_a_lost_response_does_not_repeat_the_action(cluster: Cluster, region: PretendRegion, verb: str) -> None:
+    region.after[verb] = [RegionUnreachable("The region is not responding.")]
     turn_until_rest(cluster)
     assert region.starts == 1
     assert Cluster.objects.get(pk=cluster.pk).was_healthy
 
 
-def test_no_answer_never_reads_as_absent(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_an_unreachable_region_does_not_make_a_cluster_look_absent(
+    alice: Person, healthy: Cluster, region: PretendRegion
+) -> None:
     region.calls.clear()
-    region.faults["observe"] = [RegionUnreachable("The region does not answer.")]
+    region.faults["observe"] = [RegionUnreachable("The region is not responding.")]
     make_due(healthy)
     reconciler.turn(healthy.pk)
     assert region.calls == []
@@ -221,9 +221,7 @@ def test_no_answer_never_reads_as_absent(alice: Person, healthy: Cluster, region
     assert (available.status, available.reason) == ("Unknown", "RegionUnreachable")
 
 
-def test_a_damaged_archive_stalls_until_somebody_retries(
-    alice: Person, cluster: Cluster, region: PretendRegion
-) -> None:
+def test_a_damaged_archive_stalls_until_a_retry(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
     region.release, region.release_detail = ReleaseState.FAILED, "The archive is damaged."
     reconciler.turn(cluster.pk)
     region.release = ReleaseState.FAILED
@@ -243,7 +241,7 @@ def test_a_damaged_archive_stalls_until_somebody_retries(
     assert latest(cluster, alice).state is OperationState.SUCCEEDED
 
 
-def test_a_failure_that_a_later_change_replaced_offers_nothing_more(
+def test_a_superseded_failure_cannot_be_retried_or_cancelled(
     alice: Person, cluster: Cluster, region: PretendRegion
 ) -> None:
     region.faults["prepare"] = [ReleaseUnavailable("It is not installed.")]
@@ -255,7 +253,7 @@ def test_a_failure_that_a_later_change_replaced_offers_nothing_more(
     assert (replaced.can_retry, replaced.can_cancel) == (False, False)
 
 
-def test_a_release_that_is_gone_is_made_ready_again_in_a_step_of_its_own(
+def test_a_missing_release_is_prepared_again_in_its_own_step(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
@@ -275,7 +273,7 @@ def test_a_release_that_is_gone_is_made_ready_again_in_a_step_of_its_own(
 
 
 @pytest.mark.parametrize(("age_seconds", "at_most"), [(0.0, 30), (1.5, 400)])
-def test_an_engine_that_no_watch_looks_after_is_looked_at_often(
+def test_an_unwatched_engine_is_polled_often(
     healthy: Cluster, region: PretendRegion, age_seconds: float, at_most: float
 ) -> None:
     region.age_seconds = age_seconds
@@ -291,14 +289,14 @@ def test_an_engine_that_no_watch_looks_after_is_looked_at_often(
     ("clusters", "is_watched", "seconds"),
     [(1, True, 300), (10, True, 300), (1000, True, 14_000), (1, False, 20), (1000, False, 1400)],
 )
-def test_a_region_with_more_clusters_is_asked_no_more_often_for_those_at_rest(
+def test_the_resync_request_rate_does_not_grow_with_the_cluster_count(
     clusters: int, is_watched: bool, seconds: float
 ) -> None:
-    sight = ObservedCluster(exists=True, brokers=(ObservedBroker(0, running=True),), look_requests=14)
-    assert reconciler.resync_seconds(clusters, sight, is_watched=is_watched) == seconds
+    observed = ObservedCluster(exists=True, brokers=(ObservedBroker(0, running=True),), look_requests=14)
+    assert reconciler.resync_seconds(clusters, observed, is_watched=is_watched) == seconds
 
 
-def test_a_dead_engine_is_started_again(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_a_crashed_engine_is_restarted(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
     region.kill(healthy.pk)
     make_due(healthy)
     reconciler.turn(healthy.pk)
@@ -308,12 +306,12 @@ def test_a_dead_engine_is_started_again(alice: Person, healthy: Cluster, region:
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_no_empty_engine_takes_the_place_of_one_that_is_gone_with_its_data(
+def test_a_missing_cluster_is_not_replaced_by_an_empty_one(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
-    kept, acts = region.clusters.pop(healthy.pk), len(region.calls)
+    kept, call_count = region.clusters.pop(healthy.pk), len(region.calls)
     turn_until_rest(healthy)
-    assert len(region.calls) == acts
+    assert len(region.calls) == call_count
     healthy.refresh_from_db()
     assert "No empty engine is started" in str(healthy.conditions)
     region.clusters[healthy.pk] = kept
@@ -321,19 +319,17 @@ def test_no_empty_engine_takes_the_place_of_one_that_is_gone_with_its_data(
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_what_a_cluster_was_given_back_long_ago_does_not_take_the_place_of_what_is_gone(
-    healthy: Cluster, region: PretendRegion
-) -> None:
+def test_a_missing_cluster_is_not_recreated_from_an_old_restore(healthy: Cluster, region: PretendRegion) -> None:
     Cluster.objects.filter(pk=healthy.pk).update(data_epoch=1)
     del region.clusters[healthy.pk]
-    acts = len(region.calls)
+    call_count = len(region.calls)
     turn_until_rest(healthy)
     healthy.refresh_from_db()
-    assert len(region.calls) == acts
-    assert "All of this cluster is gone" in str(healthy.conditions)
+    assert len(region.calls) == call_count
+    assert "This cluster and its data are missing" in str(healthy.conditions)
 
 
-def test_a_dead_engine_comes_back_by_itself_when_its_cause_is_mended(
+def test_a_crashed_engine_recovers_once_the_cause_is_fixed(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     region.kill(healthy.pk)
@@ -347,7 +343,7 @@ def test_a_dead_engine_comes_back_by_itself_when_its_cause_is_mended(
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_a_release_that_cannot_be_had_is_not_fetched_in_a_hot_loop(healthy: Cluster, region: PretendRegion) -> None:
+def test_an_unavailable_release_is_not_fetched_in_a_hot_loop(healthy: Cluster, region: PretendRegion) -> None:
     region.kill(healthy.pk)
     region.calls.clear()
     for _ in range(10):
@@ -355,12 +351,12 @@ def test_a_release_that_cannot_be_had_is_not_fetched_in_a_hot_loop(healthy: Clus
         make_due(healthy)
         reconciler.turn(healthy.pk)
     row = Cluster.objects.get(pk=healthy.pk)
-    assert len(region.calls) == 5, "only every other turn tries, and those are minutes apart"
+    assert len(region.calls) == 5, "only every second reconciliation retries, and those are minutes apart"
     assert row.due_at is not None
     assert row.seen_at is not None
 
 
-def test_an_engine_that_keeps_ending_is_started_ever_more_slowly(
+def test_a_crash_looping_engine_is_restarted_with_backoff(
     alice: Person, cluster: Cluster, region: PretendRegion
 ) -> None:
     region.release, region.crash_on_start = ReleaseState.READY, True
@@ -372,7 +368,7 @@ def test_an_engine_that_keeps_ending_is_started_ever_more_slowly(
         row = Cluster.objects.get(pk=cluster.pk)
         assert row.start_after is not None
         assert row.seen_at is not None
-        # Both were taken in this turn, one a moment after the other.
+        # This reconciliation set both times, a moment apart.
         waits.append(math.ceil((row.start_after - row.seen_at).total_seconds()))
     assert region.starts == 4
     assert waits == [2, 4, 8, 16]
@@ -384,11 +380,13 @@ def test_an_engine_that_keeps_ending_is_started_ever_more_slowly(
     reconciler.turn(cluster.pk)
     view = latest(cluster, alice)
     assert view.error_code == "engine_keeps_ending"
-    assert "The engine ended right after its start." in view.waits_for
+    assert "The engine exited right after it started." in view.waits_for
     assert view.verdict is Verdict.NEEDS_US
 
 
-def test_an_unexpected_error_neither_spins_nor_tells(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_an_unexpected_error_backs_off_and_leaks_no_details(
+    alice: Person, cluster: Cluster, region: PretendRegion
+) -> None:
     region.faults["observe"] = [RuntimeError("secret detail")]
     reconciler.turn(cluster.pk)
     row = Cluster.objects.get(pk=cluster.pk)
@@ -420,14 +418,14 @@ def test_changes_of_a_healthy_cluster(
     assert {step.state for step in operation.steps} == {StepState.DONE}
 
 
-def test_an_operation_without_steps_is_not_over_before_nothing_is_left_to_do(
+def test_an_operation_without_steps_stays_open_until_convergence(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     region.slow = True
     services.revoke_access(actor=alice.actor, cluster_id=healthy.pk)
     reconciler.turn(healthy.pk)
     operation = services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
-    faults: list[list[Exception]] = [[], [RegionUnreachable("The region does not answer.")]]
+    faults: list[list[Exception]] = [[], [RegionUnreachable("The region is not responding.")]]
     for fault in faults:
         region.faults["observe"] = fault
         make_due(healthy)
@@ -441,7 +439,7 @@ def test_an_operation_without_steps_is_not_over_before_nothing_is_left_to_do(
     assert operation.state == OperationState.SUCCEEDED
 
 
-def test_a_rename_does_not_end_what_is_under_way(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_a_rename_does_not_supersede_the_open_operation(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
     creation = Operation.objects.get(cluster=cluster)
     renaming = services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name="other")
     assert renaming.state == OperationState.SUCCEEDED
@@ -468,7 +466,7 @@ def test_suspend_and_resume_keep_the_cluster(alice: Person, healthy: Cluster, re
     assert "delete" not in region.verbs()
 
 
-def test_deletion_rests_in_its_undo_window_and_then_removes_everything(
+def test_a_deletion_waits_for_its_undo_window_and_then_deletes_everything(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
@@ -487,21 +485,21 @@ def test_deletion_rests_in_its_undo_window_and_then_removes_everything(
     assert healthy.pk not in region.clusters
     row = Cluster.objects.get(pk=healthy.pk)
     assert row.deleted_at is not None
-    assert row.due_at is None, "a tombstone was to be looked at again"
+    assert row.due_at is None, "a soft-deleted row is still due"
     assert row.audience.closed_at is not None
     assert Operation.objects.filter(cluster=row, kind=OperationKind.DELETE).get().state == OperationState.SUCCEEDED
 
 
-def test_a_wake_up_while_a_cluster_is_closed_leaves_nothing_overdue(
+def test_an_enqueue_while_a_deletion_finishes_leaves_nothing_due(
     alice: Person, healthy: Cluster, region: PretendRegion
 ) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
     reconciler.turn(healthy.pk)
     make_due(healthy)
     assert Cluster.objects.claim(healthy.pk, ttl=timedelta(seconds=20))
-    subject = selectors.turn_subject(healthy.pk)
-    wakeups.wake(healthy.pk)  # the watch sees the engine's end just now
-    services.record_turn(subject, services.TurnOutcome(ObservedCluster(), planner.CloseCluster()))
+    inputs = selectors.turn_subject(healthy.pk)
+    wakeups.wake(healthy.pk)  # the watch reports the engine's exit at this moment
+    services.record_turn(inputs, services.TurnOutcome(ObservedCluster(), planner.CloseCluster()))
     assert Cluster.objects.get(pk=healthy.pk).due_at is None, "readiness would count it as overdue for ever"
 
 
@@ -514,7 +512,9 @@ def test_a_deletion_can_be_undone_inside_its_window(alice: Person, healthy: Clus
     assert "delete" not in region.verbs()
 
 
-def test_a_suspended_cluster_is_restored_as_suspended(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_undoing_the_deletion_of_a_suspended_cluster_keeps_it_suspended(
+    alice: Person, healthy: Cluster, region: PretendRegion
+) -> None:
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
     turn_until_rest(healthy)
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
@@ -537,18 +537,18 @@ def test_delete_while_creating_leaves_nothing(alice: Person, cluster: Cluster, r
     assert Cluster.objects.get(pk=cluster.pk).deleted_at is not None
 
 
-def test_an_overslept_start_does_not_bring_a_tombstone_an_engine(
+def test_a_superseded_worker_cannot_start_an_engine_for_a_deleted_cluster(
     alice: Person, cluster: Cluster, region: PretendRegion
 ) -> None:
     region.release = ReleaseState.READY
-    overslept = Cluster.objects.claim(cluster.pk, ttl=timedelta(seconds=20))
-    assert overslept is not None
-    subject = selectors.subject_of(overslept)
+    superseded = Cluster.objects.claim(cluster.pk, ttl=timedelta(seconds=20))
+    assert superseded is not None
+    inputs = selectors.subject_of(superseded)
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk, purge=True)
     turn_until_rest(cluster)
     assert Cluster.objects.get(pk=cluster.pk).deleted_at is not None
     with pytest.raises(Fenced):
-        region.start(subject.desired, [0], epoch=overslept.lease_epoch)
+        region.start(inputs.desired, [0], epoch=superseded.lease_epoch)
     assert region.clusters == {}
 
 
@@ -560,9 +560,9 @@ def test_cancelling_a_creation_leaves_nothing(alice: Person, cluster: Cluster, r
     assert region.clusters == {}
 
 
-def test_show_plan_acts_on_nothing(cluster: Cluster, region: PretendRegion) -> None:
-    subject, observed, action = reconciler.show_plan(cluster.pk)
-    assert subject.row.pk == cluster.pk
+def test_a_preview_executes_nothing(cluster: Cluster, region: PretendRegion) -> None:
+    inputs, observed, action = reconciler.show_plan(cluster.pk)
+    assert inputs.row.pk == cluster.pk
     assert not observed.exists
     assert action is not None
     assert region.calls == []

@@ -1,4 +1,4 @@
-"""A region that does not answer is tried by one at a time; one that does is visited by everybody."""
+"""An unreachable region gets one probe at a time. A reachable region allows parallel calls."""
 
 from __future__ import annotations
 
@@ -8,42 +8,42 @@ from provisioning.errors import NoCapacity, RegionUnreachable
 from provisioning.silence import Silences
 
 
-def fall_silent(silences: Silences, region: str) -> None:
-    with pytest.raises(RegionUnreachable, match="broken off"), silences.visiting(region):
-        raise RegionUnreachable("broken off")
+def fall_silent(breaker: Silences, region: str) -> None:
+    with pytest.raises(RegionUnreachable, match="timed out"), breaker.visiting(region):
+        raise RegionUnreachable("timed out")
 
 
-def test_any_number_visits_a_region_that_answers() -> None:
-    silences = Silences()
-    with silences.visiting("a"), silences.visiting("a"), silences.visiting("b"):
+def test_a_reachable_region_allows_parallel_calls() -> None:
+    breaker = Silences()
+    with breaker.visiting("a"), breaker.visiting("a"), breaker.visiting("b"):
         pass
 
 
-def test_one_at_a_time_tries_a_silent_region_and_the_others_are_untouched() -> None:
-    silences = Silences()
-    fall_silent(silences, "a")
-    with silences.visiting("a"):
-        with pytest.raises(RegionUnreachable) as refused, silences.visiting("a"):
-            pytest.fail("two tried it at once")
+def test_an_unreachable_region_allows_one_probe_and_does_not_affect_others() -> None:
+    breaker = Silences()
+    fall_silent(breaker, "a")
+    with breaker.visiting("a"):
+        with pytest.raises(RegionUnreachable) as refused, breaker.visiting("a"):
+            pytest.fail("two probes ran at once")
         assert refused.value.retry_after_seconds > 1
-        with silences.visiting("b"), silences.visiting("b"):
+        with breaker.visiting("b"), breaker.visiting("b"):
             pass
-    with silences.visiting("a"), silences.visiting("a"):
-        pass  # it has answered
+    with breaker.visiting("a"), breaker.visiting("a"):
+        pass  # the probe succeeded
 
 
-def test_a_region_that_goes_on_being_silent_is_tried_again_and_again() -> None:
-    silences = Silences()
+def test_probing_continues_while_the_region_is_unreachable() -> None:
+    breaker = Silences()
     for _ in range(3):
-        fall_silent(silences, "a")
-    with silences.visiting("a"), pytest.raises(RegionUnreachable), silences.visiting("a"):
+        fall_silent(breaker, "a")
+    with breaker.visiting("a"), pytest.raises(RegionUnreachable), breaker.visiting("a"):
         pass
 
 
-def test_a_refusal_is_an_answer() -> None:
-    silences = Silences()
-    fall_silent(silences, "a")
-    with pytest.raises(NoCapacity), silences.visiting("a"):
+def test_an_error_response_counts_as_reachable() -> None:
+    breaker = Silences()
+    fall_silent(breaker, "a")
+    with pytest.raises(NoCapacity), breaker.visiting("a"):
         raise NoCapacity("full")
-    with silences.visiting("a"), silences.visiting("a"):
+    with breaker.visiting("a"), breaker.visiting("a"):
         pass

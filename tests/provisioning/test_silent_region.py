@@ -1,4 +1,4 @@
-"""A region whose API server takes connections and never answers, real worker, clock and watch: another is served."""
+"""With real processes: a region whose API server accepts connections but never responds does not block others."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ CLUSTERS = 12
 
 @pytest.fixture
 def silent() -> Iterator[socket.socket]:
-    """A socket nobody reads from."""
+    """A listening socket that never responds."""
     with socket.create_server(("127.0.0.1", 0), backlog=512) as listener:
         listener.settimeout(PATIENCE_SECONDS)
         yield listener
@@ -38,7 +38,7 @@ def silent() -> Iterator[socket.socket]:
 def dead(
     shared: SharedRegion, silent: socket.socket, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[Region]:
-    """A Kubernetes region that is such a socket, full of another organization's clusters, all due."""
+    """A Kubernetes region behind that socket, with due clusters of another organization."""
     slug = f"{shared.folder.name}-dead"
     config = {
         "apiVersion": "v1",
@@ -59,38 +59,38 @@ def dead(
 
 
 @pytest.mark.timeout(3 * PATIENCE_SECONDS + 60)
-def test_another_regions_cluster_starts_while_one_region_is_silent(
+def test_a_cluster_starts_while_another_region_is_unreachable(
     committed: Person, shared: SharedRegion, dead: Region, tmp_path: Path
 ) -> None:
-    there = Cluster.objects.filter(region=dead)
-    running = [shared_region.spawn(what, shared.folder, log=tmp_path / f"{what}.log") for what in ("worker", "clock")]
+    blocked = Cluster.objects.filter(region=dead)
+    running = [shared_region.spawn(name, shared.folder, log=tmp_path / f"{name}.log") for name in ("worker", "clock")]
     try:
         deadline = time.monotonic() + PATIENCE_SECONDS
-        while there.filter(failures__gt=0).count() < CLUSTERS or Region.objects.get(pk=dead.pk).silent_since is None:
-            assert time.monotonic() < deadline, "the silence was not noticed"
+        while blocked.filter(failures__gt=0).count() < CLUSTERS or Region.objects.get(pk=dead.pk).silent_since is None:
+            assert time.monotonic() < deadline, "the outage was not detected"
             time.sleep(0.1)
         waits = []
         for number in range(2):
-            there.update(due_at=Now() - timedelta(seconds=1), failures=F("failures") % 3)
-            asked = time.monotonic()
-            deadline = asked + PATIENCE_SECONDS
+            blocked.update(due_at=Now() - timedelta(seconds=1), failures=F("failures") % 3)
+            started = time.monotonic()
+            deadline = started + PATIENCE_SECONDS
             operation = services.create_cluster(
                 actor=committed.actor, request=ask(region=shared.folder.name, name=f"cluster {number}")
             )
             while Operation.objects.get(pk=operation.pk).state != OperationState.SUCCEEDED:
-                assert time.monotonic() < deadline, "the silent region holds up the other one"
+                assert time.monotonic() < deadline, "the unreachable region blocks the other one"
                 time.sleep(0.05)
-            waits.append(time.monotonic() - asked)
-        print(f"accepted -> healthy beside a silent region: {', '.join(f'{wait:.1f} s' for wait in waits)}")
+            waits.append(time.monotonic() - started)
+        print(f"accepted -> healthy with an unreachable region: {', '.join(f'{wait:.1f} s' for wait in waits)}")
     finally:
         for process in running:
             shared_region.end(process)
-    first = there.earliest("created_at")
-    unseen = {fact["reason"] for fact in first.conditions if fact["status"] == "Unknown"}
-    assert unseen == {"RegionUnreachable"}
+    first = blocked.earliest("created_at")
+    reasons = {condition["reason"] for condition in first.conditions if condition["status"] == "Unknown"}
+    assert reasons == {"RegionUnreachable"}
 
 
-def test_only_a_region_that_is_heard_counts_as_watched(
+def test_only_a_responding_region_counts_as_watched(
     shared: SharedRegion, dead: Region, silent: socket.socket, tmp_path: Path
 ) -> None:
     watch = shared_region.spawn("watch", shared.folder, log=tmp_path / "watch.log")
@@ -99,12 +99,12 @@ def test_only_a_region_that_is_heard_counts_as_watched(
         while not wakeups.is_watched(shared.folder.name):
             assert time.monotonic() < deadline, (tmp_path / "watch.log").read_text()
             time.sleep(0.1)
-        asked = [silent.accept()[0] for _ in ALWAYS]
+        connections = [silent.accept()[0] for _ in ALWAYS]
         watch.terminate()
         assert watch.wait(timeout=120) == 0
     finally:
         shared_region.end(watch)
-    for connection in asked:
+    for connection in connections:
         connection.close()
     assert wakeups.is_watched(shared.folder.name)
     assert not wakeups.is_watched(dead.slug)

@@ -7,30 +7,30 @@ from provisioning.spec import Gateway, Lifecycle
 from tests.provisioning.snapshots import RELEASE, SIZE, desired
 
 
-def test_the_digest_changes_with_all_that_needs_a_restart() -> None:
-    wish = desired()
+def test_the_digest_changes_with_every_setting_that_needs_a_restart() -> None:
+    base = desired()
     changed = [
-        replace(wish, audience="a/2"),
-        replace(wish, release=replace(RELEASE, version="1.0.1")),
-        replace(wish, size=replace(SIZE, heap_mib=192)),
-        replace(wish, host_name="b.example"),
-        replace(wish, gateway=Gateway.STANDALONE),
+        replace(base, audience="a/2"),
+        replace(base, release=replace(RELEASE, version="1.0.1")),
+        replace(base, size=replace(SIZE, heap_mib=192)),
+        replace(base, host_name="b.example"),
+        replace(base, gateway=Gateway.STANDALONE),
     ]
-    assert len({wish.digest, *(other.digest for other in changed)}) == len(changed) + 1
+    assert len({base.digest, *(other.digest for other in changed)}) == len(changed) + 1
 
 
-def test_the_digest_stays_when_nothing_of_the_engine_changes() -> None:
-    wish = desired()
-    assert replace(wish, lifecycle=Lifecycle.SUSPENDED).digest == wish.digest
-    assert replace(wish, spec_generation=9).digest == wish.digest
+def test_the_digest_ignores_lifecycle_and_generation() -> None:
+    base = desired()
+    assert replace(base, lifecycle=Lifecycle.SUSPENDED).digest == base.digest
+    assert replace(base, spec_generation=9).digest == base.digest
 
 
 def test_running_nodes_keep_their_digest() -> None:
-    """Renaming `DesiredSize` or one of its fields would change it, and so restart every engine."""
+    """A different digest would restart every engine."""
     sizes = {
-        one.slug: replace(SIZE, memory_mib=one.memory_mib, heap_mib=one.heap_mib, disk_mib=one.disk_mib)
-        for one in PLAN_TYPES
+        size.slug: replace(SIZE, memory_mib=size.memory_mib, heap_mib=size.heap_mib, disk_mib=size.disk_mib)
+        for size in PLAN_TYPES
     }
-    wish = replace(desired(), audience="a/1", host_name="a.example")
-    assert replace(wish, size=sizes["small"]).digest == "620a5261c365140f"
-    assert replace(wish, size=sizes["small-plus"]).digest == "6d86832acc911e33"
+    base = replace(desired(), audience="a/1", host_name="a.example")
+    assert replace(base, size=sizes["small"]).digest == "620a5261c365140f"
+    assert replace(base, size=sizes["small-plus"]).digest == "6d86832acc911e33"

@@ -12,9 +12,9 @@ from tests.provisioning.snapshots import HEALTHY, NOTHING, STOPPED, desired
 def phase(
     lifecycle: Lifecycle, observed: ObservedCluster, *, was_healthy: bool = True, operation: OperationKind | None = None
 ) -> Phase:
-    wish = desired(lifecycle)
-    found = derive(wish, observed, plan(wish, observed), deletion_requested=False)
-    return summarize(found, lifecycle=lifecycle, was_healthy=was_healthy, operation=operation)
+    target = desired(lifecycle)
+    conditions = derive(target, observed, plan(target, observed), deletion_requested=False)
+    return summarize(conditions, lifecycle=lifecycle, was_healthy=was_healthy, operation=operation)
 
 
 @pytest.mark.parametrize(
@@ -29,26 +29,26 @@ def phase(
         (STOPPED, False, None, Phase.CREATING),
     ],
 )
-def test_phase_of_a_running_wish(
+def test_phase_of_a_running_cluster(
     observed: ObservedCluster, was_healthy: bool, operation: OperationKind | None, expected: Phase
 ) -> None:
     assert phase(Lifecycle.RUNNING, observed, was_healthy=was_healthy, operation=operation) is expected
 
 
-def test_phase_of_a_suspended_wish() -> None:
+def test_phase_of_a_suspended_cluster() -> None:
     assert phase(Lifecycle.SUSPENDED, HEALTHY) is Phase.SUSPENDING
     assert phase(Lifecycle.SUSPENDED, STOPPED) is Phase.SUSPENDED
 
 
-def test_conditions_of_an_older_wish_settle_nothing() -> None:
-    for lifecycle, sight, operation, expected in [
+def test_conditions_of_an_older_generation_do_not_count_as_converged() -> None:
+    for lifecycle, observed, operation, expected in [
         (Lifecycle.SUSPENDED, HEALTHY, OperationKind.SUSPEND, Phase.SUSPENDING),
         (Lifecycle.RUNNING, HEALTHY, OperationKind.REVOKE_ACCESS, Phase.UPDATING),
         (Lifecycle.RUNNING, STOPPED, OperationKind.RESUME, Phase.RESUMING),
     ]:
-        older = desired(Lifecycle.SUSPENDED if sight is STOPPED else Lifecycle.RUNNING)
-        found = derive(older, sight, plan(older, sight), deletion_requested=False)
-        phase = summarize(found, lifecycle=lifecycle, was_healthy=True, operation=operation, is_seen=False)
+        older = desired(Lifecycle.SUSPENDED if observed is STOPPED else Lifecycle.RUNNING)
+        conditions = derive(older, observed, plan(older, observed), deletion_requested=False)
+        phase = summarize(conditions, lifecycle=lifecycle, was_healthy=True, operation=operation, is_seen=False)
         assert phase is expected
 
 

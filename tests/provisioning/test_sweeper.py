@@ -1,4 +1,4 @@
-"""The clock's tick: nothing that is due is forgotten, whatever the broker does."""
+"""The poller misses no due cluster, whatever the broker does."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ pytestmark = pytest.mark.django_db
 
 @pytest.fixture
 def cluster(alice: Person, region: PretendRegion) -> Cluster:
-    # Whatever other tests committed is not this test's to sweep.
+    # Keep this test from polling rows that other tests committed.
     Cluster.objects.update(due_at=None)
     return services.create_cluster(actor=alice.actor, request=ask()).cluster
 
 
 @pytest.fixture
 def one_turn_each(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A tick on a busy machine takes the same turns: it has time for all, and what it begins is not due again in it."""
+    """Make a tick deterministic on a busy machine: it has time for all clusters, and none becomes due twice."""
     monkeypatch.setattr(sweeper, "HELP_SECONDS", 60.0)
     monkeypatch.setattr(reconciler, "AFTER_ACTION_SECONDS", 60.0)
 
@@ -42,7 +42,7 @@ def overdue(cluster: Cluster, seconds: float) -> None:
     Cluster.objects.filter(pk=cluster.pk).update(due_at=Now() - timedelta(seconds=seconds))
 
 
-def test_what_nobody_took_up_is_taken_by_the_clock_itself(cluster: Cluster, region: PretendRegion) -> None:
+def test_the_poller_reconciles_a_long_overdue_cluster_itself(cluster: Cluster, region: PretendRegion) -> None:
     overdue(cluster, sweeper.TAKE_OVER_SECONDS + 1)
     assert sweeper.Sweeper().sweep(now=0.0) == 1
     assert region.verbs()[:1] == ["prepare"]
@@ -50,7 +50,7 @@ def test_what_nobody_took_up_is_taken_by_the_clock_itself(cluster: Cluster, regi
 
 @pytest.mark.usefixtures("one_turn_each")
 @pytest.mark.parametrize("junk", [[{"x": 1}], {"a": 1}, [1, 2], [{"type": "nonsense", "status": "True"}]])
-def test_a_row_of_nonsense_is_mended_and_holds_up_nobody(
+def test_malformed_conditions_are_repaired_and_block_nothing(
     alice: Person, bob: Person, cluster: Cluster, region: PretendRegion, junk: object
 ) -> None:
     other = services.create_cluster(actor=bob.actor, request=ask(name="other")).cluster
@@ -58,16 +58,16 @@ def test_a_row_of_nonsense_is_mended_and_holds_up_nobody(
     overdue(cluster, sweeper.TAKE_OVER_SECONDS + 9)
     overdue(other, sweeper.TAKE_OVER_SECONDS + 1)
     sweeper.Sweeper().sweep(now=0.0)
-    seen = Cluster.objects.get(pk=cluster.pk)
-    assert seen.lease_expires_at is None
-    assert isinstance(seen.conditions, list)
+    row = Cluster.objects.get(pk=cluster.pk)
+    assert row.lease_expires_at is None
+    assert isinstance(row.conditions, list)
     assert Cluster.objects.get(pk=other.pk).seen_at is not None
     Cluster.objects.filter(pk=cluster.pk).update(conditions=junk)
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk, purge=True)
 
 
 @pytest.mark.usefixtures("one_turn_each")
-def test_a_turn_that_breaks_off_does_not_end_the_tick(
+def test_an_aborted_reconciliation_does_not_stop_the_tick(
     alice: Person, bob: Person, cluster: Cluster, region: PretendRegion
 ) -> None:
     other = services.create_cluster(actor=bob.actor, request=ask(name="other")).cluster
@@ -81,7 +81,7 @@ def test_a_turn_that_breaks_off_does_not_end_the_tick(
 
 @pytest.fixture
 def no_broker() -> Iterator[None]:
-    """Let messages go to a broker that is not there."""
+    """Send messages to a broker that does not exist."""
     nowhere = Celery("nowhere", broker="redis+socket:///nowhere/at/all.sock", set_as_current=False)
     nowhere.conf.broker_transport_options = celery_app.conf.broker_transport_options
     nowhere.set_current()
@@ -90,15 +90,15 @@ def no_broker() -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("no_broker", "one_turn_each")
-def test_without_a_broker_the_clock_takes_the_turns_fairly(
+def test_without_a_broker_the_poller_reconciles_in_fair_order(
     cluster: Cluster, charlie: Person, region: PretendRegion
 ) -> None:
     other = services.create_cluster(actor=charlie.actor, request=ask()).cluster
     overdue(cluster, 2)
     overdue(other, 1)
-    sweep = sweeper.Sweeper()
+    poller = sweeper.Sweeper()
     for tick in range(3):
-        assert sweep.sweep(now=float(tick)) == 2
+        assert poller.sweep(now=float(tick)) == 2
         overdue(cluster, 2)
         overdue(other, 1)
     assert region.starts == 2
@@ -106,28 +106,26 @@ def test_without_a_broker_the_clock_takes_the_turns_fairly(
     assert list(claimed) == [3, 3]
 
 
-def test_a_tick_rings_a_few_times_however_much_is_due(
-    cluster: Cluster, acorn: Organization, region: PretendRegion
-) -> None:
+def test_notifications_per_tick_are_limited(cluster: Cluster, acorn: Organization, region: PretendRegion) -> None:
     forget_messages()
     make_clusters(acorn, 3 * sweeper.MAX_RINGS)
-    sweep = sweeper.Sweeper()
-    sweep.sweep(now=0.0)
+    poller = sweeper.Sweeper()
+    poller.sweep(now=0.0)
     assert messages() == sweeper.MAX_RINGS
-    sweep.sweep(now=1.0)
-    assert messages() == sweeper.MAX_RINGS, "all that is due was rung for a moment ago"
-    sweep.sweep(now=sweeper.RING_AGAIN_SECONDS + 1)
+    poller.sweep(now=1.0)
+    assert messages() == sweeper.MAX_RINGS, "all due clusters were notified recently"
+    poller.sweep(now=sweeper.RING_AGAIN_SECONDS + 1)
     assert messages() == 2 * sweeper.MAX_RINGS
 
 
 @pytest.mark.usefixtures("one_turn_each")
-def test_what_is_long_overdue_is_not_rung_for_any_more(cluster: Cluster, region: PretendRegion) -> None:
+def test_a_long_overdue_cluster_gets_no_further_notification(cluster: Cluster, region: PretendRegion) -> None:
     forget_messages()
     region.slow = True
     overdue(cluster, sweeper.TAKE_OVER_SECONDS + 1)
     sweeper.Sweeper().sweep(now=0.0)
     assert region.verbs() == ["prepare"]
-    assert messages() == 1, "the reminder of the turn that the clock took"
+    assert messages() == 1, "only the follow-up of the poller's own reconciliation"
 
 
 def test_a_tick_with_nothing_due_costs_one_statement(cluster: Cluster) -> None:
@@ -137,12 +135,12 @@ def test_a_tick_with_nothing_due_costs_one_statement(cluster: Cluster) -> None:
     assert len(queries) == 1
 
 
-def test_a_cluster_in_a_turn_is_not_due(cluster: Cluster, region: PretendRegion) -> None:
+def test_a_leased_cluster_is_not_due(cluster: Cluster, region: PretendRegion) -> None:
     assert Cluster.objects.claim(cluster.pk, ttl=timedelta(seconds=20))
     assert sweeper.Sweeper().sweep(now=0.0) == 0
 
 
-def test_wakeups_of_one_cluster_coalesce(cluster: Cluster, region: PretendRegion) -> None:
+def test_repeated_enqueues_coalesce(cluster: Cluster, region: PretendRegion) -> None:
     Cluster.objects.update(due_at=None)
     with CaptureQueriesContext(connection) as queries:
         wakeups.wake(cluster.pk)
@@ -153,17 +151,17 @@ def test_wakeups_of_one_cluster_coalesce(cluster: Cluster, region: PretendRegion
     assert len(queries) <= 4
 
 
-def test_a_change_of_an_overdue_cluster_rings_even_when_no_clock_does(
+def test_enqueuing_an_overdue_cluster_still_notifies_a_worker(
     cluster: Cluster, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     overdue(cluster, 1)
-    rung: list[UUID] = []
-    monkeypatch.setattr(wakeups, "ring", rung.append)
+    notified: list[UUID] = []
+    monkeypatch.setattr(wakeups, "ring", notified.append)
     wakeups.wake(cluster.pk)
-    assert rung == [cluster.pk]
+    assert notified == [cluster.pk]
 
 
-def test_a_tombstone_is_never_woken(cluster: Cluster) -> None:
+def test_a_soft_deleted_cluster_is_never_enqueued(cluster: Cluster) -> None:
     Cluster.objects.update(due_at=None, deleted_at=Now())
     wakeups.wake(cluster.pk)
     assert Cluster.objects.get(pk=cluster.pk).due_at is None

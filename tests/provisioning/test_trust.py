@@ -20,7 +20,7 @@ def authority(tmp_path, settings):
     return settings.CA_CERT_FILE
 
 
-def test_anybody_downloads_the_files(authority, anonymous, db):
+def test_the_files_can_be_downloaded_anonymously(authority, anonymous, db):
     files = {
         name: anonymous.get(f"/api/v1/trust/{name}", headers={"Accept": media_type}).content
         for name, media_type in trust.MEDIA_TYPES.items()
@@ -42,7 +42,7 @@ def test_published_files_count_only_for_the_current_authority(authority):
     assert trust.published_folder(authority) is None
 
 
-def test_a_folder_that_cannot_be_written_is_no_error(authority):
+def test_an_unwritable_folder_is_not_an_error(authority):
     authority.with_name("flowplane-trust").touch()
     trust.publish(authority)
     assert trust.published_folder(authority) is None

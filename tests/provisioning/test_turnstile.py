@@ -1,4 +1,4 @@
-"""Together or alone: real threads."""
+"""Shared and exclusive locking, with real threads."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ import pytest
 from provisioning.turnstile import Turnstile
 
 
-def test_many_are_inside_together() -> None:
-    stile, all_inside = Turnstile(), threading.Barrier(3)
+def test_shared_holders_run_concurrently() -> None:
+    lock, all_inside = Turnstile(), threading.Barrier(3)
 
-    def go_in() -> None:
-        with stile.together():
+    def hold_shared() -> None:
+        with lock.together():
             all_inside.wait(timeout=30)
 
-    threads = [threading.Thread(target=go_in) for _ in range(3)]
+    threads = [threading.Thread(target=hold_shared) for _ in range(3)]
     for thread in threads:
         thread.start()
     for thread in threads:
@@ -24,29 +24,33 @@ def test_many_are_inside_together() -> None:
     assert not all_inside.broken
 
 
-def test_who_is_alone_waits_for_those_inside_and_keeps_others_out() -> None:
-    stile = Turnstile()
-    happened: list[str] = []
+def test_an_exclusive_holder_waits_for_shared_holders_and_blocks_new_ones() -> None:
+    lock = Turnstile()
+    events: list[str] = []
     first_is_in, first_may_leave, second_is_in, second_may_leave = (threading.Event() for _ in range(4))
 
-    def company() -> None:
-        with stile.together():
+    def hold_shared() -> None:
+        with lock.together():
             first_is_in.set()
             first_may_leave.wait(timeout=30)
-            happened.append("the first leaves")
+            events.append("shared released")
 
-    def suspect() -> None:
-        with stile.alone(patience_seconds=30):
-            happened.append("the suspect comes")
+    def hold_exclusive() -> None:
+        with lock.alone(patience_seconds=30):
+            events.append("exclusive acquired")
             second_is_in.set()
             second_may_leave.wait(timeout=30)
-            happened.append("the suspect leaves")
+            events.append("exclusive released")
 
-    def late() -> None:
-        with stile.together():
-            happened.append("the late one comes")
+    def hold_late() -> None:
+        with lock.together():
+            events.append("late shared acquired")
 
-    threads = [threading.Thread(target=company), threading.Thread(target=suspect), threading.Thread(target=late)]
+    threads = [
+        threading.Thread(target=hold_shared),
+        threading.Thread(target=hold_exclusive),
+        threading.Thread(target=hold_late),
+    ]
     threads[0].start()
     assert first_is_in.wait(timeout=30)
     threads[1].start()
@@ -56,29 +60,29 @@ def test_who_is_alone_waits_for_those_inside_and_keeps_others_out() -> None:
     second_may_leave.set()
     for thread in threads:
         thread.join(timeout=30)
-    assert happened == ["the first leaves", "the suspect comes", "the suspect leaves", "the late one comes"]
+    assert events == ["shared released", "exclusive acquired", "exclusive released", "late shared acquired"]
 
 
-def test_nobody_waits_for_ever_for_one_who_stays() -> None:
-    stile = Turnstile()
-    came = threading.Event()
+def test_an_exclusive_holder_proceeds_after_its_timeout() -> None:
+    lock = Turnstile()
+    acquired = threading.Event()
 
-    def suspect() -> None:
-        with stile.alone(patience_seconds=0.05):
-            came.set()
+    def hold_exclusive() -> None:
+        with lock.alone(patience_seconds=0.05):
+            acquired.set()
 
-    with stile.together():
-        thread = threading.Thread(target=suspect)
+    with lock.together():
+        thread = threading.Thread(target=hold_exclusive)
         thread.start()
-        assert came.wait(timeout=30)
+        assert acquired.wait(timeout=30)
     thread.join(timeout=30)
 
 
-def test_an_error_inside_leaves_the_way_free() -> None:
-    stile = Turnstile()
-    with pytest.raises(RuntimeError), stile.together():
+def test_an_error_releases_the_lock() -> None:
+    lock = Turnstile()
+    with pytest.raises(RuntimeError), lock.together():
         raise RuntimeError
-    with pytest.raises(RuntimeError), stile.alone(patience_seconds=30):
+    with pytest.raises(RuntimeError), lock.alone(patience_seconds=30):
         raise RuntimeError
-    with stile.together():
+    with lock.together():
         pass

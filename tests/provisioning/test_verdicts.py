@@ -26,18 +26,18 @@ def test_a_step_is_judged_by_how_long_it_usually_takes(seconds: float, verdict: 
         ("release_unavailable", True, Verdict.NEEDS_US),
     ],
 )
-def test_an_error_says_whose_turn_it_is(code: str, can_free: bool, verdict: Verdict) -> None:
+def test_an_error_determines_who_must_act(code: str, can_free: bool, verdict: Verdict) -> None:
     for state in (OperationState.RUNNING, OperationState.FAILED):
         found = judge(state, step_seconds=1, pace=PACE, error_code=code, can_free_capacity=can_free)
         assert found is verdict
 
 
 @pytest.mark.parametrize("state", [OperationState.SUCCEEDED, OperationState.CANCELLED])
-def test_what_is_over_has_no_verdict(state: OperationState) -> None:
+def test_a_succeeded_or_cancelled_operation_has_no_verdict(state: OperationState) -> None:
     assert judge(state, step_seconds=99, pace=PACE, error_code="superseded") is None
 
 
-def test_a_step_begun_again_and_again_is_stuck() -> None:
+def test_a_step_with_many_attempts_is_stuck() -> None:
     assert judge(OperationState.RUNNING, step_seconds=1, pace=PACE, attempts=4) is Verdict.STUCK
 
 
@@ -53,7 +53,7 @@ def test_history_replaces_the_priors_once_there_is_enough() -> None:
     assert pace_of(StepKind.START_ENGINE, enough) == Pace(median=100.0, p95=100.0)
 
 
-def test_every_step_that_is_work_has_a_prior() -> None:
+def test_every_step_except_the_undo_window_has_a_prior() -> None:
     assert set(PRIORS) == set(StepKind) - {StepKind.UNDO_WINDOW}
     assert all(0 < pace.median <= pace.p95 for pace in PRIORS.values())
     assert STUCK_FACTOR > 1
@@ -64,7 +64,7 @@ def test_every_step_that_is_work_has_a_prior() -> None:
     st.integers(0, 6),
     st.floats(0, 1e6),
 )
-def test_percent_never_says_done_before_it_is(paces: list[Pace | None], finished: int, seconds: float) -> None:
+def test_percent_stays_below_100(paces: list[Pace | None], finished: int, seconds: float) -> None:
     assert 0 <= percent_done(paces, finished=min(finished, len(paces)), step_seconds=seconds) <= 99
 
 

@@ -1,4 +1,4 @@
-"""Ringing: a message for each look that is still to come, and no more."""
+"""Notifications are coalesced: one message for each poll that has not started yet."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.provisioning.pretend import PretendRegion
 
 @pytest.fixture(autouse=True)
 def silence() -> Iterator[None]:
-    """Nobody rings before a test, nor after it: what it has rung for would silence the next one."""
+    """Purge the queue before and after each test. A leftover pending flag would suppress the next test's message."""
     forget_messages()
     yield
     forget_messages()
@@ -27,12 +27,12 @@ def silence() -> Iterator[None]:
 
 @pytest.fixture
 def long_ringing(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A busy machine may take longer than a second between two wake-ups."""
+    """A busy machine may take longer than a second between two notifications."""
     monkeypatch.setattr(wakeups, "RINGING_MILLISECONDS", 60_000)
 
 
 @pytest.mark.usefixtures("long_ringing")
-def test_many_wake_ups_are_one_message_until_somebody_looks() -> None:
+def test_notifications_coalesce_until_a_worker_polls() -> None:
     for _ in range(100):
         wakeups.send_once(uuid4())
     assert messages() == 1
@@ -41,35 +41,35 @@ def test_many_wake_ups_are_one_message_until_somebody_looks() -> None:
     assert messages() == 2
 
 
-def test_a_message_that_was_lost_silences_nobody_for_long() -> None:
-    began = time.monotonic()
+def test_a_lost_message_suppresses_notifications_only_briefly() -> None:
+    started = time.monotonic()
     wakeups.send_once(uuid4())
     while messages() == 1:
         wakeups.send_once(uuid4())
         time.sleep(0.02)
-    assert time.monotonic() - began >= wakeups.RINGING_MILLISECONDS / 1000 - 0.01  # the broker's clock is another one
+    assert time.monotonic() - started >= wakeups.RINGING_MILLISECONDS / 1000 - 0.01  # the broker has its own clock
 
 
-def test_a_reminder_is_a_message_of_its_own() -> None:
+def test_a_delayed_notification_is_not_coalesced() -> None:
     wakeups.send_once(uuid4())
     wakeups.remind(uuid4(), delay_seconds=0.3)
     assert messages() == 2
 
 
-def test_a_watch_is_known_while_it_tells() -> None:
+def test_a_recorded_watch_is_visible_with_its_age() -> None:
     slug = f"region-{uuid4().hex[:8]}"
     assert not wakeups.is_watched(slug)
     assert wakeups.watch_age_seconds(slug) is None
     wakeups.note_watch(slug, age_seconds=12.5)
     assert wakeups.is_watched(slug)
     time.sleep(0.3)
-    assert 12.8 <= (wakeups.watch_age_seconds(slug) or 0) < 42  # it goes on to age; this machine may be busy
+    assert 12.8 <= (wakeups.watch_age_seconds(slug) or 0) < 42  # the age keeps growing; this machine may be busy
     assert not wakeups.is_watched(f"{slug}-2")
 
 
 @pytest.mark.usefixtures("long_ringing")
 @pytest.mark.django_db
-def test_each_accepted_wish_rings_after_its_commit(
+def test_a_change_notifies_after_its_commit(
     alice: Person, region: PretendRegion, django_capture_on_commit_callbacks: Any
 ) -> None:
     with django_capture_on_commit_callbacks(execute=True) as callbacks:
@@ -89,7 +89,7 @@ def test_a_cluster_that_is_due_keeps_its_time(alice: Person, region: PretendRegi
 
 
 @pytest.mark.django_db
-def test_a_broker_that_does_not_answer_costs_one_line(
+def test_an_unreachable_broker_logs_one_line(
     alice: Person,
     region: PretendRegion,
     django_capture_on_commit_callbacks: Any,
@@ -102,5 +102,5 @@ def test_a_broker_that_does_not_answer_costs_one_line(
     monkeypatch.setattr(wakeups, "send_once", refuse)
     with django_capture_on_commit_callbacks(execute=True):
         services.create_cluster(actor=alice.actor, request=ask())
-    (record,) = [one for one in caplog.records if one.levelname in ("WARNING", "ERROR")]
+    (record,) = [entry for entry in caplog.records if entry.levelname in ("WARNING", "ERROR")]
     assert (record.levelname, record.exc_info) == ("WARNING", None)

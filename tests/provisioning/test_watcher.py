@@ -1,4 +1,4 @@
-"""What the watch process makes of what a region's backend says, and does not say."""
+"""How the watch process handles a backend's events, errors and outages."""
 
 from __future__ import annotations
 
@@ -23,56 +23,56 @@ from tests.provisioning.pretend import PretendRegion
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("nothing_else")]
 
 
-def test_a_region_that_does_not_let_us_watch_ends_no_other_regions_watch(
+def test_a_refused_watch_does_not_stop_the_other_watches(
     region: PretendRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(watcher, "REFUSED_AGAIN_SECONDS", 0.01)
-    has_come_back, is_over = threading.Event(), threading.Event()
-    refusals = [Permanent("Give us the rights.")] * 3
+    has_recovered, may_stop = threading.Event(), threading.Event()
+    errors = [Permanent("Permission denied.")] * 3
 
-    def changes(_hears: Callable[[float], None]) -> Iterator[UUID]:
-        if refusals:
-            raise refusals.pop()
-        has_come_back.set()
-        is_over.wait(60)
+    def changes(_report_age: Callable[[float], None]) -> Iterator[UUID]:
+        if errors:
+            raise errors.pop()
+        has_recovered.set()
+        may_stop.wait(60)
         yield from ()
 
     monkeypatch.setattr(region, "changes", changes)
-    ended = watcher.watch([Region.objects.get(pk="pretend")])
-    assert has_come_back.wait(60)
-    assert not ended.is_set()
-    is_over.set()
-    assert ended.wait(60), "a watch that ends for any other reason ends the process"
+    stopped = watcher.watch([Region.objects.get(pk="pretend")])
+    assert has_recovered.wait(60)
+    assert not stopped.is_set()
+    may_stop.set()
+    assert stopped.wait(60), "a watch that stops for any other reason stops the process"
 
 
-def test_the_process_ends_with_a_watch_of_its_own(region: PretendRegion, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Whoever runs it starts it again: a watch that is silently dead would serve a frozen picture."""
-    monkeypatch.setattr(region, "changes", lambda _hears: iter(()))
-    # It would end this test's own transaction, and these handlers are pytest's.
+def test_the_process_exits_when_a_watch_stops(region: PretendRegion, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The supervisor restarts it. A stopped watch would silently serve stale data."""
+    monkeypatch.setattr(region, "changes", lambda _report_age: iter(()))
+    # Closing connections would abort this test's transaction, and the signal handlers belong to pytest.
     monkeypatch.setattr(watcher, "close_old_connections", lambda: None)
     monkeypatch.setattr("signal.signal", lambda *_: None)
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as stopped:
         call_command("watch")
-    assert ended.value.code == 1
+    assert stopped.value.code == 1
 
 
-def test_what_rests_in_a_region_that_is_not_heard_any_more_is_looked_at_sooner(
+def test_idle_clusters_are_polled_sooner_when_their_watch_is_lost(
     alice: Person, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = services.create_cluster(actor=alice.actor, request=ask()).cluster
 
-    def changes(hears: Callable[[float], None]) -> Iterator[UUID]:
+    def changes(report_age: Callable[[float], None]) -> Iterator[UUID]:
         for age_seconds in (math.inf, 30.0):
             Cluster.objects.filter(pk=cluster.pk).update(due_at=Now() + timedelta(hours=1))
-            hears(age_seconds)
+            report_age(age_seconds)
             assert wakeups.is_watched("pretend") is (age_seconds == 30)
             assert Cluster.objects.filter(pk=cluster.pk, due_at__gt=Now() + timedelta(minutes=59)).exists()
         assert 30 <= (wakeups.watch_age_seconds("pretend") or 0) < 60
-        hears(math.inf)
+        report_age(math.inf)
         yield from ()
 
     monkeypatch.setattr(region, "changes", changes)
-    # It would end this test's own transaction.
+    # Closing connections would abort this test's transaction.
     monkeypatch.setattr(watcher, "close_old_connections", lambda: None)
     wakeups.forget_watch("pretend")
     watcher.watch_region(Region.objects.get(pk="pretend"))
@@ -80,25 +80,23 @@ def test_what_rests_in_a_region_that_is_not_heard_any_more_is_looked_at_sooner(
     assert Cluster.objects.filter(pk=cluster.pk, due_at__lte=Now() + timedelta(minutes=6)).exists()
 
 
-def test_it_asks_until_there_is_an_answer_and_says_once_why_it_waits(caplog: pytest.LogCaptureFixture) -> None:
-    refusals = [OperationalError("too many connections"), InterfaceError("the connection is closed")] * 3
+def test_a_query_is_retried_during_an_outage_which_is_logged_once(caplog: pytest.LogCaptureFixture) -> None:
+    errors = [OperationalError("too many connections"), InterfaceError("the connection is closed")] * 3
     pauses: list[float] = []
 
-    def ask() -> str:
-        if refusals:
-            raise refusals.pop()
+    def query() -> str:
+        if errors:
+            raise errors.pop()
         return "here"
 
-    assert watcher.insist(ask, pause=pauses.append) == "here"
+    assert watcher.insist(query, pause=pauses.append) == "here"
     assert pauses == [watcher.AWAY_AGAIN_SECONDS] * 6
-    assert [record.getMessage() for record in caplog.records] == [
-        "the database does not answer; the watch waits for it"
-    ]
+    assert [record.getMessage() for record in caplog.records] == ["database unavailable; the watch is waiting for it"]
 
 
-def test_any_other_trouble_is_no_reason_to_wait() -> None:
-    def ask() -> None:
+def test_other_errors_are_not_retried() -> None:
+    def query() -> None:
         raise ValueError("broken")
 
     with pytest.raises(ValueError, match="broken"):
-        watcher.insist(ask, pause=lambda _seconds: pytest.fail("it waits"))
+        watcher.insist(query, pause=lambda _seconds: pytest.fail("the error was retried"))

@@ -1,4 +1,4 @@
-"""Fill an installation's catalogue and make its first token key. May run again: it never overwrites what is there."""
+"""Fill the catalogue and create the first signing key. Safe to repeat: it never overwrites existing rows."""
 
 from __future__ import annotations
 
@@ -36,19 +36,19 @@ logger = logging.getLogger(__name__)
 class Command(BaseCommand):
     """Run once after `migrate`."""
 
-    help = "Fill the catalogue (plans, region, sizes, releases, channels) and make the first token-signing key."
+    help = "Fill the catalogue (plans, region, sizes, releases, channels) and create the first token-signing key."
 
     def add_arguments(self, parser: CommandParser) -> None:
-        """Another first region than this machine: in a pod, an engine would be gone with the pod."""
-        parser.add_argument("--kubernetes-region", metavar="SLUG", help="begin with this region, not with this machine")
-        parser.add_argument("--region-name", metavar="NAME", help="what people call it (SLUG)")
+        """Allow a Kubernetes region as the first region. Inside a pod, a local engine would be lost with the pod."""
+        parser.add_argument("--kubernetes-region", metavar="SLUG", help="create this region instead of the local one")
+        parser.add_argument("--region-name", metavar="NAME", help="display name (default: SLUG)")
         parser.add_argument("--region-domain", metavar="DOMAIN", help="its engines are <cluster id>.DOMAIN")
 
     def handle(self, *args: Any, **options: Any) -> None:
-        """Insert what is missing, and bring the keys to the regions' mirrors."""
-        region = _region(options["kubernetes_region"], options["region_name"], options["region_domain"])
+        """Insert missing rows, and publish the public keys to the regions."""
+        region = _initial_region(options["kubernetes_region"], options["region_name"], options["region_domain"])
         with transaction.atomic():
-            _fill(region)
+            _fill_catalogue(region)
             tenancy.ensure_signing_key()
         publish_keys()
         trust.publish(settings.CA_CERT_FILE)
@@ -56,7 +56,7 @@ class Command(BaseCommand):
             logger.warning(WITHOUT_EFFECT)
 
 
-def _region(slug: str | None, name: str | None, domain: str | None) -> RegionEntry:
+def _initial_region(slug: str | None, name: str | None, domain: str | None) -> RegionEntry:
     if slug is None:
         return HOME_REGION
     if not domain:
@@ -64,17 +64,18 @@ def _region(slug: str | None, name: str | None, domain: str | None) -> RegionEnt
     return RegionEntry(slug, name or slug, backend="kubernetes", domain=domain, max_clusters=KUBERNETES_CAP)
 
 
-def _fill(region: RegionEntry) -> None:
+def _fill_catalogue(region: RegionEntry) -> None:
     for terms in STARTING_PLANS:
         _insert(Plan, "slug", asdict(terms))
     if not Region.objects.filter(slug=region.slug).exists():
         if not is_domain(region.domain):
             raise CommandError(f"--region-domain: {DOMAIN_RULE}")
         if region.backend == "local":
-            # Only with the row: later, a missing folder means a missing disk, and must not come back empty.
+            # Create the folder only with the row. Later, a missing folder means a missing disk, and must not be
+            # recreated empty.
             create_region(settings.HOME_DIR / region.slug)
         _insert(Region, "slug", asdict(region))
-    # What comes with an upgrade, the processes of the previous release may not understand: an operator offers it later.
+    # Processes of the previous release may not support a size that an upgrade adds. An operator enables it later.
     is_new = not PlanType.objects.exists()
     for size in PLAN_TYPES:
         _insert(PlanType, "slug", asdict(size) | {"is_offered": is_new})
@@ -84,8 +85,8 @@ def _fill(region: RegionEntry) -> None:
     for channel in CHANNELS:
         fields = {"slug": channel.slug, "name": channel.name, "default_release_id": channel.default_release}
         if _insert(Channel, "slug", fields):
-            offered = Release.objects.filter(version__in=channel.releases)
-            Channel.objects.get(slug=channel.slug).releases.set(offered)
+            releases = Release.objects.filter(version__in=channel.releases)
+            Channel.objects.get(slug=channel.slug).releases.set(releases)
 
 
 def _insert(model: type[Any], key: str, fields: dict[str, Any]) -> bool:

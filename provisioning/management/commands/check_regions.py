@@ -1,4 +1,4 @@
-"""Say of each region whether it can be reached with the credentials that we have, and can start engines."""
+"""Check that each region is reachable with the current credentials, and can start engines."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from provisioning.backends.base import ClusterBackend
 from provisioning.backends.kubernetes.refusals import ChartRefused
 
 # Helm runs once, and a dozen requests follow.
-_PATIENCE_SECONDS = 30.0
+_TIMEOUT_SECONDS = 30.0
 
 
 @runtime_checkable
 class _Configurable(Protocol):
-    """A backend with values of its own for each region."""
+    """A backend with per-region configuration."""
 
     def check_configuration(self) -> list[str]: ...
 
@@ -28,37 +28,37 @@ def _check(backend: ClusterBackend) -> list[str]:
     return warnings
 
 
-def _describe(answer: list[str] | Exception) -> list[str]:
-    if isinstance(answer, ChartRefused):
-        return [answer.message, *filter(None, answer.internal.splitlines())]
-    if isinstance(answer, Exception):
-        return [answer.message if isinstance(answer, ControlPlaneError) else repr(answer)]
-    return ["answers", *(f"warning: {warning}" for warning in answer)]
+def _describe(result: list[str] | Exception) -> list[str]:
+    if isinstance(result, ChartRefused):
+        return [result.message, *filter(None, result.internal.splitlines())]
+    if isinstance(result, Exception):
+        return [result.message if isinstance(result, ControlPlaneError) else repr(result)]
+    return ["reachable", *(f"warning: {warning}" for warning in result)]
 
 
 class Command(BaseCommand):
-    """For operators with a shell, and for whoever lays a new kubeconfig."""
+    """For operators, for example after they install a new kubeconfig."""
 
     help = "Check every region's values and current credentials; exit 1 when one cannot be used."
 
     def add_arguments(self, parser: CommandParser) -> None:
-        """Some regions, or all."""
-        parser.add_argument("regions", nargs="*", metavar="SLUG", help="only these")
+        """Accept region slugs. The default is all regions."""
+        parser.add_argument("regions", nargs="*", metavar="SLUG", help="check only these regions")
 
     def handle(self, *args: Any, regions: list[str], **options: Any) -> None:
-        """One line for each: that it answers, or why it cannot be used. Details go to stderr. Changes nothing."""
+        """Print one status line per region, with details on stderr. Changes nothing."""
         known = {region.slug: region for region in selectors.regions()}
         for slug in regions:
             if slug not in known:
-                raise CommandError(f"There is no region “{slug}”. There are: {', '.join(known)}.")
-        asked = [region for slug, region in known.items() if not regions or slug in regions]
-        answers = sweeper.ask_all(asked, _check, _PATIENCE_SECONDS)
-        refused = 0
-        for region, answer in answers:
-            refused += isinstance(answer, Exception)
-            said, *details = _describe(answer)
-            self.stdout.write(f"{region.slug}: {said}")
+                raise CommandError(f"Unknown region “{slug}”. Available: {', '.join(known)}.")
+        selected = [region for slug, region in known.items() if not regions or slug in regions]
+        results = sweeper.ask_all(selected, _check, _TIMEOUT_SECONDS)
+        failures = 0
+        for region, result in results:
+            failures += isinstance(result, Exception)
+            summary, *details = _describe(result)
+            self.stdout.write(f"{region.slug}: {summary}")
             for line in details:
                 self.stderr.write(f"  {line}")
-        if refused:
-            raise CommandError(f"{refused} of {len(asked)} regions cannot be used.")
+        if failures:
+            raise CommandError(f"{failures} of {len(selected)} regions cannot be used.")

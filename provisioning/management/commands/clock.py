@@ -1,4 +1,4 @@
-"""The clock process: sweeps due rows in the database. Several may run; there is no beat."""
+"""The clock process, which runs periodic tasks instead of Celery beat. Several instances may run."""
 
 from __future__ import annotations
 
@@ -35,20 +35,20 @@ TIDY_EVERY_SECONDS = 3600.0
 
 
 class Command(BaseCommand):
-    """Run until told to stop."""
+    """Run until stopped."""
 
-    help = "Sweep due clusters and mails, and keep the regions' token keys fresh."
+    help = "Run periodic tasks: poll for due clusters and mail, and keep the regions' token keys current."
 
     def handle(self, *args: Any, **options: Any) -> None:
-        """Tick until SIGTERM or SIGINT; a tick that fails is logged, and the next one tries again."""
+        """Tick until SIGTERM or SIGINT. A failed task is logged, and retried at its next interval."""
         stop = threading.Event()
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda *_: stop.set())
-        sweeper = Sweeper()
-        chores: list[tuple[float, Callable[[], object]]] = [
-            # First: a database that was restored from an older copy must touch nothing.
+        poller = Sweeper()
+        tasks: list[tuple[float, Callable[[], object]]] = [
+            # This runs first, because a stale database must not change anything.
             (REGISTER_EVERY_SECONDS, keep_registers),
-            (TICK_SECONDS, lambda: sweeper.sweep(now=time.monotonic())),
+            (TICK_SECONDS, lambda: poller.sweep(now=time.monotonic())),
             (MAIL_EVERY_SECONDS, tenancy.sweep_mail),
             (KEYS_EVERY_SECONDS, publish_keys),
             (STORES_EVERY_SECONDS, tidy_stores),
@@ -59,26 +59,26 @@ class Command(BaseCommand):
             (RETENTION_EVERY_SECONDS, retention.delete_expired),
             (TIDY_EVERY_SECONDS, idempotency.forget_old),
         ]
-        due = [0.0] * len(chores)
+        due = [0.0] * len(tasks)
         while not stop.is_set():
-            for index, (every, chore) in enumerate(chores):
-                if stop.is_set():  # whoever stops us does not wait for all of them
+            for index, (interval, task) in enumerate(tasks):
+                if stop.is_set():  # the supervisor will not wait for all remaining tasks
                     break
                 if time.monotonic() >= due[index]:
-                    due[index] = time.monotonic() + every
-                    _attempt(chore)
-                    # Also after one that failed: a database or a region that is away is no reason to start us anew.
+                    due[index] = time.monotonic() + interval
+                    _attempt(task)
+                    # Also after a failure: restarting this process would not fix a database or region outage.
                     pulse.beat(settings.PULSE_FILE)
             stop.wait(TICK_SECONDS)
 
 
-def _attempt(chore: Callable[[], object]) -> None:
+def _attempt(task: Callable[[], object]) -> None:
     close_old_connections()
     try:
-        chore()
-    except Exception as error:  # the clock's rim: one chore that cannot be done must not stop the clock for good
+        task()
+    except Exception as error:  # error boundary: one failing task must not stop the process
         if is_away(error):
-            # One line for each, as this may go on for hours.
-            logger.warning("a tick failed, because the database refuses: %s", " ".join(str(error).split()))
+            # No traceback, because an outage may last for hours.
+            logger.warning("periodic task failed, database unavailable: %s", " ".join(str(error).split()))
         else:
-            logger.exception("a tick failed")
+            logger.exception("periodic task failed")

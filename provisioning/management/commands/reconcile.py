@@ -1,4 +1,4 @@
-"""Take turns for one cluster by hand, or show what a turn would do."""
+"""Reconcile one cluster manually, or preview its next action."""
 
 from __future__ import annotations
 
@@ -18,19 +18,19 @@ class Command(BaseCommand):
     help = "Reconcile one cluster now, in this process."
 
     def add_arguments(self, parser: CommandParser) -> None:
-        """The cluster's id, and whether only to look."""
+        """Accept the cluster's id and `--dry-run`."""
         parser.add_argument("cluster_id", type=UUID)
-        parser.add_argument("--dry-run", action="store_true", help="print the plan and do nothing")
+        parser.add_argument("--dry-run", action="store_true", help="preview the next steps and change nothing")
 
     def handle(self, *args: Any, cluster_id: UUID, dry_run: bool, **options: Any) -> None:
         """Print what was or would be done."""
         if not dry_run:
             wakeups.wake(cluster_id, is_by_hand=True)
-            self.stdout.write(f"{reconciler.reconcile(cluster_id)} turns began something")
+            self.stdout.write(f"{reconciler.reconcile(cluster_id)} actions started")
             return
         try:
-            subject, observed, action = reconciler.show_plan(cluster_id)
+            inputs, observed, action = reconciler.show_plan(cluster_id)
         except Unmanaged as error:
             raise CommandError(error.message) from error
-        self.stdout.write(f"wished:   {subject.desired}\nobserved: {observed}\nnext:     {action}")
-        self.stdout.write("ahead:    " + " -> ".join(foresee(subject.desired, observed)))
+        self.stdout.write(f"desired:  {inputs.desired}\nobserved: {observed}\nnext:     {action}")
+        self.stdout.write("steps:    " + " -> ".join(foresee(inputs.desired, observed)))

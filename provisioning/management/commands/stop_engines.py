@@ -1,4 +1,4 @@
-"""Stop every engine on this machine; their data and the wishes stay."""
+"""Stop every engine on this machine. Data and desired state are kept."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from provisioning.backends.local.stop_all import stop_all
 class Command(BaseCommand):
     """Needs no database, so that it works when everything else is down."""
 
-    help = "Stop every local engine. Run it with the worker, the clock and the watch stopped, or they start again."
+    help = "Stop every local engine. Stop the worker, clock and watch processes first, or the engines will restart."
     requires_system_checks: list[str] = []
 
     def handle(self, *args: Any, **options: Any) -> None:
-        """Stop region after region."""
+        """Stop the engines, one region at a time."""
         for region_home in sorted(settings.HOME_DIR.glob("*")):
             stop_all(region_home)

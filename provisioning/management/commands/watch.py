@@ -1,4 +1,4 @@
-"""The watch process: regions' changes become wake-ups."""
+"""The watch process, which enqueues clusters that change in a region."""
 
 from __future__ import annotations
 
@@ -16,27 +16,28 @@ from provisioning.selectors import regions
 
 
 class Command(BaseCommand):
-    """Run until told to stop, or until a watch dies."""
+    """Run until stopped, or until a watch fails."""
 
-    help = "Watch every region and wake clusters that changed."
+    help = "Watch every region and enqueue clusters that changed."
 
     def handle(self, *args: Any, **options: Any) -> None:
-        """Exit 0 when told to stop, 1 when a watch died: whoever runs us starts us again."""
+        """Exit with 0 on a signal. Exit with 1 if a watch stopped, so that the supervisor restarts the process."""
 
         def stop(*_: Any) -> None:
             sys.exit(0)
 
-        # First of all: it may wait for the database for long.
+        # Install the handlers first, because the wait for the database may be long.
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, stop)
-        ended = watcher.watch(watcher.insist(regions, pause=_rest))
-        while not ended.wait(1.0):
-            # None has ended. Of a silent one the backend goes on trying: nothing may have happened for hours.
+        stopped = watcher.watch(watcher.insist(regions, pause=_sleep_with_heartbeat))
+        while not stopped.wait(1.0):
+            # All watches are running. A quiet one is fine: its backend keeps retrying, and a region may be idle for
+            # hours.
             pulse.beat(settings.PULSE_FILE)
         sys.exit(1)
 
 
-def _rest(seconds: float) -> None:
-    """Pass the time until the database is asked again."""
+def _sleep_with_heartbeat(seconds: float) -> None:
+    """Send a heartbeat, then sleep until the next database retry."""
     pulse.beat(settings.PULSE_FILE)
     time.sleep(seconds)
