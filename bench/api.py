@@ -29,12 +29,12 @@ from uuid import UUID, uuid4
 
 import psycopg
 
-from bench.long_list import fill
 from bench.pairs import MAX_TRIES, interleaved, percentile, ratio_of
+from bench.seed_organization import fill
 from embedded.database import SUPERUSER
-from embedded.environment import Ports
+from embedded.environment import ServerPorts
 from embedded.errors import SetupError
-from embedded.processes import end_session
+from embedded.processes import stop_session
 from embedded.scratch import free_port
 from embedded.setup import CHECKOUT, VENV
 from embedded.supervision import HYPERCORN
@@ -45,7 +45,7 @@ CONNECTIONS = 4
 # Requests on each connection in each round.
 CREATIONS, READS, PAGES = 25, 60, 25
 READY_SECONDS = 60.0
-OURS, BARE = "/api/v1/clusters", "/bare/clusters"
+PRODUCT, BARE = "/api/v1/clusters", "/bare/clusters"
 
 
 def main() -> int:
@@ -161,18 +161,18 @@ class _Figures:
     def _measure_wall(self, *, only_creations: bool) -> None:
         print(f"\n### Wall time through the web process\n\n{WALL_HEAD}", flush=True)
         callers = iter([self._small[-1 - number] for number in range(2 * CONNECTIONS)])
-        posts = {name: [next(callers) for _ in range(CONNECTIONS)] for name in (OURS, BARE)}
+        posts = {name: [next(callers) for _ in range(CONNECTIONS)] for name in (PRODUCT, BARE)}
         with _web_process(self._bench) as port:
-            self._compare(port, "create", {name: self._creations(name, posts[name]) for name in (OURS, BARE)})
+            self._compare(port, "create", {name: self._creations(name, posts[name]) for name in (PRODUCT, BARE)})
             if not only_creations:
                 self._compare_reads(port)
         self._bench.stop_broker()
         with _web_process(self._bench) as port:
-            self._compare(port, "create, Redis down", {OURS: self._creations(OURS, posts[OURS])})
+            self._compare(port, "create, Redis down", {PRODUCT: self._creations(PRODUCT, posts[PRODUCT])})
         self._bench.start_broker()
 
     def _compare_reads(self, port: int) -> None:
-        self._compare(port, "get", {name: self._gets(name) for name in (OURS, BARE)})
+        self._compare(port, "get", {name: self._gets(name) for name in (PRODUCT, BARE)})
         for connections in (1, CONNECTIONS):
             self._compare(port, "list", self._lists(connections))
         self._compare(port, "list", self._numbered())
@@ -186,7 +186,7 @@ class _Figures:
         for name, samples in rounds.items():
             milliseconds = [seconds * 1000 for sample in samples for seconds in sample]
             medians = [statistics.median(sample) for sample in samples]
-            cells = [title, name.replace(OURS, "Flowplane").replace(BARE, "bare"), str(len(sides[name]()))]
+            cells = [title, name.replace(PRODUCT, "Flowplane").replace(BARE, "bare"), str(len(sides[name]()))]
             cells += [f"{percentile(milliseconds, share):.0f} ms" for share in (0.5, 0.95, 0.99)]
             cells += [
                 str(len(milliseconds)),
@@ -213,9 +213,9 @@ class _Figures:
     def _lists(self, connections: int) -> dict[str, _Load]:
         def load(position: Mapping[str, Any]) -> list[list[_HttpCall]]:
             query = f"?cursor={position['cursor']}" if position["cursor"] else ""
-            return [[_HttpCall("GET", OURS + query, self._large["token"])] * PAGES for _ in range(connections)]
+            return [[_HttpCall("GET", PRODUCT + query, self._large["token"])] * PAGES for _ in range(connections)]
 
-        return {f"{OURS}, {page} page": partial(load, position) for page, position in self._positions.items()}
+        return {f"{PRODUCT}, {page} page": partial(load, position) for page, position in self._positions.items()}
 
     def _numbered(self) -> dict[str, _Load]:
         def load(position: Mapping[str, Any]) -> list[list[_HttpCall]]:
@@ -250,7 +250,7 @@ class _HttpCall:
         """The status of a successful response."""
         if self.method == "GET":
             return HTTPStatus.OK
-        return HTTPStatus.ACCEPTED if self.path.startswith(OURS) else HTTPStatus.CREATED
+        return HTTPStatus.ACCEPTED if self.path.startswith(PRODUCT) else HTTPStatus.CREATED
 
 
 # Returns the sequence of requests for each connection.
@@ -298,7 +298,7 @@ def _web_process(bench: Testbench) -> Iterator[int]:
         child = subprocess.Popen(
             argv,
             cwd=CHECKOUT,
-            env=_variables(bench, "app", Ports(plain=port)),
+            env=_variables(bench, "app", ServerPorts(plain=port)),
             stdout=log,
             stderr=subprocess.STDOUT,
             start_new_session=True,
@@ -307,7 +307,7 @@ def _web_process(bench: Testbench) -> Iterator[int]:
             _wait_until_served(child, port)
             yield port
         finally:
-            end_session(child)
+            stop_session(child)
 
 
 def _wait_until_served(child: subprocess.Popen[bytes], port: int) -> None:
@@ -369,7 +369,7 @@ def _superuser(bench: Testbench) -> psycopg.Connection[tuple[Any, ...]]:
     return psycopg.connect(f"host={bench.home.postgres} user={SUPERUSER} dbname=flowplane")
 
 
-def _variables(bench: Testbench, role: str, ports: Ports | None = None) -> dict[str, str]:
+def _variables(bench: Testbench, role: str, ports: ServerPorts | None = None) -> dict[str, str]:
     rate_limits = {"FLOWPLANE_API_READS": "1000000", "FLOWPLANE_API_WRITES": "1000000"}
     settings = {"DJANGO_SETTINGS_MODULE": "bench.bare_settings"}
     return {**bench.environment(role, ports=ports), **rate_limits, **settings}

@@ -38,7 +38,7 @@ from billing.models import Plan, Subscription  # noqa: E402
 from config.wsgi import Application  # noqa: E402
 from provisioning import selectors  # noqa: E402
 from provisioning.models import Cluster  # noqa: E402
-from provisioning.wakeups import RINGING  # noqa: E402
+from provisioning.workqueue import PENDING_KEY  # noqa: E402
 from tenants import services, tokens  # noqa: E402
 from tenants.actor import Actor, PrincipalKind  # noqa: E402
 from tenants.models import Membership, Organization, User  # noqa: E402
@@ -46,7 +46,7 @@ from tenants.paging import Page, slice_newest_first  # noqa: E402
 from tenants.roles import API_SCOPES, Role, permissions_of  # noqa: E402
 from tenants.scoping import scope  # noqa: E402
 
-OURS, BARE = "/api/v1/clusters", "/bare/clusters"
+PRODUCT, BARE = "/api/v1/clusters", "/bare/clusters"
 PAGE_ROWS = 50
 MARK = "bench request: "
 
@@ -79,7 +79,7 @@ class Caller:
 
 
 @dataclass(frozen=True)
-class Place:
+class PagePosition:
     """The start of a page: a cursor for Flowplane, a page number for the bare view."""
 
     cursor: str
@@ -111,13 +111,13 @@ def _make_caller(plan: Plan) -> Caller:
     return Caller(str(organization.pk), token.access_token, session)
 
 
-def places_of(organization: UUID, rows: int) -> dict[str, Place]:
+def page_positions(organization: UUID, rows: int) -> dict[str, PagePosition]:
     """Return the positions of the first, middle and last page."""
     last = (rows - 1) // PAGE_ROWS + 1
     return {
-        "first": Place("", 1),
-        "middle": Place(_cursor_before(organization, (last // 2) * PAGE_ROWS), last // 2 + 1),
-        "last": Place(_cursor_before(organization, (last - 1) * PAGE_ROWS), last),
+        "first": PagePosition("", 1),
+        "middle": PagePosition(_cursor_before(organization, (last // 2) * PAGE_ROWS), last // 2 + 1),
+        "last": PagePosition(_cursor_before(organization, (last - 1) * PAGE_ROWS), last),
     }
 
 
@@ -132,7 +132,7 @@ def _cursor_before(organization: UUID, offset: int) -> str:
 
 
 @dataclass(frozen=True)
-class Answer:
+class TimedResponse:
     """A response with its wall and CPU time."""
 
     status: int
@@ -142,7 +142,7 @@ class Answer:
 
 
 @dataclass(frozen=True)
-class Ask:
+class BenchRequest:
     """One request."""
 
     method: str
@@ -182,7 +182,7 @@ class Ask:
         }
 
 
-def answer_of(application: WSGIHandler, request: Ask) -> Answer:
+def send(application: WSGIHandler, request: BenchRequest) -> TimedResponse:
     """Call the application. Its database connection stays open, as in the web process."""
     statuses: list[str] = []
 
@@ -196,51 +196,51 @@ def answer_of(application: WSGIHandler, request: Ask) -> Answer:
     body = b"".join(chunks)
     chunks.close()
     cpu_seconds, seconds = time.process_time() - used, time.perf_counter() - started
-    response = Answer(int(statuses[0].split()[0]), body, seconds, cpu_seconds)
+    response = TimedResponse(int(statuses[0].split()[0]), body, seconds, cpu_seconds)
     expected = HTTPStatus.OK
     if request.method == "POST":
-        expected = HTTPStatus.ACCEPTED if request.path.startswith(OURS) else HTTPStatus.CREATED
+        expected = HTTPStatus.ACCEPTED if request.path.startswith(PRODUCT) else HTTPStatus.CREATED
     if response.status != expected:
         raise SystemExit(f"{request.method} {request.path} returned {response.status}: {response.body.decode()}")
     return response
 
 
-def creation(path: str, caller: Caller, **options: Any) -> Ask:
+def create_request(path: str, caller: Caller, **options: Any) -> BenchRequest:
     """Return a request that creates a cluster with a unique name."""
     body = {"name": uuid4().hex, "stage": "dev", "region": "local", "plan_type": "small", "channel": "stable"}
-    return Ask("POST", path, caller, {**body, "release": "1.0.0"}, **options)
+    return BenchRequest("POST", path, caller, {**body, "release": "1.0.0"}, **options)
 
 
-def listing(path: str, caller: Caller, position: Place, **options: Any) -> Ask:
+def list_request(path: str, caller: Caller, position: PagePosition, **options: Any) -> BenchRequest:
     """Return a request for a page of fifty clusters."""
-    query = (f"?cursor={position.cursor}" if position.cursor else "") if path == OURS else f"?page={position.number}"
-    return Ask("GET", path + query, caller, **options)
+    query = (f"?cursor={position.cursor}" if position.cursor else "") if path == PRODUCT else f"?page={position.number}"
+    return BenchRequest("GET", path + query, caller, **options)
 
 
 # --- Statements ---
 
 
-def count(inputs: Facts) -> None:
+def count(inputs: BenchInputs) -> None:
     """Send each request once, after writing a marker to the server log. `bench.api` reads the log."""
     application = Application()
     small, large = inputs.callers[0], inputs.large
-    requests: dict[str, Ask] = {}
+    requests: dict[str, BenchRequest] = {}
     for auth in ("token", "session"):
         options: dict[str, Any] = {"by_session": auth == "session"}
-        requests[f"create, Flowplane, {auth}"] = creation(OURS, small, **options)
-        requests[f"create, bare, {auth}"] = creation(BARE, small, **options)
-        requests[f"get, Flowplane, {auth}"] = Ask("GET", f"{OURS}/{inputs.cluster}", large, **options)
-        requests[f"get, bare, {auth}"] = Ask("GET", f"{BARE}/{inputs.cluster}", large, **options)
-        for page, position in inputs.places.items():
-            requests[f"list, {page}, Flowplane, {auth}"] = listing(OURS, large, position, **options)
-            requests[f"list, {page}, bare, {auth}"] = listing(BARE, large, position, **options)
+        requests[f"create, Flowplane, {auth}"] = create_request(PRODUCT, small, **options)
+        requests[f"create, bare, {auth}"] = create_request(BARE, small, **options)
+        requests[f"get, Flowplane, {auth}"] = BenchRequest("GET", f"{PRODUCT}/{inputs.cluster}", large, **options)
+        requests[f"get, bare, {auth}"] = BenchRequest("GET", f"{BARE}/{inputs.cluster}", large, **options)
+        for page, position in inputs.positions.items():
+            requests[f"list, {page}, Flowplane, {auth}"] = list_request(PRODUCT, large, position, **options)
+            requests[f"list, {page}, bare, {auth}"] = list_request(BARE, large, position, **options)
     key = (("Idempotency-Key", uuid4().hex),)
-    requests["create, Flowplane, token and idempotency key"] = creation(OURS, small, headers=key)
-    for request in (creation(OURS, small), creation(BARE, small), *list(requests.values())[2:4]):
-        answer_of(application, request)  # warm up: load keys and modules
+    requests["create, Flowplane, token and idempotency key"] = create_request(PRODUCT, small, headers=key)
+    for request in (create_request(PRODUCT, small), create_request(BARE, small), *list(requests.values())[2:4]):
+        send(application, request)  # warm up: load keys and modules
     for name, request in requests.items():
         _mark(name)
-        answer_of(application, request)
+        send(application, request)
     _mark("end")
 
 
@@ -269,7 +269,7 @@ class Cost:
 
 def cost_of(
     application: WSGIHandler,
-    requests: Sequence[Ask],
+    requests: Sequence[BenchRequest],
     *,
     warm_up: int = WARM_UP,
     role: str = "flowplane_app",
@@ -281,13 +281,13 @@ def cost_of(
     """
     _switch_role(role)
     for request in requests[:warm_up]:
-        answer_of(application, request)
+        send(application, request)
     gc.collect()
     backend = _backend()
     used, responses = _cpu_of(backend), []
     for request in requests[warm_up:]:
         before_each()
-        responses.append(answer_of(application, request))
+        responses.append(send(application, request))
     database = (_cpu_of(backend) - used) / len(responses)
     wall, web = (statistics.fmean(getattr(sample, name) for sample in responses) for name in ("seconds", "cpu_seconds"))
     return Cost(*(seconds * 1000 for seconds in (wall, web, database)))
@@ -332,7 +332,7 @@ COST_HEAD = """
 |---|---|---|---|---|---|---|"""
 
 
-def create(inputs: Facts, *, has_broker: bool) -> None:
+def create(inputs: BenchInputs, *, has_broker: bool) -> None:
     """Compare accepting a creation with a bare insert."""
     product, plain = Application(), _plain_handler()
     half = len(inputs.callers) // 2
@@ -340,13 +340,13 @@ def create(inputs: Facts, *, has_broker: bool) -> None:
 
     def block(application: WSGIHandler, path: str, before_each: Callable[[], Any] = gc.get_count) -> Cost:
         caller = next(fresh)
-        requests = [creation(path, caller) for _ in range(BLOCKS["create"] + WARM_UP)]
+        requests = [create_request(path, caller) for _ in range(BLOCKS["create"] + WARM_UP)]
         return cost_of(application, requests, before_each=before_each)
 
     stalls = Stalls()
     before_each = _clear_notification if has_broker else gc.get_count
     sides = {
-        "Flowplane": lambda: block(product, OURS, before_each),
+        "Flowplane": lambda: block(product, PRODUCT, before_each),
         "bare": lambda: block(product, BARE),
         "bare, Django's own middleware only": lambda: block(plain, BARE),
     }
@@ -358,35 +358,40 @@ def create(inputs: Facts, *, has_broker: bool) -> None:
 def _clear_notification() -> None:
     """Clear the pending-notification flag as a worker would, so that every creation sends a message."""
     with current_app.producer_or_acquire() as producer:
-        producer.connection.default_channel.client.delete(RINGING)
+        producer.connection.default_channel.client.delete(PENDING_KEY)
 
 
-def read(inputs: Facts) -> None:
+def read(inputs: BenchInputs) -> None:
     """Compare a get and lists at three depths with bare views, then with a role exempt from row-level security."""
     product, plain = Application(), _plain_handler()
     stalls = Stalls()
 
-    def block(application: WSGIHandler, request: Ask, times: str, role: str = "flowplane_app") -> Callable[[], Cost]:
+    def block(
+        application: WSGIHandler, request: BenchRequest, times: str, role: str = "flowplane_app"
+    ) -> Callable[[], Cost]:
         warm_up = 1 if times == "numbered" else WARM_UP
         return partial(cost_of, application, [request] * (BLOCKS[times] + warm_up), warm_up=warm_up, role=role)
 
-    def get(path: str) -> Ask:
-        return Ask("GET", f"{path}/{inputs.cluster}", inputs.large)
+    def get(path: str) -> BenchRequest:
+        return BenchRequest("GET", f"{path}/{inputs.cluster}", inputs.large)
 
     sides = {
-        "Flowplane": block(product, get(OURS), "get"),
+        "Flowplane": block(product, get(PRODUCT), "get"),
         "bare": block(product, get(BARE), "get"),
         "bare, Django's own middleware only": block(plain, get(BARE), "get"),
     }
     _print_costs("get", interleaved(sides, inputs.pairs, stalls), list(sides)[1:])
     lists = {
-        f"Flowplane, {page} page": listing(OURS, inputs.large, position) for page, position in inputs.places.items()
+        f"Flowplane, {page} page": list_request(PRODUCT, inputs.large, position)
+        for page, position in inputs.positions.items()
     }
     depths = interleaved(
         {name: block(product, request, "list") for name, request in lists.items()}, inputs.pairs, stalls
     )
     _print_costs("list", depths, ["Flowplane, first page"], subject="Flowplane, last page")
-    numbered = {f"bare, {page} page": listing(BARE, inputs.large, position) for page, position in inputs.places.items()}
+    numbered = {
+        f"bare, {page} page": list_request(BARE, inputs.large, position) for page, position in inputs.positions.items()
+    }
     shallow = interleaved(
         {
             name: block(product, request, "list" if "first" in name else "numbered")
@@ -396,7 +401,7 @@ def read(inputs: Facts) -> None:
         stalls,
     )
     _print_costs("list", shallow, list(numbered), subject="Flowplane, last page")
-    for title, request in (("get", get(OURS)), ("list, middle page", lists["Flowplane, middle page"])):
+    for title, request in (("get", get(PRODUCT)), ("list, middle page", lists["Flowplane, middle page"])):
         roles = {
             "with row-level security": block(product, request, title.partition(",")[0]),
             "without row-level security": block(product, request, title.partition(",")[0], role="flowplane_owner"),
@@ -409,7 +414,7 @@ def read(inputs: Facts) -> None:
 # --- Row-level security, per statement ---
 
 
-def wall(inputs: Facts) -> None:
+def row_level_security(inputs: BenchInputs) -> None:
     """Time the statements of get and list with row-level security, and as the owner role, which is exempt.
 
     Both sides use the selectors' explicit filter, as the product does.
@@ -435,23 +440,23 @@ def wall(inputs: Facts) -> None:
 
 
 @dataclass(frozen=True)
-class Look:
+class ScopedRead:
     """A read and the organization that it is scoped to."""
 
     organization: UUID
     read: Callable[[], Any]
 
 
-def _scoped_reads(inputs: Facts) -> dict[str, Look]:
+def _scoped_reads(inputs: BenchInputs) -> dict[str, ScopedRead]:
     organization = UUID(inputs.large.organization)
     actor = Actor(PrincipalKind.SYSTEM, "", "", organization, permissions_of(Role.OWNER))
     reads: dict[str, Callable[[], Any]] = {"get": partial(selectors.cluster, actor, UUID(inputs.cluster))}
-    for page, position in inputs.places.items():
+    for page, position in inputs.positions.items():
         reads[f"list, {page} page"] = partial(selectors.clusters_of, actor, Page(cursor=position.cursor))
-    return {name: Look(organization, read) for name, read in reads.items()}
+    return {name: ScopedRead(organization, read) for name, read in reads.items()}
 
 
-def _read_cost(role: str, query: Look, includes_scope: bool = False) -> Cost:
+def _read_cost(role: str, query: ScopedRead, includes_scope: bool = False) -> Cost:
     """Return the mean database cost of a read over one block, excluding the construction of rows and objects."""
     _switch_role(role)
     backend = _backend()
@@ -484,24 +489,24 @@ def _read_cost(role: str, query: Look, includes_scope: bool = False) -> Cost:
 
 
 @dataclass(frozen=True)
-class Facts:
+class BenchInputs:
     """The inputs of all measurements."""
 
     large: Caller
     callers: Sequence[Caller]
     cluster: str
-    places: Mapping[str, Place]
+    positions: Mapping[str, PagePosition]
     pairs: int
 
     @classmethod
-    def load(cls, path: Path) -> Facts:
+    def load(cls, path: Path) -> BenchInputs:
         """Read the file that `bench.api` wrote."""
         content = json.loads(path.read_text(encoding="utf-8"))
         return cls(
             large=Caller(**content["large"]),
             callers=[Caller(**fields) for fields in content["callers"]],
             cluster=content["cluster"],
-            places={page: Place(**fields) for page, fields in content["positions"].items()},
+            positions={page: PagePosition(**fields) for page, fields in content["positions"].items()},
             pairs=content["pairs"],
         )
 
@@ -512,17 +517,17 @@ def main(arguments: Sequence[str]) -> None:
     if command == "callers":
         print(json.dumps([asdict(caller) for caller in make_callers(int(rest[0]))]))
     elif command == "positions":
-        positions = places_of(UUID(rest[0]), int(rest[1]))
+        positions = page_positions(UUID(rest[0]), int(rest[1]))
         print(json.dumps({page: asdict(position) for page, position in positions.items()}))
     else:
-        programs: dict[str, Callable[[Facts], None]] = {
+        programs: dict[str, Callable[[BenchInputs], None]] = {
             "count": count,
             "create": partial(create, has_broker=True),
             "create-without-broker": partial(create, has_broker=False),
             "read": read,
-            "row-level-security": wall,
+            "row-level-security": row_level_security,
         }
-        programs[command](Facts.load(Path(rest[0])))
+        programs[command](BenchInputs.load(Path(rest[0])))
 
 
 if __name__ == "__main__":

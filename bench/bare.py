@@ -14,7 +14,7 @@ from rest_framework import generics, serializers
 from rest_framework.pagination import PageNumberPagination
 
 from config.urls import urlpatterns as product_patterns
-from provisioning.models import Cluster, PlanType, Region, Release
+from provisioning.models import Cluster, Region, Release, Size
 from tenants.api.base import actor_in
 from tenants.models import Audience
 
@@ -25,7 +25,7 @@ class BareCluster(serializers.ModelSerializer[Cluster]):
     """The columns that the real API also returns. The caller sets the first six."""
 
     region = serializers.PrimaryKeyRelatedField(queryset=Region.objects.filter(is_open=True))
-    plan_type = serializers.PrimaryKeyRelatedField(queryset=PlanType.objects.filter(is_offered=True))
+    plan_type = serializers.PrimaryKeyRelatedField(queryset=Size.objects.filter(is_offered=True))
     release = serializers.PrimaryKeyRelatedField(queryset=Release.objects.filter(is_offered=True))
 
     class Meta:
@@ -54,7 +54,7 @@ class BareCluster(serializers.ModelSerializer[Cluster]):
         fields = (*chosen, *read_only_fields)
 
 
-class Numbered(PageNumberPagination):
+class NumberedPagination(PageNumberPagination):
     """Page-number pagination, which needs a count and an offset."""
 
     page_size = PAGE_ROWS
@@ -74,7 +74,7 @@ class BareView(generics.GenericAPIView[Cluster]):
 class BareClusters(BareView, generics.ListCreateAPIView[Cluster]):
     """Lists clusters by page number, and creates them."""
 
-    pagination_class = Numbered
+    pagination_class = NumberedPagination
 
     def perform_create(self, serializer: serializers.BaseSerializer[Cluster]) -> None:
         """Insert the cluster and its required audience."""

@@ -38,17 +38,17 @@ from uuid import uuid4
 
 import requests
 
-from bench.figures import newcomer, nodes_of
+from bench.figures import nodes_of, sign_up
 from embedded.accounts import service_account
-from embedded.doors import Visitor
 from embedded.errors import SetupError
 from embedded.home import Home, locate, purge
-from embedded.machine import Machine, furnish, running
+from embedded.http_client import UserClient
+from embedded.machine import Machine, prepare_machine, running
 from embedded.scratch import engine_ports, free_ports
 from embedded.supervision import PRODUCT, STORES, Supervisor
 
 # Far longer than an operation takes without kills.
-PATIENCE_SECONDS = 600.0
+TIMEOUT_SECONDS = 600.0
 # Kills may run ahead of the accepted operations by this many operations.
 AHEAD = 10
 ENGINE = "engine"
@@ -66,10 +66,10 @@ class Tally:
     outcomes: Counter[str] = field(default_factory=Counter)
     refusals: Counter[str] = field(default_factory=Counter)
     seconds: list[float] = field(default_factory=list)
-    amiss: list[str] = field(default_factory=list)
+    problems: list[str] = field(default_factory=list)
 
     @property
-    def asked(self) -> int:
+    def operation_count(self) -> int:
         """The number of distinct accepted operations so far."""
         return len(self.accepted)
 
@@ -79,7 +79,7 @@ class Tally:
 
 
 @dataclass
-class Owned:
+class OwnedCluster:
     """A customer's view of a cluster."""
 
     lifecycle: str
@@ -110,14 +110,14 @@ class Killer:
         while not self.stop.wait(self._random.uniform(0.2, 1.8) * pause_seconds):
             victim = self._random.choice((*PRODUCT, *STORES, ENGINE))
             pid = self._pick_engine() if victim == ENGINE else self._pid_of(victim)
-            due = max_kills * min(1.0, (self._tally.asked + AHEAD) / operations)
+            due = max_kills * min(1.0, (self._tally.operation_count + AHEAD) / operations)
             if pid and sum(self._tally.kills.values()) < due:
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
                     self._tally.kills[victim] += 1
-            self.revive()
+            self.restart_stopped()
 
-    def revive(self) -> None:
+    def restart_stopped(self) -> None:
         """Start the processes that the supervisor has given up on."""
         with contextlib.suppress(OSError, xmlrpc.client.Fault):
             for name, state in self._supervisor.states().items():
@@ -139,11 +139,11 @@ class Killer:
 class Customer:
     """A customer who keeps requesting changes, and retries each request until it gets a response."""
 
-    def __init__(self, visitor: Visitor, tally: Tally, seed: str) -> None:
+    def __init__(self, visitor: UserClient, tally: Tally, seed: str) -> None:
         self._visitor = visitor
         self._tally = tally
         self._random = random.Random(seed)
-        self.clusters: dict[str, Owned] = {}
+        self.clusters: dict[str, OwnedCluster] = {}
 
     def work(self, should_stop: Callable[[], bool]) -> None:
         """Request one change after another, waiting for each to finish."""
@@ -191,21 +191,21 @@ class Customer:
     def _request(self, method: str, path: str, body: dict[str, Any] | None) -> requests.Response:
         """Retry a request until it gets a response below 500. The idempotency key prevents duplicate changes."""
         key = {"Idempotency-Key": uuid4().hex} if method != "GET" else {}
-        deadline = time.monotonic() + PATIENCE_SECONDS
+        deadline = time.monotonic() + TIMEOUT_SECONDS
         while True:
             with contextlib.suppress(requests.RequestException):
                 response = self._visitor.request(method, path, body, headers=key)
                 if response.status_code < requests.codes.internal_server_error:
                     return response
                 if response.status_code == requests.codes.internal_server_error:
-                    self._tally.amiss.append(f"{method} {path} returned 500")
+                    self._tally.problems.append(f"{method} {path} returned 500")
             if time.monotonic() > deadline:
-                raise SetupError(f"{method} {path} got no response within {PATIENCE_SECONDS:.0f} s.")
+                raise SetupError(f"{method} {path} got no response within {TIMEOUT_SECONDS:.0f} s.")
             time.sleep(0.5)
 
     def _follow(self, operation_id: str) -> str:
         """Wait for an operation to finish. Retry it if it fails, as a user would."""
-        deadline = time.monotonic() + PATIENCE_SECONDS
+        deadline = time.monotonic() + TIMEOUT_SECONDS
         while time.monotonic() < deadline:
             operation = self._request("GET", f"/operations/{operation_id}", None).json()
             if operation["state"] == "failed" and operation["can_retry"]:
@@ -214,7 +214,7 @@ class Customer:
                 code = (operation["error"] or {}).get("code", "")
                 return f"{operation['state']} {code}".strip()
             time.sleep(1.0)
-        self._tally.amiss.append(f"operation {operation_id} did not finish: {operation['waits_for']}")
+        self._tally.problems.append(f"operation {operation_id} did not finish: {operation['waits_for']}")
         return "timed out"
 
     def _remember(self, cluster_id: str) -> None:
@@ -222,16 +222,16 @@ class Customer:
         cluster = self._request("GET", f"/clusters/{cluster_id}", None).json()
         # The cluster still belongs to the customer unless it was actually deleted.
         if cluster.get("lifecycle") in ("running", "suspended"):
-            self.clusters[cluster_id] = Owned(cluster["lifecycle"], cluster["plan_type"])
+            self.clusters[cluster_id] = OwnedCluster(cluster["lifecycle"], cluster["plan_type"])
 
-    def come_to_rest(self) -> None:
+    def await_convergence(self) -> None:
         """Wait until every cluster is in its desired state."""
-        deadline = time.monotonic() + PATIENCE_SECONDS
+        deadline = time.monotonic() + TIMEOUT_SECONDS
         for cluster_id, owned in self.clusters.items():
             expected = "healthy" if owned.lifecycle == "running" else "suspended"
             while (phase := self._request("GET", f"/clusters/{cluster_id}", None).json()["phase"]) != expected:
                 if time.monotonic() > deadline:
-                    self._tally.amiss.append(f"cluster {cluster_id} is {phase}, not {expected}")
+                    self._tally.problems.append(f"cluster {cluster_id} is {phase}, not {expected}")
                     break
                 time.sleep(1.0)
 
@@ -243,27 +243,27 @@ def main() -> int:
     folder.chmod(0o755)
     home = Home(folder / "home", locate().cache, service_account())
     os.environ.setdefault("FLOWPLANE_ENGINE_PORTS", engine_ports())
-    machine = furnish(home, free_ports())
+    machine = prepare_machine(home, free_ports())
     tally, is_clean = Tally(), False
     try:
         with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
             customers = [
-                Customer(newcomer(machine, f"customer-{number}"), tally, f"{options.seed} {number}")
+                Customer(sign_up(machine, f"customer-{number}"), tally, f"{options.seed} {number}")
                 for number in range(options.customers)
             ]
             seconds = _run_chaos(machine, supervisor, customers, tally, options)
             for customer in customers:
-                customer.come_to_rest()
-            tally.amiss += _find_problems(machine, customers, tally)
-            is_clean = not tally.amiss
+                customer.await_convergence()
+            tally.problems += _find_problems(machine, customers, tally)
+            is_clean = not tally.problems
     finally:
         if is_clean:
             purge(home)
             folder.rmdir()
     _show(tally, seconds, options)
-    if tally.amiss:
+    if tally.problems:
         print(f"The state directory was kept at {folder}.")
-    return 1 if tally.amiss else 0
+    return 1 if tally.problems else 0
 
 
 def _arguments() -> argparse.Namespace:
@@ -283,7 +283,7 @@ def _run_chaos(
     killer = Killer(machine, supervisor, tally, options.seed)
 
     def should_stop() -> bool:
-        is_done = tally.asked >= options.operations and sum(tally.kills.values()) >= options.kills
+        is_done = tally.operation_count >= options.operations and sum(tally.kills.values()) >= options.kills
         # If another thread has failed, the targets may never be reached.
         return is_done or killer.stop.is_set()
 
@@ -293,11 +293,11 @@ def _run_chaos(
         workers = [pool.submit(customer.work, should_stop) for customer in customers]
         for future in as_completed([kills, *workers]):
             if error := future.exception():
-                tally.amiss.append(f"a thread failed: {error!r}")
+                tally.problems.append(f"a thread failed: {error!r}")
                 killer.stop.set()
             if all(worker.done() for worker in workers):
                 killer.stop.set()
-    killer.revive()
+    killer.restart_stopped()
     return time.monotonic() - started
 
 
@@ -324,7 +324,9 @@ def _find_problems(machine: Machine, customers: list[Customer], tally: Tally) ->
 
 
 def _show(tally: Tally, seconds: float, options: argparse.Namespace) -> None:
-    print(f"seed {options.seed}: {tally.asked} operations, {sum(tally.kills.values())} kills, {seconds:.0f} s")
+    print(
+        f"seed {options.seed}: {tally.operation_count} operations, {sum(tally.kills.values())} kills, {seconds:.0f} s"
+    )
     for title, counts in (
         ("killed", tally.kills),
         ("requested", tally.kinds),
@@ -335,9 +337,9 @@ def _show(tally: Tally, seconds: float, options: argparse.Namespace) -> None:
     durations = sorted(tally.seconds) or [0.0]
     print(
         f"- accepted → finished: median {durations[len(durations) // 2]:.0f} s, longest {durations[-1]:.0f} s"
-        f"\n- problems: {len(tally.amiss)}"
+        f"\n- problems: {len(tally.problems)}"
     )
-    for problem in tally.amiss:
+    for problem in tally.problems:
         print(f"  - {problem}")
 
 

@@ -20,29 +20,29 @@ django.setup()
 
 from django.db.models.functions import Now  # noqa: E402 - settings first
 
-from provisioning import sweeper  # noqa: E402
-from provisioning.models import Cluster, Leftover, Operation  # noqa: E402
-from provisioning.states import OPEN_STATES, LeftoverState  # noqa: E402
+from provisioning import periodic  # noqa: E402
+from provisioning.enums import OPEN_STATES, OrphanState  # noqa: E402
+from provisioning.models import Cluster, Operation, Orphan  # noqa: E402
 from tenants.models import AuditEvent  # noqa: E402
 
 OVERDUE = timedelta(minutes=2)
 
 
-def findings(expected: Mapping[str, Any]) -> Iterator[str]:
+def find_problems(expected: Mapping[str, Any]) -> Iterator[str]:
     """Yield a message for each inconsistency."""
-    sweeper.take_inventories()
-    for entry in Leftover.objects.filter(state=LeftoverState.FOUND):
+    periodic.take_inventories()
+    for entry in Orphan.objects.filter(state=OrphanState.FOUND):
         yield f"orphan in the region: {entry} {entry.found}"
-    for entry in Leftover.objects.filter(state=LeftoverState.MISSING):
+    for entry in Orphan.objects.filter(state=OrphanState.MISSING):
         yield f"missing from the region: {entry}"
     # An abandoned backup is deleted ten minutes later, because the engine may still be writing it.
-    for entry in Leftover.objects.filter(state=LeftoverState.REMOVING, due_at__lt=Now() - OVERDUE):
+    for entry in Orphan.objects.filter(state=OrphanState.REMOVING, due_at__lt=Now() - OVERDUE):
         yield f"deletion overdue: {entry}"
     for row in Operation.objects.filter(state__in=OPEN_STATES, cluster__drill_of=None):
         yield f"operation {row.pk} ({row.kind}) is still {row.state}"
-    for cluster in Cluster.objects.live().exclude(hold=""):
-        yield f"cluster {cluster.pk} is paused: {cluster.hold}"
-    for cluster in Cluster.objects.live().filter(is_on_trial=True):
+    for cluster in Cluster.objects.live().exclude(pause_reason=""):
+        yield f"cluster {cluster.pk} is paused: {cluster.pause_reason}"
+    for cluster in Cluster.objects.live().filter(is_rolling_out=True):
         yield f"cluster {cluster.pk} is still rolling out"
     for cluster in Cluster.objects.live().filter(lease_expires_at__lt=Now()):
         yield f"cluster {cluster.pk} has an expired lease that was not released"
@@ -79,5 +79,5 @@ def _audit_gaps() -> Iterator[str]:
 
 
 if __name__ == "__main__":
-    for problem in findings(json.load(sys.stdin)):
+    for problem in find_problems(json.load(sys.stdin)):
         sys.stdout.write(problem + "\n")

@@ -25,7 +25,7 @@ class Child:
     def pid(self) -> int:
         return self._child.pid
 
-    def end(self) -> None:
+    def stop(self) -> None:
         """Terminate the process, and kill it if it does not exit."""
         with contextlib.suppress(ProcessLookupError):
             self._child.send_signal(signal.SIGCONT)
@@ -37,7 +37,7 @@ class Child:
             self._child.wait()
 
     @contextmanager
-    def held(self) -> Iterator[None]:
+    def paused(self) -> Iterator[None]:
         """Pause the process for the duration of the block."""
         self._child.send_signal(signal.SIGSTOP)
         try:

@@ -19,11 +19,11 @@ import requests
 from pyzeebe.proto.gateway_pb2 import PublishMessageRequest
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
-from bench.figures import CLUSTERS, create_cluster, newcomer, remove_cluster, temporary_home
-from embedded.doors import Visitor, wait_for
+from bench.figures import CLUSTERS, create_cluster, remove_cluster, sign_up, temporary_home
 from embedded.engine import SOURCE
 from embedded.environment import chosen_ports
-from embedded.machine import furnish, running
+from embedded.http_client import UserClient, wait_for
+from embedded.machine import prepare_machine, running
 from embedded.processes import run
 from embedded.setup import CHECKOUT
 
@@ -33,7 +33,7 @@ DEMOS = 3
 def main() -> int:
     """Measure, and let the engine's benchmark print one table of everything."""
     with temporary_home() as home:
-        release = furnish(home, chosen_ports()).parts.engine
+        release = prepare_machine(home, chosen_ports()).binaries.engine
     options = sys.argv[1:] or ["--more-figures", json.dumps([_measure_creation(), _measure_demo()])]
     command = [sys.executable, "-m", "benchmark", "--program", str(release / "flowplane-engine"), *options]
     return subprocess.run(command, cwd=SOURCE, check=False).returncode
@@ -42,14 +42,14 @@ def main() -> int:
 def _measure_creation() -> dict[str, object]:
     print("measuring new clusters", file=sys.stderr)
     with temporary_home() as home, contextlib.redirect_stdout(sys.stderr):
-        machine = furnish(home, chosen_ports())
+        machine = prepare_machine(home, chosen_ports())
         with running(machine, lambda _title: contextlib.nullcontext()):
-            visitor = newcomer(machine)
+            visitor = sign_up(machine)
             seconds = [_time_creation(visitor) for _ in range(CLUSTERS)]
     return _figure("create accepted → first successful call", seconds, 2, "credential and token included")
 
 
-def _time_creation(visitor: Visitor) -> float:
+def _time_creation(visitor: UserClient) -> float:
     cluster_id = create_cluster(visitor)["cluster"]["id"]
     accepted_at = time.perf_counter()
     wait_for(lambda: visitor.api("GET", f"/clusters/{cluster_id}")["endpoint"], seconds=60, what="The endpoint")

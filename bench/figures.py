@@ -23,24 +23,24 @@ import requests
 
 from embedded import keyring
 from embedded.accounts import service_account
-from embedded.doors import Visitor, wait_for
 from embedded.environment import chosen_ports
 from embedded.home import Home, locate, purge
+from embedded.http_client import UserClient, wait_for
 from embedded.journey import Journey
-from embedded.machine import Machine, furnish, running
+from embedded.machine import Machine, prepare_machine, running
 from embedded.supervision import Supervisor
 from embedded.terminal import Terminal
 
 CLUSTERS = 9
-WAKES = 200
+ENQUEUES = 200
 
 
 def main() -> int:
     """Start the product in a temporary folder, measure, print the results and clean up."""
     with temporary_home() as home:
-        machine = furnish(home, chosen_ports())
+        machine = prepare_machine(home, chosen_ports())
         with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
-            visitor = newcomer(machine)
+            visitor = sign_up(machine)
             _show("accepted -> healthy", _accepted_to_healthy(visitor))
             cluster_id = _healthy_cluster(visitor)[0]
             _show_inside("no-op reconciliation", machine, "noop", cluster_id)
@@ -70,21 +70,21 @@ def _show(title: str, *lines: str) -> None:
     print(flush=True)
 
 
-def newcomer(machine: Machine, name: str = "ada") -> Visitor:
+def sign_up(machine: Machine, name: str = "ada") -> UserClient:
     """Sign up a user and create an organization. Each user needs a unique name."""
-    visitor = Visitor(machine.ports.public_url)
+    visitor = UserClient(machine.ports.public_url)
     login = replace(keyring.make_login(), email=f"{name}@demo.example")
     keyring.save_login(machine.home, login)  # otherwise the previous login would be reused
     journey = Journey(machine.home, Terminal(), visitor, login)
-    journey.enter()
-    journey.join_organization()
+    journey.ensure_signed_in()
+    journey.ensure_organization()
     return visitor
 
 
 # --- Accepted to healthy ---
 
 
-def _accepted_to_healthy(visitor: Visitor) -> str:
+def _accepted_to_healthy(visitor: UserClient) -> str:
     """Time cluster creations in sequence, deleting each cluster before the next."""
     durations = []
     for _ in range(CLUSTERS):
@@ -94,7 +94,7 @@ def _accepted_to_healthy(visitor: Visitor) -> str:
     return _spread(durations)
 
 
-def _healthy_cluster(visitor: Visitor) -> tuple[str, float]:
+def _healthy_cluster(visitor: UserClient) -> tuple[str, float]:
     """Create a cluster. Return its id and the seconds from accepted to healthy, by the operation's timestamps.
 
     Polls rarely, because on two cores polling would slow the engine's start.
@@ -109,13 +109,13 @@ def _healthy_cluster(visitor: Visitor) -> tuple[str, float]:
     return cluster_id, (healthy - accepted).total_seconds()
 
 
-def create_cluster(visitor: Visitor) -> Any:
+def create_cluster(visitor: UserClient) -> Any:
     """Request a small cluster and return the response."""
     body = {"name": f"bench-{uuid4().hex[:6]}", "stage": "dev", "region": "local", "plan_type": "small"}
     return visitor.api("POST", "/clusters", {**body, "channel": "stable"})
 
 
-def remove_cluster(visitor: Visitor, cluster_id: str) -> None:
+def remove_cluster(visitor: UserClient, cluster_id: str) -> None:
     """Delete a cluster, and wait until it is gone."""
     visitor.api("DELETE", f"/clusters/{cluster_id}?purge=true")
 
@@ -144,7 +144,7 @@ def _is_in_region(machine: Machine, process: psutil.Process | None) -> bool:
 
 
 def _show_inside(title: str, machine: Machine, measurement: str, cluster_id: str) -> None:
-    argv = [sys.executable, "-m", "bench.inside", measurement, cluster_id, str(WAKES)]
+    argv = [sys.executable, "-m", "bench.inside", measurement, cluster_id, str(ENQUEUES)]
     result = subprocess.run(argv, env=machine.environment("system"), capture_output=True, text=True, check=True)
     _show(title, *result.stdout.strip().splitlines())
 

@@ -18,39 +18,39 @@ from django.db import connection  # noqa: E402 - settings first
 from django.db.models.functions import Now  # noqa: E402
 from django.test.utils import CaptureQueriesContext  # noqa: E402
 
-from provisioning import reconciler, wakeups  # noqa: E402
+from provisioning import reconciler, workqueue  # noqa: E402
 from provisioning.models import Cluster  # noqa: E402
 
-NOOP_TURNS = 200
+NOOP_RECONCILIATIONS = 200
 
 
-def noop(cluster_id: UUID) -> None:
+def measure_noop(cluster_id: UUID) -> None:
     """Print the statements, connections and CPU time of a reconciliation that has nothing to do."""
     calls: list[str] = []
     sys.addaudithook(lambda event, _args: calls.append(event) if event in _REGION_EVENTS else None)
     _make_due(cluster_id)
     with CaptureQueriesContext(connection) as queries:
-        reconciler.turn(cluster_id)
+        reconciler.reconcile_once(cluster_id)
     print(f"{len(queries)} SQL statements, {len(calls)} calls to the engine or the region (exact)")
     used = time.process_time()
-    for _ in range(NOOP_TURNS):
+    for _ in range(NOOP_RECONCILIATIONS):
         _make_due(cluster_id)
-        reconciler.turn(cluster_id)
-    print(f"{(time.process_time() - used) / NOOP_TURNS * 1000:.1f} ms CPU each (n={NOOP_TURNS})")
+        reconciler.reconcile_once(cluster_id)
+    print(f"{(time.process_time() - used) / NOOP_RECONCILIATIONS * 1000:.1f} ms CPU each (n={NOOP_RECONCILIATIONS})")
 
 
 # Audit events that indicate a call to the region. psycopg connects through libpq, so it raises none.
 _REGION_EVENTS = frozenset({"socket.connect", "subprocess.Popen", "os.kill", "os.posix_spawn"})
 
 
-def wakes(cluster_id: UUID, times: int) -> None:
+def measure_enqueue(cluster_id: UUID, times: int) -> None:
     """Enqueue a healthy cluster repeatedly, and time how long it takes until the reconciliation is recorded."""
     durations = []
     for _ in range(times):
         enqueued_at = _now()
         started = time.perf_counter()
-        wakeups.wake(cluster_id)
-        while Cluster.objects.filter(pk=cluster_id, seen_at__gt=enqueued_at, lease_expires_at=None).count() == 0:
+        workqueue.enqueue(cluster_id)
+        while Cluster.objects.filter(pk=cluster_id, observed_at__gt=enqueued_at, lease_expires_at=None).count() == 0:
             time.sleep(0.001)
         durations.append((time.perf_counter() - started) * 1000)
     ordered = sorted(durations)
@@ -70,6 +70,6 @@ def _now() -> object:
 
 if __name__ == "__main__":
     if sys.argv[1] == "noop":
-        noop(UUID(sys.argv[2]))
+        measure_noop(UUID(sys.argv[2]))
     else:
-        wakes(UUID(sys.argv[2]), int(sys.argv[3]))
+        measure_enqueue(UUID(sys.argv[2]), int(sys.argv[3]))

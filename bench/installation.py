@@ -18,7 +18,7 @@ from pathlib import Path
 
 import psycopg
 
-from bench.crowd import fill
+from bench.seed_installation import fill
 from embedded import keyring
 from embedded.errors import SetupError
 from embedded.setup import CHECKOUT, VENV
@@ -29,7 +29,7 @@ RUNS = 3
 
 
 @dataclass(frozen=True)
-class Spent:
+class CommandUsage:
     """A command's resource usage. CPU and memory include its children, but not PostgreSQL."""
 
     seconds: float
@@ -66,26 +66,26 @@ class _Rounds:
         self._folder = bench.home.root
         self._public_key = keyring.ensure_backup_identity(bench.home)
         self._private_key = keyring.backup_identity_file(bench.home)
-        self._tools = bench.parts.postgres / "bin"
+        self._tools = bench.binaries.postgres / "bin"
         self._variables = {"PGHOST": str(bench.home.postgres), "PGUSER": "flowplane_owner", "PATH": os.environ["PATH"]}
 
     def run(self) -> None:
         """Run each command `RUNS` times and print a row for it."""
-        steps: dict[str, Callable[[int], Spent]] = {
+        steps: dict[str, Callable[[int], CommandUsage]] = {
             "installation_backup": self._back_up,
             "installation_restore": self._restore,
             "installation_restore --rehearse": self._rehearse,
             "bare pg_dump": self._dump,
             "bare pg_restore": self._pg_restore,
         }
-        usage: dict[str, list[Spent]] = {name: [] for name in steps}
+        usage: dict[str, list[CommandUsage]] = {name: [] for name in steps}
         for number in range(RUNS):
             for name, step in steps.items():
                 usage[name].append(step(number))
         for name, runs in usage.items():
             self._print(name, runs)
 
-    def _print(self, name: str, runs: Sequence[Spent]) -> None:
+    def _print(self, name: str, runs: Sequence[CommandUsage]) -> None:
         seconds = sorted(run.seconds for run in runs)
         file = {"installation_backup": self._backup_file(0), "bare pg_dump": self._dump_file(0)}.get(name)
         size = f"{file.stat().st_size / 1e6:.1f} MB" if file else ""
@@ -100,26 +100,26 @@ class _Rounds:
     def _dump_file(self, number: int) -> Path:
         return self._folder / f"{number}.dump"
 
-    def _back_up(self, number: int) -> Spent:
+    def _back_up(self, number: int) -> CommandUsage:
         return self._manage(
             "installation_backup", "--to", str(self._backup_file(number)), "--recipient", self._public_key
         )
 
-    def _restore(self, number: int) -> Spent:
+    def _restore(self, number: int) -> CommandUsage:
         arguments = ("--from", str(self._backup_file(number)), "--identity", str(self._private_key))
         usage = self._manage("installation_restore", *arguments)
         self._drop_previous()
         return usage
 
-    def _rehearse(self, number: int) -> Spent:
+    def _rehearse(self, number: int) -> CommandUsage:
         arguments = ("--from", str(self._backup_file(number)), "--identity", str(self._private_key))
         return self._manage("installation_restore", "--rehearse", *arguments)
 
-    def _dump(self, number: int) -> Spent:
+    def _dump(self, number: int) -> CommandUsage:
         argv = [str(self._tools / "pg_dump"), "--format=custom", f"--file={self._dump_file(number)}", "flowplane"]
         return _measure(argv, self._variables)
 
-    def _pg_restore(self, number: int) -> Spent:
+    def _pg_restore(self, number: int) -> CommandUsage:
         with psycopg.connect(f"host={self._bench.home.postgres} user=flowplane_owner dbname=postgres") as connection:
             connection.autocommit = True
             connection.execute("CREATE DATABASE bare TEMPLATE template0 ENCODING 'UTF8'")
@@ -139,7 +139,7 @@ class _Rounds:
             for (name,) in connection.execute("SELECT datname FROM pg_database WHERE datname LIKE '%replaced%'"):
                 connection.execute(f'DROP DATABASE "{name}"')
 
-    def _manage(self, *arguments: str) -> Spent:
+    def _manage(self, *arguments: str) -> CommandUsage:
         argv = [str(VENV / "bin" / "python"), "manage.py", *arguments]
         return _measure(argv, self._bench.environment("owner"))
 
@@ -156,7 +156,7 @@ sys.exit(os.waitstatus_to_exitcode(status))
 """
 
 
-def _measure(argv: Sequence[str], variables: Mapping[str, str]) -> Spent:
+def _measure(argv: Sequence[str], variables: Mapping[str, str]) -> CommandUsage:
     """Run a command and return its usage. Peak RSS covers the command and every child that it waited for."""
     started = time.monotonic()
     wrapped = [sys.executable, "-S", "-E", "-c", WAITER, *argv]
@@ -165,7 +165,7 @@ def _measure(argv: Sequence[str], variables: Mapping[str, str]) -> Spent:
     if result.returncode != 0:
         raise SetupError(f"{argv} failed:\n{result.stderr}")
     cpu_seconds, peak_kib = result.stdout.split()
-    return Spent(seconds, float(cpu_seconds), int(peak_kib) / 1024)
+    return CommandUsage(seconds, float(cpu_seconds), int(peak_kib) / 1024)
 
 
 if __name__ == "__main__":

@@ -21,12 +21,12 @@ from pathlib import Path
 
 import yaml
 
-from bench.k8s_place import GROUP, OURS, PLANES, REGIONS, make_accounts, planes
+from bench.k8s_metrics import FLOWPLANE, GROUP, PLANES, REGIONS, make_accounts, planes
 from embedded.errors import SetupError
-from embedded.processes import end_session, interruptible, passed_on, uninterrupted
+from embedded.processes import forward_interrupts, ignore_interrupts, install_interrupt_handlers, stop_session
 from embedded.setup import CHECKOUT
 from embedded.testbench import Testbench
-from testbed.bed import Bed, ourselves
+from testbed.bed import Bed, build_command
 from testbed.engine_image import REPOSITORY
 from testbed.simulated import SCHEDULING
 from tests.kubernetes import Kubernetes
@@ -36,7 +36,7 @@ FIGURES = ("one", "healthy", "burst", "fleet", "fair")
 REAL = "healthy"
 NODES = 5
 # A node has capacity for three hundred.
-TENANTS_OF_A_NODE = 200
+TENANTS_PER_NODE = 200
 # Typical chart values of a region.
 VALUES = {
     "image": {"pullPolicy": "IfNotPresent"},
@@ -50,7 +50,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     """Measure each figure in a fresh testbed."""
     arguments = list(sys.argv[1:] if argv is None else argv)
     options = options_parser().parse_args(arguments)
-    interruptible()
+    install_interrupt_handlers()
     if options.home is not None and Bed(options.home).is_inside():
         return _inside(options, arguments)
     if "burst" in options.figure and importlib.util.find_spec("kopf") is None:
@@ -87,17 +87,17 @@ def _in_a_testbed(figure: str, options: argparse.Namespace, arguments: Sequence[
     bed = Bed(home)
     home_option = ["--home", str(home)]
     try:
-        nodes = max(NODES, math.ceil(options.tenants / options.regions / TENANTS_OF_A_NODE))
+        nodes = max(NODES, math.ceil(options.tenants / options.regions / TENANTS_PER_NODE))
         tier = ["node"] if figure == REAL else ["simulated", "--nodes", str(nodes)]
         for name in PLANES[: options.regions]:
             up = ["up", *tier, "--name", name, "--audited", GROUP]
-            subprocess.run(ourselves([*home_option, *up]), check=True, stdout=subprocess.DEVNULL)
+            subprocess.run(build_command([*home_option, *up]), check=True, stdout=subprocess.DEVNULL)
         command = [sys.executable, "-m", "bench.k8s", *arguments, "--figure", figure, *home_option]
-        with subprocess.Popen(ourselves([*home_option, "run", "--", *command])) as child, passed_on(child):
+        with subprocess.Popen(build_command([*home_option, "run", "--", *command])) as child, forward_interrupts(child):
             return child.wait()
     finally:
-        with uninterrupted():
-            bed.end()
+        with ignore_interrupts():
+            bed.destroy()
             home.parent.rmdir()
 
 
@@ -115,11 +115,11 @@ def _inside(options: argparse.Namespace, arguments: Sequence[str]) -> int:
         # The first region goes last, so that the kubeconfigs named after the sides point to it.
         for region, plane in reversed(list(zip(REGIONS, planes(options.home), strict=False))):
             make_accounts(Kubernetes(plane / "admin.kubeconfig"), folder)
-            shutil.copy(folder / f"{OURS}.yaml", folder / f"{region}.yaml")
+            shutil.copy(folder / f"{FLOWPLANE}.yaml", folder / f"{region}.yaml")
             (values / f"{region}.yaml").write_text(yaml.safe_dump(region_values), encoding="utf-8")
         return _measure(bench, folder, values, options, arguments)
     finally:
-        with uninterrupted():
+        with ignore_interrupts():
             bench.stop()
 
 
@@ -144,10 +144,10 @@ def _measure(
     argv = [sys.executable, "-m", "bench.k8s_inside", *arguments]
     child = subprocess.Popen(argv, cwd=CHECKOUT, env=variables, start_new_session=True)
     try:
-        with passed_on(child):
+        with forward_interrupts(child):
             return child.wait()
     finally:
-        end_session(child)
+        stop_session(child)
 
 
 if __name__ == "__main__":

@@ -36,14 +36,14 @@ class _RequestTemplate:
     content_type: str
 
 
-class Bare:
+class BareClient:
     """Applies tenants' objects. Thread-safe."""
 
     def __init__(self, kubeconfig: Path, template: Path) -> None:
         self._connection = connect(kubeconfig)
         self._requests = [_build_request(manifest) for manifest in json.loads(template.read_text(encoding="utf-8"))]
 
-    def lay_down(self, tenant: str) -> None:
+    def apply(self, tenant: str) -> None:
         """Apply one tenant's objects in sequence."""
         for request in self._requests:
             path, body = (text.replace(str(TEMPLATE_ID), tenant) for text in (request.path, request.body))
@@ -64,19 +64,19 @@ def _build_request(manifest: dict[str, object]) -> _RequestTemplate:
     return _RequestTemplate("PATCH", path, json.dumps(manifest), "application/apply-patch+yaml")
 
 
-def lay_all_down(bare: Bare, tenants: Iterable[str], threads: int = THREADS) -> None:
+def apply_all(bare: BareClient, tenants: Iterable[str], threads: int = THREADS) -> None:
     """Apply the objects of all tenants, `threads` tenants at a time."""
     with ThreadPoolExecutor(threads) as pool:
-        list(pool.map(bare.lay_down, tenants))
+        list(pool.map(bare.apply, tenants))
 
 
 def main() -> None:
     """Create the given number of tenants and print the resource usage."""
     kubeconfig, template, count, *threads = sys.argv[1:]
-    bare = Bare(Path(kubeconfig), Path(template))
+    bare = BareClient(Path(kubeconfig), Path(template))
     tenants = [str(uuid4()) for _ in range(int(count))]
     started, used = time.monotonic(), time.process_time()
-    lay_all_down(bare, tenants, int(threads[0]) if threads else THREADS)
+    apply_all(bare, tenants, int(threads[0]) if threads else THREADS)
     usage = {
         "seconds": time.monotonic() - started,
         "cpu_seconds": time.process_time() - used,

@@ -27,23 +27,23 @@ import psycopg  # noqa: E402 - settings first, for all that follow
 from django.conf import settings  # noqa: E402
 
 from bench import k8s_product  # noqa: E402
+from bench.formatting import describe_machine, format_median, format_percentiles  # noqa: E402
 from bench.k8s import options_parser  # noqa: E402
-from bench.k8s_peers import DEFINITION, BareSide, HelmSide, KopfSide, KubectlSide, Laid, write_template  # noqa: E402
-from bench.k8s_place import (  # noqa: E402
-    OURS,
+from bench.k8s_metrics import (  # noqa: E402
+    FLOWPLANE,
     REGIONS,
-    Asked,
-    Audit,
+    AuditedRequest,
+    AuditLog,
     audit_logs,
     control_planes,
     cpu_seconds,
     planes,
     testbed_home,
-    until,
+    wait_until,
 )
+from bench.k8s_peers import DEFINITION, BareSide, HelmSide, KopfSide, KubectlSide, ProvisionResult, write_template  # noqa: E402
 from bench.k8s_product import Product, create, delete, new_person  # noqa: E402
 from bench.pairs import interleaved, ratio_of  # noqa: E402
-from bench.telling import machine, middle, tail  # noqa: E402
 from common.errors import Temporary  # noqa: E402
 from embedded.database import SUPERUSER  # noqa: E402
 from provisioning.backends.kubernetes.api import Api  # noqa: E402
@@ -58,8 +58,8 @@ from provisioning.backends.kubernetes.kinds import (  # noqa: E402
     name_in,
 )
 from provisioning.backends.kubernetes.names import namespace_of  # noqa: E402
-from provisioning.management.commands.clock import REGISTER_EVERY_SECONDS, TICK_SECONDS  # noqa: E402
-from provisioning.services.installation import LONGEST_CHANGE  # noqa: E402
+from provisioning.management.commands.clock import REGION_RECORD_EVERY_SECONDS, TICK_SECONDS  # noqa: E402
+from provisioning.services.stale_database import LONGEST_TRANSACTION  # noqa: E402
 
 VOLUME = Kind("PersistentVolume", "persistentvolumes", "v1", is_namespaced=False)
 # A fleet grows in blocks of this size, so that each block converges within the timeout.
@@ -74,17 +74,17 @@ DRIFTING: tuple[tuple[str, Kind, Callable[[Object], object], Object], ...] = (
     ("token-keys", CONFIG_MAP, lambda item: item["data"], {"data": {"certs": "{}"}}),
 )
 # The number of single creations that are timed at each fleet size.
-NEWCOMERS = 9
+EXTRA_TENANTS = 9
 PROBES = 20
 
 
 @dataclass
-class Place:
+class BenchContext:
     """The context shared by all figures."""
 
     options: argparse.Namespace
     product: Product
-    audit: Audit
+    audit: AuditLog
     folder: Path
     domain: str
 
@@ -100,18 +100,18 @@ def main() -> None:
     folder, domain = k8s_product.kubeconfigs(), "engines.test"
     k8s_product.make_regions(options.regions, domain)
     for region in REGIONS[: options.regions]:  # the first request of a benchmark account creates the audit log
-        k8s_product.unlimited(folder / f"{region}.yaml").find(NAMESPACE)
-    audit = Audit(*audit_logs())
-    apis = [k8s_product.unlimited(plane / "admin.kubeconfig") for plane in planes(testbed_home())]
+        k8s_product.unthrottled_api(folder / f"{region}.yaml").find(NAMESPACE)
+    audit = AuditLog(*audit_logs())
+    apis = [k8s_product.unthrottled_api(plane / "admin.kubeconfig") for plane in planes(testbed_home())]
     product = Product(audit, apis, Path(os.environ["BENCH_LOGS"]), options.workers)
     write_template(k8s_product.region_settings(), domain, folder / "template.json")
     with product.running():
-        FIGURES[figure](Place(options, product, audit, folder, domain))
+        FIGURES[figure](BenchContext(options, product, audit, folder, domain))
 
 
 def _head(title: str, *about: str) -> None:
     print(f"\n### {title}\n")
-    print("; ".join((machine(), *about)) + ".\n", flush=True)
+    print("; ".join((describe_machine(), *about)) + ".\n", flush=True)
 
 
 def _row(*cells: object) -> None:
@@ -125,32 +125,32 @@ def _separator(columns: int) -> None:
 # --- One tenant ---
 
 
-def single_tenant(context: Place) -> None:
+def single_tenant(context: BenchContext) -> None:
     """Time accepted to last object applied, against `helm install` with the same chart and values."""
     product, pairs = context.product, context.options.pairs
     helm = HelmSide(k8s_product.region_settings(), context.domain, context.folder)
     totals: list[tuple[float, float]] = []
-    requests: list[Asked] = []
+    requests: list[AuditedRequest] = []
 
-    def flowplane() -> Laid:
-        product.rest()
+    def flowplane() -> ProvisionResult:
+        product.await_idle()
         product.postpone()
-        before, offset = product.costs(), context.audit.place()
-        with product.held("clock"):
-            outcome = product.lay(1)
-        requests[:] = context.audit.since(offset, OURS, until=time.time())[: int(outcome.details["requests"])]
-        product.rest()
-        totals.append(((product.costs() - before).ours, float(len(context.audit.since(offset, OURS)))))
+        before, offset = product.costs(), context.audit.offset()
+        with product.paused("clock"):
+            outcome = product.provision(1)
+        requests[:] = context.audit.since(offset, FLOWPLANE, until=time.time())[: int(outcome.details["requests"])]
+        product.await_idle()
+        totals.append(((product.costs() - before).flowplane, float(len(context.audit.since(offset, FLOWPLANE)))))
         return outcome
 
-    def baseline() -> Laid:
-        with product.held():
-            offset, kubernetes = context.audit.place(), cpu_seconds(control_planes())
-            outcome = helm.lay(1)
+    def baseline() -> ProvisionResult:
+        with product.paused():
+            offset, kubernetes = context.audit.offset(), cpu_seconds(control_planes())
+            outcome = helm.provision(1)
             spent = cpu_seconds(control_planes()) - kubernetes
             request_count = len(context.audit.since(offset, helm.name))
-        product.rest()
-        return Laid(
+        product.await_idle()
+        return ProvisionResult(
             outcome.tenants, outcome.seconds, outcome.cpu_seconds, outcome.peak_mb, _details(request_count, spent)
         )
 
@@ -166,7 +166,10 @@ def _details(requests: float, kubernetes: float) -> Mapping[str, float]:
 
 
 def _show_single_tenant(
-    flowplane: Sequence[Laid], helm: Sequence[Laid], requests: Sequence[Asked], totals: Sequence[tuple[float, float]]
+    flowplane: Sequence[ProvisionResult],
+    helm: Sequence[ProvisionResult],
+    requests: Sequence[AuditedRequest],
+    totals: Sequence[tuple[float, float]],
 ) -> None:
     written = {(request.kind, request.name) for request in requests if request.is_write and request.status < 300}
     request_count = statistics.median(result.details["requests"] for result in flowplane)
@@ -175,16 +178,22 @@ def _show_single_tenant(
     _separator(5)
     for name, goal, unit, digits, read in _SINGLE_TENANT_ROWS:
         measured, other = ([read(result) for result in side] for side in (flowplane, helm))
-        _row(name, middle(measured, unit, digits), middle(other, unit, digits), ratio_of(measured, other), goal)
+        _row(
+            name,
+            format_median(measured, unit, digits),
+            format_median(other, unit, digits),
+            ratio_of(measured, other),
+            goal,
+        )
     per_object = request_count / len(written)
     _row("requests per object", f"{request_count:.0f} : {len(written)} = {per_object:.2f}", "", "", "≤ 1.5")
-    _row("total Flowplane CPU until idle", middle([cpu for cpu, _ in totals], " s", 3), "", "", "")
-    _row("requests until idle, including the clock process", middle([count for _, count in totals]), "", "", "")
+    _row("total Flowplane CPU until idle", format_median([cpu for cpu, _ in totals], " s", 3), "", "", "")
+    _row("requests until idle, including the clock process", format_median([count for _, count in totals]), "", "", "")
     counted = Counter(f"{request.verb} {request.kind}" for request in requests)
     print(f"\nRequests until applied: {_format_counts(counted)}.", flush=True)
 
 
-_SINGLE_TENANT_ROWS: tuple[tuple[str, str, str, int, Callable[[Laid], float]], ...] = (
+_SINGLE_TENANT_ROWS: tuple[tuple[str, str, str, int, Callable[[ProvisionResult], float]], ...] = (
     ("wall", "≤ 0.3x", " s", 3, lambda result: result.seconds),
     ("CPU (for Flowplane including PostgreSQL and Redis)", "≤ 0.2x", " s", 3, lambda result: result.cpu_seconds),
     ("CPU of Kubernetes meanwhile", "", " s", 3, lambda result: result.details["kubernetes"]),
@@ -199,22 +208,22 @@ def _format_counts(counted: Counter[str]) -> str:
 # --- A real engine ---
 
 
-def healthy(context: Place) -> None:
+def healthy(context: BenchContext) -> None:
     """Time accepted to healthy on a real node, against `kubectl apply` of the same manifests until ready."""
     product = context.product
     kubectl = KubectlSide(context.folder, context.template)
 
-    def flowplane() -> Laid:
-        outcome, person = product.bring_up()
+    def flowplane() -> ProvisionResult:
+        outcome, person = product.provision_until_healthy()
         (cluster_id,) = outcome.tenants
         delete(person, UUID(cluster_id))
-        until(lambda: namespace_of(UUID(cluster_id)) not in _namespaces(product), "Namespace deletion")
+        wait_until(lambda: namespace_of(UUID(cluster_id)) not in _namespaces(product), "Namespace deletion")
         return outcome
 
-    def baseline() -> Laid:
-        with product.held():
+    def baseline() -> ProvisionResult:
+        with product.paused():
             outcome = kubectl.start()
-            kubectl.end(outcome)
+            kubectl.delete(outcome)
         return outcome
 
     for side in (flowplane, baseline):  # warm up chart rendering, connections and query plans
@@ -225,24 +234,30 @@ def healthy(context: Place) -> None:
     _row("figure", "Flowplane", "`kubectl apply`", "difference", "goal")
     _separator(5)
     overhead = [first - second for first, second in zip(measured, other, strict=True)]
-    _row("wall", middle(measured, " s", 1), middle(other, " s", 1), middle(overhead, " s", 1), "≤ 2 s")
+    _row(
+        "wall",
+        format_median(measured, " s", 1),
+        format_median(other, " s", 1),
+        format_median(overhead, " s", 1),
+        "≤ 2 s",
+    )
 
 
 # --- A burst ---
 
 
-def burst(context: Place) -> None:
+def burst(context: BenchContext) -> None:
     """Compare all sides in interleaved blocks, then create all `--tenants` at once."""
     options, product = context.options, context.product
     product.api.create(
         Kind("", "customresourcedefinitions", "apiextensions.k8s.io/v1", is_namespaced=False), "", DEFINITION
     )
 
-    def counted(side: str, provision: Callable[[], Laid]) -> Callable[[], Laid]:
+    def counted(side: str, provision: Callable[[], ProvisionResult]) -> Callable[[], ProvisionResult]:
         """Wrap a side so that its result includes the request count from the audit log."""
 
-        def run() -> Laid:
-            offset, outcome = context.audit.place(), provision()
+        def run() -> ProvisionResult:
+            offset, outcome = context.audit.offset(), provision()
             return replace(outcome, details={"requests": float(len(context.audit.since(offset, side)))})
 
         return run
@@ -251,38 +266,42 @@ def burst(context: Place) -> None:
     kopf = KopfSide(product.api, context.audit, context.folder, context.template)
     bare = BareSide(context.folder, context.template)
     try:
-        sides: dict[str, Callable[[], Laid]] = {
-            "Flowplane": lambda: _run_when_idle(product, lambda: product.lay(options.block), pause=False),
+        sides: dict[str, Callable[[], ProvisionResult]] = {
+            "Flowplane": lambda: _run_when_idle(product, lambda: product.provision(options.block), pause=False),
             "bare client, 8 threads": lambda: _run_when_idle(
-                product, counted(bare.name, lambda: bare.lay(options.block))
+                product, counted(bare.name, lambda: bare.provision(options.block))
             ),
-            "operator on kopf": lambda: _run_when_idle(product, counted(kopf.name, lambda: kopf.lay(options.block))),
+            "operator on kopf": lambda: _run_when_idle(
+                product, counted(kopf.name, lambda: kopf.provision(options.block))
+            ),
             "`helm install`, one after the other": lambda: _run_when_idle(
-                product, counted(helm.name, lambda: helm.lay(HELM_BLOCK))
+                product, counted(helm.name, lambda: helm.provision(HELM_BLOCK))
             ),
         }
         for side in sides.values():
             side()
         _show_sides(interleaved(sides, options.pairs), options)
     finally:
-        kopf.end()
-    _show_burst(context, _run_when_idle(product, lambda: product.lay(options.tenants), pause=False))
-    with product.held():
-        at_once = bare.lay(options.tenants)
+        kopf.stop()
+    _show_burst(context, _run_when_idle(product, lambda: product.provision(options.tenants), pause=False))
+    with product.paused():
+        at_once = bare.provision(options.tenants)
     print(f"\nThe bare client, adding the same number: {at_once.per_second:.1f} tenants/s.", flush=True)
 
 
-def _run_when_idle(product: Product, provision: Callable[[], Laid], *, pause: bool = True) -> Laid:
+def _run_when_idle(
+    product: Product, provision: Callable[[], ProvisionResult], *, pause: bool = True
+) -> ProvisionResult:
     """Wait until Flowplane is idle, then run a side. Other sides run with Flowplane's processes paused."""
-    product.rest()
+    product.await_idle()
     product.postpone()
     with ExitStack() as stack:
         if pause:
-            stack.enter_context(product.held())
+            stack.enter_context(product.paused())
         return provision()
 
 
-def _show_sides(results: Mapping[str, Sequence[Laid]], options: argparse.Namespace) -> None:
+def _show_sides(results: Mapping[str, Sequence[ProvisionResult]], options: argparse.Namespace) -> None:
     flowplane = [result.per_second for result in results["Flowplane"]]
     goals = {
         "bare client, 8 threads": "≥ 0.55x",
@@ -304,9 +323,9 @@ def _show_sides(results: Mapping[str, Sequence[Laid]], options: argparse.Namespa
         requests = [result.details["requests"] / len(result.tenants) for result in runs]
         _row(
             name,
-            middle(rates, digits=1),
-            middle(requests, digits=1),
-            middle(cpu, " ms"),
+            format_median(rates, digits=1),
+            format_median(requests, digits=1),
+            format_median(cpu, " ms"),
             peak,
             ratio,
             goals.get(name, ""),
@@ -319,11 +338,11 @@ def _describe_workers(options: argparse.Namespace) -> str:
     )
 
 
-def _show_burst(context: Place, outcome: Laid) -> None:
+def _show_burst(context: BenchContext, outcome: ProvisionResult) -> None:
     product, count = context.product, len(outcome.tenants)
     offset = int(outcome.details["offset"])
-    product.rest()
-    after = context.audit.since(offset, OURS)
+    product.await_idle()
+    after = context.audit.since(offset, FLOWPLANE)
     _head(f"A burst of {count} tenants", _describe_workers(context.options))
     _row("figure", "measured", "goal")
     _separator(3)
@@ -344,23 +363,23 @@ def _show_burst(context: Place, outcome: Laid) -> None:
 # --- A fleet ---
 
 
-def fleet(context: Place) -> None:
+def fleet(context: BenchContext) -> None:
     """Measure idle fleets of growing size, then drift repair, a cold start and deletions."""
     product, options = context.product, context.options
     sizes = [*(step for step in sorted(options.steps) if step < options.tenants), options.tenants]
     results, creations = [], []
     for size in sizes:
         while (missing := size - len(product.tenants)) > 0:
-            product.lay(min(missing, GROWTH))
-            product.rest()
+            product.provision(min(missing, GROWTH))
+            product.await_idle()
         results.append(_idle(context))
         # Print immediately: the run may be stopped before a large fleet is finished.
         print(
-            f"At {size}: {_format_counts(Counter(f'{request.verb} {request.kind}' for request in results[-1].asked))}.",
+            f"At {size}: {_format_counts(Counter(f'{request.verb} {request.kind}' for request in results[-1].requests))}.",
             flush=True,
         )
         creations.append(
-            [_run_when_idle(product, lambda: product.lay(1), pause=False).seconds for _ in range(NEWCOMERS)]
+            [_run_when_idle(product, lambda: product.provision(1), pause=False).seconds for _ in range(EXTRA_TENANTS)]
         )
     _show_idle(sizes, results, creations, options)
     if options.regions > 1:
@@ -371,25 +390,25 @@ def fleet(context: Place) -> None:
 
 
 @dataclass
-class Idle:
+class IdleSample:
     """Measurements of an idle fleet."""
 
     seconds: float
-    asked: Sequence[Asked]
+    requests: Sequence[AuditedRequest]
     statements: int
     cpu: Mapping[str, float]
     memory: Mapping[str, float]
 
 
-def _idle(context: Place) -> Idle:
+def _idle(context: BenchContext) -> IdleSample:
     product, seconds = context.product, context.options.minutes * 60
     # The region record keeps being rewritten until the last change is this old.
-    time.sleep(LONGEST_CHANGE.total_seconds() + REGISTER_EVERY_SECONDS + TICK_SECONDS)
-    offset, before = context.audit.place(), product.costs()
+    time.sleep(LONGEST_TRANSACTION.total_seconds() + REGION_RECORD_EVERY_SECONDS + TICK_SECONDS)
+    offset, before = context.audit.offset(), product.costs()
     with _statements() as counted:
         time.sleep(seconds)
     spent = product.costs() - before
-    return Idle(seconds, context.audit.since(offset, OURS), counted[0], spent.by_name, product.memory())
+    return IdleSample(seconds, context.audit.since(offset, FLOWPLANE), counted[0], spent.by_name, product.memory())
 
 
 _STATEMENT = re.compile(r"LOG:  (?:statement|execute [^:]*): (?!BEGIN|COMMIT)")
@@ -414,7 +433,10 @@ def _statements() -> Iterator[list[int]]:
 
 
 def _show_idle(
-    sizes: Sequence[int], results: Sequence[Idle], creations: Sequence[Sequence[float]], options: argparse.Namespace
+    sizes: Sequence[int],
+    results: Sequence[IdleSample],
+    creations: Sequence[Sequence[float]],
+    options: argparse.Namespace,
 ) -> None:
     def exponent(values: Sequence[float]) -> str:
         return f"{_exponent(sizes, values):.2f}" if len(sizes) > 1 and min(values) > 0 else ""
@@ -423,12 +445,13 @@ def _show_idle(
     _head("Idle", about, *([f"{options.regions} regions"] if options.regions > 1 else []))
     _row("figure", *(f"{size} tenants" for size in sizes), "b", "goal")
     _separator(len(sizes) + 3)
-    rates = [len(sample.asked) / sample.seconds for sample in results]
+    rates = [len(sample.requests) / sample.seconds for sample in results]
     _row("API requests/s", *(f"{rate:.2f}" for rate in rates), exponent(rates), "≤ 2")
-    writes = [sum(1 for request in sample.asked if request.is_write) for sample in results]
+    writes = [sum(1 for request in sample.requests if request.is_write) for sample in results]
     _row("writes", *writes, "", "0")
     of_tenants = [
-        sum(1 for request in sample.asked if request.is_write and request.place.startswith("fp-")) for sample in results
+        sum(1 for request in sample.requests if request.is_write and request.namespace.startswith("fp-"))
+        for sample in results
     ]
     _row("of them in tenants' namespaces", *of_tenants, "", "0")
     statements = [sample.statements / sample.seconds for sample in results]
@@ -440,8 +463,8 @@ def _show_idle(
         memory = [sample.memory[name] for sample in results]
         _row(f"PSS of {name}", *(f"{size:.0f} MB" for size in memory), exponent(memory), "")
     waits = [statistics.median(runs) for runs in creations]
-    about = f"one more tenant, accepted → last object (n={NEWCOMERS})"
-    _row(about, *(middle(runs, " s", 2) for runs in creations), exponent(waits), "b ≤ 0.15")
+    about = f"one more tenant, accepted → last object (n={EXTRA_TENANTS})"
+    _row(about, *(format_median(runs, " s", 2) for runs in creations), exponent(waits), "b ≤ 0.15")
 
 
 def _exponent(sizes: Sequence[int], values: Sequence[float]) -> float:
@@ -449,7 +472,7 @@ def _exponent(sizes: Sequence[int], values: Sequence[float]) -> float:
     return statistics.linear_regression([math.log(size) for size in sizes], [math.log(value) for value in values]).slope
 
 
-def _show_drift(context: Place) -> None:
+def _show_drift(context: BenchContext) -> None:
     """Delete or edit objects of random tenants, and time their repair."""
     product, rng = context.product, random.Random(1)
     durations: dict[str, list[float]] = {"deleted": [], "edited": []}
@@ -469,31 +492,35 @@ def _show_drift(context: Place) -> None:
             product.api.merge(kind, namespace, name, edit)
         else:
             product.api.delete(kind, namespace, name, uid=str(meta(original)["uid"]))
-        until(is_repaired, f"{kind.name} {name}", every=0.02)
+        wait_until(is_repaired, f"{kind.name} {name}", every=0.02)
         durations["edited" if number // 2 % 2 else "deleted"].append(time.time() - started)
     _head(f"Drift at {len(product.tenants)} tenants", f"{DRIFTS} objects changed in sequence")
     for change, runs in durations.items():
-        print(f"- {change}, until repaired: {tail(runs, 's', 2)} (goal: p50 ≤ 2, p99 ≤ 10)", flush=True)
+        print(f"- {change}, until repaired: {format_percentiles(runs, 's', 2)} (goal: p50 ≤ 2, p99 ≤ 10)", flush=True)
 
 
-def _show_cold_start(context: Place) -> None:
+def _show_cold_start(context: BenchContext) -> None:
     """Restart Flowplane, and time how long it takes to serve a new tenant and to observe all tenants."""
     product = context.product
-    product.rest()
+    product.await_idle()
     product.stop()
-    offset, started = context.audit.place(), time.time()
+    offset, started = context.audit.offset(), time.time()
     product.start()
     fresh = new_person()
     cluster_id = create(fresh)
-    served = context.audit.applied(offset, OURS, {namespace_of(cluster_id)})
+    served = context.audit.await_applied(offset, FLOWPLANE, {namespace_of(cluster_id)})
     product.tenants.append((fresh, cluster_id))
-    product.rest()
-    requests = context.audit.since(offset, OURS)
+    product.await_idle()
+    requests = context.audit.since(offset, FLOWPLANE)
     observations = [
-        request for request in requests if request.place.startswith("fp-") and request.place != namespace_of(cluster_id)
+        request
+        for request in requests
+        if request.namespace.startswith("fp-") and request.namespace != namespace_of(cluster_id)
     ]
-    last = max((request.ended for request in observations), default=started) - started
-    others = Counter(f"{request.verb} {request.kind}" for request in requests if not request.place.startswith("fp-"))
+    last = max((request.finished_at for request in observations), default=started) - started
+    others = Counter(
+        f"{request.verb} {request.kind}" for request in requests if not request.namespace.startswith("fp-")
+    )
     _head(f"A cold start at {len(product.tenants)} tenants")
     _row("figure", "measured", "goal")
     _separator(3)
@@ -502,7 +529,7 @@ def _show_cold_start(context: Place) -> None:
     _row("other requests", f"{sum(others.values())} ({_format_counts(others)})", "< 50")
 
 
-class Ends:
+class NamespaceDeletions:
     """Records namespace deletion times with a watch, so that no side's own polling affects the result.
 
     `kubectl wait` checks objects in sequence at five requests a second, so it lags behind with a hundred of them.
@@ -519,47 +546,48 @@ class Ends:
                 if event == "DELETED":
                     self._gone[name_in(item)] = time.time()
 
-    def last_of(self, names: Collection[str]) -> float:
+    def await_last(self, names: Collection[str]) -> float:
         """Wait until all these namespaces are deleted, and return the Unix time of the last deletion."""
-        until(lambda: self._gone.keys() >= set(names), "Deletion of all namespaces")
+        wait_until(lambda: self._gone.keys() >= set(names), "Deletion of all namespaces")
         return max(self._gone[name] for name in names)
 
 
-def _show_deletion(context: Place) -> None:
+def _show_deletion(context: BenchContext) -> None:
     """Time the deletion of many tenants, against `kubectl delete namespace` and a bare client."""
     product, options = context.product, context.options
     count = min(DELETED, options.tenants)
-    product.rest()
+    product.await_idle()
     bare = BareSide(context.folder, context.template)
-    with product.held():
-        by_kubectl, by_client = (bare.lay(count).tenants for _ in range(2))
-    product.rest()
+    with product.paused():
+        by_kubectl, by_client = (bare.provision(count).tenants for _ in range(2))
+    product.await_idle()
     product.postpone()
     to_delete, product.tenants = product.tenants[:count], product.tenants[count:]
     namespaces = {namespace_of(cluster_id) for _, cluster_id in to_delete}
-    deletions, offset, started = Ends(product.api), context.audit.place(), time.time()
+    deletions, offset, started = NamespaceDeletions(product.api), context.audit.offset(), time.time()
     for person, cluster_id in to_delete:
         delete(person, cluster_id)
     accepted = time.time() - started
-    gone = deletions.last_of(namespaces) - started
-    product.rest()
+    gone = deletions.await_last(namespaces) - started
+    product.await_idle()
     finished = time.time() - started
-    requests = context.audit.since(offset, OURS)
+    requests = context.audit.since(offset, FLOWPLANE)
     last = (
-        max(request.ended for request in requests if (request.verb, request.kind) == ("delete", "namespaces")) - started
+        max(request.finished_at for request in requests if (request.verb, request.kind) == ("delete", "namespaces"))
+        - started
     )
     counted = Counter(f"{request.verb} {request.kind}" for request in requests)
     left = _count_remaining(product, namespaces)
-    with product.held():
-        deletions, started = Ends(product.api), time.time()
+    with product.paused():
+        deletions, started = NamespaceDeletions(product.api), time.time()
         subprocess.run(["kubectl", "delete", "namespace", *by_kubectl], check=True, stdout=subprocess.DEVNULL)
-        kubectl = deletions.last_of(by_kubectl) - started
+        kubectl = deletions.await_last(by_kubectl) - started
         existing = {name_in(item): item for item in product.api.find(NAMESPACE, is_metadata_only=True).items}
-        deletions, started = Ends(product.api), time.time()
+        deletions, started = NamespaceDeletions(product.api), time.time()
         for name in by_client:
             product.api.delete(NAMESPACE, "", name, uid=str(meta(existing[name])["uid"]))
         client_requested = time.time() - started
-        client = deletions.last_of(by_client) - started
+        client = deletions.await_last(by_client) - started
     _head(f"Deleting {count} tenants at once, until the last namespace is gone")
     _row("figure", "measured", "goal")
     _separator(3)
@@ -592,34 +620,36 @@ def _count_remaining(product: Product, namespaces: set[str]) -> str:
 # --- Fairness ---
 
 
-def fair(context: Place) -> None:
+def fair(context: BenchContext) -> None:
     """Time how long other organizations wait for their first object while one has a large backlog."""
     product, options = context.product, context.options
     greedy, durations = new_person(), []
-    product.lay(1)
-    product.rest()
+    product.provision(1)
+    product.await_idle()
     for _ in range(options.tenants):
         create(greedy)
     for _ in range(PROBES):
-        offset, other = context.audit.place(), new_person()
+        offset, other = context.audit.offset(), new_person()
         started = time.time()
         namespace = namespace_of(create(other))
-        until(
-            lambda: any(request.place == namespace for request in context.audit.since(offset, OURS)),  # noqa: B023
+        wait_until(
+            lambda: any(request.namespace == namespace for request in context.audit.since(offset, FLOWPLANE)),  # noqa: B023
             "Reconciliation",
             every=0.01,
         )
-        first = min(request.begun for request in context.audit.since(offset, OURS) if request.place == namespace)
+        first = min(
+            request.started_at for request in context.audit.since(offset, FLOWPLANE) if request.namespace == namespace
+        )
         durations.append(first - started)
-    waiting = options.tenants - sum(1 for request in context.audit.since(0, OURS) if request.has_laid_down)
+    waiting = options.tenants - sum(1 for request in context.audit.since(0, FLOWPLANE) if request.completes_tenant)
     _head(f"While {options.tenants} tenants of one organization wait", f"{waiting} were left at the end")
     print(
-        f"Another organization's change → the first request for it: {tail(durations, 's', 2)} (goal: p99 ≤ 2).",
+        f"Another organization's change → the first request for it: {format_percentiles(durations, 's', 2)} (goal: p99 ≤ 2).",
         flush=True,
     )
 
 
-FIGURES: Mapping[str, Callable[[Place], None]] = {
+FIGURES: Mapping[str, Callable[[BenchContext], None]] = {
     "one": single_tenant,
     "healthy": healthy,
     "burst": burst,

@@ -14,7 +14,7 @@ from typing import Any
 
 import kopf
 
-from bench.k8s_bare import THREADS, Bare
+from bench.k8s_bare import THREADS, BareClient
 from bench.k8s_peers import GROUP, PLURAL, TEMPLATE_VARIABLE, VERSION
 
 
@@ -23,10 +23,10 @@ def configure(settings: kopf.OperatorSettings, memo: kopf.Memo, **_: Any) -> Non
     """Match the bare client's concurrency and create one shared client."""
     settings.execution.max_workers = THREADS
     settings.posting.enabled = False
-    memo.bare = Bare(Path(os.environ["KUBECONFIG"]), Path(os.environ[TEMPLATE_VARIABLE]))
+    memo.bare = BareClient(Path(os.environ["KUBECONFIG"]), Path(os.environ[TEMPLATE_VARIABLE]))
 
 
 @kopf.on.create(GROUP, VERSION, PLURAL)
 def create(name: str, memo: kopf.Memo, **_: Any) -> None:
     """Create the objects of the tenant that the resource is named after."""
-    memo.bare.lay_down(name)
+    memo.bare.apply(name)

@@ -17,18 +17,18 @@ from joserfc.jwk import ECKey
 
 from bench.child import Child
 from bench.k8s_bare import TEMPLATE_ID
-from bench.k8s_place import BARE, HELM, KOPF, Audit, cpu_seconds, peak_mb
+from bench.k8s_metrics import BARE, HELM, KOPF, AuditLog, cpu_seconds, peak_mb
 from embedded.setup import CHECKOUT
-from provisioning.backends.engine.tls import KeyPair, load_authority, provide_certificate
+from provisioning.backends.engine.tls import KeyPair, ensure_key_pair, load_authority
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.apply import finish, names_in_certificate
-from provisioning.backends.kubernetes.charts import Charts, Identity, Wish
+from provisioning.backends.kubernetes.apply import finalize, names_in_certificate
+from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets, RenderInput
 from provisioning.backends.kubernetes.fence import namespace_for
-from provisioning.backends.kubernetes.holdings import Holdings
 from provisioning.backends.kubernetes.kinds import Kind
 from provisioning.backends.kubernetes.names import CLUSTER, ENGINE, MANAGED_BY, MANAGER, namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.catalogue import PLAN_TYPES, RELEASES
+from provisioning.backends.kubernetes.workload import Workload
+from provisioning.catalogue import RELEASES, SIZES
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 
 # A real key: an engine does not start without one.
@@ -57,7 +57,7 @@ DEFINITION = {
 
 
 @dataclass(frozen=True, slots=True)
-class Laid:
+class ProvisionResult:
     """A side's cost of provisioning some tenants. CPU covers only the client."""
 
     tenants: tuple[str, ...]
@@ -73,30 +73,30 @@ class Laid:
 
 def desired_small(cluster_id: UUID, domain: str) -> DesiredCluster:
     """Return the desired state of a cluster of the smallest size."""
-    size = next(entry for entry in PLAN_TYPES if entry.slug == "small")
+    size = next(entry for entry in SIZES if entry.slug == "small")
     return DesiredCluster(
         cluster_id=cluster_id,
         spec_generation=1,
         lifecycle=Lifecycle.RUNNING,
         release=DesiredRelease(RELEASES[0].version),
         size=DesiredSize(
-            size.brokers, size.partitions, size.replication_factor, size.memory_mib, size.heap_mib, size.disk_mib
+            size.nodes, size.partitions, size.replication_factor, size.memory_mib, size.heap_mib, size.disk_mib
         ),
         audience=f"{cluster_id}/1",
         host_name=f"{cluster_id}.{domain}",
     )
 
 
-def _secrets(region: KubernetesSettings, desired: DesiredCluster) -> Identity:
+def _secrets(region: KubernetesSettings, desired: DesiredCluster) -> ClusterSecrets:
     authority = load_authority(region.ca_cert, region.ca_key)
-    return Identity(provide_certificate(KeyPair(b"", b""), authority, names_in_certificate(desired)), JWKS)
+    return ClusterSecrets(ensure_key_pair(KeyPair(b"", b""), authority, names_in_certificate(desired)), JWKS)
 
 
 def write_template(region: KubernetesSettings, domain: str, path: Path) -> None:
     """Write one tenant's objects as the product applies them, but with labels that it does not watch."""
     desired = desired_small(TEMPLATE_ID, domain)
-    rendered = Charts(region).render(Wish(desired, 1), _secrets(region, desired))
-    text = json.dumps([namespace_for(desired, 1), *finish(rendered, Holdings(), starts=1)])
+    rendered = Charts(region).render(RenderInput(desired, 1), _secrets(region, desired))
+    text = json.dumps([namespace_for(desired, 1), *finalize(rendered, Workload(), starts=1)])
     text = text.replace(f'"{MANAGED_BY}": "{MANAGER}"', f'"{MANAGED_BY}": "bare"').replace(CLUSTER, f"{GROUP}/tenant")
     path.write_text(text, encoding="utf-8")
 
@@ -111,7 +111,7 @@ class HelmSide:
         self._secrets = _secrets(region, desired_small(TEMPLATE_ID, domain))
         self._charts = Charts(region)
 
-    def lay(self, count: int) -> Laid:
+    def provision(self, count: int) -> ProvisionResult:
         """Install `count` tenants in sequence."""
         tenants, seconds, used = [], 0.0, 0.0
         for _ in range(count):
@@ -125,7 +125,7 @@ class HelmSide:
                 raise RuntimeError(f"{' '.join(argv)} exited with {os.waitstatus_to_exitcode(status)}")
             used += usage.ru_utime + usage.ru_stime
             tenants.append(namespace_of(cluster_id))
-        return Laid(tuple(tenants), seconds, used, usage.ru_maxrss * 1024 / 1e6)
+        return ProvisionResult(tuple(tenants), seconds, used, usage.ru_maxrss * 1024 / 1e6)
 
     def _argv(self, cluster_id: UUID) -> list[str]:
         values = self._folder / f"{cluster_id}.values.json"
@@ -138,7 +138,7 @@ class HelmSide:
     def _values(self, cluster_id: UUID) -> dict[str, Any]:
         desired = desired_small(cluster_id, self._domain)
         return {
-            **self._charts.values(Wish(desired, 1)),
+            **self._charts.values(RenderInput(desired, 1)),
             "cluster": {"id": str(cluster_id), "hostName": desired.host_name, "audience": desired.audience},
             "digest": desired.digest,
             "tls": {"certificate": self._secrets.pair.chain.decode(), "key": self._secrets.pair.key.decode()},
@@ -158,14 +158,14 @@ class BareSide:
     def __init__(self, folder: Path, template: Path) -> None:
         self._argv = [sys.executable, "-m", "bench.k8s_bare", str(folder / f"{BARE}.yaml"), str(template)]
 
-    def lay(self, count: int) -> Laid:
+    def provision(self, count: int) -> ProvisionResult:
         """Create `count` tenants with eight threads."""
         result = subprocess.run([*self._argv, str(count)], cwd=CHECKOUT, capture_output=True, text=True, check=False)
         if result.returncode:
             raise RuntimeError(result.stderr[-3000:])
         usage = json.loads(result.stdout)
         tenants = tuple(f"fp-{tenant}" for tenant in usage["tenants"])
-        return Laid(tenants, usage["seconds"], usage["cpu_seconds"], usage["peak_mb"])
+        return ProvisionResult(tenants, usage["seconds"], usage["cpu_seconds"], usage["peak_mb"])
 
 
 class KubectlSide:
@@ -175,7 +175,7 @@ class KubectlSide:
         self._folder, self._template = folder, template.read_text(encoding="utf-8")
         self._kubectl = ["kubectl", "--kubeconfig", str(folder / f"{BARE}.yaml")]
 
-    def start(self) -> Laid:
+    def start(self) -> ProvisionResult:
         """Apply one tenant and wait until its StatefulSet is ready."""
         tenant = str(uuid4())
         manifests = self._folder / f"{tenant}.manifests.json"
@@ -187,9 +187,9 @@ class KubectlSide:
         # `rollout status` does not support the OnDelete update strategy that these StatefulSets use.
         ready = "jsonpath={.status.readyReplicas}=1"
         self._run("--namespace", namespace, "wait", f"statefulset/{ENGINE}", f"--for={ready}", "--timeout=600s")
-        return Laid((namespace,), time.monotonic() - started, 0.0)
+        return ProvisionResult((namespace,), time.monotonic() - started, 0.0)
 
-    def end(self, result: Laid) -> None:
+    def delete(self, result: ProvisionResult) -> None:
         """Delete the tenant and wait until it is gone."""
         self._run("delete", "namespace", *result.tenants)
 
@@ -202,25 +202,25 @@ class KopfSide:
 
     name = KOPF
 
-    def __init__(self, api: Api, audit: Audit, folder: Path, template: Path) -> None:
+    def __init__(self, api: Api, audit: AuditLog, folder: Path, template: Path) -> None:
         self._api, self._audit = api, audit
         argv = [sys.executable, "-m", "kopf", "run", "-m", "bench.k8s_operator", "--standalone", "--all-namespaces"]
         variables = {"KUBECONFIG": str(folder / f"{KOPF}.yaml"), TEMPLATE_VARIABLE: str(template)}
         self._operator = Child([*argv, "--quiet"], folder / "kopf.log", {**os.environ, **variables})
 
-    def lay(self, count: int) -> Laid:
+    def provision(self, count: int) -> ProvisionResult:
         """Create `count` resources and wait until the operator has applied them all."""
         ids = [str(uuid4()) for _ in range(count)]
-        offset, used = self._audit.place(), cpu_seconds([self._operator.pid])
+        offset, used = self._audit.offset(), cpu_seconds([self._operator.pid])
         started = time.time()
         for tenant in ids:
             self._api.create(RESOURCE, "", {**_RESOURCE, "metadata": {"name": tenant}})
-        applied = self._audit.applied(offset, KOPF, {f"fp-{tenant}" for tenant in ids})
+        applied = self._audit.await_applied(offset, KOPF, {f"fp-{tenant}" for tenant in ids})
         usage = cpu_seconds([self._operator.pid]) - used
-        return Laid(tuple(applied), max(applied.values()) - started, usage, peak_mb(self._operator.pid))
+        return ProvisionResult(tuple(applied), max(applied.values()) - started, usage, peak_mb(self._operator.pid))
 
-    def end(self) -> None:
-        self._operator.end()
+    def stop(self) -> None:
+        self._operator.stop()
 
 
 _RESOURCE = {"apiVersion": f"{GROUP}/{VERSION}", "kind": RESOURCE.name, "spec": {}}

@@ -18,19 +18,29 @@ from django.db import connection, transaction
 from redis import Redis
 
 from bench.child import Child
-from bench.k8s_peers import Laid
-from bench.k8s_place import OURS, REGIONS, Audit, control_planes, cpu_seconds, family, peak_mb, pss_mb, until
+from bench.k8s_metrics import (
+    FLOWPLANE,
+    REGIONS,
+    AuditLog,
+    control_planes,
+    cpu_seconds,
+    peak_mb,
+    process_tree,
+    pss_mb,
+    wait_until,
+)
+from bench.k8s_peers import ProvisionResult
 from billing.models import Plan, Subscription
 from provisioning import services
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.budget import Gate
 from provisioning.backends.kubernetes.connection import connect
 from provisioning.backends.kubernetes.kinds import POD, STATEFUL_SET
 from provisioning.backends.kubernetes.names import namespace_of
-from provisioning.backends.kubernetes.settings import Budget, KubernetesSettings, read_values
+from provisioning.backends.kubernetes.settings import KubernetesSettings, RequestBudget, read_values
+from provisioning.backends.kubernetes.throttle import Throttle
+from provisioning.enums import OPEN_STATES, OperationState
 from provisioning.models import Operation, Region
 from provisioning.spec import ClusterRequest
-from provisioning.states import OPEN_STATES, OperationState
 from tests.factories import Person, make_person
 
 REGION = REGIONS[0]
@@ -40,7 +50,7 @@ CELERY = [str(Path(sys.executable).with_name("celery")), "-A", "config.celery", 
 POOL = ["--pool", "threads", "--concurrency", "4", "--without-gossip", "--without-mingle", "--without-heartbeat"]
 MANAGE = [sys.executable, "manage.py"]
 # Flowplane counts as idle after this long without activity.
-REST_SECONDS = 1.5
+IDLE_SECONDS = 1.5
 # A converged cluster is due again in minutes, and one in progress within a second.
 SOON = "interval '5 seconds'"
 
@@ -69,9 +79,9 @@ def region_settings() -> KubernetesSettings:
     )
 
 
-def unlimited(kubeconfig: Path) -> Api:
+def unthrottled_api(kubeconfig: Path) -> Api:
     """Return a client without rate limits, for inspection and manual changes."""
-    return Api(partial(connect, kubeconfig), Gate(Budget(1e6, 1_000_000, 64)))
+    return Api(partial(connect, kubeconfig), Throttle(RequestBudget(1e6, 1_000_000, 64)))
 
 
 def new_person() -> Person:
@@ -83,9 +93,7 @@ def new_person() -> Person:
 
 def create(person: Person, region: str = REGION) -> UUID:
     """Request a cluster, as the web process does."""
-    request = ClusterRequest(
-        name=f"c-{uuid4().hex[:12]}", stage="dev", region=region, plan_type="small", channel="stable"
-    )
+    request = ClusterRequest(name=f"c-{uuid4().hex[:12]}", stage="dev", region=region, size="small", channel="stable")
     with transaction.atomic():
         return services.create_cluster(actor=person.actor, request=request).cluster_id
 
@@ -106,7 +114,7 @@ class Costs:
         return Costs({name: spent - before.by_name.get(name, 0.0) for name, spent in self.by_name.items()})
 
     @property
-    def ours(self) -> float:
+    def flowplane(self) -> float:
         """Flowplane's total, including PostgreSQL and Redis."""
         return sum(spent for name, spent in self.by_name.items() if name != "kubernetes")
 
@@ -114,7 +122,7 @@ class Costs:
 class Product:
     """Flowplane's background processes and the tenants that they manage."""
 
-    def __init__(self, audit: Audit, apis: Sequence[Api], logs: Path, workers: int) -> None:
+    def __init__(self, audit: AuditLog, apis: Sequence[Api], logs: Path, workers: int) -> None:
         self.audit, self.apis, self.api = audit, apis, apis[0]
         self._logs, self._workers = logs, workers
         self._children: dict[str, Child] = {}
@@ -138,33 +146,33 @@ class Product:
 
     def stop(self) -> None:
         for child in self._children.values():
-            child.end()
+            child.stop()
         self._children = {}
 
     @contextmanager
-    def held(self, *names: str) -> Iterator[None]:
+    def paused(self, *names: str) -> Iterator[None]:
         """Pause the named processes (default: all) for the duration of the block."""
         with ExitStack() as stack:
             for name, child in self._children.items():
                 if not names or name in names:
-                    stack.enter_context(child.held())
+                    stack.enter_context(child.paused())
             yield
 
     # --- provisioning ---
 
-    def lay(self, count: int) -> Laid:
+    def provision(self, count: int) -> ProvisionResult:
         """Request `count` tenants in sequence and wait until all their objects are applied."""
-        offset, before = self.audit.place(), self.costs()
+        offset, before = self.audit.offset(), self.costs()
         started, own_cpu = time.time(), time.process_time()
         regions = cycle(REGIONS[: len(self.apis)])
         created = [(person, create(person, next(regions))) for person in self._next_people(count)]
         accepted, own_cpu = time.time() - started, time.process_time() - own_cpu
         self.tenants += created
         names = {namespace_of(cluster_id) for _, cluster_id in created}
-        applied = self.audit.applied(offset, OURS, names)
+        applied = self.audit.await_applied(offset, FLOWPLANE, names)
         finished, spent = max(applied.values()), self.costs() - before
         peaks = {f"peak of {name}": peak_mb(child.pid) for name, child in self._children.items()}
-        requests = self.audit.since(offset, OURS, until=finished)
+        requests = self.audit.since(offset, FLOWPLANE, until=finished)
         details = {
             "accepted": accepted,
             "requests": float(len(requests)),
@@ -175,18 +183,18 @@ class Product:
             **peaks,
         }
         worker = sum(peak_mb(child.pid) for name, child in self._children.items() if name.startswith("worker"))
-        return Laid(tuple(names), finished - started, spent.ours + own_cpu, worker, details)
+        return ProvisionResult(tuple(names), finished - started, spent.flowplane + own_cpu, worker, details)
 
-    def bring_up(self) -> tuple[Laid, Person]:
+    def provision_until_healthy(self) -> tuple[ProvisionResult, Person]:
         """Request one tenant and wait until its creation succeeds, which is when the owner sees it as healthy."""
         person = new_person()
         started = time.monotonic()
         cluster_id = create(person)
         operations = Operation.objects.filter(cluster_id=cluster_id)
-        until(lambda: not operations.filter(state__in=OPEN_STATES).exists(), "Creation", every=0.02)
+        wait_until(lambda: not operations.filter(state__in=OPEN_STATES).exists(), "Creation", every=0.02)
         seconds = time.monotonic() - started
         assert operations.get().state == OperationState.SUCCEEDED, operations.get().error_message
-        return Laid((str(cluster_id),), seconds, 0.0), person
+        return ProvisionResult((str(cluster_id),), seconds, 0.0), person
 
     def _next_people(self, count: int) -> Sequence[Person]:
         start = len(self.tenants)
@@ -194,7 +202,7 @@ class Product:
 
     # --- idleness ---
 
-    def rest(self) -> None:
+    def await_idle(self) -> None:
         """Wait until every operation has finished, every pod is ready, and no row is due soon."""
         quiet_since = time.monotonic()
 
@@ -202,9 +210,9 @@ class Product:
             nonlocal quiet_since
             if self._is_busy() or not self._pods_run():
                 quiet_since = time.monotonic()
-            return time.monotonic() - quiet_since >= REST_SECONDS
+            return time.monotonic() - quiet_since >= IDLE_SECONDS
 
-        until(is_quiet, "Waiting for idle")
+        wait_until(is_quiet, "Waiting for idle")
 
     def postpone(self) -> None:
         """Postpone all clusters by a day, so that a round processes only its own requests."""
@@ -230,14 +238,14 @@ class Product:
 
     def costs(self) -> Costs:
         """Return the CPU seconds of each process so far."""
-        spent = {name: cpu_seconds(family(child.pid)) for name, child in self._children.items()}
-        spent["postgres"] = cpu_seconds(family(self._postgres))
+        spent = {name: cpu_seconds(process_tree(child.pid)) for name, child in self._children.items()}
+        spent["postgres"] = cpu_seconds(process_tree(self._postgres))
         spent["redis"] = cpu_seconds([self._redis])
         return Costs({**spent, "kubernetes": cpu_seconds(control_planes())})
 
     def memory(self) -> dict[str, float]:
         """Return the PSS of each Flowplane process, in MB."""
-        return {name: pss_mb(family(child.pid)) for name, child in self._children.items()}
+        return {name: pss_mb(process_tree(child.pid)) for name, child in self._children.items()}
 
     @cached_property
     def _postgres(self) -> int:

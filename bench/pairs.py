@@ -54,12 +54,12 @@ def spread(values: Sequence[float], unit: str = "") -> str:
 class Stalls:
     """The numbers of rounds with CPU contention that were discarded and that were kept."""
 
-    thrown_away: int = 0
+    discarded: int = 0
     kept: int = 0
 
     def __str__(self) -> str:
         return (
-            f"{self.thrown_away} disturbed rounds were measured again, {self.kept} rounds of those shown were disturbed"
+            f"{self.discarded} disturbed rounds were measured again, {self.kept} rounds of those shown were disturbed"
         )
 
 
@@ -88,7 +88,7 @@ def _round(
         if stalls is None or share[0] <= MAX_STALLED:
             break
         if attempt < MAX_TRIES - 1:
-            stalls.thrown_away += 1
+            stalls.discarded += 1
         else:
             stalls.kept += 1
     return figures

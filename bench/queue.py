@@ -14,7 +14,7 @@ import sys
 import psycopg
 
 from bench.queue_peers import BROKER_VARIABLE, DATABASE_VARIABLE, LOGS_VARIABLE
-from embedded.processes import end_session
+from embedded.processes import stop_session
 from embedded.setup import CHECKOUT
 from embedded.testbench import Testbench
 
@@ -48,7 +48,7 @@ def _measure(bench: Testbench, arguments: list[str]) -> int:
     try:
         return child.wait()
     finally:
-        end_session(child)
+        stop_session(child)
 
 
 if __name__ == "__main__":

@@ -31,15 +31,15 @@ from procrastinate.jobs import Status  # noqa: E402
 
 from bench import queue_peers  # noqa: E402
 from bench.child import Child  # noqa: E402
+from bench.formatting import describe_machine, format_median, format_percentiles  # noqa: E402
 from bench.pairs import percentile, ratio_of  # noqa: E402
-from bench.queue_region import BACKEND, NAP_SECONDS, SLOW, STILL, TELLING, redis_client, started_key  # noqa: E402
-from bench.telling import machine, middle, tail  # noqa: E402
+from bench.queue_region import BACKEND, DELAY_SECONDS, IDLE, REPORTING, SLOW, redis_client, started_key  # noqa: E402
 from billing.models import Plan, Subscription  # noqa: E402
-from provisioning import reconciler, services, wakeups  # noqa: E402
+from provisioning import reconciler, services, workqueue  # noqa: E402
+from provisioning.enums import OPEN_STATES  # noqa: E402
 from provisioning.models import Operation, Region  # noqa: E402
+from provisioning.periodic import MAX_NOTIFICATIONS  # noqa: E402
 from provisioning.spec import ClusterRequest  # noqa: E402
-from provisioning.states import OPEN_STATES  # noqa: E402
-from provisioning.sweeper import MAX_RINGS  # noqa: E402
 from tests.factories import Person, make_person  # noqa: E402
 
 CELERY = [str(Path(sys.executable).with_name("celery"))]
@@ -47,15 +47,15 @@ CELERY = [str(Path(sys.executable).with_name("celery"))]
 POOL = ["--pool", "threads", "--concurrency", str(queue_peers.CONCURRENCY)]
 QUIET = ["--without-gossip", "--without-mingle", "--without-heartbeat"]
 
-PATIENCE_SECONDS = 120.0
-LOOK_SECONDS = 0.01
+TIMEOUT_SECONDS = 120.0
+POLL_SECONDS = 0.01
 # The pause between probes, so that the worker is idle and waiting on its broker.
-REST_SECONDS = 0.05
+IDLE_SECONDS = 0.05
 
 # Organizations that share the clusters of the throughput rounds.
 ORGANIZATIONS = 20
 # Items per round, chosen for rounds of two to five seconds.
-OPERATIONS, TURNS, MESSAGES, JOBS = 300, 600, 2000, 600
+OPERATIONS, RECONCILIATIONS, MESSAGES, JOBS = 300, 600, 2000, 600
 FIFO_PROBES = 3
 
 
@@ -91,7 +91,7 @@ class Workers:
 
             def start(name: str, argv: Sequence[str]) -> Worker:
                 worker = Worker(argv, folder / f"{name}.log")
-                stack.callback(worker.end)
+                stack.callback(worker.stop)
                 return worker
 
             product = [*CELERY, "-A", "bench.queue_region", "worker", *POOL, "--loglevel", "INFO", *QUIET]
@@ -125,18 +125,18 @@ class Server:
 
 
 def _until(predicate: Callable[[], bool], what: str) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while not predicate():
         if time.monotonic() > deadline:
-            raise TimeoutError(f"{what} timed out after {PATIENCE_SECONDS:.0f} s")
-        time.sleep(LOOK_SECONDS)
+            raise TimeoutError(f"{what} timed out after {TIMEOUT_SECONDS:.0f} s")
+        time.sleep(POLL_SECONDS)
 
 
 # --- Rows ---
 
 
 def _make_regions() -> None:
-    for slug in (STILL, TELLING, SLOW):
+    for slug in (IDLE, REPORTING, SLOW):
         Region.objects.create(slug=slug, name=slug, backend=BACKEND, domain=f"{slug}.example")
     limits = {"max_clusters": 1_000_000, "max_members": 10, "max_credentials_per_cluster": 10}
     Plan.objects.create(slug="bench", name="Bench", **limits)
@@ -149,9 +149,7 @@ def _person() -> Person:
 
 
 def _create(person: Person, region: str) -> UUID:
-    request = ClusterRequest(
-        name=f"c-{uuid4().hex[:12]}", stage="dev", region=region, plan_type="small", channel="stable"
-    )
+    request = ClusterRequest(name=f"c-{uuid4().hex[:12]}", stage="dev", region=region, size="small", channel="stable")
     with transaction.atomic():  # like every web request
         return services.create_cluster(actor=person.actor, request=request).cluster_id
 
@@ -205,13 +203,13 @@ class Latencies:
 def latency(probes: int) -> None:
     """Time an idle worker from a change, and from its commit, to the first region call. Compare with bare Celery."""
     person, redis, latencies = _person(), redis_client(), Latencies()
-    cluster_id = _create(person, TELLING)
+    cluster_id = _create(person, REPORTING)
     _until(lambda: not _is_open(), "The first operation")
 
     def flowplane() -> None:
         _until(lambda: not _is_open() and not _is_due(), "The operation")
         redis.delete(started_key(cluster_id))
-        time.sleep(REST_SECONDS)
+        time.sleep(IDLE_SECONDS)
         committed: list[float] = []
         called = time.time()
         with transaction.atomic():
@@ -223,7 +221,7 @@ def latency(probes: int) -> None:
 
     def bare() -> None:
         key = f"bench.ping.{uuid4()}"
-        time.sleep(REST_SECONDS)
+        time.sleep(IDLE_SECONDS)
         called = time.time()
         queue_peers.ping.delay(key)
         started = _await_value(redis, key)
@@ -238,14 +236,19 @@ def latency(probes: int) -> None:
             probe()
     print("### Enqueue to start, idle\n")
     print("| from … to the reconciliation's (task's) first line | |\n|---|---|")
-    print(f"| the change's commit (goal: p50 ≤ 20, p99 ≤ 100) | {tail(latencies.from_commit, 'ms')} |")
-    print(f"| the call that writes the change, its transaction included | {tail(latencies.from_call, 'ms')} |")
-    print(f"| bare Celery: `delay()` | {tail(latencies.bare_start, 'ms')} |")
-    print(f"| bare Celery: `delay()`, and back by a Redis list | {tail(latencies.bare_trip, 'ms')} |\n", flush=True)
+    print(f"| the change's commit (goal: p50 ≤ 20, p99 ≤ 100) | {format_percentiles(latencies.from_commit, 'ms')} |")
+    print(
+        f"| the call that writes the change, its transaction included | {format_percentiles(latencies.from_call, 'ms')} |"
+    )
+    print(f"| bare Celery: `delay()` | {format_percentiles(latencies.bare_start, 'ms')} |")
+    print(
+        f"| bare Celery: `delay()`, and back by a Redis list | {format_percentiles(latencies.bare_trip, 'ms')} |\n",
+        flush=True,
+    )
 
 
 def _await_value(redis: Any, key: str) -> float:
-    found = redis.brpop([key], timeout=int(PATIENCE_SECONDS))
+    found = redis.brpop([key], timeout=int(TIMEOUT_SECONDS))
     if found is None:
         raise TimeoutError(f"{key} was not reported")
     return float(found[1])
@@ -264,14 +267,14 @@ class Side(ABC):
         self.worker = worker
 
     @abstractmethod
-    def ask(self) -> None:
+    def submit(self) -> None:
         """Submit `size` items, each in its own call and transaction."""
 
     @abstractmethod
     def wait(self) -> None:
         """Wait until all items are processed and recorded."""
 
-    def ring(self) -> None:  # noqa: B027 - optional hook
+    def prepare_drain(self) -> None:  # noqa: B027 - optional hook
         """Do what background processes would do for a backlog."""
 
 
@@ -284,27 +287,27 @@ class Operations(Side):
         super().__init__(worker)
         self._owned = owned
 
-    def ask(self) -> None:
+    def submit(self) -> None:
         for person, cluster_id in self._owned[: self.size]:
             _request_change(person, cluster_id)
 
     def wait(self) -> None:
         _until(lambda: not _is_open(), "The operations")
 
-    def ring(self) -> None:
+    def prepare_drain(self) -> None:
         # The clock process sends these notifications for due rows at every tick.
-        for _ in range(MAX_RINGS):
-            wakeups.send(self._owned[0][1])
+        for _ in range(MAX_NOTIFICATIONS):
+            workqueue.notify(self._owned[0][1])
 
 
-class Turns(Operations):
+class Reconciliations(Operations):
     """Enqueued clusters. Each row is a durable queue entry, which is claimed under a lease and records the result."""
 
-    name, size = "reconciliation (row due → result recorded)", TURNS
+    name, size = "reconciliation (row due → result recorded)", RECONCILIATIONS
 
-    def ask(self) -> None:
+    def submit(self) -> None:
         for _, cluster_id in self._owned[: self.size]:
-            wakeups.wake(cluster_id)
+            workqueue.enqueue(cluster_id)
 
     def wait(self) -> None:
         _until(lambda: not _is_due(), "The reconciliations")
@@ -319,7 +322,7 @@ class Messages(Side):
         super().__init__(worker)
         self._redis, self._submitted = redis_client(), 0
 
-    def ask(self) -> None:
+    def submit(self) -> None:
         self._submitted += self.size
         for _ in range(self.size):
             queue_peers.noop.delay(self._submitted)
@@ -338,14 +341,14 @@ class Jobs(Side):
         self._task = app.tasks["bare.noop"]
         self._session = psycopg.connect(os.environ[queue_peers.DATABASE_VARIABLE], autocommit=True)
 
-    def ask(self) -> None:
+    def submit(self) -> None:
         for number in range(self.size):
             self._task.defer(number=number)
 
     def wait(self) -> None:
         _until(lambda: not self._is_open(), "The jobs")
 
-    def ring(self) -> None:
+    def prepare_drain(self) -> None:
         # Refresh the statistics, so that stale query plans do not slow procrastinate down.
         self._session.execute("ANALYZE procrastinate_jobs")
 
@@ -360,28 +363,28 @@ class Jobs(Side):
 class Figures:
     """One side's results per round: rates per second, and CPU milliseconds per item."""
 
-    whole: list[float] = field(default_factory=list)
-    asked: list[float] = field(default_factory=list)
+    concurrent: list[float] = field(default_factory=list)
+    submitted: list[float] = field(default_factory=list)
     drained: list[float] = field(default_factory=list)
     worker_ms: list[float] = field(default_factory=list)
     server_ms: list[float] = field(default_factory=list)
 
-    def whole_round(self, side: Side) -> None:
+    def concurrent_round(self, side: Side) -> None:
         """Submit items while the worker processes them."""
         _postpone_all()
         started = time.monotonic()
-        side.ask()
+        side.submit()
         side.wait()
-        self.whole.append(side.size / (time.monotonic() - started))
+        self.concurrent.append(side.size / (time.monotonic() - started))
 
     def drain_round(self, side: Side, server: Server) -> None:
         """Submit items while the worker is paused, then let it drain the queue."""
         _postpone_all()
-        with side.worker.held():
+        with side.worker.paused():
             started = time.monotonic()
-            side.ask()
-            self.asked.append(side.size / (time.monotonic() - started))
-            side.ring()
+            side.submit()
+            self.submitted.append(side.size / (time.monotonic() - started))
+            side.prepare_drain()
             worker, database = side.worker.cpu_seconds, server.cpu_seconds
             started = time.monotonic()
         side.wait()
@@ -393,12 +396,14 @@ class Figures:
 def throughput(workers: Workers, app: App, rounds: int, scale: float) -> None:
     """Run interleaved rounds of all sides. Ratios compare results from the same round."""
     people = [_person() for _ in range(ORGANIZATIONS)]
-    owned = [(people[number % ORGANIZATIONS], number) for number in range(int(max(OPERATIONS, TURNS) * scale))]
-    clusters = [(person, _create(person, STILL)) for person, _ in owned]
+    owned = [
+        (people[number % ORGANIZATIONS], number) for number in range(int(max(OPERATIONS, RECONCILIATIONS) * scale))
+    ]
+    clusters = [(person, _create(person, IDLE)) for person, _ in owned]
     _until(lambda: not _is_open(), "The clusters' creation")
     sides: list[Side] = [
         Operations(workers.product, clusters),
-        Turns(workers.product, clusters),
+        Reconciliations(workers.product, clusters),
         Messages(workers.celery),
         Jobs(workers.procrastinate, app),
     ]
@@ -410,7 +415,7 @@ def throughput(workers: Workers, app: App, rounds: int, scale: float) -> None:
     figures = {side.name: Figures() for side in sides}
     for number in range(-1, rounds):  # the first one warms up
         for side in sides if number % 2 else reversed(sides):
-            figures[side.name].whole_round(side)
+            figures[side.name].concurrent_round(side)
             figures[side.name].drain_round(side, server)
         if number < 0:
             figures = {side.name: Figures() for side in sides}
@@ -422,8 +427,10 @@ def _show_throughput(figures: dict[str, Figures]) -> None:
     print("| side | concurrent | submit only | drain only | CPU ms each: worker + PostgreSQL |")
     print("|---|---|---|---|---|")
     for name, result in figures.items():
-        cpu = f"{middle(result.worker_ms, digits=2)} + {middle(result.server_ms, digits=2)}"
-        print(f"| {name} | {middle(result.whole)} | {middle(result.asked)} | {middle(result.drained)} | {cpu} |")
+        cpu = f"{format_median(result.worker_ms, digits=2)} + {format_median(result.server_ms, digits=2)}"
+        print(
+            f"| {name} | {format_median(result.concurrent)} | {format_median(result.submitted)} | {format_median(result.drained)} | {cpu} |"
+        )
     operation, reconciliation, bare, job = figures.values()
     print("\n| ratio | concurrent | drain only |\n|---|---|---|")
     for title, measured, other in (
@@ -432,7 +439,9 @@ def _show_throughput(figures: dict[str, Figures]) -> None:
         ("operation : bare Celery", operation, bare),
         ("operation : procrastinate", operation, job),
     ):
-        print(f"| {title} | {ratio_of(measured.whole, other.whole)} | {ratio_of(measured.drained, other.drained)} |")
+        print(
+            f"| {title} | {ratio_of(measured.concurrent, other.concurrent)} | {ratio_of(measured.drained, other.drained)} |"
+        )
     print(flush=True)
 
 
@@ -462,14 +471,14 @@ class CountingConnector(PsycopgConnector):
 def counts(workers: Workers, app: App) -> None:
     """Print exact statement counts, without BEGIN and COMMIT."""
     person = _person()
-    cluster_id = _create(person, STILL)
+    cluster_id = _create(person, IDLE)
     _until(lambda: not _is_open() and not _is_due(), "The first operation")
-    with workers.product.held():
+    with workers.product.paused():
         requested = _statements(lambda: _request_change(person, cluster_id))
-        processed = _statements(lambda: reconciler.turn(cluster_id))
-        enqueued = _statements(lambda: wakeups.wake(cluster_id))
-        reconciled = _statements(lambda: reconciler.turn(cluster_id))
-    with workers.procrastinate.held():
+        processed = _statements(lambda: reconciler.reconcile_once(cluster_id))
+        enqueued = _statements(lambda: workqueue.enqueue(cluster_id))
+        reconciled = _statements(lambda: reconciler.reconcile_once(cluster_id))
+    with workers.procrastinate.paused():
         few, many = (asyncio.run(_statements_of_jobs(app, number)) for number in (10, 30))
     print("### Statements (exact, without BEGIN and COMMIT)\n")
     print("| | to submit | to process and record |\n|---|---|---|")
@@ -502,7 +511,7 @@ def fairness(workers: Workers, backlog: int, probes: int) -> None:
     """Time one organization's creations while another has a large backlog."""
     busy, other, redis = _person(), _person(), redis_client()
     _analyze_tables()
-    with workers.product.held():
+    with workers.product.paused():
         clusters = [_create(busy, SLOW) for _ in range(backlog + backlog // 5)]
     latencies: list[float] = []
     waiting: list[int] = []
@@ -512,26 +521,28 @@ def fairness(workers: Workers, backlog: int, probes: int) -> None:
             continue
         waiting.append(ahead)
         called = time.time()
-        latencies.append(_await_value(redis, started_key(_create(other, TELLING))) - called)
-        time.sleep(REST_SECONDS)
+        latencies.append(_await_value(redis, started_key(_create(other, REPORTING))) - called)
+        time.sleep(IDLE_SECONDS)
     _until(lambda: not _is_open(), "The backlog")
     first_in_first_out = []
     for _ in range(FIFO_PROBES):
         key = f"bench.ping.{uuid4()}"
         for _ in range(backlog):
-            queue_peers.nap.delay(NAP_SECONDS)
+            queue_peers.nap.delay(DELAY_SECONDS)
         called = time.time()
         queue_peers.ping.delay(key)
         first_in_first_out.append(_await_value(redis, key) - called)
     p99 = percentile(latencies, 0.99)
     print("### Another organization's create behind a backlog\n")
-    print(f"| at least {min(waiting):,} operations of one organization wait, {NAP_SECONDS * 1000:.0f} ms each | |")
+    print(f"| at least {min(waiting):,} operations of one organization wait, {DELAY_SECONDS * 1000:.0f} ms each | |")
     print("|---|---|")
     print(
         f"| call → the reconciliation's first line (goal: p99 ≤ 2 s) | p50 {percentile(latencies, 0.5):.3f}, "
         f"p99 {p99:.3f}, max {max(latencies):.3f} s (n={len(latencies)}) |"
     )
-    print(f"| bare Celery, the same backlog in one queue | {middle(first_in_first_out, ' s', 1)} |\n", flush=True)
+    print(
+        f"| bare Celery, the same backlog in one queue | {format_median(first_in_first_out, ' s', 1)} |\n", flush=True
+    )
 
 
 def _count_open(person: Person) -> int:
@@ -540,7 +551,7 @@ def _count_open(person: Person) -> int:
 
 def _refill_backlog(workers: Workers, person: Person, clusters: Sequence[UUID]) -> None:
     """Request a new change for every cluster that has no open operation."""
-    with workers.product.held():
+    with workers.product.paused():
         busy = set(
             Operation.objects.filter(organization=person.organization, state__in=OPEN_STATES).values_list(
                 "cluster_id", flat=True
@@ -577,7 +588,7 @@ def main() -> int:
 
 def _warm_up(app: App) -> None:
     """Wait until every worker has processed one item."""
-    _create(_person(), STILL)
+    _create(_person(), IDLE)
     queue_peers.ping.delay("bench.warm")
     job = app.tasks["bare.noop"].defer(number=0)
     _until(lambda: not _is_open(), "The product's worker")
@@ -590,7 +601,7 @@ def _show_conditions() -> None:
         cursor.execute("SELECT version(), current_setting('synchronous_commit'), current_setting('fsync')")
         version, synchronous, fsync = cursor.fetchone()
     server = " ".join(cast(str, version).split()[:2])
-    print(f"{machine()}; {server}, synchronous_commit {synchronous}, fsync {fsync}; Redis in memory.")
+    print(f"{describe_machine()}; {server}, synchronous_commit {synchronous}, fsync {fsync}; Redis in memory.")
     print(f"Each worker one process with {queue_peers.CONCURRENCY} threads (procrastinate: as many jobs at once).\n")
 
 

@@ -17,17 +17,17 @@ from redis import Redis
 
 from config.celery import app
 from provisioning import executor
-from provisioning.backends.base import ClusterBackend, Find
-from provisioning.spec import DesiredCluster, Endpoint, ObservedBroker, ObservedCluster, ReleaseState
+from provisioning.backends.base import ClusterBackend, FoundCluster
+from provisioning.spec import DesiredCluster, Endpoint, ObservedCluster, ObservedNode, ReleaseState
 
 __all__ = ["app"]
 
 BACKEND = "bench"
-STILL, TELLING, SLOW = "bench-idle", "bench-reporting", "bench-slow"
+IDLE, REPORTING, SLOW = "bench-idle", "bench-reporting", "bench-slow"
 # The duration of `observe` in the slow region: longer than a reconciliation, shorter than an engine start.
-NAP_SECONDS = 0.05
+DELAY_SECONDS = 0.05
 # With this age the reconciler assumes that a watch is running, and does not recheck within half a minute.
-SIGHT_SECONDS = 0.1
+OBSERVED_AGE_SECONDS = 0.1
 
 
 def started_key(cluster_id: UUID) -> str:
@@ -40,12 +40,12 @@ def redis_client() -> Redis:
     return Redis(unix_socket_path=settings.CELERY_BROKER_URL.removeprefix("redis+socket://"))
 
 
-class StillRegion:
+class ConvergedBackend:
     """A backend whose clusters are always in their desired state."""
 
     def __init__(self, slug: str) -> None:
-        self._delay_seconds = NAP_SECONDS if slug == SLOW else 0.0
-        self._redis = redis_client() if slug == TELLING else None
+        self._delay_seconds = DELAY_SECONDS if slug == SLOW else 0.0
+        self._redis = redis_client() if slug == REPORTING else None
 
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
         if self._redis is not None:
@@ -53,25 +53,25 @@ class StillRegion:
         if self._delay_seconds:
             time.sleep(self._delay_seconds)
         nodes = tuple(
-            ObservedBroker(
-                node=node,
+            ObservedNode(
+                node_id=node,
                 running=True,
                 digest=desired.digest,
                 release=desired.release.version,
-                answers=True,
+                responds=True,
                 healthy=True,
             )
-            for node in desired.nodes
+            for node in desired.node_ids
         )
         return ObservedCluster(
             exists=True,
-            brokers=nodes,
+            nodes=nodes,
             available=True,
             healthy_partitions=desired.size.partitions,
-            members=tuple(desired.nodes),
+            members=tuple(desired.node_ids),
             release=ReleaseState.READY,
             endpoint=Endpoint(f"{desired.host_name}:26500"),
-            age_seconds=SIGHT_SECONDS,
+            age_seconds=OBSERVED_AGE_SECONDS,
         )
 
     def read_register(self) -> Mapping[str, Any]:
@@ -83,9 +83,9 @@ class StillRegion:
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
         pass
 
-    def inventory(self) -> Iterator[Find]:
+    def inventory(self) -> Iterator[FoundCluster]:
         return iter(())
 
 
 # The other backend methods are never called, because there is nothing to do.
-executor.BACKENDS[BACKEND] = lambda slug: cast(ClusterBackend, StillRegion(slug))
+executor.BACKENDS[BACKEND] = lambda slug: cast(ClusterBackend, ConvergedBackend(slug))

@@ -15,14 +15,14 @@ def plan_of(organization_id: UUID) -> Plan:
     return subscription.plan if subscription else Plan.objects.get(slug=FREE.slug)
 
 
-def require_below(limit: int, *, used: int, what: str) -> None:
+def require_below(limit: int, *, used: int, resource: str) -> None:
     """Raise `LimitReached` unless the limit allows one more resource.
 
     The caller must hold a lock that keeps `used` accurate until it has inserted its row.
     """
     if used >= limit:
         raise LimitReached(
-            f"Your plan includes {limit} {what}, and you have reached that limit. Delete one, or request a larger "
+            f"Your plan includes {limit} {resource}, and you have reached that limit. Delete one, or request a larger "
             "plan.",
             limit=limit,
             used=used,

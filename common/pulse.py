@@ -16,14 +16,14 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-BEAT_SECONDS = 5.0
+HEARTBEAT_SECONDS = 5.0
 # A task reconciles for a few seconds, or sends a mail in steps of up to 10 s each. Ten times as long means it is stuck.
 MAX_TASK_SECONDS = 300.0
 # The consumer polls every second, whether or not there is a message.
 MAX_LOOP_SECONDS = 60.0
 
 
-def beat(file: Path | None) -> None:
+def write_heartbeat(file: Path | None) -> None:
     """Write a heartbeat. It uses the monotonic clock, which cannot be adjusted."""
     if file is None:
         return
@@ -40,7 +40,7 @@ def age_seconds(file: Path) -> float | None:
         return None
 
 
-class Vitals:
+class WorkerLiveness:
     """Tracks when a worker's running tasks started and when its consumer last polled."""
 
     def __init__(self, now: Callable[[], float] = time.monotonic) -> None:
@@ -48,22 +48,22 @@ class Vitals:
         self._running: dict[str, float] = {}
         self._polled_at: float | None = None
 
-    def begin(self, task_id: str) -> None:
+    def record_task_start(self, task_id: str) -> None:
         self._running[task_id] = self._now()
 
-    def end(self, task_id: str) -> None:
+    def record_task_end(self, task_id: str) -> None:
         """Record that a task finished, successfully or not."""
         self._running.pop(task_id, None)
 
-    def turn(self) -> None:
+    def record_poll(self) -> None:
         """Record that the consumer is connected and polling."""
         self._polled_at = self._now()
 
-    def disconnect(self) -> None:
+    def record_disconnect(self) -> None:
         """Record that the consumer lost the broker. No poll is expected until it reconnects."""
         self._polled_at = None
 
-    def fault(self) -> str:
+    def stuck_reason(self) -> str:
         """Return why this worker is stuck, or "" if it is not.
 
         A worker without a broker is not stuck: the clock process reconciles in the meantime.
@@ -76,16 +76,16 @@ class Vitals:
         return ""
 
 
-def keep_beating(file: Path, liveness: Vitals, on_stuck: Callable[[str], object]) -> threading.Thread:
+def start_heartbeat_thread(file: Path, liveness: WorkerLiveness, on_stuck: Callable[[str], object]) -> threading.Thread:
     """Start a thread that writes heartbeats while the worker is not stuck."""
 
     def run() -> None:
         while True:
-            if reason := liveness.fault():
+            if reason := liveness.stuck_reason():
                 on_stuck(reason)
             else:
-                beat(file)
-            time.sleep(BEAT_SECONDS)
+                write_heartbeat(file)
+            time.sleep(HEARTBEAT_SECONDS)
 
     thread = threading.Thread(target=run, name="pulse", daemon=True)
     thread.start()

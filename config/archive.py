@@ -35,10 +35,10 @@ import pyrage
 from pyrage import x25519
 
 FORMAT = 1
-AGE_HEAD = b"age-encryption.org/v1\n"
+AGE_HEADER = b"age-encryption.org/v1\n"
 MANIFEST, SECRETS, DATABASE, SUMS = "manifest.json", "secrets/", "database/", "SHA256SUMS"
 # One chunk is in memory at a time. A dump of 500 MB has 125 chunks.
-PIECE_BYTES = 4 * 1024 * 1024
+CHUNK_BYTES = 4 * 1024 * 1024
 TAR_BLOCK = 512
 # Secret names become file names. Anyone with the public key can write a backup, so prevent path traversal.
 _SECRET_NAME = re.compile(r"[a-z0-9_][a-z0-9_.]*")
@@ -46,12 +46,12 @@ _SECRET_NAME = re.compile(r"[a-z0-9_][a-z0-9_.]*")
 Consumer = Callable[[Iterator[bytes]], None]
 
 
-class Refusal(Exception):
+class InstallationBackupError(Exception):
     """A backup or restore cannot proceed. The message tells the operator what is wrong and what to do."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Manifest:
+class ArchiveManifest:
     """The metadata of a backup file. The field names are the keys of manifest.json.
 
     Attributes:
@@ -83,11 +83,11 @@ class Manifest:
         return json.dumps({**asdict(self), "created_at": self.created_at.isoformat()}, indent=1).encode()
 
     @classmethod
-    def from_json(cls, text: bytes) -> Manifest:
+    def from_json(cls, text: bytes) -> ArchiveManifest:
         """Parse manifest.json. Reject a newer format before reading any other key."""
         stored: dict[str, Any] = json.loads(text)
         if stored["format"] > FORMAT:
-            raise Refusal(
+            raise InstallationBackupError(
                 f"The backup has format {stored['format']}, but this version reads format {FORMAT}. Use the Flowplane "
                 "version that wrote it."
             )
@@ -96,34 +96,38 @@ class Manifest:
         for name in ("migrations", "secrets"):
             values[name] = tuple(stored[name])
         if invalid := [name for name in values["secrets"] if not _SECRET_NAME.fullmatch(name)]:
-            raise Refusal(f"The backup contains the invalid secret name {invalid[0]!r}. Do not trust this file.")
+            raise InstallationBackupError(
+                f"The backup contains the invalid secret name {invalid[0]!r}. Do not trust this file."
+            )
         return cls(**values)
 
 
 # --- Keys ------------------------------------------------------------------------------------------------------------
 
 
-def recipients_from(texts: Iterable[str]) -> list[x25519.Recipient]:
+def parse_public_keys(texts: Iterable[str]) -> list[x25519.Recipient]:
     """Parse age public keys (`age1...`). They allow writing backups, but not reading them."""
     try:
         return [x25519.Recipient.from_str(text.strip()) for text in texts]
     except pyrage.RecipientError:
-        raise Refusal(
+        raise InstallationBackupError(
             "A recipient must be a public key that starts with age1. `age-keygen -y IDENTITY` prints it."
         ) from None
 
 
-def identities_from(path: Path) -> list[x25519.Identity]:
+def read_private_keys(path: Path) -> list[x25519.Identity]:
     """Read private keys in `age-keygen` format: one per line, with comments. Errors never quote the keys."""
     try:
         lines = [line.strip() for line in path.read_text(encoding="utf-8").splitlines()]
         identities = [x25519.Identity.from_str(line) for line in lines if line and not line.startswith("#")]
     except OSError as error:
-        raise Refusal(f"The private key file {path} cannot be read: {error.strerror}.") from None
+        raise InstallationBackupError(f"The private key file {path} cannot be read: {error.strerror}.") from None
     except (UnicodeDecodeError, pyrage.IdentityError):
         identities = []
     if not identities:
-        raise Refusal(f"{path} contains no private key. Expected a line that starts with AGE-SECRET-KEY-1.")
+        raise InstallationBackupError(
+            f"{path} contains no private key. Expected a line that starts with AGE-SECRET-KEY-1."
+        )
     return identities
 
 
@@ -132,7 +136,7 @@ def identities_from(path: Path) -> list[x25519.Identity]:
 
 def write(
     path: Path,
-    manifest: Manifest,
+    manifest: ArchiveManifest,
     secrets: Mapping[str, bytes],
     dump: Iterable[bytes],
     *,
@@ -157,9 +161,11 @@ def write(
         file.flush()
         os.fsync(file.fileno())
         unfinished = _unfinished_name(path)
-        with opened(unfinished, [temporary_key]) as archive:
+        with open_archive(unfinished, [temporary_key]) as archive:
             if (archive.manifest, archive.secrets) != (manifest, dict(secrets)):
-                raise Refusal(f"{unfinished} differs from what was written to it. Do not trust this disk.")
+                raise InstallationBackupError(
+                    f"{unfinished} differs from what was written to it. Do not trust this disk."
+                )
             check(archive.dump())
         size = unfinished.stat().st_size
         _rename_without_overwrite(unfinished, path)
@@ -176,8 +182,8 @@ def _rename_without_overwrite(unfinished: Path, path: Path) -> None:
     unfinished.unlink()
 
 
-def _exists_error(path: Path) -> Refusal:
-    return Refusal(f"{path} already exists, and a backup never overwrites a file. Choose another name.")
+def _exists_error(path: Path) -> InstallationBackupError:
+    return InstallationBackupError(f"{path} already exists, and a backup never overwrites a file. Choose another name.")
 
 
 def _unfinished_name(path: Path) -> Path:
@@ -204,11 +210,13 @@ def _open_unfinished(path: Path, name: Path) -> BufferedWriter:
     try:
         handle = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
     except OSError as error:
-        raise Refusal(f"Cannot write the backup to {path}: {error.strerror} ({error.filename}).") from None
+        raise InstallationBackupError(
+            f"Cannot write the backup to {path}: {error.strerror} ({error.filename})."
+        ) from None
     file = os.fdopen(handle, "wb")
     if not _try_lock(file, name):
         file.close()
-        raise Refusal(f"Another backup to {path} is running.")
+        raise InstallationBackupError(f"Another backup to {path} is running.")
     if os.fstat(handle).st_nlink == 1:
         return file
     # A run was killed between link and unlink, and its backup has been moved since. Do not overwrite that backup.
@@ -235,7 +243,7 @@ def _sync_folder(folder: Path) -> None:
         os.close(handle)
 
 
-def _tar(manifest: Manifest, secrets: Mapping[str, bytes], dump: Iterable[bytes]) -> Iterator[bytes]:
+def _tar(manifest: ArchiveManifest, secrets: Mapping[str, bytes], dump: Iterable[bytes]) -> Iterator[bytes]:
     """Yield the unencrypted tar stream."""
     sums = ""
     for name, content in _members(manifest, secrets, dump):
@@ -245,7 +253,9 @@ def _tar(manifest: Manifest, secrets: Mapping[str, bytes], dump: Iterable[bytes]
     yield b"\0" * TAR_BLOCK * 2
 
 
-def _members(manifest: Manifest, secrets: Mapping[str, bytes], dump: Iterable[bytes]) -> Iterator[tuple[str, bytes]]:
+def _members(
+    manifest: ArchiveManifest, secrets: Mapping[str, bytes], dump: Iterable[bytes]
+) -> Iterator[tuple[str, bytes]]:
     yield MANIFEST, manifest.to_json()
     for name in manifest.secrets:
         yield SECRETS + name, secrets[name]
@@ -338,9 +348,11 @@ class Archive:
         self._members = _read_members(stream, path)
         self._sums = ""
         try:
-            self.manifest = Manifest.from_json(self._next(MANIFEST))
+            self.manifest = ArchiveManifest.from_json(self._next(MANIFEST))
         except (ValueError, KeyError, TypeError) as error:
-            raise Refusal(f"{path} was decrypted, but is not a Flowplane backup: its manifest is missing.") from error
+            raise InstallationBackupError(
+                f"{path} was decrypted, but is not a Flowplane backup: its manifest is missing."
+            ) from error
         self.secrets = {name: self._next(SECRETS + name) for name in self.manifest.secrets}
 
     def dump(self) -> Iterator[bytes]:
@@ -356,7 +368,7 @@ class Archive:
                 break
             self._sums += _sum_line(name, content)
             yield content
-        raise Refusal(f"{self._path} is damaged: its content does not match its checksums.")
+        raise InstallationBackupError(f"{self._path} is damaged: its content does not match its checksums.")
 
     def _next(self, expected: str) -> bytes:
         name, content = next(self._members, ("", b""))
@@ -370,17 +382,19 @@ def _read_members(stream: BinaryIO, path: Path) -> Iterator[tuple[str, bytes]]:
     try:
         with tarfile.open(fileobj=stream, mode="r|") as tar:
             for info in tar:
-                if not info.isfile() or info.size > PIECE_BYTES:
+                if not info.isfile() or info.size > CHUNK_BYTES:
                     break
                 content = tar.extractfile(info)
                 assert content is not None
                 yield info.name, content.read()
     except tarfile.TarError as error:
-        raise Refusal(f"{path} was decrypted, but is not a Flowplane backup: it is not a valid tar file.") from error
+        raise InstallationBackupError(
+            f"{path} was decrypted, but is not a Flowplane backup: it is not a valid tar file."
+        ) from error
 
 
 @contextlib.contextmanager
-def opened(path: Path, identities: Sequence[x25519.Identity]) -> Iterator[Archive]:
+def open_archive(path: Path, identities: Sequence[x25519.Identity]) -> Iterator[Archive]:
     """Decrypt a backup file while the block reads it.
 
     Raises:
@@ -388,7 +402,7 @@ def opened(path: Path, identities: Sequence[x25519.Identity]) -> Iterator[Archiv
     """
     with _decrypted(path, identities) as stream:
         yield Archive(stream, path)
-        for _ in iter(lambda: stream.read(PIECE_BYTES), b""):
+        for _ in iter(lambda: stream.read(CHUNK_BYTES), b""):
             pass  # tampering at the end of the file is only detected by reading it
 
 
@@ -408,27 +422,27 @@ def _decrypted(path: Path, identities: Sequence[x25519.Identity]) -> Iterator[Bi
             decryption.join()
             # The reader only sees an early end of file. The decryption error is the cause.
             if isinstance(error, Exception) and decryption.error:
-                raise Refusal(decryption.describe_error(path)) from error
+                raise InstallationBackupError(decryption.describe_error(path)) from error
             raise
         decryption.join()
         if decryption.error:
-            raise Refusal(decryption.describe_error(path))
+            raise InstallationBackupError(decryption.describe_error(path))
 
 
 def _open_source(path: Path) -> BufferedReader:
     try:
         file = path.open("rb")
     except OSError as error:
-        raise Refusal(f"The backup {path} cannot be read: {error.strerror}.") from None
-    header = file.peek(len(AGE_HEAD))[: len(AGE_HEAD)]
-    if header == AGE_HEAD:
+        raise InstallationBackupError(f"The backup {path} cannot be read: {error.strerror}.") from None
+    header = file.peek(len(AGE_HEADER))[: len(AGE_HEADER)]
+    if header == AGE_HEADER:
         return file
     file.close()
     if not header:
-        raise Refusal(f"{path} is empty.")
-    if AGE_HEAD.startswith(header):
-        raise Refusal(f"{path} is truncated inside its header. Use another backup.")
-    raise Refusal(f"{path} is not a Flowplane backup: it is not an age file.")
+        raise InstallationBackupError(f"{path} is empty.")
+    if AGE_HEADER.startswith(header):
+        raise InstallationBackupError(f"{path} is truncated inside its header. Use another backup.")
+    raise InstallationBackupError(f"{path} is not a Flowplane backup: it is not an age file.")
 
 
 class _Decryption(threading.Thread):
@@ -465,7 +479,7 @@ class _Decryption(threading.Thread):
 # --- Command line ----------------------------------------------------------------------------------------------------
 
 
-def keep_secrets(archive: Archive, folder: Path) -> list[Path]:
+def extract_secrets(archive: Archive, folder: Path) -> list[Path]:
     """Write each secret to its own file with mode 0600. An existing file must have the same content.
 
     Raises:
@@ -474,7 +488,9 @@ def keep_secrets(archive: Archive, folder: Path) -> list[Path]:
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     files = {folder / name: content for name, content in archive.secrets.items()}
     if conflicts := [str(path) for path, content in files.items() if path.exists() and path.read_bytes() != content]:
-        raise Refusal(f"{', '.join(conflicts)}: already exists with different content. Choose an empty folder.")
+        raise InstallationBackupError(
+            f"{', '.join(conflicts)}: already exists with different content. Choose an empty folder."
+        )
     for path, content in files.items():
         if not path.exists():
             write_file(path, content)
@@ -505,14 +521,14 @@ def main(argv: Sequence[str] | None = None) -> int:
     if (options.action == "secrets") != (options.to is not None):
         parser.error("--to is required for `secrets` and not allowed for `show`")
     try:
-        with opened(options.source, identities_from(options.identity)) as archive:
+        with open_archive(options.source, read_private_keys(options.identity)) as archive:
             dump_bytes = sum(len(chunk) for chunk in archive.dump())
             if options.to:
-                for path in keep_secrets(archive, options.to):
+                for path in extract_secrets(archive, options.to):
                     sys.stdout.write(f"{path}\n")
             else:
                 sys.stdout.write(f"{archive.manifest.to_json().decode()}\nVerified. The dump has {dump_bytes} bytes.\n")
-    except (Refusal, OSError) as error:
+    except (InstallationBackupError, OSError) as error:
         sys.stderr.write(f"{error}\n")
         return 1
     return 0

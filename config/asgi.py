@@ -16,7 +16,7 @@ from hypercorn.typing import ASGIReceiveCallable, ASGIReceiveEvent, ASGISendCall
 
 from config import wsgi  # sets Django up, which the imports below need
 from config.parsers import PayloadTooLarge
-from config.problems import CONTENT_TYPE, Problem, to_json
+from config.problems import CONTENT_TYPE, HttpProblem, to_json
 
 _django = AsyncioWSGIMiddleware(wsgi.application, wsgi.MAX_BODY_BYTES)
 # Account forms hash passwords and wait for each other's sign-in limits. A burst of them must leave threads for tokens
@@ -56,10 +56,10 @@ async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISend
     except EOFError:
         pass  # the client disconnected, and a partial request must not take effect
     except PayloadTooLarge as error:
-        await _refuse(Problem(error.status_code, error.default_code, str(error.detail)), send)
+        await _refuse(HttpProblem(error.status_code, error.default_code, str(error.detail)), send)
 
 
-def _check_framing(scope: HTTPScope) -> Problem | None:
+def _check_framing(scope: HTTPScope) -> HttpProblem | None:
     """Return a problem if the body cannot reach Django intact."""
     headers = dict(scope["headers"])
     has_framing = not scope["http_version"].startswith("1") or headers.keys() & {
@@ -67,15 +67,15 @@ def _check_framing(scope: HTTPScope) -> Problem | None:
         b"transfer-encoding",
     }
     if scope["method"] == "PATCH" and not has_framing:
-        return Problem(411, "length_required", "A PATCH needs a body. Send it with Content-Length, or chunked.")
+        return HttpProblem(411, "length_required", "A PATCH needs a body. Send it with Content-Length, or chunked.")
     if headers.get(b"content-encoding", b"").lower() in (b"gzip", b"deflate", b"br", b"zstd"):
-        return Problem(
+        return HttpProblem(
             415, "unsupported_media_type", "Compressed bodies are not supported. Send the body uncompressed."
         )
     return None
 
 
-async def _refuse(problem: Problem, send: ASGISendCallable) -> None:
+async def _refuse(problem: HttpProblem, send: ASGISendCallable) -> None:
     body = to_json(problem).content
     headers = [(b"content-type", CONTENT_TYPE.encode()), (b"content-length", b"%d" % len(body))]
     await send({"type": "http.response.start", "status": problem.status, "headers": headers})

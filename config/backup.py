@@ -14,7 +14,7 @@ from django.conf import settings
 from django.db import connection, transaction
 
 from config import archive, installation
-from config.archive import Manifest, Refusal
+from config.archive import ArchiveManifest, InstallationBackupError
 from config.postgres_tools import find_tools
 from config.postgres_version import server_major
 from tenants import audit
@@ -23,7 +23,7 @@ from tenants.actor import SYSTEM
 CHECKOUT = Path(__file__).resolve().parent.parent
 
 
-def back_up(path: Path, recipients: Sequence[str]) -> tuple[Manifest, int]:
+def back_up(path: Path, recipients: Sequence[str]) -> tuple[ArchiveManifest, int]:
     """Write and verify a new backup file. Return its manifest and its size in bytes.
 
     The dump and the manifest's row counts come from the same snapshot. Other processes keep working.
@@ -32,18 +32,18 @@ def back_up(path: Path, recipients: Sequence[str]) -> tuple[Manifest, int]:
         InstallationBackupError: the file exists, a tool, key or privilege is missing, or pg_dump failed.
         OSError: the file could not be written. No partial file remains.
     """
-    keys = archive.recipients_from(recipients)
+    keys = archive.parse_public_keys(recipients)
     installation.require_owner()
     secrets = _secrets()
     tools = find_tools(settings.POSTGRES_BIN, server_major=server_major())
     with _snapshot() as (name, taken_at):
         manifest = _manifest(taken_at, tuple(secrets))
-        with tools.dumping(connection.settings_dict, name) as dump:
+        with tools.stream_dump(connection.settings_dict, name) as dump:
             size = archive.write(path, manifest, secrets, dump, recipients=keys, check=tools.check)
     return manifest, size
 
 
-def put_on_record(manifest: Manifest, size_bytes: int) -> None:
+def record_backup(manifest: ArchiveManifest, size_bytes: int) -> None:
     """Record the backup in the audit trail, from which `/metrics` reports the age of the newest one."""
     audit.record_about(
         SYSTEM,
@@ -55,10 +55,12 @@ def put_on_record(manifest: Manifest, size_bytes: int) -> None:
 
 
 def _secrets() -> dict[str, bytes]:
-    secrets = installation.secrets_in_force()
+    secrets = installation.current_secrets()
     for name, path in installation.authority_files().items():
         if name not in secrets:
-            raise Refusal(f"{path} is missing. A backup without it could not restore this installation.")
+            raise InstallationBackupError(
+                f"{path} is missing. A backup without it could not restore this installation."
+            )
     return secrets
 
 
@@ -74,9 +76,9 @@ def _snapshot() -> Iterator[tuple[str, datetime]]:
         yield name, taken_at
 
 
-def _manifest(taken_at: datetime, secrets: tuple[str, ...]) -> Manifest:
+def _manifest(taken_at: datetime, secrets: tuple[str, ...]) -> ArchiveManifest:
     project = tomllib.loads((CHECKOUT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
-    return Manifest(
+    return ArchiveManifest(
         archive_id=str(uuid.uuid4()),
         installation=settings.PUBLIC_URL,
         created_at=taken_at,

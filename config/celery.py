@@ -32,7 +32,7 @@ def drop_unusable_connections(**_: Any) -> None:
     close_old_connections()
 
 
-vitals = pulse.Vitals()
+liveness = pulse.WorkerLiveness()
 
 
 class ConsumerLoop(bootsteps.StartStopStep):
@@ -46,14 +46,14 @@ class ConsumerLoop(bootsteps.StartStopStep):
 
     def start(self, parent: Any) -> None:
         """Start recording polls once the broker is connected."""
-        vitals.turn()
-        self._timer = parent.timer.call_repeatedly(pulse.BEAT_SECONDS, vitals.turn)
+        liveness.record_poll()
+        self._timer = parent.timer.call_repeatedly(pulse.HEARTBEAT_SECONDS, liveness.record_poll)
 
     def stop(self, parent: Any) -> None:
         """Stop expecting polls when the broker disconnects or the worker shuts down."""
         if self._timer is not None:
             self._timer.cancel()
-        vitals.disconnect()
+        liveness.record_disconnect()
 
     shutdown = stop
 
@@ -62,17 +62,19 @@ app.steps["consumer"].add(ConsumerLoop)
 
 
 @task_prerun.connect
-def note_begin(task_id: str, **_: Any) -> None:
-    vitals.begin(task_id)
+def record_task_start(task_id: str, **_: Any) -> None:
+    liveness.record_task_start(task_id)
 
 
 @task_postrun.connect
-def note_end(task_id: str, **_: Any) -> None:
-    vitals.end(task_id)
+def record_task_end(task_id: str, **_: Any) -> None:
+    liveness.record_task_end(task_id)
 
 
 @worker_init.connect
-def keep_pulse(**_: Any) -> None:
+def start_heartbeat(**_: Any) -> None:
     """Start the heartbeat when the worker starts, with or without a broker."""
     if settings.PULSE_FILE is not None:
-        pulse.keep_beating(settings.PULSE_FILE, vitals, lambda reason: logger.error("this worker is stuck: %s", reason))
+        pulse.start_heartbeat_thread(
+            settings.PULSE_FILE, liveness, lambda reason: logger.error("this worker is stuck: %s", reason)
+        )

@@ -14,7 +14,7 @@ from django.db import connection as our_connection
 from psycopg import errors, sql
 from psycopg.pq import TransactionStatus
 
-from config.archive import Refusal
+from config.archive import InstallationBackupError
 from config.connections.database import to_libpq
 from config.postgres_version import OLDEST_MAJOR
 
@@ -24,7 +24,7 @@ MAINTENANCE_DATABASE = "postgres"
 MAX_NAME_LENGTH = 38
 # A closed connection stays visible for a moment, longer on a busy server. PostgreSQL waits just as long when it renames
 # a database.
-GOODBYE_SECONDS = 5.0
+DISCONNECT_SECONDS = 5.0
 
 # The processes that use each role, so that an error can say what to stop.
 PROCESSES = {
@@ -44,30 +44,30 @@ class DatabaseServer:
     """
 
     connection: psycopg.Connection[Any]
-    present: str
+    current_name: str
 
     @property
-    def beside(self) -> str:
-        return f"{self.present}_restoring"
+    def new_name(self) -> str:
+        return f"{self.current_name}_restoring"
 
     @property
     def major(self) -> int:
         """The server's major version."""
         return self.connection.info.server_version // 10000
 
-    def has_present_database(self) -> bool:
+    def has_current_database(self) -> bool:
         """Return whether there is a database to replace."""
-        return bool(self._query("SELECT FROM pg_database WHERE datname = %s", self.present))
+        return bool(self._query("SELECT FROM pg_database WHERE datname = %s", self.current_name))
 
-    def require_nobody_connected(self) -> None:
+    def require_no_connections(self) -> None:
         """Wait up to 5 s for connections to the current database to close, then raise an error that lists them."""
-        deadline = time.monotonic() + GOODBYE_SECONDS
+        deadline = time.monotonic() + DISCONNECT_SECONDS
         while connections := self._describe_connections():
             if time.monotonic() < deadline:
                 time.sleep(0.1)
                 continue
-            raise Refusal(
-                f"Connected to {self.present}: {', '.join(connections)}. Stop these processes, or use --force to "
+            raise InstallationBackupError(
+                f"Connected to {self.current_name}: {', '.join(connections)}. Stop these processes, or use --force to "
                 "terminate their connections. They then continue with the restored database."
             )
 
@@ -77,7 +77,7 @@ class DatabaseServer:
             "SELECT usename, coalesce(nullif(application_name, ''), host(client_addr), 'local'),"
             " string_agg(pid::text, ' ' ORDER BY pid) FROM pg_stat_activity"
             " WHERE datname = %s AND usename IS NOT NULL GROUP BY 1, 2 ORDER BY 1, 2",
-            self.present,
+            self.current_name,
         )
         return [
             f"{role} ({PROCESSES.get(role, 'not a Flowplane process')}; {client}, pid {pids})"
@@ -85,18 +85,18 @@ class DatabaseServer:
         ]
 
     @contextlib.contextmanager
-    def database_beside(self) -> Iterator[None]:
+    def new_database(self) -> Iterator[None]:
         """Create an empty database that only the owner can connect to. Drop it afterwards unless it was swapped in.
 
         A database that a killed restore left under that name is dropped first.
         """
-        self._drop(self.beside)
+        self._drop(self.new_name)
         try:
             self._create_new_database()
             yield
         finally:
             with self._with_usable_connection() as server:
-                server._drop(server.beside)
+                server._drop(server.new_name)
 
     @contextlib.contextmanager
     def _with_usable_connection(self) -> Iterator[DatabaseServer]:
@@ -110,15 +110,15 @@ class DatabaseServer:
     def _create_new_database(self) -> None:
         """Create the database as config/sql/roles.sql does, but without granting access yet."""
         try:
-            self._execute("CREATE DATABASE {} TEMPLATE template0 ENCODING 'UTF8'", self.beside)
+            self._execute("CREATE DATABASE {} TEMPLATE template0 ENCODING 'UTF8'", self.new_name)
         except errors.InsufficientPrivilege as error:
-            raise Refusal(
+            raise InstallationBackupError(
                 f"flowplane_owner may not create a database ({error.diag.message_primary}). Ask the administrator to "
                 "run config/sql/roles.sql again."
             ) from error
-        self._execute("REVOKE ALL ON DATABASE {} FROM PUBLIC", self.beside)
+        self._execute("REVOKE ALL ON DATABASE {} FROM PUBLIC", self.new_name)
 
-    def swap(self, *, end_connections: bool, keep: bool) -> str:
+    def swap(self, *, terminate_connections: bool, keep: bool) -> str:
         """Replace the current database with the new one, by renaming both in one transaction.
 
         Return the name under which the previous database is kept. With `keep=False`, drop it and return "".
@@ -126,23 +126,27 @@ class DatabaseServer:
         Raises:
             InstallationBackupError: a client is still connected. Nothing was changed.
         """
-        previous = f"{self.present}_replaced_{datetime.now(UTC):%Y%m%d%H%M%S}" if self.has_present_database() else ""
-        self._execute("GRANT CONNECT ON DATABASE {} TO flowplane_app, flowplane_system", self.beside)
+        previous = (
+            f"{self.current_name}_replaced_{datetime.now(UTC):%Y%m%d%H%M%S}" if self.has_current_database() else ""
+        )
+        self._execute("GRANT CONNECT ON DATABASE {} TO flowplane_app, flowplane_system", self.new_name)
         try:
             with self.connection.transaction():
-                if end_connections:
+                if terminate_connections:
                     # No need to wait: the rename blocks new connections, and waits 5 s for open ones to close.
                     self._query(
                         "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
                         " WHERE datname = %s AND usename IS NOT NULL",
-                        self.present,
+                        self.current_name,
                     )
                 if previous:
-                    self._execute("ALTER DATABASE {} RENAME TO {}", self.present, previous)
-                self._execute("ALTER DATABASE {} RENAME TO {}", self.beside, self.present)
+                    self._execute("ALTER DATABASE {} RENAME TO {}", self.current_name, previous)
+                self._execute("ALTER DATABASE {} RENAME TO {}", self.new_name, self.current_name)
         except (errors.ObjectInUse, errors.InsufficientPrivilege) as error:
-            self.require_nobody_connected()
-            raise Refusal(f"The restored database could not be swapped in: {error.diag.message_primary}.") from error
+            self.require_no_connections()
+            raise InstallationBackupError(
+                f"The restored database could not be swapped in: {error.diag.message_primary}."
+            ) from error
         if previous and not keep:
             self._drop(previous)
         return previous if keep else ""
@@ -177,14 +181,18 @@ def database_server() -> Iterator[DatabaseServer]:
     address = our_connection.settings_dict
     name = address["NAME"]
     if len(name) > MAX_NAME_LENGTH:
-        raise Refusal(f"The database name {name} is too long for a restore. The limit is {MAX_NAME_LENGTH} characters.")
+        raise InstallationBackupError(
+            f"The database name {name} is too long for a restore. The limit is {MAX_NAME_LENGTH} characters."
+        )
     with _connect(address) as connection:
         server = DatabaseServer(connection, name)
         if server.major < OLDEST_MAJOR:
-            raise Refusal(f"The server is PostgreSQL {server.major}; restoring needs {OLDEST_MAJOR} or newer.")
+            raise InstallationBackupError(
+                f"The server is PostgreSQL {server.major}; restoring needs {OLDEST_MAJOR} or newer."
+            )
         lock = "SELECT pg_try_advisory_lock(hashtext(%s))"
         if connection.execute(lock, [f"flowplane.restore.{name}"]).fetchone() != (True,):
-            raise Refusal(f"Another restore of {name} is running.")
+            raise InstallationBackupError(f"Another restore of {name} is running.")
         yield server
 
 
@@ -193,7 +201,7 @@ def _connect(address: dict[str, Any]) -> psycopg.Connection[Any]:
     try:
         return psycopg.connect(autocommit=True, **parameters)
     except psycopg.OperationalError as error:
-        raise Refusal(
+        raise InstallationBackupError(
             f"{address['USER']} cannot connect to the database {MAINTENANCE_DATABASE}, which a restore needs "
             f"({str(error).strip()})."
         ) from error

@@ -25,15 +25,15 @@ from django.middleware.common import CommonMiddleware
 from django.views.decorators.cache import never_cache
 from django.views.decorators.http import require_safe
 
-from provisioning import selectors, wakeups
+from provisioning import selectors, workqueue
 from provisioning.models import Cluster, Region
-from provisioning.placement import minute
-from provisioning.services import installation
+from provisioning.placement import format_minute
+from provisioning.services import stale_database
 from tenants import mail
 from tenants.scoping import as_system
 
 # The clock process reconciles a cluster that is 15 s overdue. Eight times that means that nothing is reconciling.
-MAX_OVERDUE_TURN_SECONDS = 120.0
+MAX_OVERDUE_RECONCILE_SECONDS = 120.0
 
 # A mail is first retried after a minute. Five minutes without a sent mail means that delivery is broken.
 MAX_UNSENT_MAIL_SECONDS = 300.0
@@ -120,13 +120,15 @@ def _pending_migrations() -> int:
 
 def _check_reconciliation() -> Check:
     _, seconds = measure_wait(Cluster.objects.filter(due_at__lte=Now()), "due_at")
-    if seconds > MAX_OVERDUE_TURN_SECONDS:
+    if seconds > MAX_OVERDUE_RECONCILE_SECONDS:
         return Check(
             False,
-            f"An engine cluster has waited {seconds:.0f} s to be reconciled (limit: {MAX_OVERDUE_TURN_SECONDS:.0f} "
+            f"An engine cluster has waited {seconds:.0f} s to be reconciled (limit: {MAX_OVERDUE_RECONCILE_SECONDS:.0f} "
             "s). Check that the worker and clock processes are running.",
         )
-    return Check(True, f"No engine cluster has waited more than {MAX_OVERDUE_TURN_SECONDS:.0f} s to be reconciled.")
+    return Check(
+        True, f"No engine cluster has waited more than {MAX_OVERDUE_RECONCILE_SECONDS:.0f} s to be reconciled."
+    )
 
 
 def _check_mail() -> Check:
@@ -142,7 +144,7 @@ def _check_mail() -> Check:
 
 def _check_installation() -> Check:
     """Report a stale database without failing: paused work waits for an operator, and all other work continues."""
-    if installation.is_set_back():
+    if stale_database.is_stale():
         return Check(
             True,
             "This database is stale: a region has seen a newer one. Clusters that differ from their desired state, "
@@ -153,7 +155,7 @@ def _check_installation() -> Check:
 
 def _check_broker() -> Check:
     """Report a Redis outage without failing, because Redis only speeds work up."""
-    if wakeups.is_broker_reachable():
+    if workqueue.is_broker_reachable():
         return Check(True, "Redis is available.")
     return Check(
         True, "Redis is unavailable, so the clock process does all work, more slowly. The worker's log has the cause."
@@ -164,7 +166,7 @@ def _check_regions() -> Check:
     """Report region problems without failing: other regions still work, and engines keep running."""
     warnings, ages = [], []
     for region in selectors.regions():
-        age = wakeups.watch_age_seconds(region.slug)
+        age = workqueue.watch_age_seconds(region.slug)
         if warning := _region_warning(region, age):
             warnings.append(f"{region.slug}: {warning}")
         elif age is not None:
@@ -175,9 +177,9 @@ def _check_regions() -> Check:
 
 def _region_warning(region: Region, watch_age_seconds: float | None) -> str:
     if region.maintenance_since is not None:
-        return f"in maintenance since {minute(region.maintenance_since)}"
-    if region.silent_since is not None:
-        return f"unreachable since {minute(region.silent_since)}"
+        return f"in maintenance since {format_minute(region.maintenance_since)}"
+    if region.unreachable_since is not None:
+        return f"unreachable since {format_minute(region.unreachable_since)}"
     if watch_age_seconds is None:
         return "not watched, so polling finds its changes minutes later"
     return ""

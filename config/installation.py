@@ -9,7 +9,7 @@ from django.conf import settings
 from django.db import connection
 from psycopg import sql
 
-from config.archive import Refusal
+from config.archive import InstallationBackupError
 
 # This role owns all tables, so row-level security hides nothing from it.
 OWNER = "flowplane_owner"
@@ -19,7 +19,7 @@ AUTHORITY_CERTIFICATE, AUTHORITY_KEY = "ca.pem", "ca.key"
 _SECRET_SETTINGS = {"secret_key": "SECRET_KEY", "credential_pepper": "CREDENTIAL_PEPPER", "master_keys": "MASTER_KEYS"}
 
 
-def secrets_in_force() -> dict[str, bytes]:
+def current_secrets() -> dict[str, bytes]:
     """Return the configured secrets by their names in a backup. Missing files are skipped."""
     texts = {name: getattr(settings, setting) for name, setting in _SECRET_SETTINGS.items()}
     values = {name: (text if isinstance(text, str) else ",".join(text)).encode() for name, text in texts.items()}
@@ -40,7 +40,9 @@ def master_keys_of(secrets: Mapping[str, bytes]) -> set[str]:
 def require_owner() -> None:
     """Require the owner role, because row-level security hides rows from other roles."""
     if connection.settings_dict["USER"] != OWNER:
-        raise Refusal(f"Run this as {OWNER}: FLOWPLANE_DATABASE_URL names {connection.settings_dict['USER']}.")
+        raise InstallationBackupError(
+            f"Run this as {OWNER}: FLOWPLANE_DATABASE_URL names {connection.settings_dict['USER']}."
+        )
 
 
 def applied_migrations() -> tuple[str, ...]:
@@ -48,7 +50,7 @@ def applied_migrations() -> tuple[str, ...]:
     with connection.cursor() as cursor:
         cursor.execute("SELECT to_regclass('public.django_migrations') IS NULL")
         if cursor.fetchone()[0]:
-            raise Refusal("The database is empty: it was never migrated.")
+            raise InstallationBackupError("The database is empty: it was never migrated.")
         cursor.execute("SELECT app || '.' || name FROM django_migrations ORDER BY 1")
         return tuple(name for (name,) in cursor.fetchall())
 

@@ -28,10 +28,10 @@ from prometheus_client.registry import Collector
 
 from common.errors import NotPermitted
 from config.health import measure_wait
-from provisioning import wakeups
-from provisioning.models import Backup, Cluster, Leftover, Operation, OperationStep, Region
-from provisioning.services import installation
-from provisioning.states import OPEN_STATES, BackupState, ConditionType, Hold, LeftoverState, Truth
+from provisioning import workqueue
+from provisioning.enums import OPEN_STATES, BackupState, ConditionStatus, ConditionType, OrphanState, PauseReason
+from provisioning.models import Backup, Cluster, Operation, OperationStep, Orphan, Region
+from provisioning.services import stale_database
 from tenants import mail
 from tenants.models import AuditEvent
 from tenants.scoping import as_system
@@ -81,7 +81,7 @@ class RowCounts(Collector):
 
 
 def _has_condition(condition: ConditionType) -> Q:
-    return Q(conditions__contains=[{"type": condition.value, "status": Truth.TRUE.value}])
+    return Q(conditions__contains=[{"type": condition.value, "status": ConditionStatus.TRUE.value}])
 
 
 def _clusters() -> Iterator[Metric]:
@@ -142,7 +142,7 @@ def _mail() -> Iterator[Metric]:
 
 
 def _backups() -> Iterator[Metric]:
-    states = (BackupState.WANTED, BackupState.COMPLETED, BackupState.FAILED, BackupState.REMOVING)
+    states = (BackupState.PENDING, BackupState.COMPLETED, BackupState.FAILED, BackupState.REMOVING)
     age = ExpressionWrapper(Now() - Max("finished_at"), output_field=DurationField())
     rows = (
         Backup.objects.filter(state__in=states).values("state").annotate(count=Count("pk"), age=age).order_by("state")
@@ -178,20 +178,25 @@ def _overdue_backups() -> Iterator[Metric]:
 
 def _paused_clusters() -> Iterator[Metric]:
     family = GaugeMetricFamily("flowplane_clusters_held", "Paused engine clusters by reason.", labels=["hold"])
-    rows = Cluster.objects.managed().exclude(hold=Hold.NONE.value).values("hold").annotate(count=Count("pk"))
+    rows = (
+        Cluster.objects.managed()
+        .exclude(pause_reason=PauseReason.NONE.value)
+        .values("pause_reason")
+        .annotate(count=Count("pk"))
+    )
     counts = {row["hold"]: row["count"] for row in rows}
-    for reason in Hold:
-        if reason is not Hold.NONE:
+    for reason in PauseReason:
+        if reason is not PauseReason.NONE:
             family.add_metric([reason.value], counts.get(reason.value, 0))
     yield family
 
 
 def _orphans() -> Iterator[Metric]:
-    unresolved = Leftover.objects.filter(ended_at=None)
+    unresolved = Orphan.objects.filter(ended_at=None)
     counts = unresolved.aggregate(
-        found=Count("pk", filter=Q(state=LeftoverState.FOUND)),
-        missing=Count("pk", filter=Q(state=LeftoverState.MISSING)),
-        removing=Count("pk", filter=Q(state=LeftoverState.REMOVING)),
+        found=Count("pk", filter=Q(state=OrphanState.FOUND)),
+        missing=Count("pk", filter=Q(state=OrphanState.MISSING)),
+        removing=Count("pk", filter=Q(state=OrphanState.REMOVING)),
     )
     yield GaugeMetricFamily(
         "flowplane_leftovers_waiting",
@@ -210,7 +215,7 @@ def _installation() -> Iterator[Metric]:
     yield GaugeMetricFamily(
         "flowplane_installation_set_back",
         "1 if the database is stale (a region has seen a newer one), until an operator acknowledges it.",
-        value=int(installation.is_set_back()),
+        value=int(stale_database.is_stale()),
     )
 
 
@@ -237,14 +242,14 @@ def _regions() -> Iterator[Metric]:
         labels=["region"],
     )
     for region in Region.objects.annotate(now=Now()).order_by("slug"):
-        age = wakeups.watch_age_seconds(region.slug)
+        age = workqueue.watch_age_seconds(region.slug)
         watched.add_metric([region.slug], int(age is not None))
         if age is not None:
             watch_age.add_metric([region.slug], age)
-        clusters.add_metric([region.slug, region.state.value], region.placed)
+        clusters.add_metric([region.slug, region.state.value], region.cluster_count)
         if region.max_clusters is not None:
             limit.add_metric([region.slug], region.max_clusters)
-        since = region.silent_since
+        since = region.unreachable_since
         unreachable.add_metric([region.slug], (region.now - since).total_seconds() if since else 0.0)
     yield clusters
     yield limit

@@ -15,7 +15,7 @@ from typing import IO, Any
 
 from psycopg.conninfo import make_conninfo
 
-from config.archive import PIECE_BYTES, Refusal
+from config.archive import CHUNK_BYTES, InstallationBackupError
 from config.connections.database import to_libpq
 
 _MAJOR = re.compile(r"\(PostgreSQL\) (\d+)")
@@ -25,7 +25,7 @@ _REFUSED_TIMEOUT = re.compile(r"^Command was: SET \w+_timeout = 0;$", re.MULTILI
 
 
 @dataclass(frozen=True)
-class Tools:
+class PostgresTools:
     """pg_dump and pg_restore, both at least as new as the server. `database` is an entry of Django's DATABASES."""
 
     dump: Path
@@ -33,7 +33,7 @@ class Tools:
     is_restore_newer: bool
 
     @contextlib.contextmanager
-    def dumping(self, database: Mapping[str, Any], snapshot: str) -> Iterator[Iterator[bytes]]:
+    def stream_dump(self, database: Mapping[str, Any], snapshot: str) -> Iterator[Iterator[bytes]]:
         """Yield the dump of an exported snapshot as an iterator of chunks.
 
         Never add --enable-row-security: without it, pg_dump fails instead of silently skipping hidden rows.
@@ -42,7 +42,7 @@ class Tools:
         with _running(argv, _environment(database), stdout=subprocess.PIPE) as child:
             yield child.chunks()
 
-    def fill(self, database: Mapping[str, Any], dump: Iterator[bytes]) -> None:
+    def restore_dump(self, database: Mapping[str, Any], dump: Iterator[bytes]) -> None:
         """Restore a dump into an empty database. After a failure the caller drops that database.
 
         Raises:
@@ -64,7 +64,7 @@ class Tools:
             child.feed(dump)
 
 
-def find_tools(folder: Path | None, *, server_major: int) -> Tools:
+def find_tools(folder: Path | None, *, server_major: int) -> PostgresTools:
     """Find the programs in `folder`, or on the PATH if it is None.
 
     Raises:
@@ -72,7 +72,7 @@ def find_tools(folder: Path | None, *, server_major: int) -> Tools:
     """
     dump, _ = _find("pg_dump", folder, server_major)
     restore, restore_major = _find("pg_restore", folder, server_major)
-    return Tools(dump, restore, is_restore_newer=restore_major > server_major)
+    return PostgresTools(dump, restore, is_restore_newer=restore_major > server_major)
 
 
 def _find(name: str, folder: Path | None, server_major: int) -> tuple[Path, int]:
@@ -82,14 +82,16 @@ def _find(name: str, folder: Path | None, server_major: int) -> tuple[Path, int]
     )
     found = shutil.which(name, path=str(folder) if folder else None)
     if found is None:
-        raise Refusal(f"There is no {name} {where}. {remedy}")
+        raise InstallationBackupError(f"There is no {name} {where}. {remedy}")
     argv = [found, "--version"]
     output = subprocess.run(argv, env=_environment({}), capture_output=True, text=True, check=False).stdout
     major = _MAJOR.search(output)
     if major is None:
-        raise Refusal(f"{found} does not report its PostgreSQL version. {remedy}")
+        raise InstallationBackupError(f"{found} does not report its PostgreSQL version. {remedy}")
     if int(major[1]) < server_major:
-        raise Refusal(f"{found} is from PostgreSQL {major[1]}, but the server runs {server_major}. {remedy}")
+        raise InstallationBackupError(
+            f"{found} is from PostgreSQL {major[1]}, but the server runs {server_major}. {remedy}"
+        )
     return Path(found), int(major[1])
 
 
@@ -135,7 +137,7 @@ class _Child:
     def chunks(self) -> Iterator[bytes]:
         """Yield the program's output, then check its exit status."""
         assert self.process.stdout is not None
-        while chunk := self.process.stdout.read(PIECE_BYTES):
+        while chunk := self.process.stdout.read(CHUNK_BYTES):
             yield chunk
         self._require_success()
 
@@ -162,4 +164,4 @@ class _Child:
         lines = [line for line in output.splitlines() if self.name in line][:SHOWN_LINES]
         if "unsupported version" in output:
             lines.append("(a newer pg_dump wrote this backup: set FLOWPLANE_POSTGRES_BIN to programs at least as new)")
-        raise Refusal(f"{self.name} failed. " + " ".join(lines))
+        raise InstallationBackupError(f"{self.name} failed. " + " ".join(lines))

@@ -43,7 +43,7 @@ logger = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class Problem:
+class HttpProblem:
     """An error as the client receives it.
 
     Attributes:
@@ -74,21 +74,23 @@ class Problem:
         }
 
 
-NOT_FOUND = Problem(404, "not_found", "This address does not exist, or you do not have access to it.")
-BAD_REQUEST = Problem(400, "invalid_request", "The server could not understand this request.")
-FORBIDDEN = Problem(403, "not_permitted", "This request was refused.")
-UNSTORABLE = Problem(
+NOT_FOUND = HttpProblem(404, "not_found", "This address does not exist, or you do not have access to it.")
+BAD_REQUEST = HttpProblem(400, "invalid_request", "The server could not understand this request.")
+FORBIDDEN = HttpProblem(403, "not_permitted", "This request was refused.")
+UNSTORABLE = HttpProblem(
     400, "invalid_request", "A value in this request cannot be stored. Check it for invalid characters."
 )
-INTERNAL = Problem(500, "internal_error", "Something went wrong on our side. Quote the request id when you report it.")
-DATABASE_AWAY = Problem(
+INTERNAL = HttpProblem(
+    500, "internal_error", "Something went wrong on our side. Quote the request id when you report it."
+)
+DATABASE_UNAVAILABLE = HttpProblem(
     503,
     "unavailable",
     "The control plane's database is unavailable. Nothing was changed; try again in a few seconds.",
     headers={"Retry-After": str(_DATABASE_RETRY_SECONDS)},
 )
 
-DATABASE_READ_ONLY = Problem(
+DATABASE_READ_ONLY = HttpProblem(
     503,
     "read_only",
     "The control plane's database is read-only right now. Nothing was changed, and engines keep running. Try again "
@@ -97,12 +99,12 @@ DATABASE_READ_ONLY = Problem(
 )
 
 
-def problem_of(error: BaseException) -> Problem | None:
+def problem_of(error: BaseException) -> HttpProblem | None:
     """Return the problem for an error, or None if the error is unexpected."""
     if isinstance(error.__cause__, ReadOnlySqlTransaction):
         return DATABASE_READ_ONLY
     if isinstance(error.__cause__, IdleInTransactionSessionTimeout):
-        return DATABASE_AWAY
+        return DATABASE_UNAVAILABLE
     for kind, translate in _TRANSLATIONS:
         if isinstance(error, kind):
             return translate(error)
@@ -122,7 +124,7 @@ def handle(error: Exception, context: Mapping[str, Any]) -> HttpResponse | None:
     return to_json(problem)
 
 
-def to_json(problem: Problem) -> HttpResponse:
+def to_json(problem: HttpProblem) -> HttpResponse:
     """Render the problem as JSON."""
     response = JsonResponse(
         problem.body(),
@@ -135,7 +137,7 @@ def to_json(problem: Problem) -> HttpResponse:
     return response
 
 
-def to_page(problem: Problem) -> HttpResponse:
+def to_page(problem: HttpProblem) -> HttpResponse:
     """Render the problem as a page, with the template for its status or the general one.
 
     The template does not get the request: the transaction that identified the user is over, and a page about an outage
@@ -146,7 +148,7 @@ def to_page(problem: Problem) -> HttpResponse:
     return HttpResponse(content, status=problem.status, headers=dict(problem.headers))
 
 
-def respond(request: HttpRequest, problem: Problem) -> HttpResponse:
+def respond(request: HttpRequest, problem: HttpProblem) -> HttpResponse:
     """Return JSON for API paths, and a page for all others."""
     return to_json(problem) if request.path.startswith(_PROGRAM_PATHS) else to_page(problem)
 
@@ -194,15 +196,15 @@ def on_csrf_failure(request: HttpRequest, reason: str = "") -> HttpResponse:
     """Handle a form that was submitted without the session's CSRF token."""
     return respond(
         request,
-        Problem(403, "csrf_failed", "This form is no longer valid. Go back, reload the page and send it again."),
+        HttpProblem(403, "csrf_failed", "This form is no longer valid. Go back, reload the page and send it again."),
     )
 
 
-def _from_control_plane(error: Any) -> Problem:
+def _from_control_plane(error: Any) -> HttpProblem:
     headers = {}
     if isinstance(error, Temporary):
         headers["Retry-After"] = str(math.ceil(error.retry_after_seconds))
-    return Problem(error.http_status, error.code, error.message, error.details, headers)
+    return HttpProblem(error.http_status, error.code, error.message, error.details, headers)
 
 
 _DRF_CODES = {
@@ -218,7 +220,7 @@ _DRF_CODES = {
 }
 
 
-def _from_drf(error: Any) -> Problem:
+def _from_drf(error: Any) -> HttpProblem:
     headers = {}
     if challenge := getattr(error, "auth_header", None):
         headers["WWW-Authenticate"] = challenge
@@ -230,19 +232,19 @@ def _from_drf(error: Any) -> Problem:
     if isinstance(error, drf.ValidationError):
         return _from_validation(error.detail)
     if isinstance(error, drf.Throttled):
-        return Problem(
+        return HttpProblem(
             status, code, f"Your organization has sent too many requests. Retry in {wait} s.", headers=headers
         )
     if status == 404:
         return NOT_FOUND
-    return Problem(status, code, str(error.detail), headers=headers)
+    return HttpProblem(status, code, str(error.detail), headers=headers)
 
 
-def _from_validation(detail: Any) -> Problem:
+def _from_validation(detail: Any) -> HttpProblem:
     name, message = _first_error(detail)
     if not name:
-        return Problem(400, "invalid_request", message)
-    return Problem(
+        return HttpProblem(400, "invalid_request", message)
+    return HttpProblem(
         400, "invalid_request", f"“{name}”: {message}", {"field": name, "errors": json.loads(json.dumps(detail))}
     )
 
@@ -259,18 +261,20 @@ def _first_error(detail: Any) -> tuple[str, str]:
     return ".".join(path), str(detail)
 
 
-_TRANSLATIONS: tuple[tuple[type[BaseException] | tuple[type[BaseException], ...], Callable[[Any], Problem]], ...] = (
+_TRANSLATIONS: tuple[
+    tuple[type[BaseException] | tuple[type[BaseException], ...], Callable[[Any], HttpProblem]], ...
+] = (
     (ControlPlaneError, _from_control_plane),
     (drf.APIException, _from_drf),
     (Http404, lambda _: NOT_FOUND),
     (PermissionDenied, lambda _: FORBIDDEN),
     (SuspiciousOperation, lambda _: BAD_REQUEST),
-    ((OperationalError, InterfaceError), lambda _: DATABASE_AWAY),
+    ((OperationalError, InterfaceError), lambda _: DATABASE_UNAVAILABLE),
     (DataError, lambda _: UNSTORABLE),
 )
 
 
-def _log(error: Exception, problem: Problem) -> None:
+def _log(error: Exception, problem: HttpProblem) -> None:
     """Log server errors. For client errors the response has the message, so log only the internal detail."""
     internal = error.internal if isinstance(error, ControlPlaneError) else ""
     if problem.status >= HTTPStatus.INTERNAL_SERVER_ERROR:

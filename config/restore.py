@@ -21,10 +21,10 @@ from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.migrations.loader import MigrationLoader
 
 from config import archive, installation
-from config.archive import Manifest, Refusal
+from config.archive import ArchiveManifest, InstallationBackupError
 from config.database_server import DatabaseServer, database_server
 from config.postgres_tools import find_tools
-from provisioning.services import installation as installation_services
+from provisioning.services import stale_database as installation_services
 from tenants import audit
 from tenants.actor import SYSTEM
 
@@ -32,7 +32,7 @@ logger = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
-class Outcome:
+class RestoreResult:
     """The result of a restore.
 
     Attributes:
@@ -40,13 +40,13 @@ class Outcome:
         notes: messages about secrets in the backup that differ from the configured ones.
     """
 
-    manifest: Manifest
+    manifest: ArchiveManifest
     seconds: float
     replaced: str = ""
     notes: tuple[str, ...] = ()
 
 
-def after_restore(connection: BaseDatabaseWrapper, manifest: Manifest) -> None:
+def after_restore(connection: BaseDatabaseWrapper, manifest: ArchiveManifest) -> None:
     """Prepare a restored database before any Flowplane process sees it. Add further such steps here.
 
     Called once per restore, as the owner, in a transaction on Django's default connection. That connection points at
@@ -64,10 +64,10 @@ def after_restore(connection: BaseDatabaseWrapper, manifest: Manifest) -> None:
         changes={"created_at": (None, manifest.created_at), "age_seconds": (None, age_seconds)},
     )
     # Mark it here, because no region may be reachable to report that it has seen a newer database.
-    installation_services.set_back()
+    installation_services.mark_stale()
 
 
-def restore(path: Path, identity: Path, *, force: bool = False) -> Outcome:
+def restore(path: Path, identity: Path, *, force: bool = False) -> RestoreResult:
     """Replace the configured database with a backup. The previous database is kept under another name.
 
     Args:
@@ -82,15 +82,15 @@ def restore(path: Path, identity: Path, *, force: bool = False) -> Outcome:
     with database_server() as server:
         is_replacing = _has_data(server)
         if not force:
-            server.require_nobody_connected()
+            server.require_no_connections()
         with _restore_into_new_database(server, path, identity, is_replacing=is_replacing) as (manifest, secrets):
-            replaced = server.swap(end_connections=force, keep=is_replacing)
+            replaced = server.swap(terminate_connections=force, keep=is_replacing)
     # Only after the swap: until then the restore can be refused, and must leave nothing behind.
     notes = _install_secrets(secrets)
-    return Outcome(manifest, time.monotonic() - started, replaced, notes)
+    return RestoreResult(manifest, time.monotonic() - started, replaced, notes)
 
 
-def rehearse(path: Path, identity: Path) -> Outcome:
+def rehearse(path: Path, identity: Path) -> RestoreResult:
     """Test a restore: run every step except the swap, then drop the new database. Processes can keep running.
 
     The test is recorded in the current database's audit trail. Raises the same errors as `restore`.
@@ -109,14 +109,14 @@ def rehearse(path: Path, identity: Path) -> Outcome:
             changes={"created_at": (None, manifest.created_at), "seconds": (None, round(seconds))},
         )
     logger.info("restore test passed", extra={"seconds": round(seconds, 1)})
-    return Outcome(manifest, seconds)
+    return RestoreResult(manifest, seconds)
 
 
 def _has_data(server: DatabaseServer) -> bool:
     """Return whether the current database has users or organizations. Leaves no connection open."""
-    if not server.has_present_database():
+    if not server.has_current_database():
         return False
-    with _use_database(server.present), connection.cursor() as cursor:
+    with _use_database(server.current_name), connection.cursor() as cursor:
         cursor.execute("SELECT to_regclass('public.tenants_user') IS NOT NULL")
         if cursor.fetchone() == (False,):
             return False
@@ -127,18 +127,18 @@ def _has_data(server: DatabaseServer) -> bool:
 @contextlib.contextmanager
 def _restore_into_new_database(
     server: DatabaseServer, path: Path, identity: Path, *, is_replacing: bool
-) -> Iterator[tuple[Manifest, Mapping[str, bytes]]]:
+) -> Iterator[tuple[ArchiveManifest, Mapping[str, bytes]]]:
     """Restore the backup into the database `server.new_name`. Drop it afterwards unless it was swapped in."""
     tools = find_tools(settings.POSTGRES_BIN, server_major=server.major)
     with contextlib.ExitStack() as stack:
-        with archive.opened(path, archive.identities_from(identity)) as source:
+        with archive.open_archive(path, archive.read_private_keys(identity)) as source:
             manifest, secrets = source.manifest, source.secrets
             _require_compatible(manifest, server)
             _require_same_keys(manifest, secrets, is_replacing=is_replacing)
-            stack.enter_context(server.database_beside())
-            tools.fill({**connection.settings_dict, "NAME": server.beside}, source.dump())
+            stack.enter_context(server.new_database())
+            tools.restore_dump({**connection.settings_dict, "NAME": server.new_name}, source.dump())
         # The backup file is fully verified only at this point.
-        with _use_database(server.beside):
+        with _use_database(server.new_name):
             _finish(manifest)
         yield manifest, secrets
 
@@ -156,12 +156,12 @@ def _use_database(database: str) -> Iterator[None]:
         connection.settings_dict["NAME"] = current
 
 
-def _finish(manifest: Manifest) -> None:
+def _finish(manifest: ArchiveManifest) -> None:
     """Verify the row counts and migrate the schema to this version."""
     rows = installation.rows_by_table()
     if rows != dict(manifest.rows):
         differing = sorted(table for table in {*rows, *manifest.rows} if rows.get(table) != manifest.rows.get(table))
-        raise Refusal(
+        raise InstallationBackupError(
             f"The row counts of the restored tables {', '.join(differing)} differ from the backup's manifest."
         )
     call_command("migrate", interactive=False, verbosity=0)
@@ -175,26 +175,26 @@ def _finish(manifest: Manifest) -> None:
 # --- Compatibility checks --------------------------------------------------------------------------------------------
 
 
-def _require_compatible(manifest: Manifest, server: DatabaseServer) -> None:
+def _require_compatible(manifest: ArchiveManifest, server: DatabaseServer) -> None:
     """Reject a backup from a newer schema or a newer PostgreSQL version."""
     loader = MigrationLoader(None)
     known = {f"{app}.{name}" for app, name in loader.disk_migrations}
     known |= {f"{app}.{name}" for squashed in loader.disk_migrations.values() for app, name in squashed.replaces}
     if unknown := sorted(set(manifest.migrations) - known):
-        raise Refusal(
+        raise InstallationBackupError(
             f"The backup is from a newer Flowplane ({manifest.version}, commit {manifest.commit or 'unknown'}): this "
             f"one does not know {', '.join(unknown)}. Restore it with that version or a later one."
         )
     if manifest.postgres_major > server.major:
-        raise Refusal(
+        raise InstallationBackupError(
             f"The backup is from PostgreSQL {manifest.postgres_major}, but this server runs {server.major}. Use a "
             "server that is at least as new."
         )
 
 
-def _require_same_keys(manifest: Manifest, secrets: Mapping[str, bytes], *, is_replacing: bool) -> None:
+def _require_same_keys(manifest: ArchiveManifest, secrets: Mapping[str, bytes], *, is_replacing: bool) -> None:
     """Require the keys for the backup's encrypted and hashed values, without which the database is unusable."""
-    current = installation.secrets_in_force()
+    current = installation.current_secrets()
     missing = []
     if not installation.master_keys_of(secrets) <= installation.master_keys_of(current):
         missing.append("MASTER_KEYS")
@@ -208,18 +208,18 @@ def _require_same_keys(manifest: Manifest, secrets: Mapping[str, bytes], *, is_r
         + " at them, and retry"
     )
     if is_replacing:
-        raise Refusal(
+        raise InstallationBackupError(
             f"The backup is from another installation ({manifest.installation}), or from before a key change: the "
             f"settings do not contain its {' and '.join(missing)}, and the current database has data. If it is the "
             f"right backup, {remedy} (old master keys can be listed after the current ones)."
         )
-    raise Refusal(f"The settings do not contain the backup's {' and '.join(missing)} yet: {remedy}.")
+    raise InstallationBackupError(f"The settings do not contain the backup's {' and '.join(missing)} yet: {remedy}.")
 
 
 def _install_secrets(secrets: Mapping[str, bytes]) -> tuple[str, ...]:
     """Write missing CA files. Return a message for each configured secret that differs from the backup."""
     notes = []
-    if secrets["secret_key"] != installation.secrets_in_force()["secret_key"]:
+    if secrets["secret_key"] != installation.current_secrets()["secret_key"]:
         notes.append("The configured SECRET_KEY differs from the backup's, so all users must sign in again.")
     if not _install_authority(secrets):
         notes.append(

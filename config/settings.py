@@ -10,8 +10,17 @@ from config.connections.broker import read_broker_url
 from config.connections.database import read_database_url
 from config.connections.mail import read_mail_url
 from config.env import Environment
+from provisioning.enums import (
+    ConditionStatus,
+    ConditionType,
+    OperationKind,
+    OperationState,
+    Phase,
+    Stage,
+    StepKind,
+    StepState,
+)
 from provisioning.spec import Lifecycle
-from provisioning.states import ConditionType, OperationKind, OperationState, Phase, Stage, StepKind, StepState, Truth
 from provisioning.verdicts import Verdict
 from tenants.actor import PrincipalKind
 from tenants.roles import Role
@@ -100,7 +109,7 @@ MIDDLEWARE = [
     "django.middleware.clickjacking.XFrameOptionsMiddleware",
     "allauth.account.middleware.AccountMiddleware",
     "allauth.usersessions.middleware.UserSessionsMiddleware",
-    "console.policy.ContentSecurityPolicyMiddleware",
+    "console.csp.ContentSecurityPolicyMiddleware",
     "config.problems.ProblemMiddleware",
 ]
 ROOT_URLCONF = "config.urls"
@@ -226,7 +235,7 @@ SPECTACULAR_SETTINGS = {
         "StepStateEnum": [state.value for state in StepState],
         "LifecycleEnum": [member.value for member in Lifecycle],
         "PhaseEnum": [member.value for member in Phase],
-        "TruthEnum": [member.value for member in Truth],
+        "TruthEnum": [member.value for member in ConditionStatus],
         "ConditionTypeEnum": [member.value for member in ConditionType],
         "PrincipalKindEnum": [member.value for member in PrincipalKind],
         "VerdictEnum": [member.value for member in Verdict],

@@ -21,7 +21,7 @@ from tenants.roles import Permission
 
 
 @dataclass(frozen=True, slots=True)
-class Destination:
+class NavigationItem:
     """A link in the sidebar."""
 
     title: str
@@ -42,7 +42,7 @@ _NAVIGATION = (
 )
 
 
-class Frame:
+class PageFrame:
     """Data for the page layout. Created lazily, so fragments and the operator site run no queries for it."""
 
     def __init__(self, request: HttpRequest) -> None:
@@ -63,12 +63,12 @@ class Frame:
         return fleet.announcements()
 
     @property
-    def navigation(self) -> Sequence[Destination]:
+    def navigation(self) -> Sequence[NavigationItem]:
         """The pages that the user's role can access."""
         match = self._request.resolver_match
         current = match.url_name or "" if match and match.namespace == "console" else ""
         return [
-            Destination(title, icon, reverse(page), current.startswith(prefixes))
+            NavigationItem(title, icon, reverse(page), current.startswith(prefixes))
             for title, icon, page, permission, prefixes in _NAVIGATION
             if permission in self.actor.permissions
         ]
@@ -87,7 +87,7 @@ def frame(request: HttpRequest) -> dict[str, Any]:
     """Return the page frame for signed-in users, the current time, and whether MFA and the mailbox are enabled."""
     user = getattr(request, "user", None)
     return {
-        "frame": SimpleLazyObject(lambda: Frame(request)) if user and user.is_authenticated else None,
+        "frame": SimpleLazyObject(lambda: PageFrame(request)) if user and user.is_authenticated else None,
         "moment": timezone.now(),
         "has_mfa": bool(settings.MFA_SUPPORTED_TYPES),
         "has_mailbox": settings.MAILBOX_DIR is not None,

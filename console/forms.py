@@ -8,9 +8,16 @@ from typing import Any, ClassVar
 
 from django import forms
 
-from console.words import ROLE_NOTES, STAGE_NOTES, every_days, every_hours, layout, wording_of
+from console.labels import (
+    ROLE_DESCRIPTIONS,
+    STAGE_LABELS,
+    format_day_interval,
+    format_hour_interval,
+    format_layout,
+    label_for,
+)
 from provisioning.catalogue import version_order
-from provisioning.selectors import BackupView
+from provisioning.selectors import BackupDetail
 from provisioning.spec import ClusterRequest
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.roles import Permission, Role
@@ -42,7 +49,7 @@ class ClusterForm(forms.Form):
     """A new cluster. Choices come from the catalogue, limited to compatible ones when starting from a backup."""
 
     name = name_field(help_text=f"Up to {MAX_NAME_LENGTH} characters. You can change it later.", placeholder="orders")
-    stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_NOTES.items()), initial="dev")
+    stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_LABELS.items()), initial="dev")
     plan_type = forms.ChoiceField(
         label="Size",
         widget=forms.RadioSelect,
@@ -52,20 +59,20 @@ class ClusterForm(forms.Form):
     region = forms.ChoiceField(required=False)
     from_backup = forms.UUIDField(required=False, widget=forms.HiddenInput)
 
-    def __init__(self, *args: Any, catalogue: Any, backup: BackupView | None = None, **kwargs: Any) -> None:
+    def __init__(self, *args: Any, catalogue: Any, backup: BackupDetail | None = None, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         compatible = _BackupFilter(backup)
         self._set_choices("region", _region_choices(catalogue.regions))
-        self._set_choices("plan_type", size_choices(filter(compatible.size, catalogue.plan_types)))
+        self._set_choices("plan_type", size_choices(filter(compatible.size, catalogue.sizes)))
         self._set_choices("release", list(_release_choices(catalogue.channels, compatible)))
         for name, value in compatible.initial.items():
             options = [option for option, _ in getattr(self.fields[name], "choices", ())]
             if value in options or not options:
                 self.initial[name] = value
-        if future_sizes := "; ".join(row.name for row in catalogue.later_plan_types):
+        if future_sizes := "; ".join(row.name for row in catalogue.future_sizes):
             self.fields["plan_type"].help_text = f"These sizes are not available yet: {future_sizes}."
 
-    def request(self) -> ClusterRequest:
+    def to_request(self) -> ClusterRequest:
         """Build the cluster request from validated data."""
         data = self.cleaned_data
         channel, release = data["release"].split("/")
@@ -98,7 +105,7 @@ class ClusterForm(forms.Form):
 class _BackupFilter:
     """Selects the sizes and releases that are compatible with a backup. Without a backup, all available ones match."""
 
-    def __init__(self, backup: BackupView | None) -> None:
+    def __init__(self, backup: BackupDetail | None) -> None:
         self._row = backup.row if backup else None
 
     @property
@@ -109,7 +116,7 @@ class _BackupFilter:
         return {
             "name": f"{source.name[: MAX_NAME_LENGTH - 5]} copy",
             "stage": source.stage,
-            "plan_type": source.plan_type_id,
+            "plan_type": source.size_id,
             "release": f"{source.channel_id}/{self._row.release_id}",
             "region": source.region_id,
             "from_backup": self._row.pk,
@@ -139,7 +146,7 @@ def _region_choices(regions: Sequence[Any]) -> list[tuple[str, str]]:
 def _region_notice(region: Any) -> str:
     if region.maintenance_since is not None:
         return " (in maintenance: creation is queued)"
-    return " (unreachable: creation is queued)" if region.silent_since is not None else ""
+    return " (unreachable: creation is queued)" if region.unreachable_since is not None else ""
 
 
 def size_choices(sizes: Iterable[Any]) -> list[tuple[str, str]]:
@@ -151,7 +158,7 @@ def size_choices(sizes: Iterable[Any]) -> list[tuple[str, str]]:
 def size_label(row: Any) -> str:
     """Describe a size: its layout, and the memory and disk of each node."""
     suffix = " per node" if row.brokers > 1 else ""
-    shape = layout(row.brokers, row.partitions, row.replication_factor)
+    shape = format_layout(row.brokers, row.partitions, row.replication_factor)
     return f"{row.name}: {shape}, {row.memory_mib} MiB memory and {row.disk_mib} MiB disk{suffix}"
 
 
@@ -175,7 +182,7 @@ class ClusterSettingsForm(forms.Form):
     """Cluster settings that do not affect the engine."""
 
     name = name_field()
-    stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_NOTES.items()))
+    stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_LABELS.items()))
     is_protected = forms.BooleanField(
         label="Protect against deletion",
         required=False,
@@ -193,16 +200,16 @@ class ConfirmForm(forms.Form):
 class ChoiceForm(ConfirmForm):
     """Confirms a change that requires choosing one option. The list of options may be empty."""
 
-    chosen: ClassVar[str]
+    choice_field: ClassVar[str]
 
     def __init__(self, *args: Any, choices: Iterable[tuple[str, str]], **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        field = self.fields[self.chosen]
+        field = self.fields[self.choice_field]
         assert isinstance(field, forms.ChoiceField)
         self.choices = field.choices = list(choices)
         field.initial = self.choices[0][0] if self.choices else None
 
-    def wish(self) -> dict[str, Any]:
+    def service_arguments(self) -> dict[str, Any]:
         """Return the service's extra arguments: the validated data, or the initial values of an unbound form."""
         values = self.cleaned_data if self.is_bound else {name: field.initial for name, field in self.fields.items()}
         return {name: value for name, value in values.items() if name != "generation"}
@@ -211,14 +218,14 @@ class ChoiceForm(ConfirmForm):
 class ResizeForm(ChoiceForm):
     """The target size of a cluster."""
 
-    chosen = "plan_type"
+    choice_field = "plan_type"
     plan_type = forms.ChoiceField(label="Size", widget=forms.RadioSelect)
 
 
 class UpgradeForm(ChoiceForm):
     """The target release of an upgrade, and whether to skip the backup."""
 
-    chosen = "release"
+    choice_field = "release"
     release = forms.ChoiceField(label="Engine release", widget=forms.RadioSelect)
     without_backup = forms.BooleanField(
         label="Skip the backup before upgrading",
@@ -249,8 +256,8 @@ class ScheduleForm(ConfirmForm):
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        self._set_choices("backup_every_hours", _HOURS, every_hours)
-        self._set_choices("drill_every_days", _DAYS, every_days)
+        self._set_choices("backup_every_hours", _HOURS, format_hour_interval)
+        self._set_choices("drill_every_days", _DAYS, format_day_interval)
 
     def _set_choices(self, name: str, presets: Iterable[int], describe: Callable[[int], str]) -> None:
         """Offer the preset intervals plus the current one, which may have been set through the REST API."""
@@ -268,7 +275,7 @@ class TypedNameForm(ConfirmForm):
         widget=forms.TextInput(attrs={"autocomplete": "off", "spellcheck": "false"}),
         error_messages={"required": "Type the cluster’s name to confirm."},
     )
-    deed = "delete it"
+    purpose = "delete it"
 
     def __init__(self, *args: Any, expected_name: str, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -278,20 +285,20 @@ class TypedNameForm(ConfirmForm):
         """Require the exact name."""
         typed: str = self.cleaned_data["typed_name"]
         if typed.strip() != self._expected_name:
-            raise forms.ValidationError(f"The name does not match. Type “{self._expected_name}” to {self.deed}.")
+            raise forms.ValidationError(f"The name does not match. Type “{self._expected_name}” to {self.purpose}.")
         return typed
 
 
 class RestoreForm(TypedNameForm):
     """Confirms replacing a cluster's data with a backup."""
 
-    deed = "replace its data"
+    purpose = "replace its data"
 
 
 class FormerDataForm(TypedNameForm):
     """Confirms deleting the data of a cluster's former engine."""
 
-    deed = "delete the old data"
+    purpose = "delete the old data"
 
 
 class DeletionForm(TypedNameForm):
@@ -332,7 +339,7 @@ class ApiCredentialForm(CredentialForm):
         super().__init__(*args, **kwargs)
         field = self.fields["scopes"]
         assert isinstance(field, forms.MultipleChoiceField)
-        field.choices = [(scope.value, wording_of(scope).word) for scope in scopes]
+        field.choices = [(scope.value, label_for(scope).text) for scope in scopes]
 
 
 class ExpiryForm(forms.Form):
@@ -367,13 +374,15 @@ class InvitationForm(forms.Form):
         super().__init__(*args, **kwargs)
         field = self.fields["role"]
         assert isinstance(field, forms.ChoiceField)
-        field.choices = [(role.value, f"{wording_of(role).word}: {ROLE_NOTES[role]}") for role in Role if role in roles]
+        field.choices = [
+            (role.value, f"{label_for(role).text}: {ROLE_DESCRIPTIONS[role]}") for role in Role if role in roles
+        ]
 
 
 class RoleForm(forms.Form):
     """A member's new role."""
 
-    role = forms.ChoiceField(choices=[(role.value, wording_of(role).word) for role in Role])
+    role = forms.ChoiceField(choices=[(role.value, label_for(role).text) for role in Role])
 
 
 class SessionForm(forms.Form):

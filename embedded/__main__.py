@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from embedded import parts
+from embedded import binaries
 from embedded.engine import provide_engine
 from embedded.environment import (
     ROLES,
@@ -16,7 +16,7 @@ from embedded.environment import (
     chosen_ports,
     detached_environment,
     environment,
-    refuse_foreign_settings,
+    refuse_unsupported_settings,
 )
 from embedded.errors import SetupError
 from embedded.home import locate, prepare_cache
@@ -37,14 +37,14 @@ def _dispatch(options: argparse.Namespace) -> int:
         return _exec(options.command, detached_environment())
     if options.action == "engine-release":
         return _install_engine(options.version)
-    refuse_foreign_settings(also=(TEST_KUBECONFIG,) if options.action == "bench" else ())
+    refuse_unsupported_settings(also=(TEST_KUBECONFIG,) if options.action == "bench" else ())
     if options.action == "run":
         return _run(options.role, options.command)
     # Every product process starts through `run`, which should not pay for these imports.
     from embedded import backups, demo, machine, testbench  # noqa: PLC0415
 
     if options.action == "bench":
-        return testbench.run_on_bench(words_of(options.command))
+        return testbench.run_on_bench(strip_separator(options.command))
     home, ports = locate(), chosen_ports()
     if options.action == "demo":
         return demo.run(home, ports, once=options.once)
@@ -93,12 +93,12 @@ def _install_engine(version: str | None) -> int:
 
 def _run(role: str, command: list[str]) -> int:
     home = locate()
-    if not home.is_ours:
+    if not home.has_marker:
         raise SetupError(f"{home.root} is not a Flowplane state directory yet: run `make demo` first.")
-    return _exec(command, environment(home, parts.provide(home.cache), role))
+    return _exec(command, environment(home, binaries.provide_binaries(home.cache), role))
 
 
-def words_of(command: list[str]) -> list[str]:
+def strip_separator(command: list[str]) -> list[str]:
     """Return the arguments after `--`."""
     argv = command[1:] if command[:1] == ["--"] else command
     if not argv:
@@ -108,7 +108,7 @@ def words_of(command: list[str]) -> list[str]:
 
 def _exec(command: list[str], variables: dict[str, str]) -> int:
     """Replace this process with the command, so that it receives signals and sets the exit status."""
-    argv = words_of(command)
+    argv = strip_separator(command)
     try:
         os.execvpe(argv[0], argv, variables)
     except OSError as error:

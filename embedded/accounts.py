@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from embedded.errors import SetupError
-from embedded.processes import identity, run
+from embedded.processes import run, user_arguments
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -66,7 +66,7 @@ def _create(name: str) -> None:
     run([*argv, "--shell", "/usr/sbin/nologin", name], purpose=f"Creating the system user {name}")
 
 
-def require_passage(folder: Path, account: Account | None, *, variable: str) -> None:
+def require_access(folder: Path, account: Account | None, *, variable: str) -> None:
     """Check that `account` can reach a folder. Never changes permissions.
 
     Raises:
@@ -85,5 +85,5 @@ def require_passage(folder: Path, account: Account | None, *, variable: str) -> 
 def _may_enter(folder: Path, account: Account) -> bool:
     """Test access as that user, so that groups, ACLs and mounts all apply."""
     test = shutil.which("test") or "/usr/bin/test"
-    result = subprocess.run([test, "-x", str(folder)], check=False, cwd="/", **identity(account))
+    result = subprocess.run([test, "-x", str(folder)], check=False, cwd="/", **user_arguments(account))
     return result.returncode == 0

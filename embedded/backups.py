@@ -10,42 +10,42 @@ from typing import TYPE_CHECKING
 from embedded import certificates, database, keyring
 from embedded.environment import base_environment
 from embedded.errors import SetupError
-from embedded.files import write_whole
+from embedded.files import write_atomically
 from embedded.home import prepare
-from embedded.machine import database_up, furnish, wait_for_web
+from embedded.machine import database_up, prepare_machine, wait_for_web
 from embedded.processes import run
 from embedded.setup import CHECKOUT, VENV
 from embedded.supervision import PRODUCT
 from provisioning.backends.local.layout import create_region
-from provisioning.catalogue import HOME_REGION
+from provisioning.catalogue import DEFAULT_REGION
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from embedded.environment import Ports
+    from embedded.environment import ServerPorts
     from embedded.home import Home
     from embedded.machine import Machine
     from embedded.supervision import Supervisor
 
 
-def back_up(home: Home, ports: Ports, to: Path) -> str:
+def back_up(home: Home, ports: ServerPorts, to: Path) -> str:
     """Back up the installation to a new file without interrupting it, and return a summary.
 
     Raises:
         SetupError: there is no state directory, or the backup failed.
     """
-    if not home.is_ours:
+    if not home.has_marker:
         raise SetupError(f"{home.root} is not a Flowplane state directory yet: run `make demo` first.")
-    machine = furnish(home, ports)
+    machine = prepare_machine(home, ports)
     is_new = not keyring.backup_identity_file(home).exists()
     recipient = keyring.ensure_backup_identity(home)
     with database_up(machine):
         output = machine.manage("owner", "installation_backup", "--to", str(to.absolute()), "--recipient", recipient)
-    hint = f"\nA private key for backups was created, and `demo-down PURGE=1` deletes it. {keyring.KEEP_ELSEWHERE}"
+    hint = f"\nA private key for backups was created, and `demo-down PURGE=1` deletes it. {keyring.KEY_STORAGE_ADVICE}"
     return output.strip() + (hint if is_new else "")
 
 
-def restore(home: Home, ports: Ports, source: Path, identity: Path | None) -> str:
+def restore(home: Home, ports: ServerPorts, source: Path, identity: Path | None) -> str:
     """Restore a backup into a new or existing state directory, and return a summary.
 
     A running product is stopped and restarted, while its engines keep running. A stopped product stays stopped.
@@ -60,13 +60,13 @@ def restore(home: Home, ports: Ports, source: Path, identity: Path | None) -> st
     arguments = ["--from", str(source.absolute()), "--identity", str(key.absolute())]
     is_fresh = not home.database_folder.exists()
     _restore_secrets(home, arguments)
-    machine = furnish(home, ports)
+    machine = prepare_machine(home, ports)
     with database_up(machine) as supervisor, _product_stopped(machine, supervisor):
-        database.provide_roles(home, machine.parts)
+        database.provide_roles(home, machine.binaries)
         output = machine.manage("owner", "installation_restore", *arguments)
     if is_fresh:
         # `bootstrap` creates a region's folder only together with its row, and the row came from the backup.
-        create_region(home.region / HOME_REGION.slug)
+        create_region(home.region / DEFAULT_REGION.slug)
     return output.strip()
 
 
@@ -105,7 +105,7 @@ def _restore_secrets(home: Home, arguments: list[str]) -> None:
             "FLOWPLANE_HOME, or delete this one with `make demo-down PURGE=1`."
         )
     for target, text in contents.items():
-        write_whole(target, text, mode=0o644 if target == home.certificate else 0o600)
+        write_atomically(target, text, mode=0o644 if target == home.certificate else 0o600)
 
 
 @contextlib.contextmanager

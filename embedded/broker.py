@@ -7,12 +7,12 @@ import time
 from typing import TYPE_CHECKING
 
 from embedded.errors import SetupError
-from embedded.files import write_whole
+from embedded.files import write_atomically
 from embedded.processes import processes_inside, runs_inside, stop
 
 if TYPE_CHECKING:
+    from embedded.binaries import Binaries
     from embedded.home import Home
-    from embedded.parts import Parts
 
 START_SECONDS = 30.0
 
@@ -34,12 +34,12 @@ databases 1
 def configure(home: Home) -> None:
     """Write the server's configuration. Redis itself replaces a socket left by a killed server."""
     text = CONFIGURATION.format(socket=home.broker_socket, folder=home.redis)
-    write_whole(home.redis / "redis.conf", text)
+    write_atomically(home.redis / "redis.conf", text)
 
 
-def server_command(home: Home, parts: Parts) -> list[str]:
+def server_command(home: Home, binaries: Binaries) -> list[str]:
     """Return the command that runs the server in the foreground. SIGTERM stops it."""
-    return [str(parts.redis / "redis-server"), str(home.redis / "redis.conf")]
+    return [str(binaries.redis / "redis-server"), str(home.redis / "redis.conf")]
 
 
 def stop_strays(home: Home) -> None:

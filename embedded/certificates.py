@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from embedded.errors import SetupError
-from embedded.files import write_whole
+from embedded.files import write_atomically
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -57,8 +57,8 @@ def _ensure_authority(home: Home, now: datetime) -> tuple[x509.Certificate, ec.E
     # The certificate is written last. Until it exists no client trusts the key, so both can be recreated.
     if not home.certificate.exists():
         key = ec.generate_private_key(ec.SECP256R1())
-        write_whole(authority_key_file(home), _key_text(key), mode=0o600)
-        write_whole(home.certificate, _certificate_text(_build_authority(key, now)))
+        write_atomically(authority_key_file(home), _key_text(key), mode=0o600)
+        write_atomically(home.certificate, _certificate_text(_build_authority(key, now)))
     try:
         stored_key = serialization.load_pem_private_key(authority_key_file(home).read_bytes(), password=None)
         certificate = x509.load_pem_x509_certificate(home.certificate.read_bytes())
@@ -109,8 +109,8 @@ def _issue_server_certificate(
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(issuer_key_id), critical=False)
         .sign(authority_key, hashes.SHA256())
     )
-    write_whole(server_key_file(home), _key_text(key), mode=0o600)
-    write_whole(server_certificate_file(home), _certificate_text(certificate))
+    write_atomically(server_key_file(home), _key_text(key), mode=0o600)
+    write_atomically(server_certificate_file(home), _certificate_text(certificate))
 
 
 def _is_server_certificate_good(home: Home, authority: x509.Certificate, now: datetime) -> bool:

@@ -12,15 +12,15 @@ import psycopg
 from embedded.accounts import invoking_user
 from embedded.environment import ROLES, base_environment
 from embedded.errors import SetupError
-from embedded.files import write_whole
-from embedded.processes import Process, processes_inside, run, runs_inside, stop
+from embedded.files import write_atomically
+from embedded.processes import OsProcess, processes_inside, run, runs_inside, stop
 from embedded.setup import CHECKOUT
 
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from embedded.binaries import Binaries
     from embedded.home import Home
-    from embedded.parts import Parts
 
 SUPERUSER = "postgres"
 START_SECONDS = 60.0
@@ -52,19 +52,19 @@ full_page_writes = off
 """
 
 
-def initialise(home: Home, parts: Parts) -> None:
+def initialise(home: Home, binaries: Binaries) -> None:
     """Create the data folder once. It appears atomically, so a killed run can be repeated.
 
     Raises:
         SetupError: the data is from another major version, or initdb failed.
     """
     if home.database_folder.exists():
-        _require_same_major_version(home, parts)
+        _require_same_major_version(home, binaries)
         return
     unfinished = home.postgres / "data.unfinished"
     shutil.rmtree(unfinished, ignore_errors=True)
     argv: list[str | Path] = [
-        parts.postgres / "bin" / "initdb",
+        binaries.postgres / "bin" / "initdb",
         "--pgdata",
         unfinished,
         "--username",
@@ -77,7 +77,7 @@ def initialise(home: Home, parts: Parts) -> None:
     unfinished.rename(home.database_folder)
 
 
-def _require_same_major_version(home: Home, binaries: Parts) -> None:
+def _require_same_major_version(home: Home, binaries: Binaries) -> None:
     data_major = (home.database_folder / "PG_VERSION").read_text(encoding="ascii").strip()
     output = run([binaries.postgres / "bin" / "postgres", "--version"], purpose="Reading the PostgreSQL version")
     server_major = output.split()[-1].partition(".")[0]
@@ -104,14 +104,14 @@ def configure(home: Home, *, durable: bool = True) -> None:
 
 
 def _write_for_server(home: Home, path: Path, content: str) -> None:
-    write_whole(path, content, mode=0o600)
+    write_atomically(path, content, mode=0o600)
     if home.account is not None:
         shutil.chown(path, home.account.uid, home.account.gid)
 
 
-def server_command(home: Home, parts: Parts) -> list[str]:
+def server_command(home: Home, binaries: Binaries) -> list[str]:
     """Return the command that runs the server in the foreground. SIGINT stops it quickly and cleanly."""
-    return [str(parts.postgres / "bin" / "postgres"), "-D", str(home.database_folder)]
+    return [str(binaries.postgres / "bin" / "postgres"), "-D", str(home.database_folder)]
 
 
 def stop_strays(home: Home) -> None:
@@ -121,7 +121,7 @@ def stop_strays(home: Home) -> None:
     """
     lock = home.database_folder / "postmaster.pid"
     if lock.exists():
-        server = Process(int(lock.read_text(encoding="ascii").split()[0]))
+        server = OsProcess(int(lock.read_text(encoding="ascii").split()[0]))
         stop([server], lambda process: runs_inside(process, home.database_folder), first=signal.SIGINT)
     stop(processes_inside(home.database_folder), lambda process: runs_inside(process, home.database_folder))
     for stale_file in (lock, home.postgres / ".s.PGSQL.5432", home.postgres / ".s.PGSQL.5432.lock"):
@@ -151,8 +151,8 @@ def superuser_address(home: Home) -> str:
     return f"host={home.postgres} port=5432 user={SUPERUSER} dbname=postgres"
 
 
-def provide_roles(home: Home, parts: Parts) -> None:
+def provide_roles(home: Home, binaries: Binaries) -> None:
     """Run the same file that a database administrator runs in production. Harmless when repeated."""
-    argv: list[str | Path] = [parts.postgres / "bin" / "psql", "--no-psqlrc", "--quiet", "--tuples-only", "--dbname"]
+    argv: list[str | Path] = [binaries.postgres / "bin" / "psql", "--no-psqlrc", "--quiet", "--tuples-only", "--dbname"]
     argv += [superuser_address(home), "--file", CHECKOUT / "config" / "sql" / "roles.sql"]
     run(argv, purpose="Creating the database roles", env=base_environment())

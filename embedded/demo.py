@@ -8,20 +8,20 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from embedded import keyring
-from embedded.doors import Visitor
 from embedded.errors import SetupError
 from embedded.home import prepare
+from embedded.http_client import UserClient
 from embedded.journey import Journey
-from embedded.machine import Machine, furnish, held, running
+from embedded.machine import Machine, lock_home, prepare_machine, running
 from embedded.processes import INTERRUPTED
 from embedded.terminal import Terminal
 
 if TYPE_CHECKING:
-    from embedded.environment import Ports
+    from embedded.environment import ServerPorts
     from embedded.home import Home
 
 
-def run(home: Home, ports: Ports, *, once: bool) -> int:
+def run(home: Home, ports: ServerPorts, *, once: bool) -> int:
     """Run the demo and return its exit status: 0 if it completed, 130 if it was interrupted earlier.
 
     Raises:
@@ -29,9 +29,9 @@ def run(home: Home, ports: Ports, *, once: bool) -> int:
     """
     terminal = Terminal()
     prepare(home)
-    with held(home):
+    with lock_home(home):
         with terminal.step("Prepare folders, programs, keys and certificates"):
-            machine = furnish(home, ports)
+            machine = prepare_machine(home, ports)
         return _run_demo(machine, terminal, once=once)
 
 
@@ -40,16 +40,16 @@ def _run_demo(machine: Machine, terminal: Terminal, *, once: bool) -> int:
     login = choose_login(machine.home, terminal)
     try:
         with running(machine, terminal.step) as supervisor:
-            journey = Journey(machine.home, terminal, Visitor(machine.ports.public_url), login)
-            counts = journey.travel()
+            journey = Journey(machine.home, terminal, UserClient(machine.ports.public_url), login)
+            counts = journey.run()
             _require_all_outcomes(counts)
             done = True
             _print_results(machine, terminal, journey, counts)
             if not once:
-                terminal.say("\nServing until Ctrl-C; `make demo-down` stops it from another terminal.")
+                terminal.print_line("\nServing until Ctrl-C; `make demo-down` stops it from another terminal.")
                 supervisor.wait()
     except KeyboardInterrupt:
-        terminal.say("\nStopped. The state is kept, and `make demo` resumes from it.")
+        terminal.print_line("\nStopped. The state is kept, and `make demo` resumes from it.")
         return 0 if done else INTERRUPTED
     return 0
 
@@ -62,7 +62,7 @@ def choose_login(home: Home, terminal: Terminal) -> keyring.Login:
     if not home.database_folder.exists():
         return login
     # A restored database may already contain the default address, but backups do not include its password.
-    terminal.say("Found a database but no demo login. The demo creates its own account and cluster.")
+    terminal.print_line("Found a database but no demo login. The demo creates its own account and cluster.")
     return replace(login, email=login.email.replace("@", f"-{secrets.token_hex(3)}@"))
 
 
@@ -74,14 +74,14 @@ def _require_all_outcomes(counts: dict[str, Any]) -> None:
 
 
 def _print_results(machine: Machine, terminal: Terminal, journey: Journey, counts: dict[str, Any]) -> None:
-    terminal.say("")
-    terminal.summary()
-    terminal.say(
+    terminal.print_line("")
+    terminal.print_summary()
+    terminal.print_line(
         f"\n[bold]{counts['fulfilled']} orders fulfilled[/bold], {counts['refused']} refused for lack of stock, "
         f"{counts['payment_retried']} paid after a retry.\n"
     )
-    terminal.say(f"Console   [bold]{machine.ports.public_url}[/bold]")
-    terminal.say(f"Login     {journey.login.email}   {journey.login.password}")
-    terminal.say(f"Mailbox   {machine.ports.public_url}/mailbox")
-    terminal.say(f"State     {machine.home.root}")
+    terminal.print_line(f"Console   [bold]{machine.ports.public_url}[/bold]")
+    terminal.print_line(f"Login     {journey.login.email}   {journey.login.password}")
+    terminal.print_line(f"Mailbox   {machine.ports.public_url}/mailbox")
+    terminal.print_line(f"State     {machine.home.root}")
     sys.stdout.flush()

@@ -15,7 +15,15 @@ import sysconfig
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from embedded.files import UNFINISHED, alone, digest, drop_unfinished, make_open_folder, open_to_all, write_whole
+from embedded.files import (
+    UNFINISHED,
+    create_readable_folder,
+    digest,
+    drop_unfinished,
+    file_lock,
+    make_world_readable,
+    write_atomically,
+)
 from embedded.processes import run
 from embedded.setup import CHECKOUT
 
@@ -23,7 +31,7 @@ SOURCE = CHECKOUT / "engine"
 LOCK = CHECKOUT / "requirements" / "engine.txt"
 PYTHON = Path(sys.executable).resolve()
 # Half of an installed Python; a node needs none of it.
-LEFT_OUT = (
+EXCLUDED = (
     *("site-packages", "test", "tests", "idlelib", "tkinter", "turtledemo", "lib2to3", "ensurepip"),
     *("__pycache__", "*.a", "config-*"),
 )
@@ -44,11 +52,11 @@ def provide_engine(cache: Path, *, version: str | None = None) -> Path:
         SetupError: it cannot be built or installed.
     """
     releases = cache / "engine"
-    make_open_folder(releases)
+    create_readable_folder(releases)
     runtime = digest(LOCK.read_bytes(), sys.version.encode(), bytes(PYTHON), PROGRAM.encode())
     # Caches which wheel these sources produce: every embedded process needs it, and a build takes a second.
     built = releases / f".built-{digest(runtime.encode(), (version or '').encode(), *_read_sources())}"
-    with alone(releases):
+    with file_lock(releases):
         if built.exists() and (release := releases / built.read_text(encoding="utf-8")).is_dir():
             return release
         drop_unfinished(releases)
@@ -57,7 +65,7 @@ def provide_engine(cache: Path, *, version: str | None = None) -> Path:
             release = releases / f"{wheel.name.split('-')[1]}-{digest(wheel.read_bytes())}-{runtime[:8]}"
             if not release.exists():
                 _install_release(wheel, releases / f".runtime-{runtime}", Path(folder) / "release").rename(release)
-        write_whole(built, release.name)
+        write_atomically(built, release.name)
     return release
 
 
@@ -85,7 +93,7 @@ def _install_release(wheel: Path, runtime: Path, unfinished: Path) -> Path:
     # Hard links, so that files shared between releases are stored once.
     shutil.copytree(runtime, unfinished, symlinks=True, copy_function=os.link)
     _install(unfinished / "engine", wheel)
-    open_to_all(unfinished)
+    make_world_readable(unfinished)
     return unfinished
 
 
@@ -98,14 +106,14 @@ def _install_runtime(folder: Path) -> None:
     if os.geteuid() == 0 and not all(parent.stat().st_mode & stat.S_IXOTH for parent in PYTHON.parents):
         _copy_python(folder / "python")
         python = f'"$here/python/bin/{PYTHON.name}"'
-    write_whole(folder / "flowplane-engine", PROGRAM.format(python=python), mode=0o755)
+    write_atomically(folder / "flowplane-engine", PROGRAM.format(python=python), mode=0o755)
 
 
 def _copy_python(target: Path) -> None:
     base, standard = Path(sys.base_prefix), Path(sysconfig.get_path("stdlib"))
     (target / "bin").mkdir(parents=True)
     shutil.copy(PYTHON, target / "bin")
-    shutil.copytree(standard, target / standard.relative_to(base), ignore=shutil.ignore_patterns(*LEFT_OUT))
+    shutil.copytree(standard, target / standard.relative_to(base), ignore=shutil.ignore_patterns(*EXCLUDED))
     for library in (base / "lib").glob("*.so*"):
         shutil.copy(library, target / "lib", follow_symlinks=False)
     # A node cannot write here, so it would compile these at each start.

@@ -15,13 +15,13 @@ from embedded.setup import CHECKOUT
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from embedded.binaries import Binaries
     from embedded.home import Home
-    from embedded.parts import Parts
 
 # Each kind of process has its own database role.
 ROLES = {"owner": "flowplane_owner", "app": "flowplane_app", "system": "flowplane_system"}
 # Settings of `python -m embedded` itself.
-OWN = (
+EMBEDDED_SETTINGS = (
     "FLOWPLANE_HOME",
     "FLOWPLANE_CACHE",
     "FLOWPLANE_WEB_PORT",
@@ -33,7 +33,7 @@ OWN = (
 TEST_KUBECONFIG = "FLOWPLANE_TEST_KUBECONFIG"
 TEST_KUBECONFIG_INSIDE = "TESTBED_KUBECONFIG"
 # Product settings that the user can override in the demo. All others are derived from the state directory.
-CHOOSABLE = tuple(
+OVERRIDABLE_SETTINGS = tuple(
     f"FLOWPLANE_{name}"
     for name in (
         "OFFERING",
@@ -53,11 +53,11 @@ CHOOSABLE = tuple(
     )
 )
 # libpq's variables could redirect processes to another server, and Django's to other settings.
-FOREIGN_PREFIXES = ("FLOWPLANE_", "PG", "DJANGO_SETTINGS_MODULE")
+DROPPED_PREFIXES = ("FLOWPLANE_", "PG", "DJANGO_SETTINGS_MODULE")
 
 
 @dataclass(frozen=True)
-class Ports:
+class ServerPorts:
     """Where the web process and the backup store listen, on 127.0.0.1 only."""
 
     plain: int = 8080
@@ -73,17 +73,17 @@ class Ports:
         return f"https://localhost:{self.tls}"
 
 
-def chosen_ports(environ: Mapping[str, str] | None = None) -> Ports:
+def chosen_ports(environ: Mapping[str, str] | None = None) -> ServerPorts:
     """Return the ports configured in the environment.
 
     Raises:
         SetupError: a port is invalid, privileged or used twice.
     """
     environ = os.environ if environ is None else environ
-    ports = Ports(
-        _port(environ, "FLOWPLANE_WEB_PORT", Ports.plain),
-        _port(environ, "FLOWPLANE_WEB_TLS_PORT", Ports.tls),
-        _port(environ, "FLOWPLANE_STORE_PORT", Ports.store),
+    ports = ServerPorts(
+        _port(environ, "FLOWPLANE_WEB_PORT", ServerPorts.plain),
+        _port(environ, "FLOWPLANE_WEB_TLS_PORT", ServerPorts.tls),
+        _port(environ, "FLOWPLANE_STORE_PORT", ServerPorts.store),
     )
     if len({ports.plain, ports.tls, ports.store}) < 3:
         raise SetupError(
@@ -100,14 +100,14 @@ def _port(environ: Mapping[str, str], variable: str, default: int) -> int:
     return int(value)
 
 
-def refuse_foreign_settings(environ: Mapping[str, str] | None = None, *, also: tuple[str, ...] = ()) -> None:
+def refuse_unsupported_settings(environ: Mapping[str, str] | None = None, *, also: tuple[str, ...] = ()) -> None:
     """Reject FLOWPLANE_ variables that embedded mode would ignore, except those in `also`.
 
     Raises:
         SetupError: lists the rejected and the supported variables.
     """
     environ = os.environ if environ is None else environ
-    known = {*OWN, *CHOOSABLE, *also}
+    known = {*EMBEDDED_SETTINGS, *OVERRIDABLE_SETTINGS, *also}
     if unknown := sorted(name for name in environ if name.startswith("FLOWPLANE_") and name not in known):
         raise SetupError(
             f"{', '.join(unknown)}: embedded mode sets this variable itself, or does not know it. Remove it from the "
@@ -115,23 +115,28 @@ def refuse_foreign_settings(environ: Mapping[str, str] | None = None, *, also: t
         )
 
 
-def chosen_settings(home: Home, ports: Ports, environ: Mapping[str, str] | None = None) -> dict[str, str]:
+def chosen_settings(home: Home, ports: ServerPorts, environ: Mapping[str, str] | None = None) -> dict[str, str]:
     """Return the variables that give a child `python -m embedded` the same state directory and overrides."""
     environ = os.environ if environ is None else environ
     values = (str(home.root), str(home.cache), str(ports.plain), str(ports.tls), str(ports.store))
-    chosen = {name: environ[name] for name in CHOOSABLE if environ.get(name)}
-    return {**dict(zip(OWN, values, strict=True)), **chosen}
+    chosen = {name: environ[name] for name in OVERRIDABLE_SETTINGS if environ.get(name)}
+    return {**dict(zip(EMBEDDED_SETTINGS, values, strict=True)), **chosen}
 
 
 def base_environment(environ: Mapping[str, str] | None = None) -> dict[str, str]:
     """Return the environment without variables that would redirect Flowplane. Proxies and CA bundles are kept."""
     environ = os.environ if environ is None else environ
-    inherited = {name: value for name, value in environ.items() if not name.startswith(FOREIGN_PREFIXES)}
+    inherited = {name: value for name, value in environ.items() if not name.startswith(DROPPED_PREFIXES)}
     return {**inherited, "PYTHONUNBUFFERED": "1"}
 
 
 def environment(
-    home: Home, parts: Parts, role: str, *, ports: Ports | None = None, environ: Mapping[str, str] | None = None
+    home: Home,
+    binaries: Binaries,
+    role: str,
+    *,
+    ports: ServerPorts | None = None,
+    environ: Mapping[str, str] | None = None,
 ) -> dict[str, str]:
     """Return the whole environment of a process with this database role (`owner`, `app` or `system`).
 
@@ -142,16 +147,16 @@ def environment(
     return {
         **base_environment(environ),
         **_common(ports),
-        **{name: environ[name] for name in CHOOSABLE if environ.get(name)},
+        **{name: environ[name] for name in OVERRIDABLE_SETTINGS if environ.get(name)},
         **{f"FLOWPLANE_{name.upper()}_FILE": str(secret_file(home, name)) for name in SECRETS},
         "FLOWPLANE_DATABASE_URL": f"postgresql://{ROLES[role]}@/flowplane?host={home.postgres}",
-        "FLOWPLANE_POSTGRES_BIN": str(parts.postgres / "bin"),
+        "FLOWPLANE_POSTGRES_BIN": str(binaries.postgres / "bin"),
         "FLOWPLANE_BROKER_URL": f"redis+socket://{home.broker_socket}",
         "FLOWPLANE_EMAIL_URL": f"mailbox://{home.mailbox}",
         "FLOWPLANE_HOME": str(home.region),
         "FLOWPLANE_CACHE": str(home.cache),
         # If two folders have the same version, the last one wins: this checkout's.
-        "FLOWPLANE_ENGINE_RELEASES": f"{environ.get('FLOWPLANE_ENGINE_RELEASES', '')},{parts.engine}".lstrip(","),
+        "FLOWPLANE_ENGINE_RELEASES": f"{environ.get('FLOWPLANE_ENGINE_RELEASES', '')},{binaries.engine}".lstrip(","),
         "FLOWPLANE_CA_CERT_FILE": str(home.certificate),
         "FLOWPLANE_CA_KEY_FILE": str(certificates.authority_key_file(home)),
         **({"FLOWPLANE_ENGINE_USER": home.account.name} if home.account else {}),
@@ -163,7 +168,7 @@ def detached_environment(environ: Mapping[str, str] | None = None) -> dict[str, 
     nowhere = Path("/nonexistent")
     return {
         **base_environment(environ),
-        **_common(Ports()),
+        **_common(ServerPorts()),
         **{f"FLOWPLANE_{name.upper()}": generate() for name, generate in SECRETS.items()},
         "FLOWPLANE_DATABASE_URL": f"postgresql://{ROLES['owner']}@/flowplane?host={nowhere}",
         "FLOWPLANE_BROKER_URL": f"redis+socket://{nowhere}/redis.sock",
@@ -175,7 +180,7 @@ def detached_environment(environ: Mapping[str, str] | None = None) -> dict[str, 
     }
 
 
-def _common(ports: Ports) -> dict[str, str]:
+def _common(ports: ServerPorts) -> dict[str, str]:
     return {
         "FLOWPLANE_PUBLIC_URL": ports.public_url,
         "FLOWPLANE_API_URL": ports.api_url,

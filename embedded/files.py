@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 UNFINISHED = ".unfinished-"
 
 
-def write_whole(path: Path, text: str, *, mode: int = 0o644) -> None:
+def write_atomically(path: Path, text: str, *, mode: int = 0o644) -> None:
     """Write a file so that readers see either the old or the new content, even after a crash."""
     handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
     try:
@@ -44,7 +44,7 @@ def digest(*parts: bytes) -> str:
 
 
 @contextlib.contextmanager
-def alone(path: Path, refusal: str | None = None) -> Iterator[None]:
+def file_lock(path: Path, busy_message: str | None = None) -> Iterator[None]:
     """Hold an exclusive lock on a file or folder. The kernel releases it when the process exits.
 
     Wait if it is already locked or, with `busy_message`, raise that message as a SetupError.
@@ -52,10 +52,10 @@ def alone(path: Path, refusal: str | None = None) -> Iterator[None]:
     flags = os.O_RDONLY if path.is_dir() else os.O_RDWR | os.O_CREAT
     handle = os.open(path, flags | os.O_CLOEXEC, 0o600)
     try:
-        fcntl.flock(handle, fcntl.LOCK_EX | (fcntl.LOCK_NB if refusal else 0))
+        fcntl.flock(handle, fcntl.LOCK_EX | (fcntl.LOCK_NB if busy_message else 0))
         yield
     except BlockingIOError:
-        raise SetupError(refusal or "") from None
+        raise SetupError(busy_message or "") from None
     finally:
         os.close(handle)
 
@@ -66,13 +66,13 @@ def drop_unfinished(folder: Path) -> None:
         shutil.rmtree(path)
 
 
-def make_open_folder(folder: Path) -> None:
+def create_readable_folder(folder: Path) -> None:
     """Create a folder that every user can read, regardless of the umask."""
     folder.mkdir(exist_ok=True)
     folder.chmod(0o755)
 
 
-def open_to_all(folder: Path) -> None:
+def make_world_readable(folder: Path) -> None:
     """Make a tree readable by all users and writable only by its owner.
 
     Files in bin folders become executable, because some installers drop that bit.

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from embedded.accounts import Account, require_passage, service_account
+from embedded.accounts import Account, require_access, service_account
 from embedded.errors import SetupError
-from embedded.files import write_whole
+from embedded.files import write_atomically
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -95,7 +95,7 @@ class Home:
         return self.authority / "ca.pem"
 
     @property
-    def is_ours(self) -> bool:
+    def has_marker(self) -> bool:
         """Whether Flowplane's marker file exists. A folder without it is never emptied."""
         return (self.root / MARKER).is_file()
 
@@ -131,7 +131,7 @@ def prepare(home: Home) -> None:
     _require_marked_or_empty(home)
     _create_reachable(home.root, home.account, "FLOWPLANE_HOME")
     prepare_cache(home)
-    write_whole(home.root / MARKER, MARKER_TEXT)
+    write_atomically(home.root / MARKER, MARKER_TEXT)
     for folder in (home.authority, home.region):
         _create_folder(folder, 0o755)
     for folder in (home.secrets, home.mailbox, home.logs, home.run):
@@ -149,7 +149,7 @@ def purge(home: Home) -> None:
     """Permanently delete the state directory, but not the cache. Refuse a folder without the marker."""
     if not home.root.exists():
         return
-    if not home.is_ours:
+    if not home.has_marker:
         raise SetupError(f"{home.root} has no {MARKER} file, so it was not deleted.")
     # Delete the marker last, so that an interrupted deletion can be repeated.
     for entry in sorted(home.root.iterdir(), key=lambda path: path.name == MARKER):
@@ -176,7 +176,7 @@ def _require_short_names(home: Home) -> None:
 
 
 def _require_marked_or_empty(home: Home) -> None:
-    if home.root.exists() and not home.is_ours and any(home.root.iterdir()):
+    if home.root.exists() and not home.has_marker and any(home.root.iterdir()):
         raise SetupError(
             f"FLOWPLANE_HOME is {home.root}, which contains files that are not Flowplane's. Choose an empty folder."
         )
@@ -184,7 +184,7 @@ def _require_marked_or_empty(home: Home) -> None:
 
 def _create_reachable(folder: Path, account: Account | None, variable: str) -> None:
     _create_with_parents(folder, variable)
-    require_passage(folder.parent, account, variable=variable)
+    require_access(folder.parent, account, variable=variable)
     folder.chmod(0o755)
 
 

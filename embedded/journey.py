@@ -13,10 +13,10 @@ from urllib.parse import quote
 from rich.markup import escape
 
 from embedded import keyring
-from embedded.doors import Visitor, confirmation_path, is_served, pause, wait_for
 from embedded.errors import SetupError
-from embedded.files import write_whole
-from embedded.processes import end_session
+from embedded.files import write_atomically
+from embedded.http_client import UserClient, confirmation_path, is_served, pause, wait_for
+from embedded.processes import stop_session
 from embedded.setup import CHECKOUT, VENV
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from embedded.home import Home
     from embedded.keyring import Login
-    from embedded.terminal import Step, Terminal
+    from embedded.terminal import ProgressStep, Terminal
 
 ORGANIZATION = "Demo Traders"
 CLUSTER = "orders"
@@ -42,24 +42,24 @@ class Journey:
 
     home: Home
     terminal: Terminal
-    visitor: Visitor
+    client: UserClient
     login: Login
 
-    def travel(self) -> dict[str, Any]:
+    def run(self) -> dict[str, Any]:
         """Run all parts and return the order summary.
 
         Raises:
             SetupError: a part failed. The message names the part and the reason.
         """
-        self.enter()
-        self.join_organization()
-        self.get_cluster()
-        env_file = self.get_credentials()
+        self.ensure_signed_in()
+        self.ensure_organization()
+        self.ensure_cluster()
+        env_file = self.ensure_credentials()
         return self.fulfil_orders(env_file)
 
     # Account -------------------------------------------------------------------------------------------------------
 
-    def enter(self) -> None:
+    def ensure_signed_in(self) -> None:
         """Sign in with the login of an earlier demo, or sign up and confirm the address."""
         earlier = keyring.load_login(self.home)
         if earlier is not None and self._sign_in("Sign in again"):
@@ -76,38 +76,38 @@ class Journey:
     def _sign_in(self, title: str) -> bool:
         with self.terminal.step(title):
             self._submit_login()
-            return self.visitor.is_signed_in
+            return self.client.is_signed_in
 
     def _submit_login(self) -> bool:
-        return self.visitor.submit("/accounts/login/", login=self.login.email, password=self.login.password)
+        return self.client.submit("/accounts/login/", login=self.login.email, password=self.login.password)
 
     def _sign_up(self) -> None:
         # Save the login first, so that a demo killed during sign-up can continue with it.
         keyring.save_login(self.home, self.login)
-        if not self.visitor.submit("/accounts/signup/", email=self.login.email, password1=self.login.password):
+        if not self.client.submit("/accounts/signup/", email=self.login.email, password1=self.login.password):
             raise SetupError(f"The sign-up form refused {self.login.email}.")
 
-    def _confirm(self, step: Step) -> None:
-        step.note("waiting for the mail to reach the demo mailbox")
+    def _confirm(self, step: ProgressStep) -> None:
+        step.show_status("waiting for the mail to reach the demo mailbox")
         mailbox = f"/mailbox?to={quote(self.login.email)}"
 
         def probe() -> str | None:
-            return confirmation_path(self.visitor.page(mailbox))
+            return confirmation_path(self.client.page(mailbox))
 
         link = wait_for(probe, seconds=MAIL_SECONDS, what="The confirmation mail")
-        if not self.visitor.submit(link):
+        if not self.client.submit(link):
             raise SetupError("The confirmation link was refused.")
 
-    def join_organization(self) -> None:
+    def ensure_organization(self) -> None:
         """Create the organization unless the user already has one."""
-        if self.visitor.api("GET", "/organizations")["items"]:
+        if self.client.api("GET", "/organizations")["items"]:
             return
         with self.terminal.step("Create an organization"):
-            self.visitor.api("POST", "/organizations", {"name": ORGANIZATION})
+            self.client.api("POST", "/organizations", {"name": ORGANIZATION})
 
     # Engine ----------------------------------------------------------------------------------------------------------
 
-    def get_cluster(self) -> None:
+    def ensure_cluster(self) -> None:
         """Create a cluster, or wait for the existing one to restart."""
         existing = self._existing_cluster()
         if existing is None:
@@ -115,7 +115,7 @@ class Journey:
             with self.terminal.step("Create an engine cluster") as step:
                 self._create_cluster(step)
         elif existing["lifecycle"] == "suspended":
-            self.visitor.api("POST", f"/clusters/{existing['id']}/resume")
+            self.client.api("POST", f"/clusters/{existing['id']}/resume")
         with self.terminal.step(
             "Wait until the engine is healthy" if existing is None else "Wait for the engine to restart"
         ) as step:
@@ -124,7 +124,7 @@ class Journey:
     def _mention_former_engines(self) -> None:
         for cluster in self._clusters():
             if not cluster["is_managed"]:
-                self.terminal.say(
+                self.terminal.print_line(
                     f"The cluster “{escape(cluster['name'])}” is on the former engine {cluster['release']} and stays "
                     "unchanged. The demo creates a separate cluster."
                 )
@@ -142,16 +142,16 @@ class Journey:
         return None
 
     def _clusters(self) -> list[dict[str, Any]]:
-        clusters: list[dict[str, Any]] = self.visitor.api("GET", "/clusters")["items"]
+        clusters: list[dict[str, Any]] = self.client.api("GET", "/clusters")["items"]
         return clusters
 
-    def _create_cluster(self, step: Step) -> None:
-        catalogue = self.visitor.api("GET", "/catalogue")
+    def _create_cluster(self, step: ProgressStep) -> None:
+        catalogue = self.client.api("GET", "/catalogue")
         region = catalogue["regions"][0]
         if region["maintenance_since"]:
-            self.terminal.say(
+            self.terminal.print_line(
                 f"The region “{escape(region['name'])}” is in maintenance. The cluster waits until an operator ends "
-                f"the maintenance at {self.visitor.public_url}/operator/."
+                f"the maintenance at {self.client.public_url}/operator/."
             )
         sizes = [size for size in catalogue["plan_types"] if size["is_available"]]
         taken = {cluster["name"] for cluster in self._clusters()}
@@ -163,17 +163,17 @@ class Journey:
             "plan_type": min(sizes, key=lambda size: size["memory_mib"])["slug"],
             "channel": CHANNEL,
         }
-        response = self.visitor.request("POST", "/clusters", body)
+        response = self.client.request("POST", "/clusters", body)
         if response.status_code != 202:
             raise SetupError(f"The cluster was not accepted: {response.json().get('detail', response.text)}")
         self._save_cluster_id(response.json()["cluster"]["id"])
         self._follow(response.headers["Location"].removeprefix("/api/v1"), step)
 
-    def _follow(self, operation_path: str, step: Step) -> None:
+    def _follow(self, operation_path: str, step: ProgressStep) -> None:
         """Show an operation's progress until it finishes."""
         started = time.monotonic()
         while True:
-            operation = self.visitor.api("GET", operation_path)
+            operation = self.client.api("GET", operation_path)
             if operation["state"] == "succeeded":
                 return
             if operation["state"] in ("failed", "cancelled"):
@@ -183,13 +183,13 @@ class Journey:
                 )
             if time.monotonic() - started > CLUSTER_SECONDS:
                 raise SetupError(f"The cluster was not ready within {CLUSTER_SECONDS:.0f} s: {_progress_of(operation)}")
-            step.note(_progress_of(operation))
+            step.show_status(_progress_of(operation))
             pause(started)
 
-    def _wait_until_healthy(self, step: Step) -> None:
+    def _wait_until_healthy(self, step: ProgressStep) -> None:
         def probe() -> bool | None:
-            cluster = self.visitor.api("GET", f"/clusters/{self.login.cluster_id}")
-            step.note(_status_of(cluster))
+            cluster = self.client.api("GET", f"/clusters/{self.login.cluster_id}")
+            step.show_status(_status_of(cluster))
             # The reported status may be stale right after a restart.
             is_ready = cluster["phase"] == "healthy" and is_served(cluster["endpoint"]["grpc"], self.home.certificate)
             return True if is_ready else None
@@ -202,15 +202,15 @@ class Journey:
 
     # Orders ----------------------------------------------------------------------------------------------------------
 
-    def get_credentials(self) -> Path:
+    def ensure_credentials(self) -> Path:
         """Return the cluster's env file. It is created only once, because a secret is shown only once."""
         path = self.home.demo / f"{self.login.cluster_id}.json"
         if path.exists():
             return path
         with self.terminal.step("Get credentials for the engine"):
-            created = self.visitor.api("POST", f"/clusters/{self.login.cluster_id}/credentials", {"name": CREDENTIAL})
+            created = self.client.api("POST", f"/clusters/{self.login.cluster_id}/credentials", {"name": CREDENTIAL})
             self.home.demo.mkdir(mode=0o700, exist_ok=True)
-            write_whole(path, json.dumps(created["env"], indent=2), mode=0o600)
+            write_atomically(path, json.dumps(created["env"], indent=2), mode=0o600)
         return path
 
     def fulfil_orders(self, env_file: Path) -> dict[str, Any]:
@@ -222,34 +222,34 @@ class Journey:
         ledger = self.home.demo / f"ledger-{self.login.cluster_id}"
         if ledger.exists():
             with self.terminal.step("Ship the order that the last demo left waiting") as step:
-                self._run_command(Example(env_file, ledger, "ship"), "summary", step)
-        with Example(env_file, ledger, "run") as example:
+                self._run_command(ExampleProcess(env_file, ledger, "ship"), "summary", step)
+        with ExampleProcess(env_file, ledger, "run") as example:
             with self.terminal.step("Deploy the order-fulfilment process"):
                 first = next(event for event in example.events if event["event"] != "deployed")
             with self.terminal.step("Fulfil orders with its workers") as step:
                 counts = self._watch(example, first, step)
         with self.terminal.step("Leave one order waiting for its shipment") as step:
-            self._run_command(Example(env_file, ledger, "leave-waiting"), "waiting", step)
+            self._run_command(ExampleProcess(env_file, ledger, "leave-waiting"), "waiting", step)
         return counts
 
-    def _run_command(self, process: Example, last: str, step: Step) -> None:
+    def _run_command(self, process: ExampleProcess, last: str, step: ProgressStep) -> None:
         """Run one of the example's short commands until it emits the `last` event."""
         with process as example:
             while (event := next(example.events))["event"] != last:
                 self._report(event, step)
 
-    def _watch(self, example: Example, first: dict[str, Any], step: Step) -> dict[str, Any]:
+    def _watch(self, example: ExampleProcess, first: dict[str, Any], step: ProgressStep) -> dict[str, Any]:
         event = first
         while event["event"] != "summary":
             self._report(event, step)
             event = next(example.events)
         return event
 
-    def _report(self, event: dict[str, Any], step: Step) -> None:
+    def _report(self, event: dict[str, Any], step: ProgressStep) -> None:
         if event["event"] == "progress":
-            step.note(f"{event['order_id']}: {event['fact'].replace('_', ' ')}")
+            step.show_status(f"{event['order_id']}: {event['fact'].replace('_', ' ')}")
         if event["event"] == "outcome":
-            self.terminal.say(f"  [dim]{_outcome_of(event)}[/dim]")
+            self.terminal.print_line(f"  [dim]{_outcome_of(event)}[/dim]")
 
 
 def _progress_of(operation: dict[str, Any]) -> str:
@@ -272,7 +272,7 @@ def _outcome_of(event: dict[str, Any]) -> str:
     return f"{event['order_id']}: {event['outcome']}{reason}{retried}, {event['seconds']:.1f} s"
 
 
-class Example:
+class ExampleProcess:
     """The example program, run as a customer would run it: with only the env file's variables."""
 
     def __init__(self, env_file: Path, ledger: Path, command: str) -> None:
@@ -292,11 +292,11 @@ class Example:
             start_new_session=True,
         )
 
-    def __enter__(self) -> Example:
+    def __enter__(self) -> ExampleProcess:
         return self
 
     def __exit__(self, *_: object) -> None:
-        end_session(self._child)
+        stop_session(self._child)
         assert self._child.stdout is not None
         self._child.stdout.close()
 

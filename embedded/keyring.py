@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from cryptography.fernet import Fernet
 from pyrage import x25519
 
-from embedded.files import write_whole
+from embedded.files import write_atomically
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -31,7 +31,7 @@ def ensure_secrets(home: Home) -> None:
     for name, generate in SECRETS.items():
         path = secret_file(home, name)
         if not path.exists():
-            write_whole(path, generate(), mode=0o600)
+            write_atomically(path, generate(), mode=0o600)
 
 
 def secret_file(home: Home, name: str) -> Path:
@@ -39,7 +39,7 @@ def secret_file(home: Home, name: str) -> Path:
     return home.secrets / name
 
 
-KEEP_ELSEWHERE = (
+KEY_STORAGE_ADVICE = (
     "In production, keep this key on another machine and give this one only the public key. An intruder then cannot "
     "read old backups, and you can still restore if this machine is lost."
 )
@@ -55,8 +55,8 @@ def ensure_backup_identity(home: Home) -> str:
     path = backup_identity_file(home)
     if not path.exists():
         pair = x25519.Identity.generate()
-        text = f"# Decrypts the backups of {home.root}. The demo stores it here.\n# {KEEP_ELSEWHERE}\n"
-        write_whole(path, f"{text}# public key: {pair.to_public()}\n{pair}\n", mode=0o600)
+        text = f"# Decrypts the backups of {home.root}. The demo stores it here.\n# {KEY_STORAGE_ADVICE}\n"
+        write_atomically(path, f"{text}# public key: {pair.to_public()}\n{pair}\n", mode=0o600)
     secret = path.read_text(encoding="utf-8").split()[-1]
     return str(x25519.Identity.from_str(secret).to_public())
 
@@ -77,7 +77,7 @@ def load_login(home: Home) -> Login | None:
 
 
 def save_login(home: Home, login: Login) -> None:
-    write_whole(home.secrets / "demo.json", json.dumps(asdict(login), indent=2) + "\n", mode=0o600)
+    write_atomically(home.secrets / "demo.json", json.dumps(asdict(login), indent=2) + "\n", mode=0o600)
 
 
 def make_login() -> Login:

@@ -9,25 +9,25 @@ import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from embedded import broker, certificates, database, keyring, parts, store
-from embedded.environment import Ports, environment
+from embedded import binaries, broker, certificates, database, keyring, store
+from embedded.environment import ServerPorts, environment
 from embedded.errors import SetupError
-from embedded.files import alone
+from embedded.files import file_lock
 from embedded.home import Home, prepare, purge
-from embedded.processes import Process, processes_inside, run, runs_inside, stop, uninterrupted
+from embedded.processes import OsProcess, ignore_interrupts, processes_inside, run, runs_inside, stop
 from embedded.setup import CHECKOUT, VENV
 from embedded.supervision import PRODUCT, SKIP_CHECKS, STORES, Supervisor, programs, require_free_ports, stop_orphans
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from embedded.parts import Parts
+    from embedded.binaries import Binaries
     from embedded.supervision import Program
 
 # Django starts in about 2 s, but takes longer on a busy machine.
 WEB_SECONDS = 180.0
 # The time for a demo to stop everything, engines included.
-HOLDER_SECONDS = 150.0
+DEMO_STOP_SECONDS = 150.0
 
 
 @dataclass(frozen=True)
@@ -35,11 +35,11 @@ class Machine:
     """A state directory with everything that it needs to run."""
 
     home: Home
-    parts: Parts
-    ports: Ports
+    binaries: Binaries
+    ports: ServerPorts
 
     def environment(self, role: str) -> dict[str, str]:
-        return environment(self.home, self.parts, role, ports=self.ports)
+        return environment(self.home, self.binaries, role, ports=self.ports)
 
     def manage(self, role: str, *arguments: str) -> str:
         """Run a Django command as this database role and return what it printed.
@@ -52,17 +52,17 @@ class Machine:
         return run(argv, purpose=purpose, cwd=CHECKOUT, env=self.environment(role))
 
 
-def furnish(home: Home, ports: Ports) -> Machine:
+def prepare_machine(home: Home, ports: ServerPorts) -> Machine:
     """Create everything that needs no running server: folders, binaries, secrets and certificates."""
     prepare(home)
-    machine = Machine(home, parts.provide(home.cache), ports)
+    machine = Machine(home, binaries.provide_binaries(home.cache), ports)
     keyring.ensure_secrets(home)
     certificates.ensure_certificates(home)
     return machine
 
 
 @contextlib.contextmanager
-def held(home: Home) -> Iterator[None]:
+def lock_home(home: Home) -> Iterator[None]:
     """Lock a prepared state directory, so that no other process starts or stops anything in it.
 
     Raises:
@@ -72,7 +72,7 @@ def held(home: Home) -> Iterator[None]:
         f"Another `make demo` is using {home.root}. Stop it with Ctrl-C there, or give this one its own folder: "
         "FLOWPLANE_HOME=..., with FLOWPLANE_WEB_PORT, FLOWPLANE_WEB_TLS_PORT and FLOWPLANE_STORE_PORT."
     )
-    with alone(home.lock, busy_message):
+    with file_lock(home.lock, busy_message):
         home.lock.write_text(str(os.getpid()), encoding="ascii")
         yield
 
@@ -91,9 +91,9 @@ def running(
             _stop_servers(machine.home, supervisor)
             require_free_ports(machine.ports)
         with announce("Start PostgreSQL, Redis and the backup store"):
-            start_stores(machine, supervisor, programs(machine.home, machine.parts, machine.ports))
+            start_stores(machine, supervisor, programs(machine.home, machine.binaries, machine.ports))
         with announce("Migrate the database"):
-            database.provide_roles(machine.home, machine.parts)
+            database.provide_roles(machine.home, machine.binaries)
             machine.manage("owner", "migrate", "--no-input", "--verbosity", "0", SKIP_CHECKS)
             # These two need the tables and not the catalogue, so they load their code meanwhile.
             supervisor.spawn(("web", "worker"))
@@ -104,7 +104,7 @@ def running(
             wait_for_web(machine.ports)
         yield supervisor
     finally:
-        with uninterrupted():
+        with ignore_interrupts():
             halt(machine, supervisor)
 
 
@@ -121,24 +121,24 @@ def database_up(machine: Machine) -> Iterator[Supervisor | None]:
     supervisor = Supervisor(machine.home, machine.ports)
     with contextlib.ExitStack() as stack:
         if _is_locked_elsewhere(machine.home, stack):
-            if not supervisor.answers() or set(supervisor.states().values()) != {"RUNNING"}:
+            if not supervisor.responds() or set(supervisor.states().values()) != {"RUNNING"}:
                 raise SetupError(f"A demo in {machine.home.root} is starting or stopping. Try again in a moment.")
             yield supervisor
             return
         try:
             _stop_servers(machine.home, supervisor)
-            start_stores(machine, supervisor, programs(machine.home, machine.parts, machine.ports))
-            database.provide_roles(machine.home, machine.parts)
+            start_stores(machine, supervisor, programs(machine.home, machine.binaries, machine.ports))
+            database.provide_roles(machine.home, machine.binaries)
             yield None
         finally:
-            with uninterrupted():
+            with ignore_interrupts():
                 _stop_servers(machine.home, supervisor)
 
 
 def _is_locked_elsewhere(home: Home, stack: contextlib.ExitStack) -> bool:
     """Return True if another process holds the lock. Otherwise hold it until the stack unwinds."""
     try:
-        stack.enter_context(held(home))
+        stack.enter_context(lock_home(home))
     except SetupError:
         return True
     return False
@@ -153,7 +153,7 @@ def _stop_servers(home: Home, supervisor: Supervisor) -> None:
 
 def start_stores(machine: Machine, supervisor: Supervisor, supervised: Sequence[Program]) -> None:
     """Start supervisor with the given programs, and start only the servers among them."""
-    database.initialise(machine.home, machine.parts)
+    database.initialise(machine.home, machine.binaries)
     database.configure(machine.home)
     broker.configure(machine.home)
     store.configure(machine.home)
@@ -164,7 +164,7 @@ def start_stores(machine: Machine, supervisor: Supervisor, supervised: Sequence[
     store.wait_until_ready(machine.home, machine.ports.store)
 
 
-def wait_for_web(ports: Ports) -> None:
+def wait_for_web(ports: ServerPorts) -> None:
     """Wait until the web process responds.
 
     Raises:
@@ -179,7 +179,7 @@ def wait_for_web(ports: Ports) -> None:
         time.sleep(0.05)
 
 
-def _is_serving(ports: Ports) -> bool:
+def _is_serving(ports: ServerPorts) -> bool:
     connection = http.client.HTTPConnection("127.0.0.1", ports.plain, timeout=5)
     with contextlib.closing(connection):
         try:
@@ -191,13 +191,13 @@ def _is_serving(ports: Ports) -> bool:
 
 def halt(machine: Machine, supervisor: Supervisor) -> None:
     """Stop the product's processes first, so that they cannot restart an engine. Then stop engines, then servers."""
-    if supervisor.answers():
+    if supervisor.responds():
         supervisor.stop_together(PRODUCT)
     else:
         stop_orphans(machine.home)
     try:
         stop_engines(machine)
-        if supervisor.answers():
+        if supervisor.responds():
             # Supervisor's own shutdown takes a second for each.
             supervisor.stop_together(STORES)
     finally:
@@ -220,7 +220,7 @@ def stop_engines(machine: Machine) -> None:
         stop(remaining, lambda process: runs_inside(process, region))
 
 
-def _is_engine_process(process: Process) -> bool:
+def _is_engine_process(process: OsProcess) -> bool:
     """Return whether this is a node, or a log server, which may outlive its node for a moment."""
     return any(argument == "flowplane_engine" or argument.endswith("/nats-server") for argument in process.command)
 
@@ -228,23 +228,23 @@ def _is_engine_process(process: Process) -> bool:
 def _stop_running_demo(home: Home) -> None:
     """Interrupt a demo that is running in this state directory, as Ctrl-C would, and wait until it exits."""
     try:
-        with held(home):
+        with lock_home(home):
             return
     except SetupError:
         pid = home.lock.read_text(encoding="ascii")
-    holder = [Process(int(pid))] if pid else []
-    stop(holder, lambda process: "embedded" in process.command, grace_seconds=HOLDER_SECONDS)
+    holder = [OsProcess(int(pid))] if pid else []
+    stop(holder, lambda process: "embedded" in process.command, grace_seconds=DEMO_STOP_SECONDS)
 
 
-def take_down(home: Home, ports: Ports, *, with_state: bool) -> bool:
+def take_down(home: Home, ports: ServerPorts, *, with_state: bool) -> bool:
     """Stop all processes of a state directory, and delete it if `with_state`. Return False if there is none."""
-    if not home.is_ours:
+    if not home.has_marker:
         if with_state:
             purge(home)
         return False
-    machine = furnish(home, ports)
+    machine = prepare_machine(home, ports)
     _stop_running_demo(home)
-    with held(home):
+    with lock_home(home):
         halt(machine, Supervisor(home, ports))
         stop(processes_inside(home.region), lambda process: runs_inside(process, home.region))
         if with_state:

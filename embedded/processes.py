@@ -27,7 +27,7 @@ GRACE_SECONDS = 15.0
 INTERRUPTED = 130
 
 
-def interruptible() -> None:
+def install_interrupt_handlers() -> None:
     """Handle SIGTERM and SIGHUP like Ctrl-C, so that every `finally` runs."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     signal.signal(signal.SIGHUP, signal.default_int_handler)
@@ -35,7 +35,7 @@ def interruptible() -> None:
 
 def run_as_command(work: Callable[[], int]) -> int:
     """Run a command's main function and return its exit status. Print expected errors without a traceback."""
-    interruptible()
+    install_interrupt_handlers()
     try:
         return work()
     except SetupError as error:
@@ -50,7 +50,7 @@ def run_as_command(work: Callable[[], int]) -> int:
 
 
 @contextlib.contextmanager
-def uninterrupted() -> Iterator[None]:
+def ignore_interrupts() -> Iterator[None]:
     """Finish the block even if the user presses Ctrl-C again. The block must be short.
 
     Uses a no-op handler instead of SIG_IGN, so that child processes stay interruptible.
@@ -60,7 +60,7 @@ def uninterrupted() -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def held_back() -> Iterator[None]:
+def defer_interrupts() -> Iterator[None]:
     """Deliver interrupts only after the block, which must be short.
 
     Uses a handler instead of a signal mask, which child processes would inherit.
@@ -89,7 +89,7 @@ def _handle_interrupts(new_handler: Callable[[int, object], None]) -> Iterator[N
 
 
 @contextlib.contextmanager
-def passed_on(child: subprocess.Popen[Any]) -> Iterator[None]:
+def forward_interrupts(child: subprocess.Popen[Any]) -> Iterator[None]:
     """Forward SIGTERM and SIGHUP to a child as SIGINT. It shares the terminal, so it receives Ctrl-C directly."""
 
     def interrupt(*_: object) -> None:
@@ -104,7 +104,7 @@ def passed_on(child: subprocess.Popen[Any]) -> Iterator[None]:
             signal.signal(number, handler)
 
 
-def identity(account: Account | None) -> dict[str, Any]:
+def user_arguments(account: Account | None) -> dict[str, Any]:
     """Return the Popen arguments that run a child as `account`. None means the current user."""
     if account is None:
         return {}
@@ -127,7 +127,7 @@ def run(
         SetupError: it could not be started or did not exit with 0; the end of its output is quoted.
     """
     with contextlib.ExitStack() as cleanup:
-        with held_back():  # an interrupt before the cleanup is registered would leak the child
+        with defer_interrupts():  # an interrupt before the cleanup is registered would leak the child
             try:
                 child = subprocess.Popen(
                     [str(argument) for argument in argv],
@@ -139,12 +139,12 @@ def run(
                     encoding="utf-8",
                     errors="replace",
                     start_new_session=True,
-                    **identity(account),
+                    **user_arguments(account),
                 )
             except OSError as error:
                 raise SetupError(f"{purpose} failed: {argv[0]} could not be started ({error.strerror}).") from error
             cleanup.enter_context(child)
-            cleanup.enter_context(session_ended_on_interrupt(child))
+            cleanup.enter_context(stop_session_on_error(child))
         output: str = child.communicate()[0]
     if child.returncode != 0:
         tail = "\n".join(output.splitlines()[-SHOWN_LINES:])
@@ -153,16 +153,16 @@ def run(
 
 
 @contextlib.contextmanager
-def session_ended_on_interrupt(child: subprocess.Popen[Any]) -> Iterator[None]:
+def stop_session_on_error(child: subprocess.Popen[Any]) -> Iterator[None]:
     """Stop the child's whole session if the block raises any exception."""
     try:
         yield
     except BaseException:
-        end_session(child)
+        stop_session(child)
         raise
 
 
-def end_session(child: subprocess.Popen[Any], *, grace_seconds: float = GRACE_SECONDS) -> None:
+def stop_session(child: subprocess.Popen[Any], *, grace_seconds: float = GRACE_SECONDS) -> None:
     """Stop a child that leads its own session, and everything it started. Idempotent."""
     with contextlib.suppress(ProcessLookupError):
         os.killpg(child.pid, signal.SIGTERM)
@@ -174,7 +174,7 @@ def end_session(child: subprocess.Popen[Any], *, grace_seconds: float = GRACE_SE
 
 
 @dataclass(frozen=True)
-class Process:
+class OsProcess:
     """An entry in the process table."""
 
     pid: int
@@ -217,27 +217,27 @@ class Process:
             return False
 
 
-def processes() -> Iterator[Process]:
+def processes() -> Iterator[OsProcess]:
     """Yield every process except this one."""
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit() and int(entry.name) != os.getpid():
-            yield Process(int(entry.name))
+            yield OsProcess(int(entry.name))
 
 
-def processes_inside(folder: Path) -> list[Process]:
+def processes_inside(folder: Path) -> list[OsProcess]:
     """Return the processes whose working directory is inside `folder`. Scans the process table once."""
     return [process for process in processes() if runs_inside(process, folder)]
 
 
-def runs_inside(process: Process, folder: Path) -> bool:
+def runs_inside(process: OsProcess, folder: Path) -> bool:
     """Return whether a process's working directory is inside `folder`, which must contain no symbolic links."""
     working_directory = process.working_directory
     return working_directory is not None and working_directory.is_relative_to(folder)
 
 
 def stop(
-    targets: Iterable[Process],
-    is_target: Callable[[Process], bool],
+    targets: Iterable[OsProcess],
+    is_target: Callable[[OsProcess], bool],
     *,
     first: signal.Signals = signal.SIGTERM,
     grace_seconds: float = GRACE_SECONDS,

@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from embedded.accounts import service_account
-from embedded.environment import Ports
+from embedded.environment import ServerPorts
 from embedded.errors import SetupError
-from embedded.files import alone, make_open_folder
+from embedded.files import create_readable_folder, file_lock
 from embedded.home import Home, locate
-from embedded.processes import Process, processes, runs_inside, stop
+from embedded.processes import OsProcess, processes, runs_inside, stop
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -55,9 +55,9 @@ def free_port() -> int:
         return next(_unused)
 
 
-def free_ports() -> Ports:
+def free_ports() -> ServerPorts:
     """Return reserved ports for a web process and a backup store."""
-    return Ports(free_port(), free_port(), free_port())
+    return ServerPorts(free_port(), free_port(), free_port())
 
 
 def engine_ports() -> str:
@@ -73,13 +73,13 @@ def temporary_folder() -> Iterator[Path]:
     Afterwards, stop its processes and delete it. If this process is killed, `delete_abandoned_folders` does that.
     """
     unnamed = Path(tempfile.mkdtemp(prefix=f"new-{PREFIX}", dir="/tmp")).resolve()
-    with alone(unnamed):
+    with file_lock(unnamed):
         unnamed.chmod(0o755)
         # Lock it before it gets the prefix that cleanup looks for. The lock survives the rename.
         locked = unnamed.rename(unnamed.with_name(unnamed.name.removeprefix("new-")))
         try:
             # The caller may want to lock its folder too.
-            make_open_folder(locked / "files")
+            create_readable_folder(locked / "files")
             yield locked / "files"
         finally:
             _remove(locked)
@@ -92,11 +92,11 @@ def temporary_home() -> Iterator[Home]:
         yield Home(folder / "home", locate().cache, service_account())
 
 
-def sweep() -> None:
+def delete_abandoned_folders() -> None:
     """Delete temporary folders whose owner was killed, which released their locks."""
     for folder in Path("/tmp").glob(f"{PREFIX}*"):
         # Skip a folder that is in use, already deleted, or owned by another user.
-        with contextlib.suppress(OSError, SetupError), alone(folder, "in use"):
+        with contextlib.suppress(OSError, SetupError), file_lock(folder, "in use"):
             _remove(folder)
 
 
@@ -106,10 +106,10 @@ def _remove(folder: Path) -> None:
     Processes with their FLOWPLANE_HOME in the folder are stopped first, because they would restart the others.
     """
 
-    def has_home_inside(process: Process) -> bool:
+    def has_home_inside(process: OsProcess) -> bool:
         return Path(process.environment.get("FLOWPLANE_HOME", "")).is_relative_to(folder)
 
-    def is_inside(process: Process) -> bool:
+    def is_inside(process: OsProcess) -> bool:
         return runs_inside(process, folder)
 
     for matches in (has_home_inside, is_inside):

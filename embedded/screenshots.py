@@ -21,7 +21,7 @@ from uuid import uuid4
 from playwright.sync_api import expect, sync_playwright
 
 from embedded.errors import SetupError
-from embedded.machine import furnish, running
+from embedded.machine import prepare_machine, running
 from embedded.scratch import free_ports, temporary_home
 from embedded.setup import CHECKOUT
 
@@ -30,14 +30,14 @@ if TYPE_CHECKING:
 
     from playwright.sync_api import BrowserContext, ConsoleMessage, Page
 
-PICTURES = CHECKOUT / "docs" / "images"
+IMAGES_DIR = CHECKOUT / "docs" / "images"
 DESKTOP = (1440, 900)
 PHONE = (390, 844)
 
-PATIENCE_MILLISECONDS = 600_000.0
+PHASE_TIMEOUT_MILLISECONDS = 600_000.0
 
 # Pages load slowly while an engine is starting. Playwright's default of 5 s assumes an idle machine.
-ANSWER_MILLISECONDS = 30_000.0
+PAGE_TIMEOUT_MILLISECONDS = 30_000.0
 
 PASSWORD = "a quiet harbour 7"
 
@@ -74,23 +74,23 @@ def browser(scheme: Literal["light", "dark"] = "light") -> Iterator[BrowserConte
             color_scheme=scheme,
             viewport={"width": DESKTOP[0], "height": DESKTOP[1]},
         )
-        expect.set_options(timeout=ANSWER_MILLISECONDS)
+        expect.set_options(timeout=PAGE_TIMEOUT_MILLISECONDS)
         with contextlib.closing(context):
             yield context
 
 
 @dataclass
-class Newcomer:
+class BrowserUser:
     """A new user of the console. Collects the browser's errors and warnings."""
 
     page: Page
     public_url: str
     email: str = field(default_factory=lambda: f"ada-{uuid4().hex[:6]}@example.com")
-    complaints: list[str] = field(default_factory=list)
+    errors: list[str] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         self.page.on("console", self._record_error)
-        self.page.on("pageerror", lambda error: self.complaints.append(f"{self.page.url}: {error}"))
+        self.page.on("pageerror", lambda error: self.errors.append(f"{self.page.url}: {error}"))
         self.page.on("request", self._record_external_request)
 
     def open(self, path: str) -> None:
@@ -125,7 +125,7 @@ class Newcomer:
         self.page.get_by_label("Organization name").fill(name)
         self._press("Create organization")
 
-    def plan_cluster(self, name: str) -> None:
+    def preview_cluster(self, name: str) -> None:
         """Fill in the new cluster form and wait for its preview."""
         self.page.get_by_role("link", name="Create your first cluster").click()
         self.page.get_by_label("Name").fill(name)
@@ -137,9 +137,9 @@ class Newcomer:
         self.page.wait_for_url(re.compile(r"/clusters/[0-9a-f-]{36}$"))
         return self.page.url.rpartition("/")[2]
 
-    def watch_until(self, phase: str) -> None:
+    def wait_for_phase(self, phase: str) -> None:
         """Wait until the cluster page shows the phase, without reloading it."""
-        expect(self.page.locator(f"#live[data-phase='{phase}']")).to_be_visible(timeout=PATIENCE_MILLISECONDS)
+        expect(self.page.locator(f"#live[data-phase='{phase}']")).to_be_visible(timeout=PHASE_TIMEOUT_MILLISECONDS)
 
     def create_credential(self, name: str) -> str:
         """Create a credential from the cluster page and return its environment file."""
@@ -159,52 +159,52 @@ class Newcomer:
 
     def _record_error(self, message: ConsoleMessage) -> None:
         if message.type in ("error", "warning"):
-            self.complaints.append(f"{self.page.url}: {message.text}")
+            self.errors.append(f"{self.page.url}: {message.text}")
 
     def _record_external_request(self, request: Any) -> None:
         if not request.url.startswith((self.public_url, "data:")):
-            self.complaints.append(f"{self.page.url}: requests {request.url}")
+            self.errors.append(f"{self.page.url}: requests {request.url}")
 
 
 @dataclass(frozen=True)
-class Camera:
+class ScreenshotWriter:
     """Saves screenshots to a folder."""
 
     folder: Path
 
-    def shoot(self, page: Page, name: str, size: tuple[int, int]) -> None:
+    def capture(self, page: Page, name: str, size: tuple[int, int]) -> None:
         """Save a screenshot at this viewport size."""
         page.set_viewport_size({"width": size[0], "height": size[1]})
         page.wait_for_timeout(300)
         page.screenshot(path=self.folder / f"{name}.png", animations="disabled")
 
 
-def take_pictures(public_url: str, folder: Path) -> None:
+def take_screenshots(public_url: str, folder: Path) -> None:
     """Take all documentation screenshots on the installation at this URL."""
     folder.mkdir(parents=True, exist_ok=True)
-    writer = Camera(folder)
+    writer = ScreenshotWriter(folder)
     with browser() as context:
-        ada = Newcomer(context.pages[0], public_url, email="ada@example.com")
+        ada = BrowserUser(context.pages[0], public_url, email="ada@example.com")
         ada.sign_up()
         ada.read_mail()
         ada.confirm()
         ada.create_organization("Harbour Coffee")
-        ada.plan_cluster("orders")
-        writer.shoot(ada.page, "new-cluster", DESKTOP)
+        ada.preview_cluster("orders")
+        writer.capture(ada.page, "new-cluster", DESKTOP)
         ada.create_cluster()
-        ada.watch_until("healthy")
-        writer.shoot(ada.page, "cluster", DESKTOP)
+        ada.wait_for_phase("healthy")
+        writer.capture(ada.page, "cluster", DESKTOP)
         ada.page.emulate_media(color_scheme="dark")
-        writer.shoot(ada.page, "cluster-dark-phone", PHONE)
-    if ada.complaints:
-        raise SetupError("The browser reported errors: " + "; ".join(ada.complaints))
+        writer.capture(ada.page, "cluster-dark-phone", PHONE)
+    if ada.errors:
+        raise SetupError("The browser reported errors: " + "; ".join(ada.errors))
 
 
 @contextlib.contextmanager
-def product() -> Iterator[str]:
+def temporary_installation() -> Iterator[str]:
     """Run an empty temporary installation and yield its URL."""
     with temporary_home() as home:
-        machine = furnish(home, free_ports())
+        machine = prepare_machine(home, free_ports())
         with running(machine, lambda title: contextlib.nullcontext(print(title))):
             yield machine.ports.public_url
 
@@ -213,12 +213,12 @@ def main() -> int:
     """Take the screenshots. On failure, print the reason and return 1."""
     parser = argparse.ArgumentParser(prog="python -m embedded.screenshots", description=__doc__)
     parser.add_argument("--url", help="a running demo's URL, such as http://localhost:8080")
-    parser.add_argument("--into", type=Path, default=PICTURES, help="the folder for the screenshots")
+    parser.add_argument("--into", type=Path, default=IMAGES_DIR, help="the folder for the screenshots")
     options = parser.parse_args()
-    source = contextlib.nullcontext(options.url) if options.url else product()
+    source = contextlib.nullcontext(options.url) if options.url else temporary_installation()
     try:
         with source as public_url:
-            take_pictures(public_url, options.into)
+            take_screenshots(public_url, options.into)
     except SetupError as error:
         print(error, file=sys.stderr)
         return 1

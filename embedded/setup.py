@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from embedded.errors import SetupError
-from embedded.files import alone, digest, write_whole
-from embedded.processes import INTERRUPTED, interruptible, run
+from embedded.files import digest, file_lock, write_atomically
+from embedded.processes import INTERRUPTED, install_interrupt_handlers, run
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -50,7 +50,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="embedded.setup", description=main.__doc__)
     parser.add_argument("purpose", choices=sorted(TOOLS), nargs="?", default="embedded")
     purpose = parser.parse_args(argv).purpose
-    interruptible()
+    install_interrupt_handlers()
     try:
         set_up(purpose)
     except SetupError as error:
@@ -69,7 +69,7 @@ def set_up(purpose: str) -> None:
     """Install everything that `purpose` needs. Only one setup runs at a time per checkout."""
     if sys.platform != "linux":
         raise SetupError(f"Flowplane runs on Linux; this is {sys.platform}.")
-    with alone(CHECKOUT / "requirements"):
+    with file_lock(CHECKOUT / "requirements"):
         python = find_python()
         provide_tools(TOOLS[purpose], python)
         provide_virtual_environment(python)
@@ -168,7 +168,7 @@ def install_requirements(purpose: str) -> None:
     ]
     # A personal "always --user" would be refused inside a virtual environment.
     run(argv, purpose="Installing the locked wheels", cwd=CHECKOUT, env={**os.environ, "PIP_USER": "0"})
-    write_whole(stamp, digest(lock.read_bytes()))
+    write_atomically(stamp, digest(lock.read_bytes()))
 
 
 def install_front_end() -> None:
@@ -181,7 +181,7 @@ def install_front_end() -> None:
     print("Installing the console's front-end files", file=sys.stderr)
     argv = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"]
     run(argv, purpose="Installing the front-end files", cwd=CHECKOUT)
-    write_whole(stamp, digest(lock.read_bytes()))
+    write_atomically(stamp, digest(lock.read_bytes()))
 
 
 def compile_sources() -> None:

@@ -8,15 +8,15 @@ import time
 from typing import TYPE_CHECKING
 
 from embedded.errors import SetupError
-from embedded.files import write_whole
+from embedded.files import write_atomically
 from embedded.keyring import secret_file
 from embedded.processes import processes_inside, runs_inside, stop
 
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from embedded.binaries import Binaries
     from embedded.home import Home
-    from embedded.parts import Parts
 
 START_SECONDS = 30.0
 REGION = "local"
@@ -25,25 +25,25 @@ ACCESS_KEY = "flowplane"
 # The key is passed in the environment, because a process list would show an argument.
 SERVE = 'RCLONE_AUTH_KEY="$(cat "$1")" exec "$2" serve s3 --config /dev/null --addr "$3" "$4"'
 # A killed server leaves partial uploads. They are not objects, but their folders would still appear in listings.
-TIDY = 'find "$4" -mindepth 2 \\( -name ".rclone_temp_put_*" -type f -o -type d -empty \\) -delete'
+CLEAN_UP = 'find "$4" -mindepth 2 \\( -name ".rclone_temp_put_*" -type f -o -type d -empty \\) -delete'
 
 
 def configure(home: Home) -> None:
     """Write the key where the server's user can read it, and create the bucket's folder."""
     secret = secret_file(home, "backup_s3_secret_key").read_text(encoding="utf-8")
     # rclone parses this value as a list, so the comma inside it needs quoting.
-    write_whole(_key_file(home), f'"{ACCESS_KEY},{secret}"', mode=0o400)
+    write_atomically(_key_file(home), f'"{ACCESS_KEY},{secret}"', mode=0o400)
     _chown(home, _key_file(home))
     for folder in (_data(home), _data(home) / BUCKET):
         folder.mkdir(mode=0o700, exist_ok=True)
         _chown(home, folder)
 
 
-def server_command(home: Home, parts: Parts, port: int) -> list[str]:
+def server_command(home: Home, binaries: Binaries, port: int) -> list[str]:
     """Return the command that runs the server in the foreground. SIGTERM stops it."""
-    arguments = (_key_file(home), parts.rclone / "rclone", f"127.0.0.1:{port}", _data(home))
+    arguments = (_key_file(home), binaries.rclone / "rclone", f"127.0.0.1:{port}", _data(home))
     # `stop_strays` finds the server by its working directory.
-    return ["/bin/sh", "-c", f'cd "$5" && {TIDY}; {SERVE}', "store", *map(str, arguments), str(home.store)]
+    return ["/bin/sh", "-c", f'cd "$5" && {CLEAN_UP}; {SERVE}', "store", *map(str, arguments), str(home.store)]
 
 
 def stop_strays(home: Home) -> None:

@@ -18,20 +18,20 @@ from supervisor.xmlrpc import SupervisorTransport
 from embedded import broker, certificates, database, store
 from embedded.environment import base_environment, chosen_settings
 from embedded.errors import SetupError
-from embedded.files import write_whole
-from embedded.processes import Process, end_session, processes, stop
+from embedded.files import write_atomically
+from embedded.processes import OsProcess, processes, stop, stop_session
 from embedded.setup import CHECKOUT, VENV
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
-    from embedded.environment import Ports
+    from embedded.binaries import Binaries
+    from embedded.environment import ServerPorts
     from embedded.home import Home
-    from embedded.parts import Parts
 
 # Supervisor responds within milliseconds of starting. The margin is for a busy machine.
-ANSWER_SECONDS = 20.0
+START_SECONDS = 20.0
 # The sum of the programs' stop timeouts, plus a margin.
 STOP_SECONDS = 90.0
 SHOWN_LOG_BYTES = 3000
@@ -55,22 +55,22 @@ class Program:
     folder: Path = CHECKOUT
 
 
-def programs(home: Home, parts: Parts, ports: Ports) -> tuple[Program, ...]:
+def programs(home: Home, binaries: Binaries, ports: ServerPorts) -> tuple[Program, ...]:
     """Return all processes of one machine."""
-    return (*stores(home, parts, ports), *product(home, ports))
+    return (*stores(home, binaries, ports), *product(home, ports))
 
 
-def stores(home: Home, parts: Parts, ports: Ports) -> tuple[Program, ...]:
+def stores(home: Home, binaries: Binaries, ports: ServerPorts) -> tuple[Program, ...]:
     """Return the servers that everything else needs."""
     user = home.account.name if home.account else None
     return (
-        Program("postgres", database.server_command(home, parts), 10, user, "INT", 30),
-        Program("redis", broker.server_command(home, parts), 20, user),
-        Program("store", store.server_command(home, parts, ports.store), 25, user),
+        Program("postgres", database.server_command(home, binaries), 10, user, "INT", 30),
+        Program("redis", broker.server_command(home, binaries), 20, user),
+        Program("store", store.server_command(home, binaries, ports.store), 25, user),
     )
 
 
-def product(home: Home, ports: Ports, *, checkout: Path = CHECKOUT) -> tuple[Program, ...]:
+def product(home: Home, ports: ServerPorts, *, checkout: Path = CHECKOUT) -> tuple[Program, ...]:
     """Return the four product processes, with web on these ports.
 
     `checkout` may contain another release. Its code uses this virtual environment and builds its own settings.
@@ -172,7 +172,7 @@ def _quoted(argument: str) -> str:
 class Supervisor:
     """The running supervisor of one state directory."""
 
-    def __init__(self, home: Home, ports: Ports) -> None:
+    def __init__(self, home: Home, ports: ServerPorts) -> None:
         self.home = home
         self.ports = ports
         self._configuration = home.run / "supervisord.conf"
@@ -184,7 +184,7 @@ class Supervisor:
         Raises:
             SetupError: supervisor did not start.
         """
-        write_whole(self._configuration, render_configuration(self.home, supervised), mode=0o600)
+        write_atomically(self._configuration, render_configuration(self.home, supervised), mode=0o600)
         self.home.supervisor_socket.unlink(missing_ok=True)
         with (self.home.logs / "supervisor.out").open("wb") as output:
             self._child = subprocess.Popen(
@@ -197,14 +197,14 @@ class Supervisor:
                 # This process handles Ctrl-C. Supervisor must not stop in the middle of the demo.
                 start_new_session=True,
             )
-        deadline = time.monotonic() + ANSWER_SECONDS
-        while not self.answers():
+        deadline = time.monotonic() + START_SECONDS
+        while not self.responds():
             if self._child.poll() is not None or time.monotonic() > deadline:
                 log_text = (self.home.logs / "supervisor.out").read_text(encoding="utf-8", errors="replace")
                 raise SetupError(f"Supervisor did not start. Output:\n{log_text[-SHOWN_LOG_BYTES:]}")
             time.sleep(0.05)
 
-    def answers(self) -> bool:
+    def responds(self) -> bool:
         """Return whether a supervisor runs in this state directory, including one from an earlier demo."""
         try:
             self._call("getState")
@@ -228,7 +228,7 @@ class Supervisor:
         Raises:
             SetupError: a program did not; the end of its log is quoted.
         """
-        deadline = time.monotonic() + ANSWER_SECONDS
+        deadline = time.monotonic() + START_SECONDS
         while (states := self.states()) and any(states[name] != "RUNNING" for name in names):
             failed = [name for name in names if states[name] in ("FATAL", "EXITED", "BACKOFF")]
             if failed or time.monotonic() > deadline:
@@ -299,7 +299,7 @@ class Supervisor:
             self._call("shutdown")
             _wait_for_exit(pid, STOP_SECONDS)
         if self._child is not None:
-            end_session(self._child)
+            stop_session(self._child)
             self._child = None
         stop_orphans(self.home)
 
@@ -320,13 +320,13 @@ class Supervisor:
 
 def _wait_for_exit(pid: int, seconds: float) -> None:
     """Wait for a process that may not be our child."""
-    process = Process(pid)
+    process = OsProcess(pid)
     deadline = time.monotonic() + seconds
     while process.folder.exists() and not _is_zombie(process) and time.monotonic() < deadline:
         time.sleep(0.1)
 
 
-def _is_zombie(process: Process) -> bool:
+def _is_zombie(process: OsProcess) -> bool:
     try:
         return (process.folder / "stat").read_text().rpartition(")")[2].split()[0] == "Z"
     except OSError:
@@ -336,7 +336,7 @@ def _is_zombie(process: Process) -> bool:
 def stop_orphans(home: Home) -> None:
     """Stop the processes that a killed supervisor left running. Identify them by environment, not by pid."""
 
-    def is_orphan(process: Process) -> bool:
+    def is_orphan(process: OsProcess) -> bool:
         variables = process.environment
         is_supervised = variables.get("SUPERVISOR_PROCESS_NAME") in (*STORES, *PRODUCT)
         # Engines lead their own sessions and must keep running.
@@ -353,7 +353,7 @@ def stop_orphans(home: Home) -> None:
     stop([process for process in orphans if process not in product], is_orphan, first=signal.SIGINT)
 
 
-def require_free_ports(ports: Ports) -> None:
+def require_free_ports(ports: ServerPorts) -> None:
     """Refuse to start on a port that is in use.
 
     Raises:

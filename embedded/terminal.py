@@ -18,14 +18,14 @@ if TYPE_CHECKING:
 
 
 @dataclass
-class Step:
+class ProgressStep:
     """One step of the progress display."""
 
     title: str
     seconds: float = 0.0
     _status: Status | None = None
 
-    def note(self, text: str) -> None:
+    def show_status(self, text: str) -> None:
         """Show what the step is waiting for."""
         if self._status is not None:
             self._status.update(f"{escape(self.title)} [dim]{escape(text)}[/dim]")
@@ -36,10 +36,10 @@ class Terminal:
     """The demo's output and its completed steps."""
 
     console: Console = field(default_factory=lambda: Console(highlight=False))
-    steps: list[Step] = field(default_factory=list)
+    steps: list[ProgressStep] = field(default_factory=list)
 
     @contextlib.contextmanager
-    def step(self, title: str) -> Iterator[Step]:
+    def step(self, title: str) -> Iterator[ProgressStep]:
         """Show a step while the block runs, and its duration afterwards."""
         started = time.monotonic()
         with self._spinner(title) as step:
@@ -53,19 +53,19 @@ class Terminal:
         self.console.print(f"[green]✓[/green] {escape(title)} [dim]{step.seconds:.1f} s[/dim]")
 
     @contextlib.contextmanager
-    def _spinner(self, title: str) -> Iterator[Step]:
+    def _spinner(self, title: str) -> Iterator[ProgressStep]:
         """Show a spinner next to the title on a terminal. Elsewhere, the final line is enough."""
         if not self.console.is_terminal:
-            yield Step(title)
+            yield ProgressStep(title)
             return
         with self.console.status(escape(title)) as status:
-            yield Step(title, _status=status)
+            yield ProgressStep(title, _status=status)
 
-    def say(self, text: str) -> None:
+    def print_line(self, text: str) -> None:
         """Print a line that may contain Rich markup."""
         self.console.print(text)
 
-    def summary(self) -> None:
+    def print_summary(self) -> None:
         """Print each step with its duration, and the total."""
         table = Table(title="Time per step", title_justify="left", box=None, show_header=False)
         table.add_column()

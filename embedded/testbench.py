@@ -12,19 +12,28 @@ from typing import TYPE_CHECKING
 
 import psycopg
 
-from embedded import broker, certificates, database, keyring, parts, store
+from embedded import binaries, broker, certificates, database, keyring, store
 from embedded.accounts import service_account
 from embedded.environment import (
     TEST_KUBECONFIG,
     TEST_KUBECONFIG_INSIDE,
-    Ports,
+    ServerPorts,
     base_environment,
     environment,
 )
 from embedded.errors import SetupError
 from embedded.home import Home, locate, prepare
-from embedded.processes import end_session, identity, passed_on, processes_inside, run, runs_inside, stop, uninterrupted
-from embedded.scratch import engine_ports, free_port, sweep, temporary_folder
+from embedded.processes import (
+    forward_interrupts,
+    ignore_interrupts,
+    processes_inside,
+    run,
+    runs_inside,
+    stop,
+    stop_session,
+    user_arguments,
+)
+from embedded.scratch import delete_abandoned_folders, engine_ports, free_port, temporary_folder
 from embedded.setup import CHECKOUT, VENV
 from embedded.supervision import SKIP_CHECKS
 
@@ -42,7 +51,7 @@ class Testbench:
 
     def __init__(self, *, cache: Path | None = None) -> None:
         """Reserve the folder. Binaries come from the demo's cache unless `cache` is given."""
-        sweep()
+        delete_abandoned_folders()
         self._cleanup = contextlib.ExitStack()
         folder = self._cleanup.enter_context(temporary_folder())
         self.home = Home(folder / "home", cache or locate().cache, service_account())
@@ -55,16 +64,16 @@ class Testbench:
         `durable` makes PostgreSQL wait for the disk, as in production, for benchmarks.
         """
         prepare(self.home)
-        self.parts = parts.provide(self.home.cache)
+        self.binaries = binaries.provide_binaries(self.home.cache)
         keyring.ensure_secrets(self.home)
         certificates.ensure_certificates(self.home)
-        database.initialise(self.home, self.parts)
+        database.initialise(self.home, self.binaries)
         database.configure(self.home, durable=durable)
         broker.configure(self.home)
-        self._spawn("postgres", database.server_command(self.home, self.parts))
+        self._spawn("postgres", database.server_command(self.home, self.binaries))
         self.start_broker()
         database.wait_until_ready(self.home)
-        database.provide_roles(self.home, self.parts)
+        database.provide_roles(self.home, self.binaries)
 
     def migrate(self) -> None:
         """Migrate the database as its owner, and fill the catalogue, as an installation would."""
@@ -93,7 +102,7 @@ class Testbench:
     def restart_database(self) -> None:
         """Stop PostgreSQL, if it runs, and start it again. About 1 s; every open connection breaks."""
         database.stop_strays(self.home)
-        self._spawn("postgres", database.server_command(self.home, self.parts))
+        self._spawn("postgres", database.server_command(self.home, self.binaries))
         database.wait_until_ready(self.home)
 
     def stop_broker(self) -> None:
@@ -102,20 +111,20 @@ class Testbench:
 
     def start_broker(self) -> None:
         """Start Redis and wait until it responds."""
-        self._spawn("redis", broker.server_command(self.home, self.parts))
+        self._spawn("redis", broker.server_command(self.home, self.binaries))
         broker.wait_until_ready(self.home)
 
     def start_store(self) -> None:
         """Start the backup store, which few tests need, and wait until it responds. Its port is reserved in advance."""
         store.stop_strays(self.home)
         store.configure(self.home)
-        self._spawn("store", store.server_command(self.home, self.parts, self.store_port))
+        self._spawn("store", store.server_command(self.home, self.binaries, self.store_port))
         store.wait_until_ready(self.home, self.store_port)
 
-    def environment(self, role: str, *, ports: Ports | None = None) -> dict[str, str]:
+    def environment(self, role: str, *, ports: ServerPorts | None = None) -> dict[str, str]:
         """Return the whole environment of a process on this bench with the database role owner, app or system."""
-        ports = replace(ports or Ports(), store=self.store_port)
-        return environment(self.home, self.parts, role, ports=ports, environ=base_environment())
+        ports = replace(ports or ServerPorts(), store=self.store_port)
+        return environment(self.home, self.binaries, role, ports=ports, environ=base_environment())
 
     def stop(self) -> None:
         """Stop the servers and all other processes in the folder, and delete it. Idempotent."""
@@ -124,7 +133,7 @@ class Testbench:
             broker.stop_strays(self.home)
             store.stop_strays(self.home)
         while self._children:
-            end_session(self._children.pop())
+            stop_session(self._children.pop())
         self._cleanup.close()
 
     def _spawn(self, name: str, command: Sequence[str]) -> None:
@@ -137,7 +146,7 @@ class Testbench:
                 stdout=log,
                 stderr=subprocess.STDOUT,
                 start_new_session=True,
-                **identity(self.home.account),
+                **user_arguments(self.home.account),
             )
         self._children.append(child)
 
@@ -168,10 +177,10 @@ def run_on_bench(command: Sequence[str]) -> int:
         variables = bench.start_for_tests()
         if kubeconfig := os.environ.get(TEST_KUBECONFIG):
             variables[TEST_KUBECONFIG_INSIDE] = kubeconfig
-        with subprocess.Popen(command, cwd=CHECKOUT, env=variables) as child, passed_on(child):
+        with subprocess.Popen(command, cwd=CHECKOUT, env=variables) as child, forward_interrupts(child):
             return child.wait()
     finally:
-        with uninterrupted():
+        with ignore_interrupts():
             bench.stop()
             # An interrupted pytest kills workers that take long to stop their stacks.
-            sweep()
+            delete_abandoned_folders()

@@ -14,7 +14,7 @@ from django.conf import settings
 from billing import entitlements
 from common.errors import Temporary
 from provisioning import envfile, selectors, trust
-from provisioning.errors import AlreadyDeleting, NoEndpointYet, ThrowAwayCopy
+from provisioning.errors import AlreadyDeleting, NoEndpointYet, TemporaryCluster
 from provisioning.models import Cluster
 from provisioning.spec import Endpoint, Lifecycle
 from tenants import selectors as tenancy_read
@@ -95,7 +95,7 @@ def connection(actor: Actor, cluster_id: UUID, *, client_id: str = "", client_se
         endpoint=Endpoint(row.endpoint_grpc, row.endpoint_rest),
         token_url=settings.TOKEN_URL,
         authority=trust.read_certificates(settings.CA_CERT_FILE),
-        local_paths=names.below(str(folder)) if folder else envfile.TrustPaths(ca_file, ca_file),
+        local_paths=names.in_folder(str(folder)) if folder else envfile.TrustPaths(ca_file, ca_file),
         downloads=names,
         download_url=f"{settings.PUBLIC_URL}/api/v1/trust",
         client_id=client_id,
@@ -116,7 +116,7 @@ def trust_file(name: str) -> bytes:
 def _get_accessible_cluster(actor: Actor, cluster_id: UUID) -> Cluster:
     row = selectors.cluster(actor, cluster_id).row
     if row.drill_of_id is not None:
-        raise ThrowAwayCopy(
+        raise TemporaryCluster(
             "This is a temporary copy for a restore test. It cannot be accessed, and is deleted automatically."
         )
     if row.lifecycle == Lifecycle.DELETED:

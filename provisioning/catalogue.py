@@ -19,7 +19,9 @@ SIZE_RANGES = {
 }
 VERSION = re.compile(r"((0|[1-9][0-9]*)\.){2}(0|[1-9][0-9]*)(-[0-9A-Za-z.-]+)?")
 DNS_LABEL = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
-DOMAIN_RULE = "Give a DNS name in lower case, such as engines.example.com, without scheme, port, path or wildcard."
+INVALID_DOMAIN_MESSAGE = (
+    "Give a DNS name in lower case, such as engines.example.com, without scheme, port, path or wildcard."
+)
 
 
 def is_domain(text: str) -> bool:
@@ -55,7 +57,7 @@ class ChannelEntry:
 
 
 @dataclass(frozen=True, slots=True)
-class PlanTypeEntry:
+class SizeEntry:
     """Resources and layout of a cluster.
 
     These releases cannot add partitions to an existing cluster, so each size has enough for its peak load.
@@ -63,7 +65,7 @@ class PlanTypeEntry:
 
     slug: str
     name: str
-    brokers: int
+    nodes: int
     partitions: int
     replication_factor: int
     memory_mib: int
@@ -83,7 +85,7 @@ class RegionEntry:
 
 
 # The machine that Flowplane itself runs on. `localhost` names resolve to loopback without any set-up (RFC 6761).
-HOME_REGION = RegionEntry("local", "This machine", backend="local", domain="local.flowplane.localhost")
+DEFAULT_REGION = RegionEntry("local", "This machine", backend="local", domain="local.flowplane.localhost")
 
 RELEASES = (ReleaseEntry("1.0.0"),)
 
@@ -94,15 +96,15 @@ CHANNELS = (
 
 # A node keeps its state in memory, so memory decides how many instances can wait (docs/performance.md).
 # `heap_mib` has no effect. Two sizes keep theirs, because their running nodes' digests contain it.
-PLAN_TYPES = (
-    PlanTypeEntry("micro", "Micro", 1, 1, 1, memory_mib=384, disk_mib=1024),
-    PlanTypeEntry("small", "Small", 1, 1, 1, memory_mib=640, disk_mib=1024, heap_mib=160),
-    PlanTypeEntry("small-plus", "Small plus", 1, 1, 1, memory_mib=1024, disk_mib=2048, heap_mib=480),
-    PlanTypeEntry("single-4g", "Single node, 4 GiB", 1, 1, 1, memory_mib=4096, disk_mib=8192),
+SIZES = (
+    SizeEntry("micro", "Micro", 1, 1, 1, memory_mib=384, disk_mib=1024),
+    SizeEntry("small", "Small", 1, 1, 1, memory_mib=640, disk_mib=1024, heap_mib=160),
+    SizeEntry("small-plus", "Small plus", 1, 1, 1, memory_mib=1024, disk_mib=2048, heap_mib=480),
+    SizeEntry("single-4g", "Single node, 4 GiB", 1, 1, 1, memory_mib=4096, disk_mib=8192),
 )
 
 # Only the former engine used these. The columns may still be written, and the REST fields are still sent.
-WITHOUT_EFFECT = (
+UNUSED_FIELDS_WARNING = (
     "These have no effect any more: the columns heap_mib and gateway of sizes; the columns serves_rest, coordinates, "
     "sha256, main_class and restore_class of releases; the REST fields plan_types[].gateway and releases[].serves_rest."
 )

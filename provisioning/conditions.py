@@ -8,9 +8,9 @@ from contextlib import suppress
 from dataclasses import fields, replace
 from typing import Any
 
+from provisioning.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType
 from provisioning.planner import Action
 from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
-from provisioning.states import STEP_TITLES, Condition, ConditionType, Truth
 
 _NAMES = tuple(field.name for field in fields(Condition))
 
@@ -22,7 +22,7 @@ def derive(
     *,
     deletion_requested: bool,
     stalled_reason: str = "",
-    unseen_reason: str = "region_unreachable",
+    unobserved_reason: str = "region_unreachable",
     message: str = "",
 ) -> tuple[Condition, ...]:
     """Return the current conditions, without transition times.
@@ -34,13 +34,15 @@ def derive(
         unobserved_reason: error code that explains why `observed` is None.
         message: what the cluster is waiting for, or what went wrong.
     """
-    unknown_reason = _camel_case(unseen_reason)
-    available, reason = (Truth.UNKNOWN, unknown_reason) if observed is None else _availability(desired, observed)
-    applied = (Truth.UNKNOWN, unknown_reason, "") if observed is None else _applied(desired, observed)
+    unknown_reason = _camel_case(unobserved_reason)
+    available, reason = (
+        (ConditionStatus.UNKNOWN, unknown_reason) if observed is None else _availability(desired, observed)
+    )
+    applied = (ConditionStatus.UNKNOWN, unknown_reason, "") if observed is None else _applied(desired, observed)
     entries = (
-        (ConditionType.ACCEPTED, Truth.TRUE, "Accepted", ""),
+        (ConditionType.ACCEPTED, ConditionStatus.TRUE, "Accepted", ""),
         (ConditionType.APPLIED, *applied),
-        (ConditionType.AVAILABLE, available, reason, "" if available is Truth.TRUE else message),
+        (ConditionType.AVAILABLE, available, reason, "" if available is ConditionStatus.TRUE else message),
         (
             ConditionType.UP_TO_DATE,
             _status(observed is not None and action is None and not stalled_reason),
@@ -90,7 +92,9 @@ def from_json(rows: Sequence[Mapping[str, Any]]) -> tuple[Condition, ...]:
     parsed: list[Condition] = []
     for row in rows if isinstance(rows, list) else ():
         with suppress(KeyError, TypeError, ValueError):
-            parsed.append(Condition(**{**row, "type": ConditionType(row["type"]), "status": Truth(row["status"])}))
+            parsed.append(
+                Condition(**{**row, "type": ConditionType(row["type"]), "status": ConditionStatus(row["status"])})
+            )
     return tuple(parsed)
 
 
@@ -99,24 +103,26 @@ def code_of(condition: Condition) -> str:
     return re.sub(r"(?<!^)(?=[A-Z])", "_", condition.reason).lower()
 
 
-def _availability(desired: DesiredCluster, observed: ObservedCluster) -> tuple[Truth, str]:
+def _availability(desired: DesiredCluster, observed: ObservedCluster) -> tuple[ConditionStatus, str]:
     """Return whether the engine serves clients. `UpToDate` reports whether it matches the desired state."""
     if desired.lifecycle is not Lifecycle.RUNNING:
-        return Truth.FALSE, _camel_case(desired.lifecycle)
+        return ConditionStatus.FALSE, _camel_case(desired.lifecycle)
     if observed.available:
-        is_reachable = observed.answers_clients
-        return (Truth.TRUE, "PartitionsHealthy") if is_reachable else (Truth.FALSE, "NoGatewayReady")
-    return Truth.FALSE, "PartitionsNotHealthy" if observed.running else "EngineNotRunning"
+        is_reachable = observed.serves_clients
+        return (
+            (ConditionStatus.TRUE, "PartitionsHealthy") if is_reachable else (ConditionStatus.FALSE, "NoGatewayReady")
+        )
+    return ConditionStatus.FALSE, "PartitionsNotHealthy" if observed.running else "EngineNotRunning"
 
 
-def _applied(desired: DesiredCluster, observed: ObservedCluster) -> tuple[Truth, str, str]:
-    if all(observed.broker(node_id).digest == desired.digest for node_id in desired.nodes):
-        return Truth.TRUE, "DigestMatches", ""
-    return Truth.FALSE, "DigestDiffers" if observed.exists else "NothingThere", ""
+def _applied(desired: DesiredCluster, observed: ObservedCluster) -> tuple[ConditionStatus, str, str]:
+    if all(observed.node(node_id).digest == desired.digest for node_id in desired.node_ids):
+        return ConditionStatus.TRUE, "DigestMatches", ""
+    return ConditionStatus.FALSE, "DigestDiffers" if observed.exists else "NothingThere", ""
 
 
-def _status(value: bool) -> Truth:
-    return Truth.TRUE if value else Truth.FALSE
+def _status(value: bool) -> ConditionStatus:
+    return ConditionStatus.TRUE if value else ConditionStatus.FALSE
 
 
 def _camel_case(code: str) -> str:

@@ -32,7 +32,7 @@ class TrustPaths:
     bundle: str
     trust_store: str = ""
 
-    def below(self, folder: str) -> TrustPaths:
+    def in_folder(self, folder: str) -> TrustPaths:
         """Return these file names as paths inside a folder."""
         return TrustPaths(f"{folder}/{self.authority}", f"{folder}/{self.bundle}", f"{folder}/{self.trust_store}")
 
@@ -183,7 +183,7 @@ def _dotenv(access: Access) -> Iterator[str]:
 def _docker(access: Access) -> Iterator[str]:
     yield _download_advice(access)
     yield f'#   docker run --env-file docker.env --volume "$PWD/{_DOWNLOAD_FOLDER}:{_MOUNT}:ro" IMAGE'
-    yield from (f"{name}={value}" for name, value in variables(access, access.downloads.below(_MOUNT)).items())
+    yield from (f"{name}={value}" for name, value in variables(access, access.downloads.in_folder(_MOUNT)).items())
 
 
 def _kubernetes(access: Access) -> Iterator[str]:
@@ -197,11 +197,11 @@ def _kubernetes(access: Access) -> Iterator[str]:
     yield f"#   envFrom: [{{secretRef: {{name: {secret}}}}}]"
     yield f"#   volumeMounts: [{{name: flowplane-trust, mountPath: {_MOUNT}, readOnly: true}}]"
     yield from ("apiVersion: v1", "kind: Secret", "metadata:", f"  name: {secret}", "stringData:")
-    yield from _yaml_members(variables(access, access.downloads.below(_MOUNT)))
+    yield from _yaml_members(variables(access, access.downloads.in_folder(_MOUNT)))
 
 
 def _spring(access: Access) -> Iterator[str]:
-    paths = access.downloads.below(_DOWNLOAD_FOLDER)
+    paths = access.downloads.in_folder(_DOWNLOAD_FOLDER)
     authentication = {
         "auth.client-id": access.client_id or CLIENT_ID_PLACEHOLDER,
         "auth.client-secret": access.client_secret or SECRET_PLACEHOLDER,

@@ -42,7 +42,7 @@ class NotRetryable(Conflict):
     code = "not_retryable"
 
 
-class ChangeUnderWay(Conflict):
+class OperationInProgress(Conflict):
     """Another operation must complete, or be cancelled, before this change can be accepted."""
 
     code = "change_under_way"
@@ -54,7 +54,7 @@ class NotAvailable(Conflict):
     code = "not_available"
 
 
-class PathBlocked(InvalidRequest):
+class UnsupportedChange(InvalidRequest):
     """The engine cannot go from its current state to the requested one. The `field` detail identifies the cause."""
 
     code = "path_blocked"
@@ -73,7 +73,7 @@ class NotForceable(Conflict):
     code = "not_forceable"
 
 
-class ThrowAwayCopy(Conflict):
+class TemporaryCluster(Conflict):
     """The cluster is a temporary copy for a restore test, and is deleted automatically."""
 
     code = "throw_away_copy"
@@ -100,7 +100,7 @@ class NoFormerEngine(Conflict):
     code = "no_former_engine"
 
 
-class FormerEngineRuns(Conflict):
+class FormerEngineRunning(Conflict):
     """The former engine has to be stopped first."""
 
     code = "former_engine_runs"
@@ -130,7 +130,7 @@ class RegionUnreachable(Temporary):
     code = "region_unreachable"
 
 
-class NoPlace(Conflict):
+class NoRegionAvailable(Conflict):
     """No region can accept this cluster. The message gives the reason for each region."""
 
     code = "no_place"
@@ -154,35 +154,35 @@ class PortTaken(Temporary):
     code = "port_taken"
 
 
-class EngineKeepsEnding(Temporary):
+class EngineCrashLoop(Temporary):
     """The engine exited soon after it started. Restarts are delayed with backoff."""
 
     code = "engine_keeps_ending"
 
 
-class RemovalsHeld(Temporary):
+class DeletionLimitReached(Temporary):
     """Too many unrequested deletions are due at once. An operator must review them."""
 
     code = "removals_held"
-    sentence = (
+    default_message = (
         "Deletion paused: too many clusters would be deleted without a request. The engine keeps running. An "
         "operator must review this."
     )
 
 
-class HeldBack(Temporary):
+class ReconcilePaused(Temporary):
     """The cluster's row may be out of date, so reconciliation is paused until an operator has reviewed it."""
 
     code = "held_back"
 
 
-class FormerEngineIsBack(Permanent):
+class FormerEngineRestarted(Permanent):
     """A former engine whose data was to be deleted is running again, for example in a replacement pod."""
 
     code = "former_engine_is_back"
 
 
-class DataGone(Permanent):
+class DataMissing(Permanent):
     """The cluster has disappeared from its region, and Flowplane did not delete it."""
 
     code = "data_gone"
@@ -218,7 +218,7 @@ class ReleaseUnavailable(Permanent):
     code = "release_unavailable"
 
 
-class WorkerKeepsDying(Permanent):
+class ClusterQuarantined(Permanent):
     """Several reconciliations in a row crashed their worker, so the next one was not started."""
 
     code = "worker_keeps_dying"

@@ -13,20 +13,20 @@ from django.utils.module_loading import import_string
 from common.errors import Temporary
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.engine.store import BackupStore
-from provisioning.backends.kubernetes.settings import Budget, KubernetesSettings, read_values
+from provisioning.backends.kubernetes.settings import KubernetesSettings, RequestBudget, read_values
 from provisioning.backends.local.backend import LocalBackend
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.planner import (
     Action,
-    CloseCluster,
     DeleteFormerData,
-    LetGo,
+    DiscardPrevious,
+    FinishDeletion,
     PrepareRelease,
     Rebalance,
     RemoveCluster,
     Rescale,
     RestoreData,
-    RetireBrokers,
+    RetireNodes,
     StartEngine,
     StopEngine,
     StopFormerEngine,
@@ -73,8 +73,8 @@ def _create_kubernetes_backend(region_slug: str) -> ClusterBackend:
     )
 
 
-def _budget(per_second: int) -> Budget:
-    return Budget(per_second, burst=2 * per_second)
+def _budget(per_second: int) -> RequestBudget:
+    return RequestBudget(per_second, burst=2 * per_second)
 
 
 def _store() -> BackupStore | None:
@@ -94,16 +94,16 @@ def backend_of(region_slug: str, backend: str) -> ClusterBackend:
     return BACKENDS[backend](region_slug)
 
 
-class Effect(Enum):
+class ActionResult(Enum):
     """The result of executing an action."""
 
     NONE = "nothing was started"
-    BEGUN = "continues in the background"
+    STARTED = "continues in the background"
     # Backends report completion only for removals and for actions on a former engine.
-    THROUGH = "completed"
+    COMPLETED = "completed"
 
 
-def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *, epoch: int) -> Effect:
+def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *, fencing_token: int) -> ActionResult:
     """Start the action. Returns quickly, and is idempotent.
 
     Raises whatever the backend raises: `Temporary`, `Permanent`, or `Fenced`.
@@ -112,26 +112,34 @@ def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *,
         case PrepareRelease():
             backend.prepare(desired.release)
         case StartEngine(node_ids):
-            backend.start(desired, node_ids, epoch=epoch)
+            backend.start(desired, node_ids, fencing_token=fencing_token)
         case StopEngine(node_ids):
-            backend.stop(desired, node_ids, epoch=epoch)
-        case RetireBrokers(node_ids):
-            backend.retire(desired, node_ids, epoch=epoch)
+            backend.stop(desired, node_ids, fencing_token=fencing_token)
+        case RetireNodes(node_ids):
+            backend.retire(desired, node_ids, fencing_token=fencing_token)
         case RemoveCluster():
-            return Effect.THROUGH if backend.delete(desired.cluster_id, epoch=epoch) else Effect.BEGUN
-        case CloseCluster():
+            return (
+                ActionResult.COMPLETED
+                if backend.delete(desired.cluster_id, fencing_token=fencing_token)
+                else ActionResult.STARTED
+            )
+        case FinishDeletion():
             # Nothing is left to delete, but the call gives the region the current fencing token. A soft-deleted row is
             # never reconciled again, so a delayed worker must not be able to start an engine for it.
-            if not backend.delete(desired.cluster_id, epoch=epoch):
+            if not backend.delete(desired.cluster_id, fencing_token=fencing_token):
                 raise Temporary("Some of the cluster’s resources have reappeared. They will be deleted first.")
-            return Effect.NONE
+            return ActionResult.NONE
         case StopFormerEngine() | DeleteFormerData():
-            return Effect.THROUGH if _retire_former(action, backend, desired, epoch) else Effect.BEGUN
+            return (
+                ActionResult.COMPLETED
+                if _retire_former(action, backend, desired, fencing_token)
+                else ActionResult.STARTED
+            )
         case Wait():
-            return Effect.NONE
+            return ActionResult.NONE
         case _:
-            _start_task(action, backend, desired, epoch)
-    return Effect.BEGUN
+            _start_task(action, backend, desired, fencing_token)
+    return ActionResult.STARTED
 
 
 def _retire_former(
@@ -141,29 +149,31 @@ def _retire_former(
     former, cluster_id = backend.former, desired.cluster_id
     if isinstance(action, DeleteFormerData):
         # Stop even an engine that has already exited: only `stop` reserves its endpoint for the new engine.
-        return former.stop(cluster_id, epoch=fencing_token) and former.delete_data(cluster_id, epoch=fencing_token)
+        return former.stop(cluster_id, fencing_token=fencing_token) and former.delete_data(
+            cluster_id, fencing_token=fencing_token
+        )
     if desired.lifecycle is Lifecycle.RUNNING:
         # If this raises, the former engine keeps serving.
         backend.check_move(desired)
-    return former.stop(cluster_id, epoch=fencing_token)
+    return former.stop(cluster_id, fencing_token=fencing_token)
 
 
 def _start_task(
-    action: Rescale | Rebalance | TakeBackup | RestoreData | LetGo,
+    action: Rescale | Rebalance | TakeBackup | RestoreData | DiscardPrevious,
     backend: ClusterBackend,
     desired: DesiredCluster,
     fencing_token: int,
 ) -> None:
     match action:
         case Rescale():
-            backend.rescale(desired, epoch=fencing_token)
+            backend.rescale(desired, fencing_token=fencing_token)
         case Rebalance():
-            backend.rebalance(desired, epoch=fencing_token)
+            backend.rebalance(desired, fencing_token=fencing_token)
         case TakeBackup():
-            backend.back_up(desired, epoch=fencing_token)
+            backend.back_up(desired, fencing_token=fencing_token)
         case RestoreData():
-            backend.restore(desired, epoch=fencing_token)
-        case LetGo():
-            backend.let_go(desired, epoch=fencing_token)
+            backend.restore(desired, fencing_token=fencing_token)
+        case DiscardPrevious():
+            backend.discard_previous(desired, fencing_token=fencing_token)
         case _:
             assert_never(action)

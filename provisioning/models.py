@@ -17,25 +17,25 @@ from django.db.models import ExpressionWrapper, F, Func, OuterRef, Q, Subquery
 from django.db.models.expressions import Combinable
 from django.db.models.functions import Coalesce, Now
 
-from provisioning import statements
-from provisioning.placement import LABEL, Place
-from provisioning.spec import MANAGED_RELEASES, Gateway, Lifecycle, is_managed
-from provisioning.states import (
+from provisioning import sql
+from provisioning.enums import (
     OPEN_STATES,
     BackupReason,
     BackupState,
     FormerState,
-    Hold,
-    LeftoverKind,
-    LeftoverState,
     OperationKind,
     OperationState,
+    OrphanKind,
+    OrphanState,
+    PauseReason,
     RegionState,
     Stage,
     StepKind,
     StepState,
     label_of,
 )
+from provisioning.placement import LABEL, RegionCapacity
+from provisioning.spec import MANAGED_RELEASES, Gateway, Lifecycle, is_managed
 from tenants.models import Audience, Organization, OwnedByOrganization
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.scoping import OrganizationQuerySet
@@ -65,23 +65,25 @@ class Region(models.Model):
         default=list,
         db_default=[],
         blank=True,
-        help_text="What it is, such as country=de, with commas in between. A new cluster may ask for some of them.",
+        help_text="Comma-separated, such as country=de. A new cluster can require labels.",
     )
     max_clusters = models.PositiveIntegerField(
-        null=True, blank=True, help_text="How many clusters may be here. Empty: nobody counts."
+        null=True, blank=True, help_text="The maximum number of clusters. Empty: no limit."
     )
     # Counts clusters in any state. Database triggers maintain it (docs/adr/0015).
-    placed = models.PositiveIntegerField(default=0, db_default=0, editable=False)
+    cluster_count = models.PositiveIntegerField(default=0, db_default=0, editable=False, db_column="placed")
     draining_since = models.DateTimeField(null=True, blank=True, editable=False)
     maintenance_since = models.DateTimeField(null=True, blank=True, editable=False)
     maintenance_note = models.CharField(max_length=200, default="", db_default="", blank=True, editable=False)
     # Results of the clock process's check, which runs every ten seconds.
     answered_at = models.DateTimeField(null=True, blank=True, editable=False)
-    silent_since = models.DateTimeField(null=True, blank=True, editable=False)
-    silence = models.CharField(max_length=300, default="", db_default="", blank=True, editable=False)
+    unreachable_since = models.DateTimeField(null=True, blank=True, editable=False, db_column="silent_since")
+    unreachable_reason = models.CharField(
+        max_length=300, default="", db_default="", blank=True, editable=False, db_column="silence"
+    )
     # The highest sequence number that this database has sent to the region. If the region holds a higher one, that came
     # from a newer database, however far this one has counted since.
-    beat = models.PositiveBigIntegerField(default=0, db_default=0, editable=False)
+    sequence = models.PositiveBigIntegerField(default=0, db_default=0, editable=False, db_column="beat")
 
     def __str__(self) -> str:
         return self.name
@@ -92,16 +94,16 @@ class Region(models.Model):
             raise ValidationError({"labels": f"“{invalid[0]}” is not a label. Use name=value, such as country=de."})
 
     @property
-    def place(self) -> Place:
+    def capacity(self) -> RegionCapacity:
         """The region's input to placement."""
-        return Place(
+        return RegionCapacity(
             slug=self.slug,
             labels=frozenset(self.labels),
             is_open=self.is_open,
             draining_since=self.draining_since,
             maintenance_since=self.maintenance_since,
-            silent_since=self.silent_since,
-            placed=self.placed,
+            unreachable_since=self.unreachable_since,
+            cluster_count=self.cluster_count,
             max_clusters=self.max_clusters,
         )
 
@@ -115,12 +117,12 @@ class Region(models.Model):
         return RegionState.OPEN if self.is_open else RegionState.CLOSED
 
 
-class PlanType(models.Model):
+class Size(models.Model):
     """Resources and layout of a cluster."""
 
     slug = models.SlugField(primary_key=True, max_length=32)
     name = models.CharField(max_length=50)
-    brokers = models.PositiveSmallIntegerField()
+    nodes = models.PositiveSmallIntegerField(db_column="brokers")
     partitions = models.PositiveSmallIntegerField(help_text="Fixed when a cluster is created.")
     replication_factor = models.PositiveSmallIntegerField()
     memory_mib = models.PositiveIntegerField(verbose_name="memory in MiB")
@@ -134,7 +136,10 @@ class PlanType(models.Model):
         db_default=Gateway.EMBEDDED.value,
         editable=False,
     )
-    is_offered = models.BooleanField(default=True)
+    is_offered = models.BooleanField(default=True, verbose_name="available")
+
+    class Meta:
+        db_table = "provisioning_plantype"
 
     def __str__(self) -> str:
         return self.name
@@ -153,9 +158,9 @@ class Release(models.Model):
         default=list,
         db_default=[],
         blank=True,
-        help_text="Of those, the ones whose brokers it works beside: several brokers are then replaced one by one.",
+        help_text="The releases from which a rolling upgrade, one node at a time, is possible.",
     )
-    is_offered = models.BooleanField(default=True)
+    is_offered = models.BooleanField(default=True, verbose_name="available")
 
     def __str__(self) -> str:
         return self.version
@@ -218,11 +223,11 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
         """Return live clusters that are due and not leased."""
         return self.live().filter(due_at__lte=Now()).filter(Q(lease_expires_at=None) | Q(lease_expires_at__lte=Now()))
 
-    def under_way(self) -> ClusterQuerySet:
+    def leased(self) -> ClusterQuerySet:
         """Return clusters that a worker is reconciling."""
         return self.live().filter(lease_expires_at__gt=Now())
 
-    def claim(self, cluster_id: UUID | None = None, *, ttl: timedelta, is_forgiven: bool = False) -> Cluster | None:
+    def claim(self, cluster_id: UUID | None = None, *, ttl: timedelta, is_after_outage: bool = False) -> Cluster | None:
         """Lease a due cluster. Return None if none is due, or other workers hold all that are.
 
         Without an id, organizations are served round-robin, least recently served first.
@@ -235,21 +240,21 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
         reconciled in isolation, after `begin_isolated`. With `is_after_outage`, an expired lease does not count as a
         crash, because the worker could not release it.
         """
-        statement = _claim_statement(ttl=ttl, by_id=cluster_id is not None, is_after_outage=is_forgiven)
-        values = statements.fetch(statement, {"cluster_id": cluster_id})
+        statement = _claim_statement(ttl=ttl, by_id=cluster_id is not None, is_after_outage=is_after_outage)
+        values = sql.fetch(statement, {"cluster_id": cluster_id})
         return _build_claimed_cluster(values) if values else None
 
-    def begin_alone(self, cluster: Cluster, *, ttl: timedelta) -> bool:
+    def begin_isolated(self, cluster: Cluster, *, ttl: timedelta) -> bool:
         """Count a crash in advance and renew the lease. Return False if the lease was lost.
 
         A reconciliation that finishes resets the count. The claim cannot do the counting: while a cluster waits for
         isolation, another one may crash the worker any number of times.
         """
-        parameters = {"id": cluster.pk, "lease_epoch": cluster.lease_epoch, "ttl": ttl}
-        return statements.change(statements.BEGIN_ALONE, parameters) == 1
+        parameters = {"id": cluster.pk, "fencing_token": cluster.fencing_token, "ttl": ttl}
+        return sql.execute(sql.BEGIN_ISOLATED, parameters) == 1
 
-    def give_back(
-        self, cluster: Cluster, *, due_in_seconds: float | None, is_closed: bool = False, **changed: Any
+    def release_lease(
+        self, cluster: Cluster, *, due_in_seconds: float | None, is_deleted: bool = False, **changed: Any
     ) -> bool:
         """Release a lease and write `changed`. Return False, writing nothing, if the lease was lost.
 
@@ -258,12 +263,12 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
         """
         parameters = {
             "id": cluster.pk,
-            "lease_epoch": cluster.lease_epoch,
-            "is_closed": is_closed,
+            "fencing_token": cluster.fencing_token,
+            "is_deleted": is_deleted,
             "due_in": None if due_in_seconds is None else timedelta(seconds=due_in_seconds),
         }
-        columns = {name: _to_db_value(name, value) for name, value in changed.items()}
-        return statements.change(statements.give_back_statement(tuple(columns)), {**columns, **parameters}) == 1
+        columns = dict(_to_column(name, value) for name, value in changed.items())
+        return sql.execute(sql.release_lease_statement(tuple(columns)), {**columns, **parameters}) == 1
 
 
 def _shard() -> Combinable:
@@ -271,7 +276,7 @@ def _shard() -> Combinable:
     last_byte = Func(
         Func(F("organization"), function="uuid_send"), 15, function="get_byte", output_field=models.IntegerField()
     )
-    return last_byte.bitand(statements.LANES - 1)
+    return last_byte.bitand(sql.SHARDS - 1)
 
 
 class Cluster(OwnedByOrganization):
@@ -283,8 +288,8 @@ class Cluster(OwnedByOrganization):
     stage = models.CharField(max_length=8, choices=[(stage.value, stage.value) for stage in Stage])
     # Low-cardinality keys have no index: no query would use it, and every reconciliation writes to all indexes.
     region = models.ForeignKey(Region, on_delete=models.PROTECT, related_name="clusters", db_index=False)
-    plan_type = models.ForeignKey(
-        PlanType, on_delete=models.PROTECT, related_name="clusters", db_index=False, verbose_name="size"
+    size = models.ForeignKey(
+        Size, on_delete=models.PROTECT, related_name="clusters", db_index=False, db_column="plan_type_id"
     )
     channel = models.ForeignKey(Channel, on_delete=models.PROTECT, related_name="clusters", db_index=False)
     release = models.ForeignKey(Release, on_delete=models.PROTECT, related_name="clusters", db_index=False)
@@ -292,7 +297,7 @@ class Cluster(OwnedByOrganization):
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 
     # The release before the upgrade; set only while an upgrade is in progress.
-    former_release = models.ForeignKey(
+    previous_release = models.ForeignKey(
         Release,
         null=True,
         blank=True,
@@ -300,9 +305,10 @@ class Cluster(OwnedByOrganization):
         related_name="+",
         db_index=False,
         verbose_name="upgrading from",
+        db_column="former_release_id",
     )
     # The generation of the last restore, whose backup is `data_source`. 0 means the cluster's original data.
-    data_epoch = models.PositiveIntegerField(default=0, db_default=0, verbose_name="data version")
+    timeline = models.PositiveIntegerField(default=0, db_default=0, db_column="data_epoch")
     data_source = models.ForeignKey(
         "Backup",
         null=True,
@@ -313,8 +319,12 @@ class Cluster(OwnedByOrganization):
         verbose_name="restored from backup",
     )
     # An upgrade or restore must be healthy by the deadline, or it is rolled back.
-    is_on_trial = models.BooleanField(default=False, db_default=False, verbose_name="upgrade or restore in progress")
-    trial_ends_at = models.DateTimeField(null=True, blank=True, verbose_name="rolls back at")
+    is_rolling_out = models.BooleanField(
+        default=False, db_default=False, verbose_name="upgrade or restore in progress", db_column="is_on_trial"
+    )
+    rollout_deadline = models.DateTimeField(
+        null=True, blank=True, verbose_name="rolls back at", db_column="trial_ends_at"
+    )
     # Set only on a temporary copy: the backup that it tests.
     drill_of = models.ForeignKey(
         "Backup",
@@ -333,16 +343,18 @@ class Cluster(OwnedByOrganization):
     )
     # The former engine's last observed state; None before the first observation.
     former_engine_runs = models.BooleanField(null=True, blank=True)
-    former_engine_places = ArrayField(models.TextField(), default=list, db_default=[], blank=True)
-    former_engine_seen_at = models.DateTimeField(null=True, blank=True)
+    former_engine_locations = ArrayField(
+        models.TextField(), default=list, db_default=[], blank=True, db_column="former_engine_places"
+    )
+    former_engine_observed_at = models.DateTimeField(null=True, blank=True, db_column="former_engine_seen_at")
 
     backup_every_hours = models.PositiveSmallIntegerField(
-        default=0, db_default=0, help_text="0: only when somebody asks.", verbose_name="hours between backups"
+        default=0, db_default=0, help_text="0: manual only.", verbose_name="hours between backups"
     )
     backups_kept = models.PositiveSmallIntegerField(default=7, db_default=7)
     backup_due_at = models.DateTimeField(null=True, blank=True, verbose_name="next backup")
     drill_every_days = models.PositiveSmallIntegerField(
-        default=0, db_default=0, help_text="0: only when asked.", verbose_name="days between restore tests"
+        default=0, db_default=0, help_text="0: manual only.", verbose_name="days between restore tests"
     )
     drill_due_at = models.DateTimeField(null=True, blank=True, verbose_name="next restore test")
 
@@ -358,20 +370,24 @@ class Cluster(OwnedByOrganization):
     was_healthy = models.BooleanField(default=False)
     endpoint_grpc = models.CharField(max_length=200, blank=True, verbose_name="gRPC address")
     endpoint_rest = models.CharField(max_length=200, blank=True, verbose_name="REST address")
-    seen_at = models.DateTimeField(null=True, blank=True, verbose_name="last observed")
+    observed_at = models.DateTimeField(null=True, blank=True, verbose_name="last observed", db_column="seen_at")
     deleted_at = models.DateTimeField(null=True, blank=True)
 
     due_at = models.DateTimeField(null=True, blank=True, db_default=Now(), verbose_name="next reconciliation")
-    claimed_at = models.DateTimeField(null=True, blank=True, verbose_name="last taken by a worker")
-    lease_epoch = models.PositiveBigIntegerField(default=0, verbose_name="fencing token")
+    claimed_at = models.DateTimeField(null=True, blank=True, verbose_name="last claimed by a worker")
+    fencing_token = models.PositiveBigIntegerField(default=0, db_column="lease_epoch")
     lease_expires_at = models.DateTimeField(null=True, blank=True, verbose_name="worker’s lease ends")
     # Consecutive reconciliations that never finished, because the worker crashed or outlived its lease.
-    deaths = models.PositiveSmallIntegerField(default=0, db_default=0, verbose_name="worker crashes in a row")
+    worker_crashes = models.PositiveSmallIntegerField(
+        default=0, db_default=0, verbose_name="worker crashes in a row", db_column="deaths"
+    )
     failures = models.PositiveIntegerField(default=0, verbose_name="failures in a row")
     start_attempts = models.PositiveIntegerField(default=0)
     start_after = models.DateTimeField(null=True, blank=True, verbose_name="next start not before")
     # Why reconciliation is paused until an operator has reviewed the cluster; "" if it is not paused.
-    hold = models.CharField(max_length=16, choices=_choices(Hold), default="", db_default="", blank=True)
+    pause_reason = models.CharField(
+        max_length=16, choices=_choices(PauseReason), default="", db_default="", blank=True, db_column="hold"
+    )
 
     objects = ClusterQuerySet.as_manager()  # type: ignore[misc] # django-stubs makes each manager its own class
 
@@ -394,20 +410,20 @@ class Cluster(OwnedByOrganization):
         return self.name
 
     @property
-    def is_left_alone(self) -> bool:
+    def is_observe_only(self) -> bool:
         """Whether it is on a former engine for which its owner has requested nothing. Workers only observe it."""
         return not is_managed(self.release_id) and self.former_engine_state == FormerState.UNTOUCHED
 
     @property
     def requires_data(self) -> bool:
         """Whether its engine must find data at startup. Only a new cluster or a restore may start on an empty disk."""
-        is_restoring = self.is_on_trial and self.former_release_id is None
+        is_restoring = self.is_rolling_out and self.previous_release_id is None
         return self.was_healthy and not is_restoring
 
     @property
     def is_deletion_paused(self) -> bool:
         """Whether its deletion dates from before Flowplane had its own engine. The owner confirms or undoes it."""
-        return self.is_left_alone and self.lifecycle == Lifecycle.DELETED
+        return self.is_observe_only and self.lifecycle == Lifecycle.DELETED
 
 
 class Operation(OwnedByOrganization):
@@ -419,12 +435,10 @@ class Operation(OwnedByOrganization):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     cluster = models.ForeignKey(Cluster, on_delete=models.PROTECT, related_name="operations")
     kind = models.CharField(max_length=16, choices=_choices(OperationKind))
-    state = models.CharField(
-        max_length=12, choices=[(s.value, s.value) for s in OperationState], default=OperationState.PENDING.value
-    )
+    state = models.CharField(max_length=12, choices=_choices(OperationState), default=OperationState.PENDING.value)
     changes = models.JSONField(default=dict)
     # Written before a deletion starts: the kinds and names of the deleted resources, and the backups that are kept.
-    receipt = models.JSONField(null=True, blank=True)
+    deletion_report = models.JSONField(null=True, blank=True, db_column="receipt")
     spec_generation = models.PositiveIntegerField()
     actor_kind = models.CharField(max_length=12)
     actor_label = models.CharField(max_length=254, verbose_name="requested by")
@@ -456,9 +470,7 @@ class OperationStep(OwnedByOrganization):
     operation = models.ForeignKey(Operation, on_delete=models.CASCADE, related_name="steps")
     position = models.PositiveSmallIntegerField()
     kind = models.CharField(max_length=16, choices=_choices(StepKind))
-    state = models.CharField(
-        max_length=8, choices=[(s.value, s.value) for s in StepState], default=StepState.PENDING.value
-    )
+    state = models.CharField(max_length=8, choices=_choices(StepState), default=StepState.PENDING.value)
     waits_for = models.TextField(blank=True)
     started_at = models.DateTimeField(null=True, blank=True)
     finished_at = models.DateTimeField(null=True, blank=True)
@@ -486,12 +498,10 @@ class Backup(OwnedByOrganization):
     cluster = models.ForeignKey(Cluster, on_delete=models.PROTECT, related_name="backups")
     number = models.PositiveBigIntegerField()
     reason = models.CharField(max_length=16, choices=_choices(BackupReason))
-    state = models.CharField(
-        max_length=12, choices=[(s.value, s.value) for s in BackupState], default=BackupState.WANTED.value
-    )
+    state = models.CharField(max_length=12, choices=_choices(BackupState), default=BackupState.PENDING.value)
     # The layout that a cluster needs to restore this backup.
     release = models.ForeignKey(Release, on_delete=models.PROTECT, related_name="+")
-    brokers = models.PositiveSmallIntegerField()
+    nodes = models.PositiveSmallIntegerField(db_column="brokers")
     partitions = models.PositiveSmallIntegerField()
     replication_factor = models.PositiveSmallIntegerField()
     created_at = models.DateTimeField(db_default=Now(), editable=False)
@@ -500,13 +510,13 @@ class Backup(OwnedByOrganization):
     # From the last restore test: when the copy was healthy, the recovery time and the data loss.
     verified_at = models.DateTimeField(null=True, blank=True, verbose_name="restore tested")
     recovery_seconds = models.FloatField(null=True, blank=True)
-    loss_seconds = models.FloatField(null=True, blank=True)
+    loss_seconds = models.FloatField(null=True, blank=True, verbose_name="data loss in seconds")
 
     class Meta:
         constraints = [
             models.UniqueConstraint(fields=["cluster", "number"], name="backup_number_once"),
             models.UniqueConstraint(
-                fields=["cluster"], condition=Q(state=BackupState.WANTED.value), name="backup_one_wanted"
+                fields=["cluster"], condition=Q(state=BackupState.PENDING.value), name="backup_one_wanted"
             ),
         ]
         indexes = [models.Index(fields=["organization", "-created_at", "-id"], name="backup_newest_first")]
@@ -520,28 +530,28 @@ _CLAIMED: tuple[tuple[str, type[models.Model]], ...] = (
     ("claimed", Cluster),
     ("audience", Audience),
     ("region", Region),
-    ("plan_type", PlanType),
+    ("size", Size),
     ("release", Release),
-    ("former_release", Release),
+    ("previous_release", Release),
     ("data_source", Backup),
 )
 
 
 @cache
 def _claim_statement(*, ttl: timedelta, by_id: bool, is_after_outage: bool) -> str:
-    columns = statements.columns_of(_CLAIMED)
-    return statements.claim_statement(columns, ttl=ttl, is_named=by_id, is_forgiven=is_after_outage)
+    columns = sql.columns_of(_CLAIMED)
+    return sql.claim_statement(columns, ttl=ttl, by_id=by_id, is_after_outage=is_after_outage)
 
 
-def _to_db_value(name: str, value: Any) -> Any:
+def _to_column(name: str, value: Any) -> tuple[str, Any]:
     field = cast("models.Field[Any, Any]", Cluster._meta.get_field(name))
-    return field.get_db_prep_save(value, connection)
+    return str(field.column), field.get_db_prep_save(value, connection)
 
 
 def _build_claimed_cluster(values: Sequence[Any]) -> Cluster:
     """Build the claimed cluster as a query set with `select_related` and annotations would."""
     rest = iter(values)
-    cluster, *related = (cast(Any, statements.instance(model, rest)) for _, model in _CLAIMED)
+    cluster, *related = (cast(Any, sql.read_instance(model, rest)) for _, model in _CLAIMED)
     for (name, _), row in zip(_CLAIMED[1:], related, strict=True):
         setattr(cluster, name, row)
     for name in ("now", "open_operation_id", "open_operation_kind", "tried_steps"):
@@ -550,7 +560,7 @@ def _build_claimed_cluster(values: Sequence[Any]) -> Cluster:
     return cast(Cluster, cluster)
 
 
-class Leftover(models.Model):
+class Orphan(models.Model):
     """A resource in a region that belongs to no known cluster, or a known cluster that is missing from its region.
 
     An orphan that an inventory finds waits for an operator. One left by a force delete is deleted as soon as the region
@@ -558,16 +568,16 @@ class Leftover(models.Model):
     """
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
-    region = models.ForeignKey(Region, on_delete=models.PROTECT, related_name="leftovers")
+    region = models.ForeignKey(Region, on_delete=models.PROTECT, related_name="orphans")
     organization = models.ForeignKey(Organization, null=True, blank=True, on_delete=models.PROTECT, related_name="+")
-    kind = models.CharField(max_length=12, choices=[(k.value, k.value) for k in LeftoverKind])
+    kind = models.CharField(max_length=12, choices=_choices(OrphanKind))
     cluster_id = models.UUIDField()
     # A backup's number; "" for other kinds.
     reference = models.CharField(max_length=20, blank=True)
-    state = models.CharField(max_length=12, choices=[(s.value, s.value) for s in LeftoverState])
+    state = models.CharField(max_length=12, choices=_choices(OrphanState))
     reason = models.CharField(max_length=200)
     # The manifest stored next to the engine, and the resources found: processes, folders, ports, sizes.
-    card = models.JSONField(default=dict)
+    manifest = models.JSONField(default=dict, db_column="card")
     found = models.JSONField(default=list)
     found_at = models.DateTimeField(db_default=Now(), editable=False)
     since = models.DateTimeField(null=True, blank=True)
@@ -579,6 +589,7 @@ class Leftover(models.Model):
     objects = OrganizationQuerySet.as_manager()
 
     class Meta:
+        db_table = "provisioning_leftover"
         constraints = [
             models.UniqueConstraint(
                 fields=["region", "kind", "cluster_id", "reference"],
@@ -589,7 +600,7 @@ class Leftover(models.Model):
         indexes = [models.Index(fields=["due_at"], condition=Q(due_at__isnull=False), name="leftover_due")]
 
     def __str__(self) -> str:
-        return f"{self.kind} {self.cluster_id} {self.reference}".strip()
+        return f"{label_of(self.kind)} {self.cluster_id} {self.reference}".strip()
 
 
 class Installation(models.Model):
@@ -600,12 +611,12 @@ class Installation(models.Model):
     """
 
     id = models.PositiveSmallIntegerField(primary_key=True, default=1)
-    beat = models.PositiveBigIntegerField(default=0)
+    sequence = models.PositiveBigIntegerField(default=0, db_column="beat")
     # In database time, which may have jumped backwards since.
-    beat_at = models.DateTimeField(null=True, blank=True)
+    sequence_at = models.DateTimeField(null=True, blank=True, db_column="beat_at")
     # Whether a reconciliation has acted in a region since then.
     has_acted = models.BooleanField(default=False, db_default=False)
-    set_back_at = models.DateTimeField(null=True, blank=True)
+    stale_since = models.DateTimeField(null=True, blank=True, db_column="set_back_at")
     # Credentials that the region records list and this database lacks, because they are newer than the copy.
     report = models.JSONField(default=dict)
 

@@ -16,7 +16,7 @@ LABEL = re.compile(r"[a-z0-9](?:[a-z0-9._-]{0,61}[a-z0-9])?=[a-z0-9](?:[a-z0-9._
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class RegionCapacity:
     """A region's input to placement.
 
     Attributes:
@@ -32,76 +32,76 @@ class Place:
     is_open: bool = True
     draining_since: datetime | None = None
     maintenance_since: datetime | None = None
-    silent_since: datetime | None = None
-    placed: int = 0
+    unreachable_since: datetime | None = None
+    cluster_count: int = 0
     max_clusters: int | None = None
 
     @property
     def has_room(self) -> bool:
         """Whether the region is below its limit."""
-        return self.max_clusters is None or self.placed < self.max_clusters
+        return self.max_clusters is None or self.cluster_count < self.max_clusters
 
     @property
-    def fill(self) -> Fraction | None:
+    def utilization(self) -> Fraction | None:
         """The used share of the limit; None without a limit."""
-        return Fraction(self.placed, max(self.max_clusters, 1)) if self.max_clusters is not None else None
+        return Fraction(self.cluster_count, max(self.max_clusters, 1)) if self.max_clusters is not None else None
 
 
-def refusal(place: Place, labels: Iterable[str] = ()) -> str:
+def refusal_reason(region: RegionCapacity, labels: Iterable[str] = ()) -> str:
     """Return why a cluster cannot be created in this region, or "" if it can.
 
     A region that is in maintenance or unreachable still accepts a cluster that requests it. The cluster waits.
     """
-    missing = sorted(set(labels) - place.labels)
+    missing = sorted(set(labels) - region.labels)
     if missing:
         return f"it is not labelled {', '.join(missing)}"
-    if place.draining_since is not None:
-        return f"it has been draining since {minute(place.draining_since)} and accepts no new clusters"
-    if not place.is_open:
+    if region.draining_since is not None:
+        return f"it has been draining since {format_minute(region.draining_since)} and accepts no new clusters"
+    if not region.is_open:
         return "it accepts no new clusters"
-    if not place.has_room:
+    if not region.has_room:
         # Customers must not learn how many clusters others have.
         return "it is full"
     return ""
 
 
-def exclusion(place: Place, labels: Iterable[str] = ()) -> str:
+def exclusion_reason(region: RegionCapacity, labels: Iterable[str] = ()) -> str:
     """Return why automatic placement skips this region, or "" if it is a candidate."""
-    if reason := refusal(place, labels):
+    if reason := refusal_reason(region, labels):
         return reason
-    if place.maintenance_since is not None:
-        return f"it has been in maintenance since {minute(place.maintenance_since)}"
-    if place.silent_since is not None:
-        return f"it has been unreachable since {minute(place.silent_since)}"
+    if region.maintenance_since is not None:
+        return f"it has been in maintenance since {format_minute(region.maintenance_since)}"
+    if region.unreachable_since is not None:
+        return f"it has been unreachable since {format_minute(region.unreachable_since)}"
     return ""
 
 
-def choose(places: Iterable[Place], labels: Iterable[str] = ()) -> Place | None:
+def choose_region(regions: Iterable[RegionCapacity], labels: Iterable[str] = ()) -> RegionCapacity | None:
     """Return the least utilized candidate, or None. The slug breaks ties.
 
     Regions without a limit come last, ordered by cluster count.
     """
     required = tuple(labels)
-    candidates = [region for region in places if not exclusion(region, required)]
+    candidates = [region for region in regions if not exclusion_reason(region, required)]
     return min(candidates, key=_rank, default=None)
 
 
-def why_none(places: Sequence[Place], labels: Iterable[str] = ()) -> str:
+def explain_no_region(regions: Sequence[RegionCapacity], labels: Iterable[str] = ()) -> str:
     """Return a message that gives the reason why each region was excluded."""
     required = tuple(labels)
-    if not places:
+    if not regions:
         return "There is no region yet."
     reasons = "; ".join(
-        f"{region.slug}: {exclusion(region, required)}" for region in sorted(places, key=lambda p: p.slug)
+        f"{region.slug}: {exclusion_reason(region, required)}" for region in sorted(regions, key=lambda p: p.slug)
     )
     return f"No region can accept this cluster. {reasons}."
 
 
-def minute(moment: datetime) -> str:
+def format_minute(moment: datetime) -> str:
     """Format a time for messages."""
     return f"{moment:%Y-%m-%d %H:%M} UTC"
 
 
-def _rank(region: Place) -> tuple[bool, Fraction, str]:
-    utilization = region.fill
-    return (utilization is None, Fraction(region.placed) if utilization is None else utilization, region.slug)
+def _rank(region: RegionCapacity) -> tuple[bool, Fraction, str]:
+    utilization = region.utilization
+    return (utilization is None, Fraction(region.cluster_count) if utilization is None else utilization, region.slug)

@@ -9,18 +9,18 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import assert_never
 
+from provisioning.enums import StepKind
 from provisioning.spec import (
     STOP_GRACE_SECONDS,
     DesiredCluster,
     Lifecycle,
-    ObservedBroker,
     ObservedCluster,
+    ObservedNode,
     ReleaseState,
-    Work,
+    TaskState,
 )
-from provisioning.states import StepKind
 
-Nodes = tuple[int, ...]
+NodeIds = tuple[int, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +48,7 @@ class RestoreData:
 class StartEngine:
     """Configure and start these nodes, and the proxy if the cluster has one."""
 
-    nodes: Nodes
+    node_ids: NodeIds
     step: StepKind = StepKind.START_ENGINE
 
 
@@ -56,7 +56,7 @@ class StartEngine:
 class StopEngine:
     """Stop these nodes gracefully, or kill them once the grace period is over."""
 
-    nodes: Nodes
+    node_ids: NodeIds
     step: StepKind = StepKind.STOP_ENGINE
 
 
@@ -68,11 +68,11 @@ class Rescale:
 
 
 @dataclass(frozen=True, slots=True)
-class RetireBrokers:
+class RetireNodes:
     """Stop nodes that are no longer members, and delete their replicas."""
 
-    nodes: Nodes
-    step: StepKind = StepKind.RETIRE_BROKERS
+    node_ids: NodeIds
+    step: StepKind = StepKind.RETIRE_NODES
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,10 +83,10 @@ class Rebalance:
 
 
 @dataclass(frozen=True, slots=True)
-class LetGo:
+class DiscardPrevious:
     """Delete the rollback data after a successful rollout."""
 
-    step: StepKind = StepKind.LET_GO
+    step: StepKind = StepKind.DISCARD_PREVIOUS
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,10 +104,10 @@ class RemoveCluster:
 
 
 @dataclass(frozen=True, slots=True)
-class CloseCluster:
+class FinishDeletion:
     """Soft-delete the row once nothing is left in the region, like a Kubernetes finalizer."""
 
-    step: StepKind = StepKind.CLOSE
+    step: StepKind = StepKind.FINISH_DELETION
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,24 +131,24 @@ Action = (
     | StartEngine
     | StopEngine
     | Rescale
-    | RetireBrokers
+    | RetireNodes
     | Rebalance
-    | LetGo
+    | DiscardPrevious
     | Wait
     | RemoveCluster
-    | CloseCluster
+    | FinishDeletion
     | StopFormerEngine
     | DeleteFormerData
 )
 
 
-def plan(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
+def next_action(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
     """Return the single next action that brings `observed` closer to `desired`; None means converged."""
     match desired.lifecycle:
         case Lifecycle.DELETED:
-            return RemoveCluster() if observed.exists else CloseCluster()
+            return RemoveCluster() if observed.exists else FinishDeletion()
         case Lifecycle.SUSPENDED:
-            return _stop_all(observed) if observed.running or observed.entrance else None
+            return _stop_all(observed) if observed.running or observed.proxy else None
         case Lifecycle.RUNNING:
             return _plan_running(desired, observed)
         case _:
@@ -160,25 +160,25 @@ def is_steady(desired: DesiredCluster, observed: ObservedCluster) -> bool:
     return observed.available and all(node.healthy for node in _member_nodes(desired, observed))
 
 
-def is_served(desired: DesiredCluster, observed: ObservedCluster) -> bool:
+def is_fully_serving(desired: DesiredCluster, observed: ObservedCluster) -> bool:
     """Return whether the cluster is steady and only current gateways serve clients.
 
     An outdated gateway still accepts revoked tokens.
     """
-    return is_steady(desired, observed) and observed.answers_clients and observed.is_entrance_current
+    return is_steady(desired, observed) and observed.serves_clients and observed.is_proxy_current
 
 
 def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
-    if observed.entrance is False and any(node.running and not node.stopping for node in observed.brokers):
+    if observed.proxy is False and any(node.running and not node.stopping for node in observed.nodes):
         # Start the proxy first. Running nodes are unreachable without it, and it needs no release or node capacity.
         return StartEngine(())
-    if observed.data is not Work.DONE:
+    if observed.data is not TaskState.DONE:
         return _plan_restore(observed)
     node_ids = _node_ids_to_run(desired, observed)
     nodes = _observed_nodes(node_ids, observed)
     running = [node for node in nodes if node.running]
-    outdated = [node for node in running if node.digest != desired.digest or not node.has_wished_data]
-    absent = tuple(node.node for node in nodes if not node.running)
+    outdated = [node for node in running if node.digest != desired.digest or not node.has_desired_data]
+    absent = tuple(node.node_id for node in nodes if not node.running)
     stopping = [node for node in running if node.stopping]
     if not outdated and not absent and not stopping:
         return _plan_after_startup(desired, observed)
@@ -186,35 +186,37 @@ def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action 
     if observed.release is not ReleaseState.READY:
         return _plan_release(observed)
     if incompatible := _incompatible_nodes(desired, observed):
-        return _stop_nodes(incompatible, StepKind.ROLL_BROKERS)
+        return _stop_nodes(incompatible, StepKind.ROLLING_RESTART)
     if _needs_full_restart(desired, running):
         return _stop_all(observed)
-    step = StepKind.ROLL_BROKERS if _is_rolling(desired, nodes) else StepKind.START_ENGINE
+    step = StepKind.ROLLING_RESTART if _is_rolling(desired, nodes) else StepKind.START_ENGINE
     if stopping:
-        return _stop_nodes(stopping, StepKind.STOP_ENGINE if desired.size.brokers == 1 else step)
+        return _stop_nodes(stopping, StepKind.STOP_ENGINE if desired.size.nodes == 1 else step)
     if absent:
         return StartEngine(absent, step)
     next_node = _next_to_replace(desired, observed, outdated)
-    return Wait(step) if next_node is None else StopEngine((next_node.node,), step)
+    return Wait(step) if next_node is None else StopEngine((next_node.node_id,), step)
 
 
 def _plan_after_startup(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
     """Return the next action for a cluster whose nodes all run with the desired configuration."""
-    if not is_served(desired, observed) or not all(observed.broker(node_id).answers for node_id in desired.nodes):
+    if not is_fully_serving(desired, observed) or not all(
+        observed.node(node_id).responds for node_id in desired.node_ids
+    ):
         return Wait(StepKind.AWAIT_HEALTHY)
     if observed.is_rescaling:
         return Wait(StepKind.RESCALE)
-    if observed.members and set(observed.members) != set(desired.nodes):
+    if observed.members and set(observed.members) != set(desired.node_ids):
         return Rescale()
-    if retired := tuple(node.node for node in observed.brokers if node.node not in desired.nodes):
+    if retired := tuple(node.node_id for node in observed.nodes if node.node_id not in desired.node_ids):
         # Without a membership report, any node may still be a member. A single-node engine never reports one.
-        have_left = bool(observed.members) or desired.size.brokers == 1
-        return RetireBrokers(retired) if have_left else Wait(StepKind.AWAIT_HEALTHY)
-    if desired.backup is not None and observed.backup is not Work.DONE:
-        return Wait(StepKind.TAKE_BACKUP) if observed.backup is Work.RUNNING else TakeBackup()
+        have_left = bool(observed.members) or desired.size.nodes == 1
+        return RetireNodes(retired) if have_left else Wait(StepKind.AWAIT_HEALTHY)
+    if desired.backup is not None and observed.backup is not TaskState.DONE:
+        return Wait(StepKind.TAKE_BACKUP) if observed.backup is TaskState.RUNNING else TakeBackup()
     if not observed.is_balanced:
         return Rebalance()
-    return LetGo() if observed.keeps_former else None
+    return DiscardPrevious() if observed.keeps_previous else None
 
 
 def _plan_release(observed: ObservedCluster) -> Action:
@@ -226,30 +228,30 @@ def _plan_restore(observed: ObservedCluster) -> Action:
     """Fetch the desired data. A running engine serves the previous data until the download is complete."""
     if observed.release is not ReleaseState.READY:
         return _plan_release(observed)
-    return Wait(StepKind.RESTORE_DATA) if observed.data is Work.RUNNING else RestoreData()
+    return Wait(StepKind.RESTORE_DATA) if observed.data is TaskState.RUNNING else RestoreData()
 
 
 def _node_ids_to_run(desired: DesiredCluster, observed: ObservedCluster) -> list[int]:
     """Return the ids of the desired nodes and of all current members."""
-    return sorted({*desired.nodes, *observed.members})
+    return sorted({*desired.node_ids, *observed.members})
 
 
-def _observed_nodes(node_ids: Iterable[int], observed: ObservedCluster) -> list[ObservedBroker]:
-    return [observed.broker(node_id) for node_id in node_ids]
+def _observed_nodes(node_ids: Iterable[int], observed: ObservedCluster) -> list[ObservedNode]:
+    return [observed.node(node_id) for node_id in node_ids]
 
 
-def _is_member(node: ObservedBroker, observed: ObservedCluster) -> bool:
+def _is_member(node: ObservedNode, observed: ObservedCluster) -> bool:
     """Return whether the engine relies on this node. A node that has not joined yet is expected to be unhealthy."""
-    return not observed.members or node.node in observed.members
+    return not observed.members or node.node_id in observed.members
 
 
-def _member_nodes(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedBroker]:
+def _member_nodes(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedNode]:
     return [
         node for node in _observed_nodes(_node_ids_to_run(desired, observed), observed) if _is_member(node, observed)
     ]
 
 
-def _incompatible_nodes(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedBroker]:
+def _incompatible_nodes(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedNode]:
     """Return the nodes on a rolled-back release, if they can stop while the others serve the desired release.
 
     They must be too few to form a quorum. Then the other nodes hold every acknowledged write, and the restarted nodes
@@ -264,20 +266,20 @@ def _incompatible_nodes(desired: DesiredCluster, observed: ObservedCluster) -> l
     return incompatible if are_minority and others_serve else []
 
 
-def _is_incompatible(node: ObservedBroker, desired: DesiredCluster) -> bool:
+def _is_incompatible(node: ObservedNode, desired: DesiredCluster) -> bool:
     """Return whether the node has the desired data, but a release that cannot run next to the desired one."""
     compatible = {desired.release.version, *desired.release.rolls_from}
-    return node.has_wished_data and node.digest != desired.digest and node.release not in compatible
+    return node.has_desired_data and node.digest != desired.digest and node.release not in compatible
 
 
-def _runs_as_desired(node: ObservedBroker, desired: DesiredCluster) -> bool:
+def _runs_as_desired(node: ObservedNode, desired: DesiredCluster) -> bool:
     is_up = node.running and not node.stopping
-    return is_up and node.digest == desired.digest and node.has_wished_data
+    return is_up and node.digest == desired.digest and node.has_desired_data
 
 
 def _next_to_replace(
-    desired: DesiredCluster, observed: ObservedCluster, outdated: list[ObservedBroker]
-) -> ObservedBroker | None:
+    desired: DesiredCluster, observed: ObservedCluster, outdated: list[ObservedNode]
+) -> ObservedNode | None:
     """Return the next node of a rolling restart, or None to wait.
 
     Nodes restart from the highest id down, and only while all are healthy, so the others keep every partition
@@ -289,9 +291,9 @@ def _next_to_replace(
     return unhealthy[0] if len(unhealthy) == 1 and unhealthy[0] in outdated else None
 
 
-def _needs_full_restart(desired: DesiredCluster, running: list[ObservedBroker]) -> bool:
+def _needs_full_restart(desired: DesiredCluster, running: list[ObservedNode]) -> bool:
     """Return whether all nodes must stop before any restarts: they have no replicas, or cannot run side by side."""
-    if any(not node.has_wished_data for node in running):
+    if any(not node.has_desired_data for node in running):
         return True
     outdated = [node for node in running if node.digest != desired.digest]
     if not outdated:
@@ -300,28 +302,28 @@ def _needs_full_restart(desired: DesiredCluster, running: list[ObservedBroker]) 
     return desired.size.replication_factor == 1 or not others <= set(desired.release.rolls_from)
 
 
-def _is_rolling(desired: DesiredCluster, nodes: list[ObservedBroker]) -> bool:
+def _is_rolling(desired: DesiredCluster, nodes: list[ObservedNode]) -> bool:
     """Return whether a rolling restart is in progress: some nodes are running, and some have an outdated digest."""
     started = [node for node in nodes if node.running or node.digest]
     return any(node.running for node in nodes) and any(node.digest != desired.digest for node in started)
 
 
 def _stop_all(observed: ObservedCluster) -> Action:
-    return _stop_nodes([node for node in observed.brokers if node.running], StepKind.STOP_ENGINE)
+    return _stop_nodes([node for node in observed.nodes if node.running], StepKind.STOP_ENGINE)
 
 
-def _stop_nodes(nodes: list[ObservedBroker], step: StepKind) -> Action:
+def _stop_nodes(nodes: list[ObservedNode], step: StepKind) -> Action:
     in_grace_period = all(node.stopping and node.stopping_seconds < STOP_GRACE_SECONDS for node in nodes)
-    return Wait(step) if in_grace_period and nodes else StopEngine(tuple(node.node for node in nodes), step)
+    return Wait(step) if in_grace_period and nodes else StopEngine(tuple(node.node_id for node in nodes), step)
 
 
-def foresee(desired: DesiredCluster, observed: ObservedCluster) -> tuple[StepKind, ...]:
+def simulate(desired: DesiredCluster, observed: ObservedCluster) -> tuple[StepKind, ...]:
     """Return the remaining steps, by running the planner against the expected result of each action."""
     steps: list[StepKind] = []
-    while action := plan(desired, observed):
+    while action := next_action(desired, observed):
         if not steps or steps[-1] is not action.step:
             steps.append(action.step)
-        if isinstance(action, CloseCluster):
+        if isinstance(action, FinishDeletion):
             break
         observed = expected_after(action, desired, observed)
     return tuple(steps)
@@ -331,40 +333,42 @@ def expected_after(action: Action, desired: DesiredCluster, observed: ObservedCl
     """Return the state that should be observed once the action has succeeded."""
     match action:
         case StartEngine():
-            return _after_start(action.nodes, desired, observed)
+            return _after_start(action.node_ids, desired, observed)
         case StopEngine():
-            nodes = tuple(_as_stopped(node) if node.node in action.nodes else node for node in observed.brokers)
+            nodes = tuple(_as_stopped(node) if node.node_id in action.node_ids else node for node in observed.nodes)
             all_stopped = not any(node.running for node in nodes)
-            proxy = observed.entrance and not all_stopped
-            return replace(observed, brokers=nodes, available=not all_stopped and observed.available, entrance=proxy)
-        case RetireBrokers():
-            return replace(observed, brokers=tuple(node for node in observed.brokers if node.node not in action.nodes))
-        case RemoveCluster() | CloseCluster():
+            proxy = observed.proxy and not all_stopped
+            return replace(observed, nodes=nodes, available=not all_stopped and observed.available, proxy=proxy)
+        case RetireNodes():
+            return replace(
+                observed, nodes=tuple(node for node in observed.nodes if node.node_id not in action.node_ids)
+            )
+        case RemoveCluster() | FinishDeletion():
             return ObservedCluster(release=observed.release)
         case _:
             return _after_step(action.step, desired, observed)
 
 
-def _after_start(node_ids: Nodes, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
+def _after_start(node_ids: NodeIds, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
     before = _observed_nodes(node_ids, observed)
-    others = [node for node in observed.brokers if node.node not in node_ids]
+    others = [node for node in observed.nodes if node.node_id not in node_ids]
     started = [
-        ObservedBroker(node_id, running=True, digest=desired.digest, release=desired.release.version)
+        ObservedNode(node_id, running=True, digest=desired.digest, release=desired.release.version)
         for node_id in node_ids
     ]
-    has_changed = any(node.release not in ("", desired.release.version) or not node.has_wished_data for node in before)
+    has_changed = any(node.release not in ("", desired.release.version) or not node.has_desired_data for node in before)
     return replace(
         observed,
         exists=True,
-        brokers=tuple(sorted([*others, *started], key=lambda node: node.node)),
-        entrance=None if observed.entrance is None else True,
+        nodes=tuple(sorted([*others, *started], key=lambda node: node.node_id)),
+        proxy=None if observed.proxy is None else True,
         available=observed.available and bool(others),
-        keeps_former=observed.keeps_former or has_changed,
+        keeps_previous=observed.keeps_previous or has_changed,
     )
 
 
-def _as_stopped(node: ObservedBroker) -> ObservedBroker:
-    return replace(node, running=False, stopping=False, answers=False, healthy=False)
+def _as_stopped(node: ObservedNode) -> ObservedNode:
+    return replace(node, running=False, stopping=False, responds=False, healthy=False)
 
 
 def _after_step(step: StepKind, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
@@ -372,28 +376,28 @@ def _after_step(step: StepKind, desired: DesiredCluster, observed: ObservedClust
         case StepKind.PREPARE_RELEASE:
             return replace(observed, release=ReleaseState.READY)
         case StepKind.RESTORE_DATA:
-            return replace(observed, data=Work.DONE)
-        case StepKind.AWAIT_HEALTHY | StepKind.ROLL_BROKERS:
-            nodes = [_as_stopped(node) if node.stopping else node for node in observed.brokers]
-            healthy = tuple(replace(node, healthy=node.running, answers=node.running) for node in nodes)
-            members = observed.members or tuple(node.node for node in healthy)
+            return replace(observed, data=TaskState.DONE)
+        case StepKind.AWAIT_HEALTHY | StepKind.ROLLING_RESTART:
+            nodes = [_as_stopped(node) if node.stopping else node for node in observed.nodes]
+            healthy = tuple(replace(node, healthy=node.running, responds=node.running) for node in nodes)
+            members = observed.members or tuple(node.node_id for node in healthy)
             return replace(
                 observed,
-                brokers=healthy,
+                nodes=healthy,
                 members=members,
                 available=True,
-                answers_clients=True,
-                is_entrance_current=True,
+                serves_clients=True,
+                is_proxy_current=True,
             )
         case StepKind.RESCALE:
-            healthy = tuple(replace(node, healthy=True) for node in observed.brokers)
-            return replace(observed, brokers=healthy, members=tuple(desired.nodes), is_rescaling=False)
+            healthy = tuple(replace(node, healthy=True) for node in observed.nodes)
+            return replace(observed, nodes=healthy, members=tuple(desired.node_ids), is_rescaling=False)
         case StepKind.TAKE_BACKUP:
-            return replace(observed, backup=Work.DONE)
+            return replace(observed, backup=TaskState.DONE)
         case StepKind.REBALANCE:
             return replace(observed, is_balanced=True)
-        case StepKind.LET_GO:
-            return replace(observed, keeps_former=False)
+        case StepKind.DISCARD_PREVIOUS:
+            return replace(observed, keeps_previous=False)
         case _:
-            updated = tuple(_as_stopped(node) if node.stopping else node for node in observed.brokers)
-            return replace(observed, brokers=updated)
+            updated = tuple(_as_stopped(node) if node.stopping else node for node in observed.nodes)
+            return replace(observed, nodes=updated)

@@ -16,8 +16,26 @@ from django.db.models import Exists, F, OuterRef, Prefetch, Q, QuerySet, Subquer
 from django.db.models.functions import Now
 
 from common.errors import NotFound
-from provisioning import conditions, features, placement, statements, verdicts
+from provisioning import conditions, features, placement, sql, verdicts
 from provisioning.catalogue import version_order
+from provisioning.enums import (
+    OPEN_STATES,
+    PASSED_STEPS,
+    STEP_TITLES,
+    BackupReason,
+    BackupState,
+    Condition,
+    ConditionStatus,
+    ConditionType,
+    FormerState,
+    OperationKind,
+    OperationState,
+    Phase,
+    StepKind,
+    StepState,
+    is_true,
+    summarize,
+)
 from provisioning.errors import InMaintenance, Unmanaged
 from provisioning.models import (
     Announcement,
@@ -26,9 +44,9 @@ from provisioning.models import (
     Cluster,
     Operation,
     OperationStep,
-    PlanType,
     Region,
     Release,
+    Size,
 )
 from provisioning.spec import (
     MANAGED_RELEASES,
@@ -39,28 +57,10 @@ from provisioning.spec import (
     DesiredSize,
     Gateway,
     Lifecycle,
-    ObservedBroker,
     ObservedCluster,
+    ObservedNode,
     ReleaseState,
     is_managed,
-)
-from provisioning.states import (
-    OPEN_STATES,
-    PASSED_STEPS,
-    STEP_TITLES,
-    BackupReason,
-    BackupState,
-    Condition,
-    ConditionType,
-    FormerState,
-    OperationKind,
-    OperationState,
-    Phase,
-    StepKind,
-    StepState,
-    Truth,
-    is_true,
-    summarize,
 )
 from tenants.actor import Actor, PrincipalKind
 from tenants.paging import MAX_LIMIT, Page, Slice, position_of, slice_newest_first, slice_of
@@ -70,21 +70,21 @@ from tenants.roles import Permission
 HISTORY_ROWS = 200
 
 # The limit on concurrent unrequested deletions in a small region; see `unrequested_deletions`.
-MAX_UNEXPLAINED_REMOVALS = 3
+MAX_UNREQUESTED_DELETIONS = 3
 
 
 @dataclass(frozen=True, slots=True)
-class Offer:
+class Catalogue:
     """The options for a new cluster. `future_sizes` are not supported by any region yet."""
 
     regions: Sequence[Region]
-    plan_types: Sequence[PlanType]
-    later_plan_types: Sequence[PlanType]
+    sizes: Sequence[Size]
+    future_sizes: Sequence[Size]
     channels: Sequence[Channel]
 
 
 @dataclass(frozen=True, slots=True)
-class StepView:
+class StepDetail:
     """A step for display. `seconds` is its duration so far, or None if it has not started."""
 
     kind: StepKind
@@ -98,7 +98,7 @@ class StepView:
 
 
 @dataclass(frozen=True, slots=True)
-class OperationView:
+class OperationDetail:
     """An operation with its verdict.
 
     For a restore test, `drill_of` is the backup, and `cluster_name` is the name of the backup's source cluster.
@@ -111,7 +111,7 @@ class OperationView:
     drill_of: UUID | None
     kind: OperationKind
     changes: Mapping[str, Sequence[Any]]
-    receipt: Mapping[str, Sequence[str]] | None
+    deletion_report: Mapping[str, Sequence[str]] | None
     state: OperationState
     verdict: verdicts.Verdict | None
     percent: int
@@ -125,7 +125,7 @@ class OperationView:
     error_code: str
     error_message: str
     attempts: int
-    steps: Sequence[StepView]
+    steps: Sequence[StepDetail]
     can_cancel: bool
     can_retry: bool
     can_force: bool
@@ -142,7 +142,7 @@ class OperationView:
 
 
 @dataclass(frozen=True, slots=True)
-class Proof:
+class DrillResult:
     """The result of the latest restore test of any of a cluster's backups."""
 
     backup_id: UUID
@@ -152,14 +152,14 @@ class Proof:
 
 
 @dataclass(frozen=True, slots=True)
-class FormerEngineView:
+class FormerEngineDetail:
     """The last observed state of a cluster's former engine. `is_running` is None before the first observation."""
 
     release: str
     state: FormerState
     is_running: bool | None
-    seen_at: datetime | None
-    places: Sequence[str]
+    observed_at: datetime | None
+    locations: Sequence[str]
     backups: int
 
     @property
@@ -175,11 +175,11 @@ class FormerEngineView:
     def is_data_deletable(self) -> bool:
         """Whether the engine is stopped and has left data behind."""
         is_idle = self.state in (FormerState.UNTOUCHED, FormerState.STOPPED)
-        return is_idle and self.is_running is False and bool(self.places)
+        return is_idle and self.is_running is False and bool(self.locations)
 
 
 @dataclass(frozen=True, slots=True)
-class ClusterView:
+class ClusterDetail:
     """A cluster's row, with the values that are derived on read.
 
     `upgrades` are the releases in its channel that it can upgrade to now. `backed_up_at` is when its newest completed
@@ -192,8 +192,8 @@ class ClusterView:
     current_operation_id: UUID | None
     upgrades: Sequence[str]
     backed_up_at: datetime | None
-    proof: Proof | None
-    former_engine: FormerEngineView | None
+    last_drill: DrillResult | None
+    former_engine: FormerEngineDetail | None
 
     @property
     def is_available(self) -> bool:
@@ -217,7 +217,7 @@ class ClusterView:
 
 
 @dataclass(frozen=True, slots=True)
-class BackupView:
+class BackupDetail:
     """A backup's row, with the values that are derived on read. `drill_id` is its restore test in progress."""
 
     row: Backup
@@ -240,9 +240,9 @@ class BackupView:
         return self.row.state in (BackupState.COMPLETED, BackupState.FAILED)
 
     @property
-    def is_moving(self) -> bool:
+    def is_changing(self) -> bool:
         """Whether it is being created, tested or deleted."""
-        return self.drill_id is not None or self.row.state in (BackupState.WANTED, BackupState.REMOVING)
+        return self.drill_id is not None or self.row.state in (BackupState.PENDING, BackupState.REMOVING)
 
     @property
     def is_cluster_gone(self) -> bool:
@@ -251,7 +251,7 @@ class BackupView:
 
 
 @dataclass(frozen=True, slots=True)
-class TurnSubject:
+class ReconcileInput:
     """The inputs of one reconciliation. `now` is the database's time.
 
     `tried_steps` are the steps that the open operation has started at least once.
@@ -270,7 +270,7 @@ class TurnSubject:
         return self.row.lifecycle == Lifecycle.DELETED and self.desired.lifecycle is not Lifecycle.DELETED
 
     @property
-    def is_half_way(self) -> bool:
+    def awaits_upgrade_backup(self) -> bool:
         """Whether an upgrade is waiting for its backup, so that `desired` still has the previous release."""
         return self.desired.release.version != self.row.release_id
 
@@ -278,32 +278,32 @@ class TurnSubject:
     def stall(self) -> Condition | None:
         """The permanent failure that waits for a user, if any. A new change or a retry clears it."""
         stored = conditions.from_json(self.row.conditions)
-        return next((c for c in stored if c.type is ConditionType.STALLED and c.status is Truth.TRUE), None)
+        return next((c for c in stored if c.type is ConditionType.STALLED and c.status is ConditionStatus.TRUE), None)
 
 
-def catalogue() -> Offer:
+def catalogue() -> Catalogue:
     """Return the available options, which are the same for every organization. Four queries."""
     all_regions = regions()
-    open_regions = [region for region in all_regions if not placement.refusal(region.place)]
-    sizes = PlanType.objects.filter(is_offered=True).order_by("memory_mib")
-    supported = [size for size in sizes if any(has_size(region, size) for region in open_regions or all_regions)]
+    open_regions = [region for region in all_regions if not placement.refusal_reason(region.capacity)]
+    sizes = Size.objects.filter(is_offered=True).order_by("memory_mib")
+    supported = [size for size in sizes if any(supports_size(region, size) for region in open_regions or all_regions)]
     releases = Release.objects.filter(is_offered=True, version__startswith=MANAGED_RELEASES)
     channels = Channel.objects.filter(default_release__in=releases).prefetch_related(Prefetch("releases", releases))
-    return Offer(
+    return Catalogue(
         regions=open_regions,
-        plan_types=supported,
-        later_plan_types=[size for size in sizes if size not in supported],
+        sizes=supported,
+        future_sizes=[size for size in sizes if size not in supported],
         channels=list(channels.order_by("-slug")),
     )
 
 
-def has_size(region: Region, size: PlanType) -> bool:
+def supports_size(region: Region, size: Size) -> bool:
     """Return whether the region can run this size. Not all backends support several nodes or partitions yet."""
-    is_large = size.brokers > 1 or size.partitions > 1
+    is_large = size.nodes > 1 or size.partitions > 1
     return not is_large or features.runs_several_nodes(region.backend)
 
 
-def clusters_of(actor: Actor, page: Page) -> Slice[ClusterView]:
+def clusters_of(actor: Actor, page: Page) -> Slice[ClusterDetail]:
     """Return the organization's clusters, newest first. One prepared statement, unless they are filtered by phase."""
     actor.require(Permission.CLUSTERS_READ)
     phase = page.filters.get("phase")
@@ -316,20 +316,20 @@ def clusters_of(actor: Actor, page: Page) -> Slice[ClusterView]:
 
 def _listed_clusters(actor: Actor, page: Page, *, batch: int) -> Iterator[Cluster]:
     fields = Cluster._meta.concrete_fields
-    columns = {field.attname: page.filters[field.name] for field in fields if field.name in page.filters}
+    columns = {str(field.column): page.filters[field.name] for field in fields if field.name in page.filters}
     after = position_of(page)
     while True:
         statement = _list_statement(batch, tuple(columns), is_first=after is None)
         created_at, cluster_id = after or (None, None)
         parameters = {**columns, "organization_id": actor.organization, "created_at": created_at, "id": cluster_id}
-        rows = [_build_cluster(values) for values in statements.fetch_all(statement, parameters)]
+        rows = [_build_cluster(values) for values in sql.fetch_all(statement, parameters)]
         yield from rows
         if len(rows) < batch:
             return
         after = rows[-1].created_at, rows[-1].pk
 
 
-def cluster(actor: Actor, cluster_id: UUID) -> ClusterView:
+def cluster(actor: Actor, cluster_id: UUID) -> ClusterDetail:
     """Return one cluster, even if it is being deleted. One prepared statement.
 
     Raises:
@@ -337,13 +337,13 @@ def cluster(actor: Actor, cluster_id: UUID) -> ClusterView:
     """
     actor.require(Permission.CLUSTERS_READ)
     parameters = {"organization_id": actor.organization, "cluster_id": cluster_id}
-    values = statements.fetch(_view_statement(), parameters)
+    values = sql.fetch(_view_statement(), parameters)
     if values is None:
         raise NotFound("There is no such cluster in this organization.")
     return _cluster_detail(_build_cluster(values))
 
 
-def operations_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> Slice[OperationView]:
+def operations_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> Slice[OperationDetail]:
     """Return the organization's operations, or one cluster's, newest first. Three queries."""
     actor.require(Permission.CLUSTERS_READ)
     rows = _with_steps(Operation.objects.for_organization(actor.organization))
@@ -354,7 +354,7 @@ def operations_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> S
     return Slice([_operation_detail(row, row.steps.all(), paces) for row in found.items], found.next_cursor)
 
 
-def operation(actor: Actor, operation_id: UUID) -> OperationView:
+def operation(actor: Actor, operation_id: UUID) -> OperationDetail:
     """Return one operation with its steps and verdict. Three prepared statements.
 
     Raises:
@@ -362,29 +362,29 @@ def operation(actor: Actor, operation_id: UUID) -> OperationView:
     """
     actor.require(Permission.CLUSTERS_READ)
     parameters = {"organization_id": actor.organization, "operation_id": operation_id}
-    values = statements.fetch(_operation_statement(), parameters)
+    values = sql.fetch(_operation_statement(), parameters)
     if values is None:
         raise NotFound("There is no such operation in this organization.")
     row = _build_operation(values)
-    found = statements.fetch_all(_steps_statement(), parameters)
-    steps = [cast(OperationStep, statements.instance(OperationStep, iter(step))) for step in found]
+    found = sql.fetch_all(_steps_statement(), parameters)
+    steps = [cast(OperationStep, sql.read_instance(OperationStep, iter(step))) for step in found]
     return _operation_detail(row, steps, _paces(actor.organization, [row]))
 
 
-def operations_across_organizations(rows: QuerySet[Operation]) -> list[OperationView]:
+def operations_across_organizations(rows: QuerySet[Operation]) -> list[OperationDetail]:
     """Return these operations as their owners see them, for the operator site. At most three queries."""
     found = list(_with_steps(rows))
     seconds: dict[tuple[UUID, str], list[float]] = defaultdict(list)
     if busy := list({row.organization_id for row in found if row.state in OPEN_STATES}):
-        histories = statements.histories_statement(HISTORY_ROWS)
-        for owner, kind, duration in statements.fetch_all(histories, {"organization_ids": busy}):
+        histories = sql.histories_statement(HISTORY_ROWS)
+        for owner, kind, duration in sql.fetch_all(histories, {"organization_ids": busy}):
             seconds[owner, kind].append(duration.total_seconds())
     owners = {row.organization_id for row in found}
     paces = {owner: {kind: verdicts.pace_of(kind, seconds[owner, kind]) for kind in StepKind} for owner in owners}
     return [_operation_detail(row, row.steps.all(), paces[row.organization_id]) for row in found]
 
 
-def backups_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> Slice[BackupView]:
+def backups_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> Slice[BackupDetail]:
     """Return the organization's backups, or one cluster's, newest first and without deleted ones. One query."""
     actor.require(Permission.CLUSTERS_READ)
     rows = _annotated_backups(actor).exclude(state=BackupState.REMOVED)
@@ -394,7 +394,7 @@ def backups_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> Slic
     return Slice([_backup_detail(row) for row in found.items], found.next_cursor)
 
 
-def backup(actor: Actor, backup_id: UUID) -> BackupView:
+def backup(actor: Actor, backup_id: UUID) -> BackupDetail:
     """Return one backup, even if it or its cluster is deleted. One query.
 
     Raises:
@@ -407,24 +407,24 @@ def backup(actor: Actor, backup_id: UUID) -> BackupView:
     return _backup_detail(row)
 
 
-def sizes_for(row: Cluster) -> list[PlanType]:
+def sizes_for(row: Cluster) -> list[Size]:
     """Return the sizes that a cluster can change to, keeping its partitions and replication factor. One query."""
-    same = PlanType.objects.filter(partitions=row.partitions, replication_factor=row.plan_type.replication_factor)
-    others = same.filter(is_offered=True).exclude(pk=row.plan_type_id).order_by("memory_mib", "brokers")
-    return [size for size in others if has_size(row.region, size)]
+    same = Size.objects.filter(partitions=row.partitions, replication_factor=row.size.replication_factor)
+    others = same.filter(is_offered=True).exclude(pk=row.size_id).order_by("memory_mib", "nodes")
+    return [size for size in others if supports_size(row.region, size)]
 
 
-def sizes_on_new_engine(row: Cluster) -> list[PlanType]:
+def sizes_on_new_engine(row: Cluster) -> list[Size]:
     """Return the sizes with which a cluster can move to the new engine, its current size first. One query."""
-    sizes = PlanType.objects.filter(Q(is_offered=True) | Q(pk=row.plan_type_id)).order_by("memory_mib", "slug")
-    return sorted((size for size in sizes if has_size(row.region, size)), key=lambda size: size.pk != row.plan_type_id)
+    sizes = Size.objects.filter(Q(is_offered=True) | Q(pk=row.size_id)).order_by("memory_mib", "slug")
+    return sorted((size for size in sizes if supports_size(row.region, size)), key=lambda size: size.pk != row.size_id)
 
 
-def turn_subject(cluster_id: UUID) -> TurnSubject:
+def load_reconcile_input(cluster_id: UUID) -> ReconcileInput:
     """Load a reconciliation's inputs without claiming the cluster, for previews. One query."""
     tried = OperationStep.objects.filter(operation=OuterRef("open_operation_id"), attempts__gt=0)
     row = (
-        Cluster.objects.select_related("audience", "region", "plan_type", "release", "former_release", "data_source")
+        Cluster.objects.select_related("audience", "region", "size", "release", "previous_release", "data_source")
         .annotate(now=Now(), open_operation_id=_open_operation("pk"), open_operation_kind=_open_operation("kind"))
         .annotate(tried_steps=ArraySubquery(tried.values("kind")))
         .annotate(
@@ -433,10 +433,10 @@ def turn_subject(cluster_id: UUID) -> TurnSubject:
         )
         .get(pk=cluster_id)
     )
-    return subject_of(row)
+    return build_reconcile_input(row)
 
 
-def subject_of(row: Cluster) -> TurnSubject:
+def build_reconcile_input(row: Cluster) -> ReconcileInput:
     """Build the inputs from a row that `claim` returned, or one with the same annotations. No query."""
     annotated: Any = row  # the annotations are invisible to the type checker
     desired = desired_of(
@@ -445,7 +445,7 @@ def subject_of(row: Cluster) -> TurnSubject:
         backup=annotated.pending_backup_number,
         is_before_upgrade=annotated.pending_backup_reason == BackupReason.BEFORE_UPGRADE,
     )
-    return TurnSubject(
+    return ReconcileInput(
         row,
         desired,
         annotated.now,
@@ -462,7 +462,7 @@ def due_clusters(limit: int) -> list[tuple[UUID, float]]:
 
 
 @dataclass(frozen=True, slots=True)
-class Removals:
+class DeletionCounts:
     """A region's unrequested deletions that are due, its live clusters, and its deletion limit."""
 
     due: int
@@ -470,7 +470,7 @@ class Removals:
     allowed: int
 
 
-def unexplained_removals(row: Cluster) -> Removals | None:
+def unrequested_deletions(row: Cluster) -> DeletionCounts | None:
     """Return the region's counts if deleting this cluster would exceed the deletion limit, otherwise None.
 
     Requested deletions are always allowed. Unrequested deletions of more than three clusters and more than 1% of a
@@ -486,8 +486,8 @@ def unexplained_removals(row: Cluster) -> Removals | None:
     region = Cluster.objects.managed().filter(region_id=row.region_id)
     due = region.filter(lifecycle=Lifecycle.DELETED).filter(Q(delete_after=None) | Q(delete_after__lte=Now()))
     counts = due.exclude(pk__in=exempt.values("pk")).count(), region.count()
-    allowed = max(MAX_UNEXPLAINED_REMOVALS, counts[1] // 100)
-    return Removals(*counts, allowed) if counts[0] > allowed else None
+    allowed = max(MAX_UNREQUESTED_DELETIONS, counts[1] // 100)
+    return DeletionCounts(*counts, allowed) if counts[0] > allowed else None
 
 
 def announcements() -> list[str]:
@@ -519,27 +519,27 @@ def desired_of(
         is_before_upgrade: that backup precedes an upgrade. The previous release stays desired until it completes.
     """
     release = row.release
-    if is_before_upgrade and row.former_release is not None:
-        release = row.former_release
+    if is_before_upgrade and row.previous_release is not None:
+        release = row.previous_release
     return DesiredCluster(
         cluster_id=row.pk,
         spec_generation=row.spec_generation,
         lifecycle=lifecycle,
         release=_desired_release(release),
         size=DesiredSize(
-            brokers=row.plan_type.brokers,
+            nodes=row.size.nodes,
             partitions=row.partitions,
-            replication_factor=row.plan_type.replication_factor,
-            memory_mib=row.plan_type.memory_mib,
-            heap_mib=row.plan_type.heap_mib,
-            disk_mib=row.plan_type.disk_mib,
+            replication_factor=row.size.replication_factor,
+            memory_mib=row.size.memory_mib,
+            heap_mib=row.size.heap_mib,
+            disk_mib=row.size.disk_mib,
         ),
         audience=row.audience.value,
         host_name=host_name_of(row),
-        data=DesiredData(row.data_epoch, ref_of(row.data_source) if row.data_source else None),
+        data=DesiredData(row.timeline, ref_of(row.data_source) if row.data_source else None),
         backup=BackupRef(row.pk, backup) if backup is not None else None,
-        gateway=Gateway(row.plan_type.gateway),
-        card=card_of(row),
+        gateway=Gateway(row.size.gateway),
+        manifest=manifest_of(row),
         requires_data=row.requires_data,
     )
 
@@ -556,38 +556,38 @@ def ref_of(backup: Backup) -> BackupRef:
     return BackupRef(backup.cluster_id, backup.number)
 
 
-def card_of(row: Cluster) -> dict[str, str]:
+def manifest_of(row: Cluster) -> dict[str, str]:
     """Return the names and ids needed to recreate the cluster's row. They include no engine data."""
     return {
         "organization": str(row.organization_id),
         "name": row.name,
         "stage": row.stage,
-        "plan_type": row.plan_type_id,
+        "plan_type": row.size_id,
         "channel": row.channel_id,
         "release": row.release_id,
         "partitions": str(row.partitions),
-        "data_epoch": str(row.data_epoch),
+        "data_epoch": str(row.timeline),
         "data_source": f"{row.data_source.cluster_id}/{row.data_source.number}" if row.data_source else "",
         "lifecycle": str(row.lifecycle),
         "drill": "yes" if row.drill_of_id else "",
     }
 
 
-def last_sight(row: Cluster) -> ObservedCluster:
+def last_observed(row: Cluster) -> ObservedCluster:
     """Rebuild the observed state from the row, to simulate steps without calling the region."""
     stored = conditions.from_json(row.conditions)
     desired = desired_of(row, lifecycle=Lifecycle.RUNNING)
     running = is_true(stored, ConditionType.APPLIED) and Lifecycle(row.lifecycle) is Lifecycle.RUNNING
     available = is_true(stored, ConditionType.AVAILABLE)
-    node = ObservedBroker(
-        0, running=running, digest=desired.digest, release=row.release_id, answers=running, healthy=available
+    node = ObservedNode(
+        0, running=running, digest=desired.digest, release=row.release_id, responds=running, healthy=available
     )
     exists = row.observed_generation > 0
     return ObservedCluster(
         exists=exists,
-        brokers=tuple(replace(node, node=node_id) for node_id in desired.nodes) if exists else (),
+        nodes=tuple(replace(node, node_id=node_id) for node_id in desired.node_ids) if exists else (),
         available=available,
-        members=tuple(desired.nodes) if available else (),
+        members=tuple(desired.node_ids) if available else (),
         release=ReleaseState.READY if row.was_healthy else ReleaseState.ABSENT,
     )
 
@@ -607,7 +607,7 @@ def with_operation(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:
 def phase_of(row: Cluster) -> Phase:
     """Return the phase of a row that `with_operation` annotated. No query."""
     annotated: Any = row  # the annotations are invisible to the type checker
-    if row.is_left_alone and row.deleted_at is None:
+    if row.is_observe_only and row.deleted_at is None:
         # The desired state is not being applied, so only the observation counts.
         if row.is_deletion_paused:
             return Phase.DELETION_SCHEDULED
@@ -619,8 +619,8 @@ def phase_of(row: Cluster) -> Phase:
         lifecycle=Lifecycle(row.lifecycle),
         was_healthy=row.was_healthy,
         operation=OperationKind(annotated.open_operation_kind) if annotated.open_operation_kind else None,
-        is_seen=row.observed_generation >= row.spec_generation,
-        is_gone=row.deleted_at is not None,
+        is_observed=row.observed_generation >= row.spec_generation,
+        is_deleted=row.deleted_at is not None,
         undo_window_open=row.delete_after is not None and row.delete_after > annotated.now,
     )
 
@@ -633,34 +633,32 @@ def _open_operation(field: str) -> Subquery:
 
 def _pending_backup(field: str) -> Subquery:
     """Select a field of the cluster's pending backup. There is at most one."""
-    return Subquery(Backup.objects.filter(cluster=OuterRef("pk"), state=BackupState.WANTED).values(field)[:1])
+    return Subquery(Backup.objects.filter(cluster=OuterRef("pk"), state=BackupState.PENDING).values(field)[:1])
 
 
 # The tables read for a cluster, in the order of the statement's columns.
-_CLUSTER_TABLES = (("cluster", Cluster), ("region", Region), ("plan_type", PlanType), ("data_source", Backup))
+_CLUSTER_TABLES = (("cluster", Cluster), ("region", Region), ("size", Size), ("data_source", Backup))
 
 
 @cache
 def _view_statement() -> str:
-    return statements.view_statement(statements.columns_of(_CLUSTER_TABLES))
+    return sql.view_statement(sql.columns_of(_CLUSTER_TABLES))
 
 
 @lru_cache(maxsize=256)
 def _list_statement(limit: int, matching: tuple[str, ...], *, is_first: bool) -> str:
-    return statements.list_statement(
-        statements.columns_of(_CLUSTER_TABLES), limit=limit, is_first=is_first, matching=matching
-    )
+    return sql.list_statement(sql.columns_of(_CLUSTER_TABLES), limit=limit, is_first=is_first, matching=matching)
 
 
 def _build_cluster(values: Sequence[Any]) -> Cluster:
     """Build a cluster from a statement's row, as a query set with `select_related` and annotations would."""
     rest = iter(values)
-    row, *related = (cast(Any, statements.instance(model, rest)) for _, model in _CLUSTER_TABLES)
+    row, *related = (cast(Any, sql.read_instance(model, rest)) for _, model in _CLUSTER_TABLES)
     for (name, _), other in zip(_CLUSTER_TABLES[1:], related, strict=True):
         setattr(row, name, other)
     row.now, row.open_operation_id, row.open_operation_kind, row.upgrades, *backup_values = rest
     row.backed_up_at, row.former_backups, *drill = backup_values
-    row.last_drill = Proof(*drill) if drill[0] else None
+    row.last_drill = DrillResult(*drill) if drill[0] else None
     return cast(Cluster, row)
 
 
@@ -670,18 +668,18 @@ _OPERATION_TABLES = (("operation", Operation), ("cluster", Cluster), ("drill_of"
 
 @cache
 def _operation_statement() -> str:
-    return statements.operation_statement(statements.columns_of(_OPERATION_TABLES))
+    return sql.operation_statement(sql.columns_of(_OPERATION_TABLES))
 
 
 @cache
 def _steps_statement() -> str:
-    return statements.steps_statement(statements.columns_of([("step", OperationStep)]))
+    return sql.steps_statement(sql.columns_of([("step", OperationStep)]))
 
 
 def _build_operation(values: Sequence[Any]) -> Operation:
     rest = iter(values)
     row, cluster, drill_of, source_cluster = (
-        cast(Any, statements.instance(model, rest)) for _, model in _OPERATION_TABLES
+        cast(Any, sql.read_instance(model, rest)) for _, model in _OPERATION_TABLES
     )
     row.cluster, cluster.drill_of = cluster, drill_of
     if drill_of is not None:
@@ -702,9 +700,9 @@ def _annotated_backups(actor: Actor) -> QuerySet[Backup]:
     return rows.annotate(drill_id=Subquery(drills.values("pk")[:1]), is_cancelled=is_cancelled)
 
 
-def _backup_detail(row: Backup) -> BackupView:
+def _backup_detail(row: Backup) -> BackupDetail:
     annotated: Any = row  # the annotations are invisible to the type checker
-    return BackupView(row, annotated.drill_id, annotated.is_cancelled)
+    return BackupDetail(row, annotated.drill_id, annotated.is_cancelled)
 
 
 def _with_steps(rows: QuerySet[Operation]) -> QuerySet[Operation]:
@@ -718,33 +716,33 @@ def _with_steps(rows: QuerySet[Operation]) -> QuerySet[Operation]:
     )
 
 
-def _cluster_detail(row: Cluster) -> ClusterView:
+def _cluster_detail(row: Cluster) -> ClusterDetail:
     annotated: Any = row  # the annotations are invisible to the type checker
     # Only one upgrade can be in progress.
-    may_upgrade = not row.former_release_id and is_managed(row.release_id)
-    return ClusterView(
+    may_upgrade = not row.previous_release_id and is_managed(row.release_id)
+    return ClusterDetail(
         row,
         phase=phase_of(row),
         conditions=conditions.from_json(row.conditions),
         current_operation_id=annotated.open_operation_id,
         upgrades=sorted(annotated.upgrades, key=version_order) if may_upgrade else (),
         backed_up_at=annotated.backed_up_at,
-        proof=annotated.last_drill,
+        last_drill=annotated.last_drill,
         former_engine=former_engine_of(row, annotated.former_backups),
     )
 
 
-def former_engine_of(row: Cluster, backups: int) -> FormerEngineView | None:
+def former_engine_of(row: Cluster, backups: int) -> FormerEngineDetail | None:
     """Return the former engine's details. None if the cluster never had one, or nothing of it is left."""
     state = FormerState(row.former_engine_state)
-    if is_managed(row.release_id) and not (row.former_engine_places or backups or state is FormerState.STOPPING):
+    if is_managed(row.release_id) and not (row.former_engine_locations or backups or state is FormerState.STOPPING):
         return None
-    return FormerEngineView(
+    return FormerEngineDetail(
         release=row.former_engine_release or row.release_id,
         state=state,
         is_running=row.former_engine_runs,
-        seen_at=row.former_engine_seen_at,
-        places=row.former_engine_places,
+        observed_at=row.former_engine_observed_at,
+        locations=row.former_engine_locations,
         backups=backups,
     )
 
@@ -752,8 +750,8 @@ def former_engine_of(row: Cluster, backups: int) -> FormerEngineView | None:
 def paces_of(organization_id: UUID) -> Mapping[StepKind, verdicts.Pace | None]:
     """Return this organization's usual duration of each kind of step, falling back to the priors. One query."""
     seconds: dict[StepKind, list[float]] = defaultdict(list)
-    history = statements.history_statement(HISTORY_ROWS)
-    for kind, duration in statements.fetch_all(history, {"organization_id": organization_id}):
+    history = sql.history_statement(HISTORY_ROWS)
+    for kind, duration in sql.fetch_all(history, {"organization_id": organization_id}):
         seconds[StepKind(kind)].append(duration.total_seconds())
     return {kind: verdicts.pace_of(kind, seconds[kind]) for kind in StepKind}
 
@@ -763,10 +761,10 @@ def _paces(organization_id: UUID, operations: Iterable[Operation]) -> Mapping[St
     return paces_of(organization_id) if any(row.state in OPEN_STATES for row in operations) else verdicts.PRIORS
 
 
-def _step_detail(step: OperationStep, now: datetime) -> StepView:
+def _step_detail(step: OperationStep, now: datetime) -> StepDetail:
     end = step.finished_at or now
     kind = StepKind(step.kind)
-    return StepView(
+    return StepDetail(
         kind=kind,
         title=STEP_TITLES.get(kind, kind.replace("_", " ").capitalize()),
         state=StepState(step.state),
@@ -780,7 +778,7 @@ def _step_detail(step: OperationStep, now: datetime) -> StepView:
 
 def _operation_detail(
     row: Operation, step_rows: Iterable[OperationStep], paces: Mapping[StepKind, verdicts.Pace | None]
-) -> OperationView:
+) -> OperationDetail:
     annotated: Any = row  # the annotations are invisible to the type checker
     now: datetime = annotated.now
     steps = [_step_detail(step, now) for step in step_rows]
@@ -789,7 +787,7 @@ def _operation_detail(
     finished = sum(step.state in PASSED_STEPS for step in steps)
     running_seconds = (current.seconds or 0.0) if current else (now - row.created_at).total_seconds()
     pace = paces.get(current.kind) if current else verdicts.Pace(median=1.0, p95=10.0)
-    return OperationView(
+    return OperationDetail(
         id=row.pk,
         cluster_id=row.cluster_id,
         cluster_name=(row.cluster.drill_of.cluster if row.cluster.drill_of else row.cluster).name,
@@ -797,14 +795,14 @@ def _operation_detail(
         drill_of=row.cluster.drill_of_id,
         kind=kind,
         changes=row.changes,
-        receipt=row.receipt,
+        deletion_report=row.deletion_report,
         state=state,
         verdict=verdicts.judge(
             state,
             step_seconds=running_seconds,
             pace=pace,
             error_code=row.error_code,
-            attempts=current.attempts if current and current.kind not in verdicts.ASKED_AGAIN else 0,
+            attempts=current.attempts if current and current.kind not in verdicts.REPEATING_STEPS else 0,
             can_free_capacity=annotated.can_free_capacity,
         ),
         percent=100
@@ -832,67 +830,67 @@ def _operation_detail(
     )
 
 
-def _waits_for(row: Operation, current: StepView | None) -> str:
+def _waits_for(row: Operation, current: StepDetail | None) -> str:
     if current is not None:
         return current.waits_for
     return (row.error_message or "Waiting for a worker.") if row.state in OPEN_STATES else ""
 
 
-def begun_steps(row: Operation) -> list[StepKind]:
+def started_steps(row: Operation) -> list[StepKind]:
     """Return the steps that may have had an effect. No query if the row's steps are loaded."""
     # A rolling restart first waits for all nodes to be healthy, so it has no effect before its first attempt.
     return [
         StepKind(step.kind)
         for step in row.steps.all()
-        if (step.attempts if step.kind == StepKind.ROLL_BROKERS else step.state != StepState.PENDING)
+        if (step.attempts if step.kind == StepKind.ROLLING_RESTART else step.state != StepState.PENDING)
     ]
 
 
-def can_withdraw(row: Operation) -> bool:
+def can_undo(row: Operation) -> bool:
     """Return whether the operation can be undone and has not reached its point of no return."""
     points = _POINTS_OF_NO_RETURN.get(OperationKind(row.kind))
-    return points is not None and points.isdisjoint(begun_steps(row))
+    return points is not None and points.isdisjoint(started_steps(row))
 
 
 def can_cancel(row: Operation) -> bool:
     """Return whether the operation can still be cancelled, which requires a usable previous state."""
-    if row.cluster.is_left_alone:
+    if row.cluster.is_observe_only:
         return False
     state, kind = OperationState(row.state), OperationKind(row.kind)
-    is_cancellable_failure = state is OperationState.FAILED and kind in (OperationKind.CREATE, *TRIED)
+    is_cancellable_failure = state is OperationState.FAILED and kind in (OperationKind.CREATE, *ROLLOUT_KINDS)
     if not _is_latest(row) or (state not in OPEN_STATES and not is_cancellable_failure):
         return False
-    if kind in TRIED and not row.cluster.is_on_trial:
+    if kind in ROLLOUT_KINDS and not row.cluster.is_rolling_out:
         return False  # it is itself a rollback, or the rollout has succeeded
     if row.cluster.drill_of_id is not None and kind is not OperationKind.CREATE:
         return False  # a restore test's copy is never brought back
     until = row.cluster.delete_after
     if kind is OperationKind.DELETE and until is not None and until <= row.created_at:
         return False  # the deletion has no undo window
-    return can_withdraw(row)
+    return can_undo(row)
 
 
 # Operations that are rolled back unless the cluster becomes healthy.
-TRIED = frozenset({OperationKind.UPGRADE, OperationKind.RESTORE_BACKUP})
+ROLLOUT_KINDS = frozenset({OperationKind.UPGRADE, OperationKind.RESTORE_BACKUP})
 
 # The operations that can be cancelled, each with the steps that end this possibility.
 _POINTS_OF_NO_RETURN: dict[OperationKind, frozenset[StepKind]] = {
     OperationKind.CREATE: frozenset(),
     OperationKind.SUSPEND: frozenset(),
     OperationKind.RESUME: frozenset(),
-    OperationKind.DELETE: frozenset({StepKind.REMOVE, StepKind.CLOSE}),
+    OperationKind.DELETE: frozenset({StepKind.REMOVE, StepKind.FINISH_DELETION}),
     OperationKind.RESIZE: frozenset(),
     OperationKind.BACK_UP: frozenset(),
     # A node that has served on the new release next to others has acknowledged writes that the rollback data lacks.
-    OperationKind.UPGRADE: frozenset({StepKind.ROLL_BROKERS, StepKind.LET_GO}),
-    OperationKind.RESTORE_BACKUP: frozenset({StepKind.LET_GO}),
+    OperationKind.UPGRADE: frozenset({StepKind.ROLLING_RESTART, StepKind.DISCARD_PREVIOUS}),
+    OperationKind.RESTORE_BACKUP: frozenset({StepKind.DISCARD_PREVIOUS}),
 }
 
 
 def can_force(row: Operation) -> bool:
     """Return whether this is a deletion that can be forced, because it failed or is blocked in the region."""
-    is_deletion = row.kind == OperationKind.DELETE and not row.cluster.is_left_alone
-    if not is_deletion or not _is_latest(row) or row.cluster.hold:
+    is_deletion = row.kind == OperationKind.DELETE and not row.cluster.is_observe_only
+    if not is_deletion or not _is_latest(row) or row.cluster.pause_reason:
         return False
     if row.error_code == InMaintenance.code:
         return False  # it resumes automatically
@@ -905,7 +903,7 @@ def can_force(row: Operation) -> bool:
 def can_retry(row: Operation) -> bool:
     """Return whether the operation has failed or is waiting for a retry, and no later change has superseded it."""
     state = OperationState(row.state)
-    if row.cluster.is_left_alone:
+    if row.cluster.is_observe_only:
         return False
     return _is_latest(row) and (state is OperationState.FAILED or (state in OPEN_STATES and bool(row.error_code)))
 

@@ -6,7 +6,7 @@ Pure: no Django, no clock, no input or output.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from enum import StrEnum
 from hashlib import sha256
 from uuid import UUID
@@ -39,7 +39,7 @@ class ReleaseState(StrEnum):
     FAILED = "failed"
 
 
-class Work(StrEnum):
+class TaskState(StrEnum):
     """The progress of a region's background task, such as a backup."""
 
     ABSENT = "absent"
@@ -83,7 +83,7 @@ class DesiredSize:
     The number of nodes can change, but cannot fall below the replication factor.
     """
 
-    brokers: int
+    nodes: int
     partitions: int
     replication_factor: int
     memory_mib: int
@@ -106,7 +106,7 @@ class DesiredData:
     `timeline` is 0 for the cluster's original data. Each restore raises it, and sets `source` to the restored backup.
     """
 
-    epoch: int = 0
+    timeline: int = 0
     source: BackupRef | None = None
 
 
@@ -136,7 +136,7 @@ class DesiredCluster:
     data: DesiredData = DesiredData()
     backup: BackupRef | None = None
     gateway: Gateway = Gateway.EMBEDDED
-    card: Mapping[str, str] = field(default_factory=dict)
+    manifest: Mapping[str, str] = field(default_factory=dict)
     requires_data: bool = False
 
     @property
@@ -145,16 +145,21 @@ class DesiredCluster:
 
         The node count is left out too, because the engine adds and removes members while it runs.
         """
-        layout = replace(self.size, brokers=self.size.replication_factor)
-        parts = (self.release.version, layout, self.audience, self.host_name)
-        if self.gateway is not Gateway.EMBEDDED:
-            parts = (*parts, self.gateway.value)  # type: ignore[assignment] # embedded gateways keep their digest
-        return sha256(repr(parts).encode()).hexdigest()[:16]
+        size = self.size
+        # This text is a stored format: any change to it restarts every engine.
+        layout = (
+            f"DesiredSize(brokers={size.replication_factor}, partitions={size.partitions}, "
+            f"replication_factor={size.replication_factor}, memory_mib={size.memory_mib}, heap_mib={size.heap_mib}, "
+            f"disk_mib={size.disk_mib})"
+        )
+        gateway = "" if self.gateway is Gateway.EMBEDDED else f", {self.gateway.value!r}"
+        text = f"({self.release.version!r}, {layout}, {self.audience!r}, {self.host_name!r}{gateway})"
+        return sha256(text.encode()).hexdigest()[:16]
 
     @property
-    def nodes(self) -> range:
+    def node_ids(self) -> range:
         """The ids of the desired nodes."""
-        return range(self.size.brokers)
+        return range(self.size.nodes)
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,7 +171,7 @@ class Endpoint:
 
 
 @dataclass(frozen=True, slots=True)
-class ObservedBroker:
+class ObservedNode:
     """The observed state of one node.
 
     Attributes:
@@ -179,15 +184,15 @@ class ObservedBroker:
         has_desired_data: its data belongs to the desired timeline, or it has no data yet.
     """
 
-    node: int
+    node_id: int
     running: bool = False
     stopping: bool = False
     stopping_seconds: float = 0.0
     digest: str = ""
     release: str = ""
-    answers: bool = False
+    responds: bool = False
     healthy: bool = False
-    has_wished_data: bool = True
+    has_desired_data: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -224,10 +229,10 @@ class ObservedCluster:
     """
 
     exists: bool = False
-    brokers: tuple[ObservedBroker, ...] = ()
-    entrance: bool | None = None
-    answers_clients: bool = True
-    is_entrance_current: bool = True
+    nodes: tuple[ObservedNode, ...] = ()
+    proxy: bool | None = None
+    serves_clients: bool = True
+    is_proxy_current: bool = True
     available: bool = False
     healthy_partitions: int = 0
     members: tuple[int, ...] = ()
@@ -235,16 +240,16 @@ class ObservedCluster:
     is_balanced: bool = True
     release: ReleaseState = ReleaseState.ABSENT
     release_detail: str = ""
-    data: Work = Work.DONE
+    data: TaskState = TaskState.DONE
     data_detail: str = ""
-    backup: Work = Work.ABSENT
+    backup: TaskState = TaskState.ABSENT
     backup_detail: str = ""
-    keeps_former: bool = False
+    keeps_previous: bool = False
     damage: str = ""
     waits_for: str = ""
     endpoint: Endpoint | None = None
     age_seconds: float = 0.0
-    look_requests: int = 0
+    observe_requests: int = 0
     restarts: int = 0
     failed_starts: int = 0
     last_exit: str = ""
@@ -252,11 +257,11 @@ class ObservedCluster:
     @property
     def running(self) -> bool:
         """Whether any node is running."""
-        return any(node.running for node in self.brokers)
+        return any(node.running for node in self.nodes)
 
-    def broker(self, node: int) -> ObservedBroker:
+    def node(self, node_id: int) -> ObservedNode:
         """Return the node with this id, or an empty observation if it does not exist."""
-        return next((candidate for candidate in self.brokers if candidate.node == node), ObservedBroker(node))
+        return next((candidate for candidate in self.nodes if candidate.node_id == node_id), ObservedNode(node_id))
 
 
 @dataclass(frozen=True, slots=True)
@@ -270,7 +275,7 @@ class ClusterRequest:
     name: str
     stage: str
     region: str
-    plan_type: str
+    size: str
     channel: str
     release: str = ""
     from_backup: UUID | None = None

@@ -9,33 +9,33 @@ from celery import shared_task
 from celery.signals import celeryd_after_setup
 from django.db import DatabaseError, InterfaceError
 
-from provisioning import reconciler, sweeper, wakeups
-from provisioning.statements import is_away
+from provisioning import periodic, reconciler, workqueue
+from provisioning.sql import is_unavailable
 
 logger = logging.getLogger(__name__)
 
 
-@shared_task(name=wakeups.RECONCILE, acks_late=False)
+@shared_task(name=workqueue.RECONCILE, acks_late=False)
 def reconcile(cluster_id: str) -> None:
     """Reconcile all due clusters in fair order. The id does not select one; see `workqueue.notify`."""
-    wakeups.hear()
+    workqueue.clear_pending()
     try:
-        is_more_due = reconciler.serve()
+        is_more_due = reconciler.process_due()
     except Exception as error:
-        if not is_away(error):
+        if not is_unavailable(error):
             raise
         # Failing the task would log a traceback for every message during the outage.
         logger.warning("database unavailable; the clock process will notify workers when it is back")
         return
     if is_more_due:
-        wakeups.send(UUID(cluster_id))
+        workqueue.notify(UUID(cluster_id))
 
 
 @celeryd_after_setup.connect
-def compare_registers(**_: object) -> None:
+def check_for_stale_database(**_: object) -> None:
     """Compare the region records before the first reconciliation: a stale database must not cause any action."""
     try:
-        sweeper.keep_registers()
+        periodic.sync_region_records()
     except (DatabaseError, InterfaceError):
         # Reconciliations also fail until the database is back, and the clock process keeps repeating this check.
         logger.warning("database not available yet")

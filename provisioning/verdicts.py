@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from provisioning.states import OperationState, StepKind
+from provisioning.enums import OperationState, StepKind
 
 
 class Verdict(StrEnum):
@@ -36,13 +36,13 @@ PRIORS: dict[StepKind, Pace] = {
     StepKind.STOP_ENGINE: Pace(median=1.0, p95=10.0),
     StepKind.TAKE_BACKUP: Pace(median=3.0, p95=60.0),
     StepKind.RESTORE_DATA: Pace(median=10.0, p95=120.0),
-    StepKind.ROLL_BROKERS: Pace(median=40.0, p95=180.0),
+    StepKind.ROLLING_RESTART: Pace(median=40.0, p95=180.0),
     StepKind.RESCALE: Pace(median=5.0, p95=60.0),
-    StepKind.RETIRE_BROKERS: Pace(median=4.0, p95=15.0),
+    StepKind.RETIRE_NODES: Pace(median=4.0, p95=15.0),
     StepKind.REBALANCE: Pace(median=0.5, p95=5.0),
-    StepKind.LET_GO: Pace(median=0.5, p95=5.0),
+    StepKind.DISCARD_PREVIOUS: Pace(median=0.5, p95=5.0),
     StepKind.REMOVE: Pace(median=2.0, p95=10.0),
-    StepKind.CLOSE: Pace(median=0.5, p95=5.0),
+    StepKind.FINISH_DELETION: Pace(median=0.5, p95=5.0),
     StepKind.STOP_FORMER: Pace(median=5.0, p95=35.0),
     StepKind.DELETE_FORMER: Pace(median=2.0, p95=30.0),
 }
@@ -51,11 +51,11 @@ PRIORS: dict[StepKind, Pace] = {
 MIN_HISTORY = 5
 
 # These steps repeat their action until they complete, so many attempts do not indicate a problem.
-ASKED_AGAIN = frozenset(
+REPEATING_STEPS = frozenset(
     {
-        StepKind.ROLL_BROKERS,
-        StepKind.RETIRE_BROKERS,
-        StepKind.LET_GO,
+        StepKind.ROLLING_RESTART,
+        StepKind.RETIRE_NODES,
+        StepKind.DISCARD_PREVIOUS,
         StepKind.REMOVE,
         StepKind.STOP_FORMER,
         StepKind.DELETE_FORMER,

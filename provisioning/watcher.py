@@ -16,44 +16,44 @@ from typing import TypeVar
 from django.db import close_old_connections
 
 from common.errors import Permanent
-from provisioning import executor, wakeups
+from provisioning import executor, workqueue
 from provisioning.models import Region
 from provisioning.services import regions
-from provisioning.statements import is_away
+from provisioning.sql import is_unavailable
 
 logger = logging.getLogger(__name__)
 
-Answer = TypeVar("Answer")
+Result = TypeVar("Result")
 
 # The retry delay after a region refuses the watch. An operator has to fix that first.
-REFUSED_AGAIN_SECONDS = 30.0
+REFUSED_RETRY_SECONDS = 30.0
 # Well within the TTL of the last report, and often enough for the displayed age.
-TELL_EVERY_SECONDS = 5.0
+REPORT_EVERY_SECONDS = 5.0
 
 # The retry delay during a database outage. The outage is logged once, and no event from the region is lost.
-AWAY_AGAIN_SECONDS = 2.0
+OUTAGE_RETRY_SECONDS = 2.0
 
 
-def insist(ask: Callable[[], Answer], *, pause: Callable[[float], object] = time.sleep) -> Answer:
+def retry_during_outage(query: Callable[[], Result], *, pause: Callable[[float], object] = time.sleep) -> Result:
     """Retry a query for as long as the database is unavailable. Exiting would not bring it back."""
     is_logged = False
     while True:
         close_old_connections()
         try:
-            return ask()
+            return query()
         except Exception as error:
-            if not is_away(error):
+            if not is_unavailable(error):
                 raise
             if not is_logged:
                 logger.warning("database unavailable; the watch is waiting for it")
             is_logged = True
-        pause(AWAY_AGAIN_SECONDS)
+        pause(OUTAGE_RETRY_SECONDS)
 
 
 def watch_region(region: Region) -> None:
     """Enqueue every cluster that the backend reports, indefinitely, and record whether the watch is live."""
     for cluster_id in executor.backend_of(region.slug, region.backend).changes(_age_reporter(region.slug)):
-        insist(partial(wakeups.wake, cluster_id))
+        retry_during_outage(partial(workqueue.enqueue, cluster_id))
 
 
 def _watch_until_refused(region: Region) -> bool:
@@ -76,7 +76,7 @@ def watch(watched: list[Region]) -> threading.Event:
     def run(region: Region) -> None:
         try:
             while _watch_until_refused(region):
-                time.sleep(REFUSED_AGAIN_SECONDS)
+                time.sleep(REFUSED_RETRY_SECONDS)
         except Exception:  # error boundary: the process exits, and its supervisor restarts it
             logger.exception("the watch of region %s stopped", region.slug)
         finally:
@@ -94,12 +94,12 @@ def _age_reporter(region_slug: str) -> Callable[[float], None]:
     def report_age(age_seconds: float) -> None:
         nonlocal reported_at
         is_live = age_seconds < math.inf
-        if is_live and time.monotonic() - reported_at >= TELL_EVERY_SECONDS:
+        if is_live and time.monotonic() - reported_at >= REPORT_EVERY_SECONDS:
             reported_at = time.monotonic()
-            wakeups.note_watch(region_slug, age_seconds=age_seconds)
+            workqueue.record_watch(region_slug, age_seconds=age_seconds)
         elif not is_live and reported_at > -math.inf:
             reported_at = -math.inf
-            wakeups.forget_watch(region_slug)
-            insist(partial(regions.look_sooner, region_slug))
+            workqueue.clear_watch(region_slug)
+            retry_during_outage(partial(regions.poll_sooner, region_slug))
 
     return report_age

@@ -27,7 +27,7 @@ def record(actor: Actor, *, action: str, target: Model, changes: Changes | None 
     record_about(
         actor,
         action=action,
-        target_kind=str(target._meta.model_name),
+        target_kind=kind_of(target),
         target_id=str(target.pk),
         organization_id=_organization_of(target) or actor.organization_id,
         changes=changes,
@@ -56,6 +56,17 @@ def record_about(
         target_id=target_id,
         changes={field: [_to_json(value) for value in pair] for field, pair in (changes or {}).items()},
     )
+
+
+def kind_of(row: Model) -> str:
+    """Return a model's name in audit events. It follows the table, so renaming the class changes no event."""
+    return row._meta.db_table.removeprefix(f"{row._meta.app_label}_")
+
+
+def key_of(row: Model, field_name: str) -> str:
+    """Return a field's key in recorded changes. It follows the column, so renaming the field changes no record."""
+    columns = {field.name: field.db_column.removesuffix("_id") for field in row._meta.fields if field.db_column}
+    return columns.get(field_name, field_name)
 
 
 def _organization_of(target: Model) -> UUID | None:

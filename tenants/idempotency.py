@@ -32,7 +32,7 @@ KEEP_FOR = timedelta(days=2)
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class StoredResponse:
     """A response stored for replay, with secrets removed from its body."""
 
     status: int
@@ -56,7 +56,7 @@ def parse_key(header: str) -> str:
     return key
 
 
-def begin(*, actor: Actor, key: str, fingerprint: str) -> UUID | Answer:
+def begin(*, actor: Actor, key: str, fingerprint: str) -> UUID | StoredResponse:
     """Reserve the key, or return its stored response. Blocks while another request holds the key.
 
     One statement, or two if the key was used. The reservation commits or rolls back with the caller's transaction.
@@ -78,16 +78,16 @@ def begin(*, actor: Actor, key: str, fingerprint: str) -> UUID | Answer:
         raise IdempotencyMismatch(
             "This idempotency key was already used for a different request. Use a new key for each new request."
         )
-    return Answer(stored.status, stored.body or "", stored.headers)
+    return StoredResponse(stored.status, stored.body or "", stored.headers)
 
 
-def finish(record_id: UUID, response: Answer) -> None:
+def finish(record_id: UUID, response: StoredResponse) -> None:
     """Store the response under the reserved key."""
     IdempotencyRecord.objects.filter(pk=record_id).update(
         status=response.status, body=response.body, headers=dict(response.headers)
     )
 
 
-def forget_old() -> int:
+def delete_expired() -> int:
     """Delete expired keys and return their number. The clock process runs this as the system role."""
     return IdempotencyRecord.objects.filter(created_at__lt=Now() - KEEP_FOR).delete()[0]

@@ -22,7 +22,7 @@ from django.template.loader import render_to_string
 from django.urls import reverse
 
 from tenants import tokens
-from tenants.clock import database_now
+from tenants.db_time import database_now
 from tenants.models import MailKind, OutgoingMail
 
 log = logging.getLogger(__name__)
@@ -34,7 +34,7 @@ MAX_ATTEMPTS = 8
 FIRST_RETRY = timedelta(seconds=10)
 RETRY_FACTOR = 4
 # Gives the task sent on commit time to run first. Polling only picks up mails that the task missed.
-SWEEP_GRACE = timedelta(seconds=5)
+POLL_GRACE = timedelta(seconds=5)
 
 # Many servers reject the client only at the recipient step, when they are shutting down or require a login.
 _CLIENT_REJECTED_CODES = frozenset({421, 454, 530, 534, 535, 538})
@@ -45,14 +45,14 @@ _CLIENT_REJECTED_REPLY = re.compile(
 _FIRST_PERMANENT_CODE = 500
 
 
-class Outcome(Enum):
+class DeliveryResult(Enum):
     """The result of a delivery attempt."""
 
     SENT = auto()
     NOTHING_TO_SEND = auto()  # not due, claimed by another process, or no longer needed
     DEFERRED = auto()  # temporary failure for this recipient
     REFUSED = auto()  # permanent: RFC 5321, 4.2.1 forbids repeating the request
-    SERVER_AWAY = auto()  # also a rejected login or sender, since the next mail would fail too
+    SERVER_UNAVAILABLE = auto()  # also a rejected login or sender, since the next mail would fail too
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +69,7 @@ def deliver(mail_id: UUID) -> bool:
 
     Delivery is at least once: a crash between sending and recording the result sends the mail twice.
     """
-    return _attempt(mail_id) is Outcome.SENT
+    return _attempt(mail_id) is DeliveryResult.SENT
 
 
 def deliver_overdue(limit: int) -> int:
@@ -77,13 +77,13 @@ def deliver_overdue(limit: int) -> int:
 
     Stops at the first server failure, so an unresponsive server costs one timeout instead of `limit`.
     """
-    overdue = OutgoingMail.objects.filter(due_at__lte=Now() - SWEEP_GRACE).order_by("due_at")
+    overdue = OutgoingMail.objects.filter(due_at__lte=Now() - POLL_GRACE).order_by("due_at")
     sent = 0
     for mail_id in list(overdue.values_list("pk", flat=True)[:limit]):
         result = _attempt(mail_id)
-        if result is Outcome.SERVER_AWAY:
+        if result is DeliveryResult.SERVER_UNAVAILABLE:
             break
-        sent += result is Outcome.SENT
+        sent += result is DeliveryResult.SENT
     return sent
 
 
@@ -117,17 +117,17 @@ def render(row: OutgoingMail) -> RenderedMail | None:
     return RenderedMail(row.address, subject.removeprefix("Subject: "), body.lstrip("\n"))
 
 
-def _attempt(mail_id: UUID) -> Outcome:
+def _attempt(mail_id: UUID) -> DeliveryResult:
     row = _claim(mail_id)
     if row is None:
-        return Outcome.NOTHING_TO_SEND
+        return DeliveryResult.NOTHING_TO_SEND
     rendered = render(row)
-    result = Outcome.NOTHING_TO_SEND if rendered is None else _send(rendered, row)
-    is_retried = result in (Outcome.DEFERRED, Outcome.SERVER_AWAY)
+    result = DeliveryResult.NOTHING_TO_SEND if rendered is None else _send(rendered, row)
+    is_retried = result in (DeliveryResult.DEFERRED, DeliveryResult.SERVER_UNAVAILABLE)
     OutgoingMail.objects.filter(pk=mail_id, sent_at=None).update(
         due_at=F("due_at") if is_retried else None,
-        sent_at=Now() if result is Outcome.SENT else None,
-        refused_at=Now() if result in (Outcome.DEFERRED, Outcome.REFUSED) else None,
+        sent_at=Now() if result is DeliveryResult.SENT else None,
+        refused_at=Now() if result in (DeliveryResult.DEFERRED, DeliveryResult.REFUSED) else None,
     )
     return result
 
@@ -143,12 +143,12 @@ def _claim(mail_id: UUID) -> OutgoingMail | None:
     return row if due.update(attempts=F("attempts") + 1, due_at=retry_at) else None
 
 
-def _send(rendered: RenderedMail, row: OutgoingMail) -> Outcome:
+def _send(rendered: RenderedMail, row: OutgoingMail) -> DeliveryResult:
     try:
         sanitize_address(rendered.address, settings.DEFAULT_CHARSET)
     except ValueError:
         log.warning("mail %s (%s): given up, because its address is not valid in SMTP", row.pk, row.kind)
-        return Outcome.REFUSED
+        return DeliveryResult.REFUSED
     message = EmailMessage(rendered.subject, rendered.body, settings.DEFAULT_FROM_EMAIL, [rendered.address])
     try:
         with get_connection() as server:  # `message.send` alone leaves the socket open after a refused login
@@ -162,19 +162,22 @@ def _send(rendered: RenderedMail, row: OutgoingMail) -> Outcome:
         if attempt >= MAX_ATTEMPTS:
             log.error("mail %s (%s): given up after %d attempts", row.pk, row.kind, attempt)
         return result
-    return Outcome.SENT
+    return DeliveryResult.SENT
 
 
-def _classify(error: OSError) -> tuple[Outcome, int | None]:
+def _classify(error: OSError) -> tuple[DeliveryResult, int | None]:
     """Classify a failure as affecting this mail or all mail, and return the server's reply code if there is one."""
     if isinstance(error, SMTPRecipientsRefused):
         ((code, reply),) = error.recipients.values()
         if code in _CLIENT_REJECTED_CODES or _CLIENT_REJECTED_REPLY.search(reply):
-            return Outcome.SERVER_AWAY, code
-        return Outcome.REFUSED if code >= _FIRST_PERMANENT_CODE else Outcome.DEFERRED, code
+            return DeliveryResult.SERVER_UNAVAILABLE, code
+        return DeliveryResult.REFUSED if code >= _FIRST_PERMANENT_CODE else DeliveryResult.DEFERRED, code
     if isinstance(error, SMTPDataError) and error.smtp_code not in _CLIENT_REJECTED_CODES:
-        return Outcome.REFUSED if error.smtp_code >= _FIRST_PERMANENT_CODE else Outcome.SERVER_AWAY, error.smtp_code
-    return Outcome.SERVER_AWAY, getattr(error, "smtp_code", None)
+        return (
+            DeliveryResult.REFUSED if error.smtp_code >= _FIRST_PERMANENT_CODE else DeliveryResult.SERVER_UNAVAILABLE,
+            error.smtp_code,
+        )
+    return DeliveryResult.SERVER_UNAVAILABLE, getattr(error, "smtp_code", None)
 
 
 # --- Links, derived from ids and keys ---------------------------------------------------------------------------------

@@ -131,7 +131,7 @@ class Audience(OwnedByOrganization):
     """
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
-    epoch = models.PositiveIntegerField(default=1)
+    token_version = models.PositiveIntegerField(default=1, db_column="epoch")
     closed_at = models.DateTimeField(null=True, blank=True)
 
     def __str__(self) -> str:
@@ -140,7 +140,7 @@ class Audience(OwnedByOrganization):
     @property
     def value(self) -> str:
         """The `aud` claim of tokens for this audience."""
-        return f"{self.id}/{self.epoch}"
+        return f"{self.id}/{self.token_version}"
 
 
 class Credential(OwnedByOrganization):

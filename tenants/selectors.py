@@ -42,7 +42,7 @@ class OrganizationEntry:
 
 
 @dataclass(frozen=True, slots=True)
-class InvitationView:
+class InvitationDetail:
     """An invitation as shown to the holder of its link."""
 
     organization_name: str
@@ -109,7 +109,7 @@ def invitations_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[Invitation]:
     return slice_newest_first(invitations.filter(accepted_at=None, revoked_at=None), page)
 
 
-def presented_invitation(token: str) -> InvitationView:
+def presented_invitation(token: str) -> InvitationDetail:
     """Return the invitation for a token, without requiring sign-in. Two statements, scoped to only that row.
 
     Raises:
@@ -120,7 +120,7 @@ def presented_invitation(token: str) -> InvitationView:
     row = Invitation.objects.select_related("organization").filter(token_digest=digest).first()
     if row is None:
         raise NotFound("There is no such invitation. Use the newest link that was mailed to you.")
-    return InvitationView(row.organization.name, row.email, row.role, invitation_state(row), row.expires_at)
+    return InvitationDetail(row.organization.name, row.email, row.role, invitation_state(row), row.expires_at)
 
 
 def invitation_tokens_of(actor: Actor) -> list[str]:

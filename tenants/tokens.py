@@ -31,7 +31,7 @@ from joserfc.jwk import RSAKey
 
 from common.errors import Temporary
 from tenants.actor import Actor, PrincipalKind
-from tenants.clock import database_now
+from tenants.db_time import database_now
 from tenants.errors import InvalidClient, InvalidScope, InvalidTarget, InvalidToken
 from tenants.models import Audience, Credential, CredentialSecret, SigningKey
 from tenants.roles import API_SCOPES, Permission
@@ -341,7 +341,7 @@ def verify_api_token(token: str, *, source_address: str = "", request_id: str = 
         InvalidToken: forged, expired, for another audience, or its credential is no longer active.
     """
     claims, kid = _verified_claims(token)
-    secret = _enter(claims, kid)
+    secret = _load_secret(claims, kid)
     if secret is None or secret.credential.audience_id is not None:
         raise InvalidToken("The credential of this access token was revoked, disabled or has expired.")
     credential = secret.credential
@@ -367,7 +367,7 @@ _CLAIMS = jwt.BaseClaimsRegistry(
 )
 
 
-def _enter(claims: Mapping[str, Any], kid: str) -> CredentialSecret | None:
+def _load_secret(claims: Mapping[str, Any], kid: str) -> CredentialSecret | None:
     """Set the scope to the token's organization and return its secret, or None if that is no longer active.
 
     Raises:

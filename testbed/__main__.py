@@ -9,13 +9,13 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from embedded import parts
+from embedded import binaries
 from embedded.errors import SetupError
-from embedded.files import alone
+from embedded.files import file_lock
 from embedded.home import locate
-from embedded.processes import passed_on, run_as_command, uninterrupted
+from embedded.processes import forward_interrupts, ignore_interrupts, run_as_command
 from testbed import build, control, definitions, images, node, plane, product, simulated, status
-from testbed.bed import Bed, inside_variables, ourselves
+from testbed.bed import Bed, build_command, build_environment
 from testbed.build import Programs
 from testbed.plane import Plane
 from testbed.steps import step
@@ -103,12 +103,12 @@ def _up(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
             build.provide(locate().cache)
         # Download these now, because tests have no network access inside the testbed.
         definitions.provide(locate().cache)
-        parts.provide(locate().cache)
+        binaries.provide_binaries(locate().cache)
         with step("namespaces"):
-            bed.make()
+            bed.create()
         return _rerun_inside(bed, cli_args)
     programs = build.provide(locate().cache)
-    with alone(bed.home):
+    with file_lock(bed.home):
         chosen = plane.provide(bed.planes, programs, options.name, options.domain)
         if "node" in TIERS[options.tier] and chosen.slot != 0:
             raise SetupError("Only the first control plane can have the real node. Use simulated nodes for the others.")
@@ -134,7 +134,7 @@ def _product(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
 def _down(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
     if options.name is None:
         with step(f"destroyed the testbed in {bed.home}"):
-            bed.end()
+            bed.destroy()
         return 0
     if not bed.is_inside():
         return _rerun_inside(bed, cli_args)
@@ -144,7 +144,7 @@ def _down(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
 
 def _status(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
     if not bed.is_inside():
-        if bed.keeper() is None:
+        if bed.init_pid() is None:
             print(f"No testbed is running in {bed.home}.")
             return 1
         return _rerun_inside(bed, cli_args)
@@ -158,7 +158,7 @@ def _run(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
     if not command:
         raise SetupError("Specify a command after `--`.")
     chosen = _get_plane(bed, options.name)
-    variables = inside_variables(bed, chosen.programs.path, chosen.kubeconfig)
+    variables = build_environment(bed, chosen.programs.path, chosen.kubeconfig)
     if bed.is_inside():
         os.execvpe(command[0], command, variables)
     return bed.enter_and_run(command, variables)
@@ -166,26 +166,26 @@ def _run(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
 
 def _around(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
     """Start a tier, run a command inside it, then destroy the testbed unless it was already running."""
-    was_running = bed.keeper() is not None
+    was_running = bed.init_pid() is not None
     home = ["--home", str(bed.home)]
     try:
         # Use subprocesses, because a process that has entered the testbed cannot destroy it.
         product_step = [[*home, "product"]] if options.product else []
         for arguments in ([*home, "up", options.tier], *product_step, [*home, "run", *options.command]):
-            with subprocess.Popen(ourselves(arguments)) as child, passed_on(child):
+            with subprocess.Popen(build_command(arguments)) as child, forward_interrupts(child):
                 status = child.wait()
             if status != 0:
                 return status
         return 0
     finally:
         if not was_running:
-            with uninterrupted(), step("destroyed the testbed"):
-                bed.end()
+            with ignore_interrupts(), step("destroyed the testbed"):
+                bed.destroy()
 
 
 def _rerun_inside(bed: Bed, cli_args: list[str]) -> int:
     """Run the same command again inside the testbed's PID and network namespaces."""
-    return bed.enter_and_run(ourselves(cli_args), dict(os.environ))
+    return bed.enter_and_run(build_command(cli_args), dict(os.environ))
 
 
 def _planes(bed: Bed) -> list[Plane]:

@@ -25,8 +25,8 @@ from typing import TYPE_CHECKING
 
 from embedded.environment import TEST_KUBECONFIG_INSIDE
 from embedded.errors import SetupError
-from embedded.files import digest, write_whole
-from embedded.processes import passed_on, run
+from embedded.files import digest, write_atomically
+from embedded.processes import forward_interrupts, run
 from embedded.setup import CHECKOUT
 from testbed.steps import wait_until
 
@@ -52,12 +52,12 @@ KERNEL_SETTINGS = {
 # Programs write to these folders by default, so each gets an empty tmpfs that disappears with the namespace.
 PRIVATE_FOLDERS = ("/run", "/var/log")
 # Hard-coded paths that may not exist on the host: libcni's cache and the kubelet's sockets.
-PRIVATE_PARTS = {"/var/lib": ("cni", "kubelet")}
+PRIVATE_SUBFOLDERS = {"/var/lib": ("cni", "kubelet")}
 NODE_ADDRESS = "172.31.250.1"
 BRIDGE = "testbed0"
 # Each control plane gets a sixteenth of this range.
 SERVICE_NETWORKS = "10.96.0.0/12"
-END_SECONDS = 120.0
+DESTROY_TIMEOUT_SECONDS = 120.0
 
 
 @dataclass(frozen=True)
@@ -67,7 +67,7 @@ class Bed:
     home: Path
 
     @property
-    def record(self) -> Path:
+    def init_file(self) -> Path:
         """The file that identifies the init process."""
         return self.home / "keeper.json"
 
@@ -85,10 +85,10 @@ class Bed:
         """The pods' parent control group, relative to the root of each hierarchy."""
         return f"flowplane-testbed-{digest(str(self.home).encode())[:8]}"
 
-    def keeper(self) -> int | None:
+    def init_pid(self) -> int | None:
         """Return the host PID of the init process, or None if it is not running."""
         try:
-            record = json.loads(self.record.read_text())
+            record = json.loads(self.init_file.read_text())
         except (OSError, ValueError):
             return None
         pid = int(record["pid"])
@@ -97,18 +97,18 @@ class Bed:
     def is_inside(self) -> bool:
         """Return whether the current process runs inside this testbed."""
         try:
-            record = json.loads(self.record.read_text())
+            record = json.loads(self.init_file.read_text())
         except (OSError, ValueError):
             return False
         return bool(record["network"] == _network_namespace())
 
-    def make(self) -> None:
+    def create(self) -> None:
         """Create the namespaces and their init process if they do not exist. Takes about 0.1 s.
 
         Raises:
             SetupError: the user is not root, or the folder contains unrelated files.
         """
-        if self.keeper() is not None:
+        if self.init_pid() is not None:
             return
         if os.geteuid() != 0:
             raise SetupError("The testbed needs root: it creates namespaces and runs containers.")
@@ -127,7 +127,7 @@ class Bed:
 
     def enter_and_run(self, command: Sequence[str], variables: dict[str, str]) -> int:
         """Run a command inside the testbed, forwarding signals, and return its exit status."""
-        pid = self.keeper()
+        pid = self.init_pid()
         if pid is None:
             raise SetupError(f"No testbed is running in {self.home}: `python -m testbed up` starts it.")
         cwd = Path.cwd()
@@ -138,21 +138,23 @@ class Bed:
         # Entering a mount namespace resets the working directory.
         os.chdir(cwd)
         try:
-            with subprocess.Popen(command, env=variables) as child, passed_on(child):
+            with subprocess.Popen(command, env=variables) as child, forward_interrupts(child):
                 return child.wait()
         except OSError as error:
             raise SetupError(f"{command[0]} could not be started: {error.strerror}.") from error
 
-    def end(self) -> bool:
+    def destroy(self) -> bool:
         """Kill all processes inside and delete all state. Idempotent; return False if there was no testbed."""
         if self.is_inside():
             raise SetupError("Cannot destroy the testbed from inside: that would kill this process.")
         existed = self.home.exists()
-        pid = self.keeper()
+        pid = self.init_pid()
         if pid is not None:
             os.kill(pid, signal.SIGKILL)
             # The init process exits only after all other processes in its namespace.
-            wait_until(lambda: _start_time(pid) is None, "the testbed's processes exit", seconds=END_SECONDS)
+            wait_until(
+                lambda: _start_time(pid) is None, "the testbed's processes exit", seconds=DESTROY_TIMEOUT_SECONDS
+            )
         self._clear()
         return existed
 
@@ -187,7 +189,7 @@ class Bed:
             raise SetupError(f"The testbed's namespaces could not be created: {' '.join(words) or 'not permitted'}.")
         pid = int(next(word for word in words if word.isdecimal()))
         record = {"pid": pid, "begun": _start_time(pid), "network": Path(f"/proc/{pid}/ns/net").stat().st_ino}
-        write_whole(self.record, json.dumps(record))
+        write_atomically(self.init_file, json.dumps(record))
 
     def _become_init(self, writer: int) -> None:
         try:
@@ -207,7 +209,7 @@ class Bed:
             os._exit(1)
 
 
-def inside_variables(bed: Bed, programs: str, kubeconfig: Path) -> dict[str, str]:
+def build_environment(bed: Bed, programs: str, kubeconfig: Path) -> dict[str, str]:
     """Return the current environment with the testbed's programs and kubeconfig added.
 
     The variables have no FLOWPLANE_ prefix, because Flowplane rejects unknown settings.
@@ -222,7 +224,7 @@ def inside_variables(bed: Bed, programs: str, kubeconfig: Path) -> dict[str, str
     }
 
 
-def ourselves(arguments: Sequence[str]) -> list[str]:
+def build_command(arguments: Sequence[str]) -> list[str]:
     """Return the command line that runs `python -m testbed` with these arguments."""
     return [sys.executable, "-m", "testbed", *arguments]
 
@@ -233,7 +235,7 @@ def _set_up_namespaces(bed: Bed) -> None:
     _mount("-t", "proc", "proc", "/proc")
     for folder in PRIVATE_FOLDERS:
         _mount("-t", "tmpfs", "-o", "mode=755", "tmpfs", folder)
-    for folder, names in PRIVATE_PARTS.items():
+    for folder, names in PRIVATE_SUBFOLDERS.items():
         _mount_private_subfolders(Path(folder), names)
     resolver = Path("/etc/resolv.conf").resolve()
     if not resolver.exists():  # a symlink into /run, which the tmpfs now hides

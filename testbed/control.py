@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from testbed import pki
 from testbed.bed import NODE_ADDRESS
-from testbed.plane import words
+from testbed.plane import format_flags
 from testbed.steps import step
 
 if TYPE_CHECKING:
@@ -21,11 +21,11 @@ NODE = "node"
 MANIFESTS = Path(__file__).resolve().parent / "manifests"
 MARKER = "flowplane-testbed"
 # The defaults (20, 30) would throttle a benchmark that creates hundreds of namespaces.
-REQUESTS = {"kube_api_qps": "300", "kube_api_burst": "600"}
+RATE_LIMITS = {"kube_api_qps": "300", "kube_api_burst": "600"}
 # Thousands of namespaces and their history exceed etcd's default of 2 GiB, at which it rejects writes.
-STORE_BYTES = str(8 * 2**30)
+ETCD_QUOTA_BYTES = str(8 * 2**30)
 # Same as kubeadm. Without it, the API server sends no bookmarks for kinds that do not change.
-PROGRESS = "5s"
+WATCH_PROGRESS_INTERVAL = "5s"
 
 
 def start(plane: Plane, *, audited: str = "") -> None:
@@ -44,7 +44,7 @@ def start(plane: Plane, *, audited: str = "") -> None:
         plane.wait_for(
             "the default service account exists", "-n", "default", "get", "serviceaccount", "default", seconds=60
         )
-    plane.start("folder-volumes", *words(kubeconfig=str(plane.kubeconfig), root=str(plane.volumes)))
+    plane.start("folder-volumes", *format_flags(kubeconfig=str(plane.kubeconfig), root=str(plane.volumes)))
     apply_manifest(plane, "cluster.yaml", MARKER=MARKER, NAME=plane.name, DOMAIN=plane.domain)
 
 
@@ -58,10 +58,10 @@ def _start_etcd(plane: Plane) -> None:
     plane.start(
         "etcd",
         "--unsafe-no-fsync",  # the data is disposable
-        *words(
+        *format_flags(
             data_dir=str(plane.folder / "etcd"),
-            quota_backend_bytes=STORE_BYTES,
-            watch_progress_notify_interval=PROGRESS,
+            quota_backend_bytes=ETCD_QUOTA_BYTES,
+            watch_progress_notify_interval=WATCH_PROGRESS_INTERVAL,
             log_level="warn",
             listen_client_urls=clients,
             advertise_client_urls=clients,
@@ -76,7 +76,7 @@ def _start_api_server(plane: Plane, audited: str) -> None:
     key = _pki_path(plane)
     plane.start(
         "kube-apiserver",
-        *words(
+        *format_flags(
             etcd_servers=f"http://127.0.0.1:{plane.port(1)}",
             bind_address="0.0.0.0",
             advertise_address=NODE_ADDRESS,
@@ -127,7 +127,7 @@ def _start_controllers(plane: Plane) -> None:
     plane.start(
         "kube-controller-manager",
         *_common_flags(plane, "kube-controller-manager", port=3),
-        *words(
+        *format_flags(
             use_service_account_credentials="true",
             service_account_private_key_file=key("service-accounts.key"),
             root_ca_file=key("ca.crt"),
@@ -143,14 +143,14 @@ def _start_controllers(plane: Plane) -> None:
 
 def _common_flags(plane: Plane, component: str, *, port: int) -> list[str]:
     kubeconfig = str(plane.folder / f"{component}.kubeconfig")
-    return words(
+    return format_flags(
         kubeconfig=kubeconfig,
         authentication_kubeconfig=kubeconfig,
         authorization_kubeconfig=kubeconfig,
         bind_address="127.0.0.1",
         secure_port=str(plane.port(port)),
         leader_elect="false",
-        **REQUESTS,
+        **RATE_LIMITS,
     )
 
 

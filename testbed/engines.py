@@ -14,19 +14,19 @@ import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 PORT = 9600
-ANSWERS = {
+RESPONSES = {
     "/healthz": {"alive": True},
     "/readyz": {"ready": True},
     "/status": {"state": "serving", "reason": "", "keeps_previous": False},
 }
 
 
-class Engine(BaseHTTPRequestHandler):
+class SimulatedEngineHandler(BaseHTTPRequestHandler):
     """A handler for any simulated engine. Keep-alive stays off, or hundreds of pods would hold connections open."""
 
     def do_GET(self) -> None:
         """Send the same response for every pod."""
-        response = ANSWERS.get(self.path.partition("?")[0])
+        response = RESPONSES.get(self.path.partition("?")[0])
         content = json.dumps(response or {"error": "Not supported by a simulated engine."}).encode()
         self.send_response(200 if response else 404)
         self.send_header("Content-Type", "application/json")
@@ -38,7 +38,7 @@ class Engine(BaseHTTPRequestHandler):
         """Suppress the request log, which would have thousands of lines."""
 
 
-class Engines(ThreadingHTTPServer):
+class SimulatedEngineServer(ThreadingHTTPServer):
     """A server that accepts connections only to simulated pod addresses."""
 
     # Each control plane of a testbed runs an identical server.
@@ -48,7 +48,7 @@ class Engines(ThreadingHTTPServer):
 
     def __init__(self, network: str) -> None:
         self._network = ipaddress.ip_network(network, strict=False)
-        super().__init__(("0.0.0.0", PORT), Engine)
+        super().__init__(("0.0.0.0", PORT), SimulatedEngineHandler)
 
     def verify_request(self, request: socket.socket | tuple[bytes, socket.socket], client_address: object) -> bool:
         """Reject connections that are not addressed to a simulated pod."""
@@ -57,4 +57,4 @@ class Engines(ThreadingHTTPServer):
 
 
 if __name__ == "__main__":
-    Engines(sys.argv[1]).serve_forever()
+    SimulatedEngineServer(sys.argv[1]).serve_forever()

@@ -17,7 +17,7 @@ from testbed.steps import step
 
 # Debian bookworm's; trixie's is newer than pyproject.toml allows.
 PYTHON = "3.11"
-NOT_IN_IMAGES = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/var/cache/apt/*", "/var/lib/apt/*")
+EXCLUDED_PATHS = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/var/cache/apt/*", "/var/lib/apt/*")
 APT_SOURCES = (Path("/etc/apt/sources.list"), *sorted(Path("/etc/apt/sources.list.d").glob("*")))
 
 
@@ -27,10 +27,10 @@ def provide_debian(cache: Path, suite: str, packages: str, *hooks: str) -> Path:
     def build(folder: Path) -> None:
         _build_rootfs(folder / "rootfs.tar", suite, packages, hooks)
 
-    return keep(cache, "rootfs", map(str.encode, (suite, packages, *hooks, *NOT_IN_IMAGES)), build) / "rootfs.tar"
+    return keep(cache, "rootfs", map(str.encode, (suite, packages, *hooks, *EXCLUDED_PATHS)), build) / "rootfs.tar"
 
 
-def provide_wheels(cache: Path, lock: Path, place: str) -> Path:
+def provide_wheels(cache: Path, lock: Path, destination: str) -> Path:
     """Return a layer that has the lock file's wheels installed in the folder `destination`."""
 
     def build(folder: Path) -> None:
@@ -39,10 +39,10 @@ def provide_wheels(cache: Path, lock: Path, place: str) -> Path:
         argv += ["--only-binary", ":all:", "--python-version", PYTHON, "--python-platform", "x86_64-unknown-linux-gnu"]
         run([*argv, "--target", wheels, "--requirement", lock], purpose=f"Fetching the wheels of {lock}", cwd=folder)
         compile_python(wheels)
-        oci.write_layer(folder / "wheels.tar", [(wheels, place)])
+        oci.write_layer(folder / "wheels.tar", [(wheels, destination)])
         shutil.rmtree(wheels)
 
-    return keep(cache, "wheels", [lock.read_bytes(), place.encode(), PYTHON.encode()], build) / "wheels.tar"
+    return keep(cache, "wheels", [lock.read_bytes(), destination.encode(), PYTHON.encode()], build) / "wheels.tar"
 
 
 def provide_base(cache: Path, name: str, layers: Sequence[Path]) -> Path:
@@ -74,7 +74,7 @@ def _build_rootfs(target: Path, suite: str, packages: str, hooks: Sequence[str])
         "--quiet",
         "--variant=essential",
         f"--include={packages}",
-        *(f"--dpkgopt=path-exclude={pattern}" for pattern in NOT_IN_IMAGES),
+        *(f"--dpkgopt=path-exclude={pattern}" for pattern in EXCLUDED_PATHS),
         *(f"--customize-hook={hook}" for hook in hooks),
         "--format=tar",
         suite,

@@ -11,7 +11,7 @@ from testbed import images
 from testbed.bed import NODE_ADDRESS
 from testbed.build import CNI_FOLDER
 from testbed.control import NODE, apply_manifest
-from testbed.plane import POD_NETWORK, words
+from testbed.plane import POD_NETWORK, format_flags
 from testbed.steps import step, wait_until
 
 if TYPE_CHECKING:
@@ -21,12 +21,12 @@ if TYPE_CHECKING:
     from testbed.bed import Bed
     from testbed.plane import Plane
 
-PODS_HERE = "10.244.0.0/24"
+NODE_POD_NETWORK = "10.244.0.0/24"
 # kube-network-policies labels each connection that it allows, so that replies are not evaluated as new connections.
 # Kernels without CONFIG_NETFILTER_NETLINK_GLUE_CT silently drop that label, so a pod isolated in both directions could
 # not reply. This rule labels replies just before they are evaluated (srcnat - 5 = 95). That is safe, because only an
 # allowed connection has replies. Label 28 here is its label 100: the two order the 16 bytes in opposite ways.
-ANSWERS = """
+REPLY_RULES = """
 table inet flowplane-answers
 delete table inet flowplane-answers
 table inet flowplane-answers {
@@ -38,7 +38,7 @@ table inet flowplane-answers {
 """
 RESOLVER_OPTIONS = "options timeout:2 attempts:3"
 # These plugins are not used, and each logs long warnings about missing support.
-UNUSED = (
+DISABLED_PLUGINS = (
     *(f"io.containerd.snapshotter.v1.{name}" for name in ("btrfs", "zfs", "devmapper", "erofs", "blockfile")),
     "io.containerd.differ.v1.erofs",
     "io.containerd.mount-handler.v1.erofs",
@@ -102,7 +102,7 @@ def _start_containerd(plane: Plane) -> None:
         CONTAINERD.format(
             folder=folder,
             socket=plane.containerd_socket,
-            unused=json.dumps(UNUSED),
+            unused=json.dumps(DISABLED_PLUGINS),
             pause=images.PAUSE,
             plugins=CNI_FOLDER,
             network=network,
@@ -110,7 +110,11 @@ def _start_containerd(plane: Plane) -> None:
     )
     # One veth pair per pod and no bridge. All pod-to-pod traffic then passes the node's filters, so Services and
     # NetworkPolicies need no kernel module.
-    ranges = {"type": "host-local", "dataDir": str(plane.folder / "addresses"), "ranges": [[{"subnet": PODS_HERE}]]}
+    ranges = {
+        "type": "host-local",
+        "dataDir": str(plane.folder / "addresses"),
+        "ranges": [[{"subnet": NODE_POD_NETWORK}]],
+    }
     pairs = {"type": "ptp", "mtu": 1500, "ipMasq": False, "ipam": {**ranges, "routes": [{"dst": "0.0.0.0/0"}]}}
     (network / "10-testbed.conflist").write_text(
         json.dumps({"cniVersion": "1.0.0", "name": "testbed", "plugins": [pairs]})
@@ -180,7 +184,7 @@ def _start_kubelet(bed: Bed, plane: Plane) -> None:
     file = _write_once(folder / "config.json", configuration)
     plane.start(
         "kubelet",
-        *words(
+        *format_flags(
             config=str(file),
             kubeconfig=str(plane.folder / "kubelet.kubeconfig"),
             hostname_override=NODE,
@@ -208,13 +212,13 @@ def _start_kube_proxy(plane: Plane) -> None:
     }
     # kube-proxy exits when this file is rewritten, even with the same content.
     file = _write_once(plane.folder / "kube-proxy.json", configuration)
-    plane.start("kube-proxy", *words(config=str(file), hostname_override=NODE))
+    plane.start("kube-proxy", *format_flags(config=str(file), hostname_override=NODE))
 
 
 def _start_network_policies(plane: Plane) -> None:
     plane.start(
         "network-policies",
-        *words(
+        *format_flags(
             kubeconfig=str(plane.kubeconfig),
             hostname_override=NODE,
             netfilter_bug_1766_fix="false",
@@ -223,7 +227,7 @@ def _start_network_policies(plane: Plane) -> None:
         ),
     )
     rules = plane.folder / "answers.nft"
-    rules.write_text(ANSWERS)
+    rules.write_text(REPLY_RULES)
     run(["nft", "-f", str(rules)], purpose="Allowing reply packets", cwd=plane.folder)
 
 

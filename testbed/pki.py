@@ -7,7 +7,7 @@ import json
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from embedded.files import write_whole
+from embedded.files import write_atomically
 from embedded.processes import run
 from testbed.bed import NODE_ADDRESS
 
@@ -50,23 +50,23 @@ def provide(plane: Plane, node: str) -> None:
     write_kubeconfig(plane, "admin", plane.kubeconfig)
 
 
-def write_kubeconfig(plane: Plane, who: str, target: Path) -> None:
+def write_kubeconfig(plane: Plane, username: str, target: Path) -> None:
     """Write a kubeconfig that uses this user's client certificate. It is JSON, which is valid YAML."""
     cluster = {"server": plane.server, "certificate-authority-data": _encoded(plane.pki / "ca.crt")}
     user = {
-        "client-certificate-data": _encoded(plane.pki / f"{who}.crt"),
-        "client-key-data": _encoded(plane.pki / f"{who}.key"),
+        "client-certificate-data": _encoded(plane.pki / f"{username}.crt"),
+        "client-key-data": _encoded(plane.pki / f"{username}.key"),
     }
     name = f"flowplane-testbed-{plane.name}"
     content = {
         "apiVersion": "v1",
         "kind": "Config",
         "clusters": [{"name": name, "cluster": cluster}],
-        "users": [{"name": who, "user": user}],
-        "contexts": [{"name": name, "context": {"cluster": name, "user": who}}],
+        "users": [{"name": username, "user": user}],
+        "contexts": [{"name": name, "context": {"cluster": name, "user": username}}],
         "current-context": name,
     }
-    write_whole(target, json.dumps(content, indent=1), mode=0o600)
+    write_atomically(target, json.dumps(content, indent=1), mode=0o600)
 
 
 def _issue_certificate(folder: Path, name: str, subject: str, names: list[str] | None = None) -> None:

@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from embedded.errors import SetupError
-from embedded.files import write_whole
-from embedded.processes import Process, run, stop
+from embedded.files import write_atomically
+from embedded.processes import OsProcess, run, stop
 from testbed.bed import NODE_ADDRESS
 from testbed.steps import wait_until
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 DEFAULT_NAME = "default"
 DOMAIN = "engines.test"
-PORTS_EACH = 20
+PORTS_PER_PLANE = 20
 FIRST_PORT = 16400
 POD_NETWORK = "10.244.0.0/16"
 SIMULATED_NETWORK = "10.245.0.1/16"
@@ -98,14 +98,14 @@ class Plane:
         return self.service_address(20)
 
     def port(self, number: int) -> int:
-        return FIRST_PORT + self.slot * PORTS_EACH + number
+        return FIRST_PORT + self.slot * PORTS_PER_PLANE + number
 
-    def make_folders(self) -> None:
+    def create_folders(self) -> None:
         for folder in (self.folder, self.pki, self.logs, self.processes, self.volumes):
             folder.mkdir(parents=True, exist_ok=True)
         # Engines in pods are not root, and must reach their volumes.
         self.folder.chmod(0o711)
-        write_whole(self.folder / "plane.json", json.dumps({"slot": self.slot, "domain": self.domain}))
+        write_atomically(self.folder / "plane.json", json.dumps({"slot": self.slot, "domain": self.domain}))
 
     def kubectl(self, *arguments: str) -> str:
         """Run kubectl and return its output.
@@ -133,7 +133,7 @@ class Plane:
 
     def start(self, component: str, *arguments: str, path: str = "") -> None:
         """Start a component unless it is running, logging to `log/<component>.log`. Call only inside the testbed."""
-        if self.running(component) is not None:
+        if self.find_process(component) is not None:
             return
         env = {**os.environ, **({"PATH": path} if path else {})}
         with (self.logs / f"{component}.log").open("ab") as log:
@@ -147,12 +147,12 @@ class Plane:
                 start_new_session=True,
             )
         _CHILDREN.append(child)
-        write_whole(self.processes / component, str(child.pid))
+        write_atomically(self.processes / component, str(child.pid))
 
-    def running(self, component: str) -> Process | None:
+    def find_process(self, component: str) -> OsProcess | None:
         """Return a component's process if it is running. Call only inside the testbed, because PIDs are namespaced."""
         try:
-            process = Process(int((self.processes / component).read_text()))
+            process = OsProcess(int((self.processes / component).read_text()))
         except (OSError, ValueError):
             return None
         program = self._program(component)
@@ -171,9 +171,9 @@ class Plane:
     def stop(self) -> None:
         """Kill the components. Their state is disposable, so they need no graceful shutdown."""
         for component in self.components():
-            process = self.running(component)
+            process = self.find_process(component)
             if process is not None:
-                stop([process], lambda target, name=component: self.running(name) == target, first=signal.SIGKILL)  # type: ignore[misc]
+                stop([process], lambda target, name=component: self.find_process(name) == target, first=signal.SIGKILL)  # type: ignore[misc]
             with contextlib.suppress(FileNotFoundError):
                 (self.processes / component).unlink()
 
@@ -183,17 +183,17 @@ class Plane:
         Raises:
             SetupError: it has the real node, whose pods only stop with the whole testbed.
         """
-        if self.running("containerd") is not None:
+        if self.find_process("containerd") is not None:
             raise SetupError(f"{self.name!r} has the real node. Omit --name to destroy the whole testbed.")
         self.stop()
         shutil.rmtree(self.folder)
 
-    def wait_for(self, what: str, *arguments: str, seconds: float) -> None:
+    def wait_for(self, description: str, *arguments: str, seconds: float) -> None:
         """Wait until kubectl succeeds with these arguments."""
-        wait_until(lambda: self.succeeds(*arguments), f"{what} (see {self.logs})", seconds=seconds)
+        wait_until(lambda: self.succeeds(*arguments), f"{description} (see {self.logs})", seconds=seconds)
 
 
-def recorded(folder: Path, programs: Programs) -> Plane | None:
+def load_plane(folder: Path, programs: Programs) -> Plane | None:
     """Return the control plane stored in this folder, or None."""
     try:
         record: dict[str, Any] = json.loads((folder / "plane.json").read_text())
@@ -205,7 +205,7 @@ def recorded(folder: Path, programs: Programs) -> Plane | None:
 def find_all(planes: Path, programs: Programs) -> list[Plane]:
     """Return all control planes of a testbed, in the order of their slots."""
     folders = planes.iterdir() if planes.exists() else ()
-    found = [plane for folder in folders if (plane := recorded(folder, programs))]
+    found = [plane for folder in folders if (plane := load_plane(folder, programs))]
     return sorted(found, key=lambda plane: plane.slot)
 
 
@@ -218,11 +218,11 @@ def provide(planes: Path, programs: Programs, name: str, domain: str) -> Plane:
     taken = {plane.slot for plane in existing}
     slot = next(number for number in range(len(taken) + 1) if number not in taken)
     plane = Plane(planes / name, programs, slot, domain)
-    plane.make_folders()
+    plane.create_folders()
     return plane
 
 
-def words(*arguments: str, **flags: Sequence[str] | str) -> list[str]:
+def format_flags(*arguments: str, **flags: Sequence[str] | str) -> list[str]:
     """Return command-line arguments: `a_b="c"` becomes `--a-b=c`."""
     options = []
     for name, value in flags.items():

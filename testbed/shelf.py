@@ -8,7 +8,7 @@ from pathlib import Path
 from tempfile import mkdtemp
 from typing import TYPE_CHECKING
 
-from embedded.files import alone, digest
+from embedded.files import digest, file_lock
 from testbed.steps import step
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ def keep(cache: Path, name: str, inputs: Iterable[bytes], build: Callable[[Path]
     folder = root / f"{name}-{digest(*inputs)}"
     if folder.exists():
         return folder
-    with alone(root):
+    with file_lock(root):
         if folder.exists():
             return folder
         for stale in root.glob(".unfinished-*"):

@@ -11,7 +11,7 @@ import json
 from typing import TYPE_CHECKING
 
 from embedded.processes import run
-from testbed.plane import SIMULATED_NETWORK, words
+from testbed.plane import SIMULATED_NETWORK, format_flags
 from testbed.steps import step
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ def start(plane: Plane, nodes: int) -> None:
     with step(f"{nodes} simulated nodes"):
         plane.start(
             "kwok",
-            *words(
+            *format_flags(
                 kubeconfig=str(plane.kubeconfig),
                 config=str(plane.programs.stages),
                 manage_all_nodes="false",

@@ -10,7 +10,7 @@ from testbed.bed import NODE_ADDRESS
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from embedded.processes import Process
+    from embedded.processes import OsProcess
     from testbed.bed import Bed
     from testbed.plane import Plane
 
@@ -25,11 +25,11 @@ def describe(bed: Bed, planes: list[Plane]) -> Iterator[str]:
         yield f"control plane {plane.name!r}: {plane.server}"
         yield f"  kubeconfig  {plane.kubeconfig}"
         yield f"  logs        {plane.logs}"
-        if plane.running("kubelet"):
+        if plane.find_process("kubelet"):
             yield f"  node        {NODE_ADDRESS}, DNS at {plane.name_server}"
             yield f"  edge        *.{plane.domain}:443 at {plane.edge}"
         for component in plane.components():
-            process = plane.running(component)
+            process = plane.find_process(component)
             yield f"  {component:<24} {_describe_process(process) if process else 'exited: see its log'}"
         if plane.succeeds("get", "--raw", "/readyz"):
             yield from (f"  {line}" for line in plane.kubectl("get", "nodes").splitlines())
@@ -38,7 +38,7 @@ def describe(bed: Bed, planes: list[Plane]) -> Iterator[str]:
             yield f"  pods: {ready} running, {len(pods) - ready} others"
 
 
-def _describe_process(process: Process) -> str:
+def _describe_process(process: OsProcess) -> str:
     resident, private = _memory(process.folder)
     return f"process {process.pid:>6}  {resident:5.0f} MiB resident, {private:4.0f} MiB private"
 

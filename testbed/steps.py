@@ -11,25 +11,25 @@ if TYPE_CHECKING:
 
 from embedded.errors import SetupError
 
-LOOK_SECONDS = 0.1
+POLL_SECONDS = 0.1
 
 
 @contextlib.contextmanager
-def step(what: str) -> Iterator[None]:
+def step(description: str) -> Iterator[None]:
     """Print the description and the elapsed time when the block completes."""
     started = time.monotonic()
     yield
-    print(f"{time.monotonic() - started:7.1f} s  {what}", flush=True)
+    print(f"{time.monotonic() - started:7.1f} s  {description}", flush=True)
 
 
-def wait_until(is_so: Callable[[], bool], what: str, *, seconds: float) -> None:
+def wait_until(condition: Callable[[], bool], description: str, *, seconds: float) -> None:
     """Poll until the condition is true.
 
     Raises:
         SetupError: the timeout expired.
     """
     deadline = time.monotonic() + seconds
-    while not is_so():
+    while not condition():
         if time.monotonic() > deadline:
-            raise SetupError(f"Timed out after {seconds:.0f} s waiting until {what}.")
-        time.sleep(LOOK_SECONDS)
+            raise SetupError(f"Timed out after {seconds:.0f} s waiting until {description}.")
+        time.sleep(POLL_SECONDS)

@@ -35,7 +35,7 @@ from tenants.roles import Role
 from tenants.scoping import leave_scope
 from tests.factories import Person, make_credential, make_organization, make_person
 from tests.kubernetes import Kubernetes, marked_cluster
-from tests.provisioning.sizes import offer_larger_sizes
+from tests.provisioning.sizes import add_larger_sizes
 
 pytest_plugins = ["tests.parallel"]
 
@@ -68,12 +68,12 @@ def django_db_setup(django_db_blocker: DjangoDbBlocker) -> None:
     testbench.reset(Home(settings.HOME_DIR.parent, locate().cache))
     with django_db_blocker.unblock(), transaction.atomic():
         set_role("flowplane_system")
-        offer_later_release()
-        offer_larger_sizes()
+        add_later_release()
+        add_larger_sizes()
     connection.close()
 
 
-def offer_later_release() -> None:
+def add_later_release() -> None:
     """Add release 1.0.1 to the `next` channel, with a rolling upgrade from 1.0.0."""
     paths = {"upgrades_from": ["1.0.0"], "rolls_from": ["1.0.0"]}
     later, _ = Release.objects.get_or_create(version="1.0.1", defaults=paths)
@@ -94,7 +94,7 @@ def system_role(request: pytest.FixtureRequest) -> None:
 
 
 @pytest.fixture(scope="session", autouse=True)
-def hurry() -> None:
+def no_rate_limits() -> None:
     """Disable the API rate limits. Tests of the limits set their own."""
     settings.API_REQUESTS = dict.fromkeys(settings.API_REQUESTS, 0)
 

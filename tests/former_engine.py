@@ -14,10 +14,10 @@ from pathlib import Path
 from select import select
 from uuid import UUID
 
-from provisioning.backends.local.process import identity_of
+from provisioning.backends.local.process import process_id_of
 
 # Holds the inherited lock and port. Writes "R" when ready and "T" on SIGTERM, and exits when stdin is closed.
-STAND_IN = """
+FAKE_ENGINE = """
 import os, signal
 signal.signal(signal.SIGTERM, lambda *_: os.write(1, b"T"))
 os.write(1, b"R")
@@ -41,24 +41,22 @@ class FormerCluster:
         """Return whether all processes are running and none has received SIGTERM."""
         return not select([process.stdout for process in self.processes], [], [], 0)[0]
 
-    def wait_until_asked_to_stop(self) -> None:
+    def wait_for_sigterm(self) -> None:
         for process in self.processes:
             assert process.stdout is not None
             assert process.stdout.read(1) == b"T"
 
-    def end(self) -> None:
+    def stop(self) -> None:
         for process in self.processes:
             process.communicate()
 
 
 @contextmanager
-def former_cluster(
-    region: Path, cluster_id: UUID | str, first_port: int, *, brokers: int = 1
-) -> Iterator[FormerCluster]:
+def former_cluster(region: Path, cluster_id: UUID | str, first_port: int, *, nodes: int = 1) -> Iterator[FormerCluster]:
     """Create the files and start the processes. Each node uses five ports, as does a multi-node cluster's proxy."""
     folder = region / "engines" / str(cluster_id)
-    directories = {"": folder} | {f".{node}": folder / f"broker-{node}" for node in range(1, brokers)}
-    if brokers > 1:
+    directories = {"": folder} | {f".{node}": folder / f"broker-{node}" for node in range(1, nodes)}
+    if nodes > 1:
         directories[".entrance"] = folder / "entrance"
     cluster = FormerCluster(folder, port=first_port + 5 * (len(directories) - 1))
     with ExitStack() as stack:
@@ -67,7 +65,7 @@ def former_cluster(
             directory.mkdir()
             process = stack.enter_context(_launch(directory, region / "guards" / f"{cluster_id}{suffix}.lock", port))
             cluster.processes.append(process)
-            _write_files(directory, process.pid, port, brokers)
+            _write_files(directory, process.pid, port, nodes)
         (folder / "card.json").write_text(json.dumps({"name": "orders", "release": "8.5.8"}))
         yield cluster
 
@@ -76,7 +74,7 @@ def _launch(directory: Path, lock: Path, port: int) -> subprocess.Popen[bytes]:
     with lock.open("w") as lock_file, socket.create_server(("127.0.0.1", port)) as listener:
         fcntl.flock(lock_file, fcntl.LOCK_EX)
         process = subprocess.Popen(
-            [sys.executable, "-I", "-S", "-c", STAND_IN],
+            [sys.executable, "-I", "-S", "-c", FAKE_ENGINE],
             cwd=directory,
             bufsize=0,
             stdin=subprocess.PIPE,
@@ -89,7 +87,7 @@ def _launch(directory: Path, lock: Path, port: int) -> subprocess.Popen[bytes]:
 
 
 def _write_files(directory: Path, pid: int, port: int, nodes: int) -> None:
-    identity = identity_of(pid)
+    identity = process_id_of(pid)
     assert identity is not None
     is_node = directory.name != "entrance"
     record = {

@@ -24,7 +24,7 @@ KUBECTL_SECONDS = 600
 ADVICE = "run `make test-kubernetes`, or name a cluster in FLOWPLANE_TEST_KUBECONFIG"
 
 
-class Refused(Exception):
+class KubectlError(Exception):
     """kubectl failed. The message is its stderr."""
 
 
@@ -46,7 +46,7 @@ class Kubernetes:
             argv, input=objects, capture_output=True, text=True, check=False, timeout=KUBECTL_SECONDS
         )
         if result.returncode != 0:
-            raise Refused(result.stderr)
+            raise KubectlError(result.stderr)
         return result.stdout
 
     def apply(self, objects: str) -> None:
@@ -61,7 +61,7 @@ class Kubernetes:
         """Return whether kubectl succeeds."""
         try:
             self.kubectl(*arguments)
-        except Refused:
+        except KubectlError:
             return False
         return True
 
@@ -92,7 +92,7 @@ class Namespace:
             resource["metadata"].pop("managedFields", None)
             try:
                 self.kubectl("replace", "-f", "-", objects=json.dumps(resource))
-            except Refused as error:
+            except KubectlError as error:
                 if "the object has been modified" not in str(error):
                     raise
             else:
@@ -106,7 +106,7 @@ class Namespace:
         """Return whether a command succeeds in a pod."""
         try:
             self.in_pod(pod, *command)
-        except Refused:
+        except KubectlError:
             return False
         return True
 
@@ -119,7 +119,7 @@ def marked_cluster() -> Kubernetes:
     cluster = Kubernetes(Path(kubeconfig))
     try:
         marker = json.loads(cluster.kubectl(*MARKER))
-    except Refused as error:
+    except KubectlError as error:
         pytest.fail(f"The cluster of {kubeconfig} is not marked as a test cluster ({error}); {ADVICE}.")
     return Kubernetes(cluster.kubeconfig, marker.get("data", {}).get("domain", ""))
 
@@ -137,7 +137,7 @@ def eventually(condition: Callable[[], bool], *, seconds: float = 120) -> bool:
                 return True
             if time.monotonic() > deadline:
                 return False
-        except Refused:
+        except KubectlError:
             if time.monotonic() > deadline:
                 raise
         time.sleep(0.3)

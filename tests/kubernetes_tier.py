@@ -11,12 +11,12 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from embedded.environment import TEST_KUBECONFIG
-from embedded.files import digest, write_whole
+from embedded.files import digest, write_atomically
 from embedded.home import locate, prepare_cache
-from embedded.processes import passed_on
+from embedded.processes import forward_interrupts
 from embedded.setup import CHECKOUT
 
-WHOLE = "kubernetes and not chaos"
+FULL = "kubernetes and not chaos"
 SMOKE = "kubernetes and smoke"
 # Files that the tests read, execute or load through Django. Test files and imports are discovered automatically.
 COVERED = (
@@ -77,18 +77,18 @@ def run_tier(pytest: Sequence[str], root: Path, stamps: Path, *, if_changed: boo
         print(f"The Kubernetes tests have passed on these files ({stamp}), so only the smoke test runs.", flush=True)
         return run([*pytest, "-m", SMOKE])
     stamp.unlink(missing_ok=True)
-    status = run([*pytest, "-m", WHOLE])
+    status = run([*pytest, "-m", FULL])
     # Record only a standard run: options may deselect tests, another cluster may behave differently, and a file edited
     # during the run was only partly tested.
     is_standard = not os.environ.get("PYTEST_ADDOPTS") and not os.environ.get(TEST_KUBECONFIG)
     if status == 0 and is_standard and content_digest(root) == stamp.name:
         stamps.mkdir(exist_ok=True)
-        write_whole(stamp, "")
+        write_atomically(stamp, "")
     return status
 
 
 def run(command: Sequence[str]) -> int:
-    with subprocess.Popen(command) as child, passed_on(child):
+    with subprocess.Popen(command) as child, forward_interrupts(child):
         return child.wait()
 
 

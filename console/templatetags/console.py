@@ -14,27 +14,27 @@ from django.utils.html import format_html, format_html_join
 from django.utils.safestring import SafeString
 from django.utils.timesince import timesince
 
-from console import offers
+from console import buttons
 from console.browsers import browser_name
-from console.words import (
-    Wording,
+from console.labels import (
+    Label,
     audited_changes_of,
     changes_of,
-    duration,
-    layout,
+    format_duration,
+    format_layout,
+    label_for,
     rollback_title,
     title_of,
     waits_for_maintenance,
-    wording_of,
 )
-from provisioning.selectors import OperationView
-from provisioning.states import STEP_TITLES, StepKind
+from provisioning.enums import STEP_TITLES, StepKind
+from provisioning.selectors import OperationDetail
 
 register = template.Library()
 register.filter(browser_name)
 register.filter(waits_for_maintenance)
 register.filter("audited", audited_changes_of)
-register.simple_tag(offers.for_operation, name="operation_buttons")
+register.simple_tag(buttons.for_operation, name="operation_buttons")
 
 _URL = re.compile(r"(https?://[^\s<>\"]+)")
 
@@ -52,25 +52,25 @@ def icon(name: str) -> SafeString:
 @register.simple_tag
 def status(value: Any) -> SafeString:
     """Render a coloured status badge for any value that `label_for` accepts."""
-    badge: Wording = wording_of(value)
-    return format_html('<span class="status-word hue-{}">{}</span>', badge.hue, badge.word)
+    badge: Label = label_for(value)
+    return format_html('<span class="status-word hue-{}">{}</span>', badge.hue, badge.text)
 
 
 @register.filter
 def label(value: Any) -> str:
     """Return the display text of a state, kind or role."""
-    return wording_of(value).word
+    return label_for(value).text
 
 
 @register.filter
-def operation_title(operation: OperationView) -> str:
+def operation_title(operation: OperationDetail) -> str:
     """Return an operation's title. Restore tests and rollbacks have their own titles."""
     rollback = rollback_title(operation.kind, operation.changes)
     return rollback or title_of(operation.kind, is_drill=operation.drill_of is not None)
 
 
 @register.filter
-def changed(operation: OperationView) -> list[tuple[str, str]]:
+def changed(operation: OperationDetail) -> list[tuple[str, str]]:
     """Return the title and "before → after" of each cluster field that an operation changed."""
     return [] if operation.drill_of else changes_of(operation.changes)
 
@@ -78,19 +78,19 @@ def changed(operation: OperationView) -> list[tuple[str, str]]:
 @register.filter
 def hue(value: Any) -> str:
     """Return the colour family of a state."""
-    return wording_of(value).hue
+    return label_for(value).hue
 
 
 @register.filter(name="duration")
 def duration_filter(seconds: float | None) -> str:
     """Format seconds as 0.4 s, 12 s, 2 min 5 s or 1 h 3 min. None becomes an empty string."""
-    return "" if seconds is None else duration(seconds)
+    return "" if seconds is None else format_duration(seconds)
 
 
 @register.simple_tag
 def layout_of(row: Any) -> str:
     """Describe the layout of a backup or a size."""
-    return layout(row.brokers, row.partitions, row.replication_factor)
+    return format_layout(row.brokers, row.partitions, row.replication_factor)
 
 
 @register.filter
@@ -135,7 +135,7 @@ def step_title(step: StepKind) -> str:
 
 
 @register.filter
-def took(operation: OperationView) -> float | None:
+def took(operation: OperationDetail) -> float | None:
     """Return the seconds from an operation's request to its end, or None if it has not finished."""
     if operation.finished_at is None:
         return None

@@ -12,7 +12,7 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 
 from common.errors import ControlPlaneError, NotFound
 from console.forms import OrganizationForm, SessionForm
-from console.views.doors import attempt, never_kept, person_page, status_of
+from console.views.common import call_service, no_store, status_of, user_page
 from console.views.organization import member_limit
 from tenants import auth, selectors, services
 from tenants.actor import Actor
@@ -20,7 +20,7 @@ from tenants.services.accounts import end_session
 
 
 @require_GET
-@person_page
+@user_page
 def home(_request: HttpRequest, actor: Actor) -> HttpResponse:
     """Redirect to the cluster list, a pending invitation, or the form for a first organization."""
     if actor.organization_id is None and (tokens := selectors.invitation_tokens_of(actor)):
@@ -29,13 +29,13 @@ def home(_request: HttpRequest, actor: Actor) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@person_page
+@user_page
 def organization_new(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Create an organization and switch to it."""
     form = OrganizationForm(request.POST or None)
     if form.is_valid():
         create = partial(services.create_organization, actor=actor, name=form.cleaned_data["name"])
-        if organization := attempt(form, create):
+        if organization := call_service(form, create):
             auth.switch_organization(request, organization.pk)
             return redirect("console:clusters")
     invitations = {token: selectors.presented_invitation(token) for token in selectors.invitation_tokens_of(actor)}
@@ -44,7 +44,7 @@ def organization_new(request: HttpRequest, actor: Actor) -> HttpResponse:
 
 
 @require_POST
-@person_page
+@user_page
 def organization_switch(request: HttpRequest, _actor: Actor) -> HttpResponse:
     """Switch to another organization."""
     try:
@@ -55,7 +55,7 @@ def organization_switch(request: HttpRequest, _actor: Actor) -> HttpResponse:
 
 
 @require_GET
-@never_kept
+@no_store
 def invitation(request: HttpRequest, token: str) -> HttpResponse:
     """Show an invitation, with or without sign-in. This changes nothing, because mail scanners follow links."""
     is_own = request.user.is_authenticated and token in selectors.invitation_tokens_of(auth.actor_of(request))
@@ -64,8 +64,8 @@ def invitation(request: HttpRequest, token: str) -> HttpResponse:
 
 
 @require_POST
-@never_kept
-@person_page
+@no_store
+@user_page
 def invitation_accept(request: HttpRequest, actor: Actor, token: str) -> HttpResponse:
     """Accept an invitation and switch to its organization."""
     try:
@@ -81,7 +81,7 @@ def invitation_accept(request: HttpRequest, actor: Actor, token: str) -> HttpRes
 
 
 @require_POST
-@person_page
+@user_page
 def session_end(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Sign out of one other browser."""
     form = SessionForm(request.POST)

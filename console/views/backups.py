@@ -12,11 +12,18 @@ from django.shortcuts import redirect, render
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, NotFound
-from console import offers
+from console import buttons
 from console.forms import RestoreForm, ScheduleForm
-from console.views.doors import act_and_return, attempt, foresee, organization_page, renew_generation, status_of
+from console.views.common import (
+    call_and_redirect,
+    call_service,
+    organization_page,
+    preview_change,
+    renew_generation,
+    status_of,
+)
 from provisioning import selectors, services
-from provisioning.selectors import ClusterView
+from provisioning.selectors import ClusterDetail
 from provisioning.spec import Lifecycle
 from tenants.actor import Actor
 from tenants.paging import parse_page
@@ -50,7 +57,7 @@ def cluster_back_up(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Htt
     selectors.cluster(actor, cluster_id)
     back_up = partial(services.back_up_cluster, actor=actor, cluster_id=cluster_id)
     success = "Backup started. The cluster stays available."
-    return act_and_return(request, back_up, success, "console:cluster_backups", cluster_id)
+    return call_and_redirect(request, back_up, success, "console:cluster_backups", cluster_id)
 
 
 @require_POST
@@ -66,7 +73,7 @@ def cluster_schedule(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
         change = partial(
             services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **fields
         )
-        if attempt(form, change):
+        if call_service(form, change):
             messages.success(request, "Saved.")
             return redirect("console:cluster_backups", cluster_id)
         renew_generation(form, detail.row.spec_generation)
@@ -115,10 +122,10 @@ def backup_restore(request: HttpRequest, actor: Actor, backup_id: UUID) -> HttpR
     arguments: dict[str, Any] = {"actor": actor, "cluster_id": row.pk, "backup_id": backup_id}
     if form.is_valid():
         restore = partial(services.restore_backup, expected_generation=form.cleaned_data["generation"], **arguments)
-        if attempt(form, restore):
+        if call_service(form, restore):
             return redirect("console:cluster", row.pk)
         renew_generation(form, row.spec_generation)
-    preview, refusal = foresee(services.restore_backup, **arguments)
+    preview, refusal = preview_change(services.restore_backup, **arguments)
     context = {"backup": backup, "cluster": detail, "form": form, "preview": preview, "refusal": refusal}
     return render(request, "console/backup_restore.html", context, status=status_of(form))
 
@@ -132,7 +139,7 @@ def backup_delete(request: HttpRequest, actor: Actor, backup_id: UUID) -> HttpRe
     if request.method == "GET":
         return render(request, "console/backup_delete.html", {"backup": backup})
     delete = partial(services.delete_backup, actor=actor, backup_id=backup_id)
-    return act_and_return(request, delete, "The backup is being deleted.", "console:backup", backup_id)
+    return call_and_redirect(request, delete, "The backup is being deleted.", "console:backup", backup_id)
 
 
 def _list_context(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None) -> dict[str, Any]:
@@ -142,23 +149,23 @@ def _list_context(request: HttpRequest, actor: Actor, cluster_id: UUID | None = 
         "backups": backups.items,
         "next_cursor": backups.next_cursor,
         # Only the first page polls. Later pages are history.
-        "should_poll": not page.cursor and any(backup.is_moving for backup in backups.items),
+        "should_poll": not page.cursor and any(backup.is_changing for backup in backups.items),
     }
 
 
-def _schedule_form(detail: ClusterView, request: HttpRequest | None = None) -> ScheduleForm:
+def _schedule_form(detail: ClusterDetail, request: HttpRequest | None = None) -> ScheduleForm:
     row = detail.row
     names = ("backup_every_hours", "backups_kept", "drill_every_days")
     initial = {name: getattr(row, name) for name in names} | {"generation": row.spec_generation}
     return ScheduleForm(request.POST if request else None, initial=initial)
 
 
-def _cluster_context(detail: ClusterView, actor: Actor, form: ScheduleForm) -> dict[str, Any]:
+def _cluster_context(detail: ClusterDetail, actor: Actor, form: ScheduleForm) -> dict[str, Any]:
     is_open = detail.row.lifecycle != Lifecycle.DELETED and detail.row.drill_of_id is None and detail.is_managed
     may_write = is_open and Permission.CLUSTERS_WRITE in actor.permissions
-    return {"cluster": detail, "form": form if may_write else None, "refusal": offers.why_no_backup(detail)}
+    return {"cluster": detail, "form": form if may_write else None, "refusal": buttons.backup_blocked_reason(detail)}
 
 
 def _backup_context(actor: Actor, backup_id: UUID) -> dict[str, Any]:
     detail = selectors.backup(actor, backup_id)
-    return {"backup": detail, "buttons": offers.for_backup(detail, actor)}
+    return {"backup": detail, "buttons": buttons.for_backup(detail, actor)}

@@ -22,9 +22,9 @@ from console.forms import (
     size_choices,
     size_label,
 )
-from console.views.doors import attempt, foresee, organization_page, renew_generation, status_of
+from console.views.common import call_service, organization_page, preview_change, renew_generation, status_of
 from provisioning import selectors, services
-from provisioning.selectors import ClusterView
+from provisioning.selectors import ClusterDetail
 from tenants.actor import Actor
 from tenants.roles import Permission
 
@@ -33,48 +33,48 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class ChangePage:
     """A page that previews and confirms a change. With `typed_form`, the user must type the cluster's name."""
 
     title: str
     button: str
     explanation: str
     permission: Permission
-    act: Callable[..., Operation]
+    service: Callable[..., Operation]
     is_danger: bool = False
     typed_form: type[TypedNameForm] | None = None
 
 
 CHANGES = {
-    "suspend": Change(
+    "suspend": ChangePage(
         "Suspend", "Suspend cluster",
         "The engine stops and its data is kept. Clients cannot connect until you resume the cluster. "
         "Timers that become due in the meantime fire after it resumes.",
         Permission.CLUSTERS_WRITE, services.suspend_cluster,
     ),
-    "resume": Change(
+    "resume": ChangePage(
         "Resume", "Resume cluster", "The engine restarts with its existing data.",
         Permission.CLUSTERS_WRITE, services.resume_cluster,
     ),
-    "restore": Change(
+    "restore": ChangePage(
         "Undo deletion", "Undo deletion",
         "A cluster that was running restarts with its data. A cluster that was suspended stays suspended. "
         "The cluster counts against your plan again.",
-        Permission.CLUSTERS_DELETE, services.restore_cluster,
+        Permission.CLUSTERS_DELETE, services.undo_deletion,
     ),
-    "revoke-access": Change(
+    "revoke-access": ChangePage(
         "Revoke access now", "Revoke access and restart",
         "The engine restarts and rejects all access tokens issued so far. Clients with an active credential request "
         "a new token and reconnect. To block a client, disable or delete its credential first.",
         Permission.CLUSTERS_WRITE, services.revoke_access, is_danger=True,
     ),
-    "stop-former-engine": Change(
+    "stop-former-engine": ChangePage(
         "Stop the former engine", "Stop engine permanently",
         "The former engine stops permanently, and its running instances cannot be continued. You can later start the "
         "cluster on the new engine, without its data.",
         Permission.CLUSTERS_DELETE, services.stop_former_engine, is_danger=True,
     ),
-    "delete-former-data": Change(
+    "delete-former-data": ChangePage(
         "Delete old data", "Delete old data",
         "The former engine’s processes and instances are deleted. The cluster, its credentials and everything on the "
         "new engine are kept.",
@@ -94,61 +94,61 @@ def cluster_change(request: HttpRequest, actor: Actor, cluster_id: UUID, change_
     form = make_form(request.POST or None, initial={"generation": detail.row.spec_generation})
     if form.is_valid():
         apply = partial(
-            change.act, actor=actor, cluster_id=cluster_id, expected_generation=form.cleaned_data["generation"]
+            change.service, actor=actor, cluster_id=cluster_id, expected_generation=form.cleaned_data["generation"]
         )
-        if attempt(form, apply):
+        if call_service(form, apply):
             return redirect("console:cluster", cluster_id)
         renew_generation(form, detail.row.spec_generation)
-    preview, refusal = foresee(change.act, actor=actor, cluster_id=cluster_id)
+    preview, refusal = preview_change(change.service, actor=actor, cluster_id=cluster_id)
     context = {"cluster": detail, "change": change, "name": change_name, "form": form}
     context |= {"preview": preview, "refusal": refusal}
     return render(request, "console/cluster_change.html", context, status=status_of(form))
 
 
 @dataclass(frozen=True, slots=True)
-class Choice(Change):
+class ChoicePage(ChangePage):
     """A change page with options to choose from, and a message for when there are none."""
 
     form: type[ChoiceForm] = ChoiceForm
-    choices: Callable[[ClusterView], Iterable[tuple[str, str]]] = lambda _detail: ()
-    none: str = ""
+    choices: Callable[[ClusterDetail], Iterable[tuple[str, str]]] = lambda _detail: ()
+    empty_message: str = ""
 
 
-def _sizes(detail: ClusterView) -> Iterable[tuple[str, str]]:
+def _sizes(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
     return size_choices(selectors.sizes_for(detail.row))
 
 
-def _sizes_on_new_engine(detail: ClusterView) -> Iterable[tuple[str, str]]:
+def _sizes_on_new_engine(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
     sizes = () if detail.is_managed else selectors.sizes_on_new_engine(detail.row)
     return [(row.slug, size_label(row)) for row in sizes]
 
 
-def _releases(detail: ClusterView) -> Iterable[tuple[str, str]]:
+def _releases(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
     return [(version, version) for version in detail.upgrades]
 
 
 CHOICES = {
-    "resize": Choice(
+    "resize": ChoicePage(
         "Resize", "Resize cluster",
         "Processes, instances and credentials are kept. The preview shows whether there is any downtime.",
         Permission.CLUSTERS_WRITE, services.resize_cluster,
         form=ResizeForm, choices=_sizes,
-        none="No other size matches this cluster’s partitions and replication factor, which are fixed.",
+        empty_message="No other size matches this cluster’s partitions and replication factor, which are fixed.",
     ),
-    "upgrade": Choice(
+    "upgrade": ChoicePage(
         "Upgrade", "Upgrade cluster",
         "The cluster moves to a newer engine release. Processes, instances and credentials are kept.",
         Permission.CLUSTERS_WRITE, services.upgrade_cluster,
         form=UpgradeForm, choices=_releases,
-        none="No upgrade is available on this cluster’s channel.",
+        empty_message="No upgrade is available on this cluster’s channel.",
     ),
-    "start-on-new-engine": Choice(
+    "start-on-new-engine": ChoicePage(
         "Start on the new engine", "Start on the new engine",
         "The cluster keeps its name, endpoint, credentials and history, so your clients’ env files keep working. It "
         "starts empty and serves gRPC only. It counts against your plan again.",
         Permission.CLUSTERS_DELETE, services.start_on_new_engine,
         form=ResizeForm, choices=_sizes_on_new_engine,
-        none="This cluster is already on the new engine.",
+        empty_message="This cluster is already on the new engine.",
     ),
 }  # fmt: skip
 
@@ -161,8 +161,14 @@ def cluster_choice(request: HttpRequest, actor: Actor, cluster_id: UUID, choice_
     detail, form = _load_form(request, actor, cluster_id, choice)
     if form.is_valid() and "foresee" not in request.POST:
         generation = form.cleaned_data["generation"]
-        apply = partial(choice.act, actor=actor, cluster_id=cluster_id, expected_generation=generation, **form.wish())
-        if attempt(form, apply):
+        apply = partial(
+            choice.service,
+            actor=actor,
+            cluster_id=cluster_id,
+            expected_generation=generation,
+            **form.service_arguments(),
+        )
+        if call_service(form, apply):
             return redirect("console:cluster", cluster_id)
         renew_generation(form, detail.row.spec_generation)
     context = {"cluster": detail, "choice": choice, "name": choice_name, "form": form}
@@ -172,25 +178,27 @@ def cluster_choice(request: HttpRequest, actor: Actor, cluster_id: UUID, choice_
 
 @require_POST
 @organization_page
-def cluster_choice_plan(request: HttpRequest, actor: Actor, cluster_id: UUID, choice_name: str) -> HttpResponse:
+def cluster_choice_preview(request: HttpRequest, actor: Actor, cluster_id: UUID, choice_name: str) -> HttpResponse:
     """Render the preview fragment, which is refreshed whenever the form changes."""
     choice = CHOICES[choice_name]
     detail, form = _load_form(request, actor, cluster_id, choice)
     form.is_valid()
     context = {"cluster": detail, **_preview_context(choice, actor, cluster_id, form)}
-    return render(request, "console/parts/choice_plan.html", context)
+    return render(request, "console/parts/choice_preview.html", context)
 
 
-def _load_form(request: HttpRequest, actor: Actor, cluster_id: UUID, choice: Choice) -> tuple[ClusterView, ChoiceForm]:
+def _load_form(
+    request: HttpRequest, actor: Actor, cluster_id: UUID, choice: ChoicePage
+) -> tuple[ClusterDetail, ChoiceForm]:
     actor.require(choice.permission)
     detail = selectors.cluster(actor, cluster_id)
     initial = {"generation": detail.row.spec_generation}
     return detail, choice.form(request.POST or None, initial=initial, choices=choice.choices(detail))
 
 
-def _preview_context(choice: Choice, actor: Actor, cluster_id: UUID, form: ChoiceForm) -> dict[str, Any]:
+def _preview_context(choice: ChoicePage, actor: Actor, cluster_id: UUID, form: ChoiceForm) -> dict[str, Any]:
     """Return the preview of the chosen option, or the reason it would be rejected."""
     if not form.choices or (form.is_bound and form.errors):
         return {"preview": None, "refusal": ""}
-    preview, refusal = foresee(choice.act, actor=actor, cluster_id=cluster_id, **form.wish())
+    preview, refusal = preview_change(choice.service, actor=actor, cluster_id=cluster_id, **form.service_arguments())
     return {"preview": preview, "refusal": refusal}

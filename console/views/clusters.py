@@ -14,20 +14,20 @@ from django.urls import reverse
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import NotFound
-from console import offers
+from console import buttons
 from console.forms import ClusterForm, ClusterSettingsForm, DeletionForm
-from console.views.doors import attempt, foresee, organization_page, renew_generation, status_of
-from console.words import facts_of
+from console.labels import condition_rows
+from console.views.common import call_service, organization_page, preview_change, renew_generation, status_of
 from provisioning import selectors, services
-from provisioning.selectors import BackupView, ClusterView, OperationView
-from provisioning.states import OperationKind, StepKind, StepState
+from provisioning.enums import OperationKind, StepKind, StepState
+from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail
 from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
 
 # Pages poll often while an operation is in progress, and rarely otherwise.
-LIVE_SECONDS = 1
-RESTING_SECONDS = 10
+ACTIVE_POLL_SECONDS = 1
+IDLE_POLL_SECONDS = 10
 
 
 @require_GET
@@ -57,10 +57,10 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
     preview = None
     if form.is_valid():
         if "foresee" in request.POST:
-            dry_run = partial(services.preview, services.create_cluster, actor=actor, request=form.request())
-            preview = attempt(form, dry_run)
+            dry_run = partial(services.preview, services.create_cluster, actor=actor, request=form.to_request())
+            preview = call_service(form, dry_run)
         else:
-            operation = attempt(form, partial(services.create_cluster, actor=actor, request=form.request()))
+            operation = call_service(form, partial(services.create_cluster, actor=actor, request=form.to_request()))
             if operation:
                 return redirect("console:cluster", operation.cluster_id)
     context = {"form": form, "backup": backup, "preview": preview}
@@ -69,14 +69,14 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
 
 @require_POST
 @organization_page
-def cluster_plan(request: HttpRequest, actor: Actor) -> HttpResponse:
+def cluster_preview(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Render the creation preview fragment, which is refreshed while the form is filled in."""
     form = _cluster_form(request, _source_backup(request, actor))
     preview, refusal = None, ""
     if form.is_valid():
-        preview, refusal = foresee(services.create_cluster, actor=actor, request=form.request())
+        preview, refusal = preview_change(services.create_cluster, actor=actor, request=form.to_request())
     context = {"form": form, "preview": preview, "refusal": refusal}
-    return render(request, "console/parts/cluster_plan.html", context)
+    return render(request, "console/parts/cluster_preview.html", context)
 
 
 @require_GET
@@ -123,7 +123,7 @@ def cluster_settings(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
         change = partial(
             services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **fields
         )
-        if attempt(form, change):
+        if call_service(form, change):
             messages.success(request, "Saved.")
             return redirect("console:cluster", cluster_id)
         renew_generation(form, row.spec_generation)
@@ -144,16 +144,16 @@ def cluster_delete(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Http
             services.request_deletion, actor=actor, cluster_id=cluster_id,
             expected_generation=form.cleaned_data["generation"], purge=form.cleaned_data["purge"],
         )  # fmt: skip
-        if attempt(form, delete):
+        if call_service(form, delete):
             return redirect("console:cluster", cluster_id)
         renew_generation(form, row.spec_generation)
-    preview, refusal = foresee(services.request_deletion, actor=actor, cluster_id=cluster_id)
+    preview, refusal = preview_change(services.request_deletion, actor=actor, cluster_id=cluster_id)
     kept_until = datetime.fromisoformat(preview.changes["delete_after"][1]) if preview else None
     context = {"cluster": detail, "form": form, "preview": preview, "refusal": refusal, "kept_until": kept_until}
     return render(request, "console/cluster_delete.html", context, status=status_of(form))
 
 
-def _source_backup(request: HttpRequest, actor: Actor) -> BackupView | None:
+def _source_backup(request: HttpRequest, actor: Actor) -> BackupDetail | None:
     """Return the backup to create the cluster from, given in the query string or the submitted form."""
     backup_id = request.POST.get("from_backup") or request.GET.get("from_backup")
     if not backup_id:
@@ -164,7 +164,7 @@ def _source_backup(request: HttpRequest, actor: Actor) -> BackupView | None:
         raise NotFound("There is no such backup in this organization.") from error
 
 
-def _cluster_form(request: HttpRequest, backup: BackupView | None) -> ClusterForm:
+def _cluster_form(request: HttpRequest, backup: BackupDetail | None) -> ClusterForm:
     return ClusterForm(request.POST or None, catalogue=selectors.catalogue(), backup=backup)
 
 
@@ -181,24 +181,24 @@ def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
     operation = in_progress or (latest if is_unresolved else None)
     return {
         "cluster": detail,
-        "conditions": facts_of(detail.conditions, already_shown=_shown_messages(detail, operation)),
+        "conditions": condition_rows(detail.conditions, already_shown=_shown_messages(detail, operation)),
         "operation": operation,
         "history": [entry for entry in history if entry is not operation],
         "poll_seconds": poll_seconds(operation),
-        "buttons": offers.for_cluster(detail, actor),
+        "buttons": buttons.for_cluster(detail, actor),
     }
 
 
-def poll_seconds(operation: OperationView | None) -> int:
+def poll_seconds(operation: OperationDetail | None) -> int:
     """Return the polling interval. It is long when no operation is in progress, or during an undo window."""
     if operation is None or not operation.is_open:
-        return RESTING_SECONDS
+        return IDLE_POLL_SECONDS
     current = next((step for step in operation.steps if step.state is StepState.RUNNING), None)
     is_idle = current is not None and current.kind is StepKind.UNDO_WINDOW
-    return RESTING_SECONDS if is_idle else LIVE_SECONDS
+    return IDLE_POLL_SECONDS if is_idle else ACTIVE_POLL_SECONDS
 
 
-def _shown_messages(detail: ClusterView, operation: OperationView | None) -> list[str]:
+def _shown_messages(detail: ClusterDetail, operation: OperationDetail | None) -> list[str]:
     """Return the messages that the operation card or the region notice already shows."""
     shown = [operation.waits_for, operation.error_message] if operation else []
     if detail.row.region.maintenance_since:

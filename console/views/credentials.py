@@ -22,7 +22,7 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 
 from common.errors import ControlPlaneError, NotFound
 from console.forms import ApiCredentialForm, CredentialForm, ExpiryForm
-from console.views.doors import act_and_return, attempt, never_kept, organization_page, status_of
+from console.views.common import call_and_redirect, call_service, no_store, organization_page, status_of
 from provisioning import access, envfile, trust
 from provisioning import selectors as clusters
 from provisioning.errors import NoEndpointYet
@@ -34,12 +34,12 @@ from tenants.services import NewSecret
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class CredentialScope:
     """The cluster whose credentials a page manages. `cluster` is None for REST API credentials."""
 
     actor: Actor
     cluster_id: UUID | None
-    cluster: clusters.ClusterView | None
+    cluster: clusters.ClusterDetail | None
 
     def bind(self, for_cluster: Callable[..., Any], for_api: Callable[..., Any], **arguments: Any) -> Callable[[], Any]:
         """Return the service for this scope with its arguments bound."""
@@ -62,14 +62,14 @@ class Place:
 
 
 @require_http_methods(["GET", "POST"])
-@never_kept
+@no_store
 @organization_page
 def credential_list(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None) -> HttpResponse:
     """List credentials. On POST, create one and show its secret once."""
     scope = _load_scope(actor, cluster_id)
     form = _creation_form(request, scope)
     if form.is_valid() and (
-        page := attempt(form, partial(_show_secret_once, request, scope, _bind_create(scope, form)))
+        page := call_service(form, partial(_show_secret_once, request, scope, _bind_create(scope, form)))
     ):
         return page
     context = {
@@ -83,7 +83,7 @@ def credential_list(request: HttpRequest, actor: Actor, cluster_id: UUID | None 
 
 
 @require_http_methods(["GET", "POST"])
-@never_kept
+@no_store
 @organization_page
 def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None) -> HttpResponse:
     """Show a credential and its secrets. On POST, change its expiry."""
@@ -99,7 +99,7 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
             credential_id=credential_id,
             expires_at=form.expires_at(),
         )
-        if attempt(form, change):
+        if call_service(form, change):
             return redirect(f"{scope.url}/{credential_id}")
     context = {
         "scope": scope,
@@ -112,7 +112,7 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
 
 
 @require_POST
-@never_kept
+@no_store
 @organization_page
 def secret_add(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None) -> HttpResponse:
     """Create a second secret for rotation and show it once."""
@@ -138,7 +138,7 @@ def secret_revoke(
         return _confirmation_page(request, scope, credential_id, secret_id)
     revoke = scope.bind(access.revoke_secret, tenancy.revoke_secret, credential_id=credential_id, secret_id=secret_id)
     success = "Secret revoked. No new tokens will be issued for it."
-    return act_and_return(request, revoke, success, f"{scope.url}/{credential_id}")
+    return call_and_redirect(request, revoke, success, f"{scope.url}/{credential_id}")
 
 
 @require_POST
@@ -153,7 +153,7 @@ def credential_disable(
         access.update_credential, tenancy.update_credential, credential_id=credential_id, is_disabled=is_disabled
     )
     success = "Credential disabled. No new tokens will be issued for it." if is_disabled else "Credential enabled."
-    return act_and_return(request, change, success, f"{scope.url}/{credential_id}")
+    return call_and_redirect(request, change, success, f"{scope.url}/{credential_id}")
 
 
 @require_http_methods(["GET", "POST"])
@@ -166,7 +166,7 @@ def credential_revoke(
     if request.method == "GET":
         return _confirmation_page(request, scope, credential_id)
     revoke = scope.bind(access.revoke_credential, tenancy.revoke_credential, credential_id=credential_id)
-    return act_and_return(request, revoke, "Credential deleted. No new tokens will be issued for it.", scope.url)
+    return call_and_redirect(request, revoke, "Credential deleted. No new tokens will be issued for it.", scope.url)
 
 
 @require_GET
@@ -177,17 +177,17 @@ def connect(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRespons
     return render(request, "console/connect.html", {"cluster": scope.cluster, **_client_files(scope)})
 
 
-def _load_scope(actor: Actor, cluster_id: UUID | None) -> Place:
-    return Place(actor, cluster_id, clusters.cluster(actor, cluster_id) if cluster_id else None)
+def _load_scope(actor: Actor, cluster_id: UUID | None) -> CredentialScope:
+    return CredentialScope(actor, cluster_id, clusters.cluster(actor, cluster_id) if cluster_id else None)
 
 
-def _creation_form(request: HttpRequest, scope: Place) -> CredentialForm:
+def _creation_form(request: HttpRequest, scope: CredentialScope) -> CredentialForm:
     if scope.cluster_id:
         return CredentialForm(request.POST or None)
     return ApiCredentialForm(request.POST or None, scopes=sorted(API_SCOPES & scope.actor.permissions))
 
 
-def _bind_create(scope: Place, form: CredentialForm) -> Callable[[], NewSecret]:
+def _bind_create(scope: CredentialScope, form: CredentialForm) -> Callable[[], NewSecret]:
     arguments: dict[str, Any] = {"name": form.cleaned_data["name"], "expires_at": form.expires_at()}
     if "scopes" in form.cleaned_data:
         arguments["scopes"] = form.cleaned_data["scopes"]
@@ -195,7 +195,7 @@ def _bind_create(scope: Place, form: CredentialForm) -> Callable[[], NewSecret]:
 
 
 def _confirmation_page(
-    request: HttpRequest, scope: Place, credential_id: UUID, secret_id: UUID | None = None
+    request: HttpRequest, scope: CredentialScope, credential_id: UUID, secret_id: UUID | None = None
 ) -> HttpResponse:
     row: Any = selectors.credential(scope.actor, credential_id, scope.cluster_id)
     secret = next((candidate for candidate in row.live_secrets if candidate.pk == secret_id), None)
@@ -207,13 +207,13 @@ def _confirmation_page(
 
 @transaction.atomic
 def _show_secret_once(
-    request: HttpRequest, scope: Place, create: Callable[[], NewSecret], *, is_rotation: bool = False
+    request: HttpRequest, scope: CredentialScope, create: Callable[[], NewSecret], *, is_rotation: bool = False
 ) -> HttpResponse:
     """Create a secret and show it. A reload resubmits the form, and redirects to the credential instead."""
     fields = {name: values for name, values in request.POST.lists() if name != "csrfmiddlewaretoken"}
     key = idempotency.fingerprint("POST", request.path, {"submission": str(uuid4())} | fields)
     reservation = idempotency.begin(actor=scope.actor, key=key, fingerprint=key)
-    if isinstance(reservation, idempotency.Answer):
+    if isinstance(reservation, idempotency.StoredResponse):
         messages.info(
             request,
             "The secret was shown once and cannot be shown again. Nothing was changed. "
@@ -221,11 +221,15 @@ def _show_secret_once(
         )
         return redirect(reservation.headers["Location"])
     created = create()
-    idempotency.finish(reservation, idempotency.Answer(302, "", {"Location": f"{scope.url}/{created.credential.pk}"}))
+    idempotency.finish(
+        reservation, idempotency.StoredResponse(302, "", {"Location": f"{scope.url}/{created.credential.pk}"})
+    )
     return _secret_page(request, scope, created, is_rotation=is_rotation)
 
 
-def _secret_page(request: HttpRequest, scope: Place, created: NewSecret, *, is_rotation: bool) -> HttpResponse:
+def _secret_page(
+    request: HttpRequest, scope: CredentialScope, created: NewSecret, *, is_rotation: bool
+) -> HttpResponse:
     """Render the only page that shows a secret. It is a POST response, so no URL leads back to it."""
     context = {
         "scope": scope,
@@ -241,7 +245,7 @@ def _secret_page(request: HttpRequest, scope: Place, created: NewSecret, *, is_r
     return render(request, "console/secret.html", context)
 
 
-def _client_files(scope: Place, client_id: str = "", client_secret: str = "") -> dict[str, Any]:
+def _client_files(scope: CredentialScope, client_id: str = "", client_secret: str = "") -> dict[str, Any]:
     """Return the downloadable files. There are none for the REST API or for a cluster without an endpoint."""
     if scope.cluster_id is None:
         return {}

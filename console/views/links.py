@@ -28,7 +28,7 @@ def follow_form(request: HttpRequest, actor: Actor) -> Actor:
     """Act in the organization in which a form was opened, even if another tab has switched since."""
     organization_id = request.POST.get("in_organization")
     return (
-        _enter(request, auth.act_in(request, organization_id))
+        _switch_to(request, auth.act_in(request, organization_id))
         if organization_id and organization_id != str(actor.organization_id)
         else actor
     )
@@ -44,13 +44,13 @@ def follow_link(request: HttpRequest, actor: Actor, parameters: Mapping[str, Any
         candidate = auth.act_in(request, organization_id)
         with suppress(NotFound, NotPermitted):
             _FINDERS[name](candidate, parameters[name])
-            return _enter(request, candidate)
+            return _switch_to(request, candidate)
     if others and actor.organization_id:
         auth.act_in(request, actor.organization_id)  # the search changed the row-level security scope
     return None
 
 
-def _enter(request: HttpRequest, actor: Actor) -> Actor:
+def _switch_to(request: HttpRequest, actor: Actor) -> Actor:
     # Polling in one window must not switch the organization in other windows.
     if "HX-Request" not in request.headers:
         auth.switch_organization(request, actor.organization)

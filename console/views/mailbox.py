@@ -17,7 +17,7 @@ from django.http import Http404, HttpRequest, HttpResponse
 from django.shortcuts import render
 from django.views.decorators.http import require_GET
 
-from console.views.doors import never_kept
+from console.views.common import no_store
 
 # More than a demo produces. Keeps the page fast when the directory has grown for weeks.
 MAX_SHOWN = 50
@@ -37,7 +37,7 @@ class Mail:
 
 
 @require_GET
-@never_kept
+@no_store
 def mailbox(request: HttpRequest) -> HttpResponse:
     """List the demo's mails, newest first. Any user of this machine can read them."""
     folder = settings.MAILBOX_DIR

@@ -11,7 +11,7 @@ from django.shortcuts import render
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from console.views.clusters import poll_seconds
-from console.views.doors import act_and_return, organization_page
+from console.views.common import call_and_redirect, organization_page
 from provisioning import selectors, services
 from tenants.actor import Actor
 from tenants.paging import parse_page
@@ -46,7 +46,7 @@ def operation_live(request: HttpRequest, actor: Actor, operation_id: UUID) -> Ht
 def operation_retry(request: HttpRequest, actor: Actor, operation_id: UUID) -> HttpResponse:
     """Retry an operation immediately."""
     retry = partial(services.retry_operation, actor=actor, operation_id=operation_id)
-    return act_and_return(request, retry, "Retrying the operation.", "console:operation", operation_id)
+    return call_and_redirect(request, retry, "Retrying the operation.", "console:operation", operation_id)
 
 
 @require_POST
@@ -57,7 +57,7 @@ def operation_cancel(request: HttpRequest, actor: Actor, operation_id: UUID) -> 
     cancel = partial(services.cancel_operation, actor=actor, operation_id=operation_id)
     success = "Cancelled. Changes made so far are being undone."
     page = ("console:backup", operation.drill_of) if operation.drill_of else ("console:cluster", operation.cluster_id)
-    return act_and_return(request, cancel, success, *page)
+    return call_and_redirect(request, cancel, success, *page)
 
 
 @require_http_methods(["GET", "POST"])
@@ -70,7 +70,7 @@ def operation_force(request: HttpRequest, actor: Actor, operation_id: UUID) -> H
         return render(request, "console/operation_force.html", {"operation": operation})
     force = partial(services.force_operation, actor=actor, operation_id=operation_id)
     success = "Force delete completed. Any remaining resources are recorded and will be deleted when the region allows."
-    return act_and_return(request, force, success, "console:operation", operation_id)
+    return call_and_redirect(request, force, success, "console:operation", operation_id)
 
 
 def _operation_context(actor: Actor, operation_id: UUID) -> dict[str, Any]:

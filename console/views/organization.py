@@ -14,8 +14,8 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 from billing import entitlements
 from common.errors import NotFound
 from console.forms import InvitationForm, OrganizationForm, RoleForm
-from console.views.doors import act_and_return, attempt, organization_page, status_of
-from console.words import ROLE_NOTES, wording_of
+from console.labels import ROLE_DESCRIPTIONS, label_for
+from console.views.common import call_and_redirect, call_service, organization_page, status_of
 from tenants import selectors, services
 from tenants.actor import Actor
 from tenants.paging import parse_page
@@ -35,7 +35,7 @@ def organization(request: HttpRequest, actor: Actor) -> HttpResponse:
     form = OrganizationForm(request.POST or None, initial={"name": row.name})
     if form.is_valid():
         rename = partial(services.rename_organization, actor=actor, name=form.cleaned_data["name"])
-        if attempt(form, rename):
+        if call_service(form, rename):
             messages.success(request, "Saved.")
             return redirect("console:organization")
     context = {
@@ -56,7 +56,7 @@ def members(request: HttpRequest, actor: Actor) -> HttpResponse:
     form = InvitationForm(request.POST or None, roles=grantable)
     if form.is_valid():
         invite = partial(services.invite_member, actor=actor, member_limit=member_limit, **form.cleaned_data)
-        if invitation := attempt(form, invite):
+        if invitation := call_service(form, invite):
             messages.success(request, f"Invitation sent to {invitation.email}. It is valid for 7 days.")
             return redirect("console:members")
     may_write = Permission.MEMBERS_WRITE in actor.permissions
@@ -64,8 +64,8 @@ def members(request: HttpRequest, actor: Actor) -> HttpResponse:
         "form": form if may_write else None,
         "members": selectors.members_of(actor).items,
         "invitations": selectors.invitations_of(actor).items if may_write else (),
-        "roles": [(role.value, wording_of(role).word) for role in grantable],
-        "role_descriptions": [(wording_of(role).word, note) for role, note in ROLE_NOTES.items()],
+        "roles": [(role.value, label_for(role).text) for role in grantable],
+        "role_descriptions": [(label_for(role).text, note) for role, note in ROLE_DESCRIPTIONS.items()],
         "may_transfer": Permission.ORGANIZATION_TRANSFER in actor.permissions,
     }
     return render(request, "console/members.html", context, status=status_of(form))
@@ -81,7 +81,7 @@ def member_role(request: HttpRequest, actor: Actor, membership_id: UUID) -> Http
         messages.error(request, "Choose one of the roles in the list.")
         return redirect("console:members")
     change = partial(services.change_role, actor=actor, membership_id=membership_id, role=form.cleaned_data["role"])
-    return act_and_return(request, change, "Role changed.", "console:members")
+    return call_and_redirect(request, change, "Role changed.", "console:members")
 
 
 @require_http_methods(["GET", "POST"])
@@ -95,7 +95,7 @@ def member_remove(request: HttpRequest, actor: Actor, membership_id: UUID) -> Ht
     remove = partial(services.remove_member, actor=actor, membership_id=membership_id)
     success = f"{member.user.email} is no longer a member."
     is_self = str(member.user_id) == actor.principal_id
-    return act_and_return(request, remove, success, "console:home" if is_self else "console:members")
+    return call_and_redirect(request, remove, success, "console:home" if is_self else "console:members")
 
 
 @require_http_methods(["GET", "POST"])
@@ -108,7 +108,7 @@ def ownership_transfer(request: HttpRequest, actor: Actor, membership_id: UUID) 
         return render(request, "console/ownership_transfer.html", {"member": member})
     transfer = partial(services.transfer_ownership, actor=actor, membership_id=membership_id)
     success = f"{member.user.email} is now the owner. You are an admin."
-    return act_and_return(request, transfer, success, "console:members")
+    return call_and_redirect(request, transfer, success, "console:members")
 
 
 @require_POST
@@ -116,7 +116,7 @@ def ownership_transfer(request: HttpRequest, actor: Actor, membership_id: UUID) 
 def invitation_resend(request: HttpRequest, actor: Actor, invitation_id: UUID) -> HttpResponse:
     """Send a new invitation link."""
     resend = partial(services.resend_invitation, actor=actor, invitation_id=invitation_id)
-    return act_and_return(request, resend, "Invitation resent. The old link is no longer valid.", "console:members")
+    return call_and_redirect(request, resend, "Invitation resent. The old link is no longer valid.", "console:members")
 
 
 @require_POST
@@ -124,7 +124,7 @@ def invitation_resend(request: HttpRequest, actor: Actor, invitation_id: UUID) -
 def invitation_revoke(request: HttpRequest, actor: Actor, invitation_id: UUID) -> HttpResponse:
     """Revoke an invitation."""
     revoke = partial(services.revoke_invitation, actor=actor, invitation_id=invitation_id)
-    return act_and_return(request, revoke, "Invitation revoked.", "console:members")
+    return call_and_redirect(request, revoke, "Invitation revoked.", "console:members")
 
 
 @require_GET

@@ -11,17 +11,17 @@ from typing import Any
 
 from pyzeebe.errors import ZeebeError
 
-from examples.order_fulfilment import errands
-from examples.order_fulfilment.connection import explain
+from examples.order_fulfilment import commands
+from examples.order_fulfilment.connection import explain_error
 from examples.order_fulfilment.decisions import Dispatch
-from examples.order_fulfilment.failures import EngineTrouble, Failed, Interrupted, SettingsInvalid, root_of
+from examples.order_fulfilment.failures import EngineCallFailed, Interrupted, SettingsInvalid, ShopError, root_of
 from examples.order_fulfilment.orders import MIN_ORDERS, make_order, make_orders
 from examples.order_fulfilment.output import Emit, emitter
 
 DEFAULT_FOLDER = Path("order-fulfilment-data")
 DEFAULT_TIMEOUT_SECONDS = 120.0
 
-Errand = Coroutine[Any, Any, None]
+CommandCoroutine = Coroutine[Any, Any, None]
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -31,7 +31,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     emit = emitter(pretty=arguments.pretty)
     try:
         asyncio.run(_until_signal(arguments.handler(arguments, emit), is_endless=arguments.is_endless))
-    except (ExceptionGroup, Failed, ZeebeError) as error:
+    except (ExceptionGroup, ShopError, ZeebeError) as error:
         failure = _failure_of(error)
         emit("failed", code=failure.code, message=str(failure))
         return 2 if isinstance(failure, SettingsInvalid) else 1
@@ -85,38 +85,38 @@ def _order_count(text: str) -> int:
     return count
 
 
-def _deploy(arguments: argparse.Namespace, emit: Emit) -> Errand:
-    return errands.deploy_processes(arguments.folder, emit)
+def _deploy(arguments: argparse.Namespace, emit: Emit) -> CommandCoroutine:
+    return commands.deploy_processes(arguments.folder, emit)
 
 
-def _work(arguments: argparse.Namespace, emit: Emit) -> Errand:
-    return errands.work_until_stopped(arguments.folder, emit)
+def _work(arguments: argparse.Namespace, emit: Emit) -> CommandCoroutine:
+    return commands.work_until_stopped(arguments.folder, emit)
 
 
-def _order(arguments: argparse.Namespace, emit: Emit) -> Errand:
+def _order(arguments: argparse.Namespace, emit: Emit) -> CommandCoroutine:
     orders = make_orders(arguments.count, arguments.prefix or _new_prefix())
-    return errands.place_orders(arguments.folder, orders, emit)
+    return commands.place_orders(arguments.folder, orders, emit)
 
 
-def _run(arguments: argparse.Namespace, emit: Emit) -> Errand:
+def _run(arguments: argparse.Namespace, emit: Emit) -> CommandCoroutine:
     orders = make_orders(arguments.count, arguments.prefix or _new_prefix())
-    return errands.run_orders(arguments.folder, orders, arguments.timeout, emit)
+    return commands.run_orders(arguments.folder, orders, arguments.timeout, emit)
 
 
-def _leave_waiting(arguments: argparse.Namespace, emit: Emit) -> Errand:
-    order = make_order(arguments.order_id or f"{_new_prefix()}-waiting", dispatch=Dispatch.BY_HAND)
-    return errands.leave_waiting(arguments.folder, order, arguments.timeout, emit)
+def _leave_waiting(arguments: argparse.Namespace, emit: Emit) -> CommandCoroutine:
+    order = make_order(arguments.order_id or f"{_new_prefix()}-waiting", dispatch=Dispatch.MANUAL)
+    return commands.leave_waiting(arguments.folder, order, arguments.timeout, emit)
 
 
-def _ship(arguments: argparse.Namespace, emit: Emit) -> Errand:
-    return errands.ship_orders(arguments.folder, arguments.order_ids, arguments.timeout, emit)
+def _ship(arguments: argparse.Namespace, emit: Emit) -> CommandCoroutine:
+    return commands.ship_orders(arguments.folder, arguments.order_ids, arguments.timeout, emit)
 
 
 def _new_prefix() -> str:
     return f"order-{secrets.token_hex(3)}"
 
 
-async def _until_signal(command: Errand, *, is_endless: bool) -> None:
+async def _until_signal(command: CommandCoroutine, *, is_endless: bool) -> None:
     """Run the command. A signal cancels it, and the workers finish their active jobs. Raises Interrupted."""
     task = asyncio.create_task(command)
     for number in (signal.SIGTERM, signal.SIGINT):
@@ -128,11 +128,11 @@ async def _until_signal(command: Errand, *, is_endless: bool) -> None:
             raise Interrupted("Stopped by a signal before the work was done. The engine keeps the orders.") from None
 
 
-def _failure_of(error: Exception) -> Failed:
+def _failure_of(error: Exception) -> ShopError:
     """Convert an expected error to a `ShopError`. Re-raise any other error."""
     root = root_of(error)
-    if isinstance(root, Failed):
+    if isinstance(root, ShopError):
         return root
     if isinstance(root, ZeebeError):
-        return EngineTrouble(explain(root))
+        return EngineCallFailed(explain_error(root))
     raise error

@@ -60,16 +60,16 @@ def _is_insecure(environ: Mapping[str, str]) -> bool:
     return environ.get(INSECURE_VARIABLE, "").lower() == "true"
 
 
-def is_refusal(error: ZeebeError) -> bool:
+def is_token_rejected(error: ZeebeError) -> bool:
     """Return whether the engine rejected the token."""
     return error.grpc_error.code() in {grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED}
 
 
-def explain(error: ZeebeError, environ: Mapping[str, str] = os.environ) -> str:
+def explain_error(error: ZeebeError, environ: Mapping[str, str] = os.environ) -> str:
     """Return a message that describes a failed engine call and what to check."""
     address, token_url = environ["ZEEBE_ADDRESS"], environ["ZEEBE_AUTHORIZATION_SERVER_URL"]
     code, details = error.grpc_error.code(), error.grpc_error.details() or "no details"
-    if is_refusal(error):
+    if is_token_rejected(error):
         return (
             f"The engine at {address} rejected the token. Either ZEEBE_TOKEN_AUDIENCE belongs to another cluster, or "
             "access was revoked. If it was, load the env file of a new credential."

@@ -19,9 +19,9 @@ class PaymentUnavailable(Exception):
 class Dispatch(StrEnum):
     """When the warehouse ships the parcel."""
 
-    AT_ONCE = "at_once"
+    IMMEDIATE = "at_once"
     WHEN_REMINDED = "when_reminded"
-    BY_HAND = "by_hand"  # by the `ship` command
+    MANUAL = "by_hand"  # by the `ship` command
 
 
 @dataclass(frozen=True)
@@ -76,7 +76,7 @@ def is_in_stock(order: Order) -> bool:
 
 def is_due_for_dispatch(order: Order, *, is_reminded: bool) -> bool:
     """Return whether the warehouse should ship the parcel automatically now."""
-    return order.dispatch is Dispatch.AT_ONCE or (order.dispatch is Dispatch.WHEN_REMINDED and is_reminded)
+    return order.dispatch is Dispatch.IMMEDIATE or (order.dispatch is Dispatch.WHEN_REMINDED and is_reminded)
 
 
 def backoff_ms(retries_left: int) -> int:

@@ -1,49 +1,49 @@
 """Command errors. Each has a machine-readable code and a message."""
 
 
-class Failed(Exception):
+class ShopError(Exception):
     """Base class for the expected errors of a command."""
 
     code = "failed"
 
 
-class SettingsInvalid(Failed):
+class SettingsInvalid(ShopError):
     """The connection settings are missing or invalid."""
 
     code = "settings_invalid"
 
 
-class LedgerUnusable(Failed):
+class LedgerUnusable(ShopError):
     """The ledger cannot be opened or created in the folder."""
 
     code = "ledger_unusable"
 
 
-class DeploymentRefused(Failed):
+class DeploymentRefused(ShopError):
     """The engine rejected a process file. The message comes from the engine."""
 
     code = "deployment_refused"
 
 
-class UnknownOrder(Failed):
+class UnknownOrder(ShopError):
     """The order is not in the ledger, or its goods were never reserved."""
 
     code = "unknown_order"
 
 
-class TookTooLong(Failed):
+class OrdersTimedOut(ShopError):
     """The orders did not reach the expected state in time."""
 
     code = "timeout"
 
 
-class EngineTrouble(Failed):
+class EngineCallFailed(ShopError):
     """A request to the engine or the token endpoint failed."""
 
     code = "engine_trouble"
 
 
-class Interrupted(Failed):
+class Interrupted(ShopError):
     """A signal arrived before the command finished."""
 
     code = "interrupted"

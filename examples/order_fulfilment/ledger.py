@@ -46,7 +46,7 @@ class Fact(StrEnum):
 
 
 @dataclass(frozen=True)
-class Entry:
+class LedgerEntry:
     """One line of the ledger."""
 
     number: int
@@ -88,11 +88,11 @@ class Ledger:
         """Return whether the order has this fact."""
         return any(entry.fact is fact for entry in self.history(order_id))
 
-    def history(self, order_id: str) -> list[Entry]:
+    def history(self, order_id: str) -> list[LedgerEntry]:
         """Return the facts of one order, oldest first."""
         return self._select("WHERE order_id = ?", order_id)
 
-    def after(self, number: int) -> list[Entry]:
+    def after(self, number: int) -> list[LedgerEntry]:
         """Return the facts of all orders that were written after the given one, oldest first."""
         return self._select("WHERE number > ?", number)
 
@@ -101,7 +101,7 @@ class Ledger:
         (number,) = self._database.execute("SELECT coalesce(max(number), 0) FROM facts").fetchone()
         return int(number)
 
-    def waiting(self) -> list[Entry]:
+    def waiting(self) -> list[LedgerEntry]:
         """Return the reservations that have not been shipped yet, oldest first."""
         return self._select(
             "WHERE fact = ? AND order_id NOT IN (SELECT order_id FROM facts WHERE fact = ?)",
@@ -109,10 +109,10 @@ class Ledger:
             Fact.SHIPPED,
         )
 
-    def _select(self, condition: str, *parameters: object) -> list[Entry]:
+    def _select(self, condition: str, *parameters: object) -> list[LedgerEntry]:
         columns = "number, order_id, fact, detail, happened_at"
         rows = self._database.execute(f"SELECT {columns} FROM facts {condition} ORDER BY number", parameters)
         return [
-            Entry(number, order_id, Fact(fact), json.loads(detail), datetime.fromisoformat(happened_at))
+            LedgerEntry(number, order_id, Fact(fact), json.loads(detail), datetime.fromisoformat(happened_at))
             for number, order_id, fact, detail, happened_at in rows
         ]

@@ -10,8 +10,8 @@ from pyzeebe import ZeebeClient
 from pyzeebe.errors import MessageAlreadyExistsError, ZeebeError
 
 from examples.order_fulfilment.decisions import FLAKY_CARD, Dispatch, Order, is_due_for_dispatch
-from examples.order_fulfilment.ledger import Entry, Fact, Ledger
-from examples.order_fulfilment.patience import is_worth_asking_again, patiently
+from examples.order_fulfilment.ledger import Fact, Ledger, LedgerEntry
+from examples.order_fulfilment.retries import call_with_retries, is_retryable
 
 ORDER_PLACED = "order-placed"
 ORDER_SHIPPED = "order-shipped"
@@ -21,7 +21,7 @@ MESSAGE_TTL_MS = 60 * 60 * 1000
 
 MIN_ORDERS = 3  # one is fulfilled, one is refused, one has its payment retried
 
-COMMAND_PATIENCE_SECONDS = 60
+COMMAND_TIMEOUT_SECONDS = 60
 DISPATCH_INTERVAL_SECONDS = 0.25
 
 logger = logging.getLogger(__name__)
@@ -52,7 +52,7 @@ def make_order(order_id: str, **overrides: Any) -> Order:
         "currency": "EUR",
         "card": "card-reliable",
         "remind_after": "PT1H",
-        "dispatch": Dispatch.AT_ONCE,
+        "dispatch": Dispatch.IMMEDIATE,
     }
     return Order(id=order_id, **defaults | overrides)
 
@@ -64,7 +64,7 @@ async def place(client: ZeebeClient, ledger: Ledger, order: Order) -> None:
     await publish(client, ORDER_PLACED, order.id, {"order": variables})
 
 
-async def ship(client: ZeebeClient, ledger: Ledger, reservation: Entry) -> None:
+async def ship(client: ZeebeClient, ledger: Ledger, reservation: LedgerEntry) -> None:
     """Publish that the order was shipped. Idempotent.
 
     The event is published before it is recorded. After a crash in between, it is published again and the engine rejects
@@ -86,7 +86,7 @@ async def publish(client: ZeebeClient, name: str, order_id: str, variables: dict
         message_id=f"{name}/{order_id}",
     )
     try:
-        await patiently(send, give_up_at=time.time() + COMMAND_PATIENCE_SECONDS)
+        await call_with_retries(send, give_up_at=time.time() + COMMAND_TIMEOUT_SECONDS)
     except MessageAlreadyExistsError:
         return  # an earlier attempt succeeded
 
@@ -103,7 +103,7 @@ async def run_warehouse(client: ZeebeClient, ledger: Ledger) -> None:
                 if is_due_for_dispatch(order, is_reminded=ledger.has(order.id, Fact.WAREHOUSE_REMINDED)):
                     await ship(client, ledger, reservation)
         except ZeebeError as error:
-            if not is_worth_asking_again(error):
+            if not is_retryable(error):
                 raise
             logger.warning("Shipping is delayed: the engine returned %s.", error.grpc_error.code().name)
         await asyncio.sleep(DISPATCH_INTERVAL_SECONDS)

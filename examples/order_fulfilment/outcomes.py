@@ -5,10 +5,10 @@ from dataclasses import asdict, dataclass
 from enum import StrEnum
 from typing import Any
 
-from examples.order_fulfilment.ledger import Entry, Fact
+from examples.order_fulfilment.ledger import Fact, LedgerEntry
 
 
-class Ending(StrEnum):
+class FinalState(StrEnum):
     """The two final states of the order process."""
 
     FULFILLED = "fulfilled"
@@ -20,11 +20,11 @@ REFUSED_BY = {Fact.STOCK_REFUSED, Fact.PAYMENT_REFUNDED, Fact.CUSTOMER_NOTIFIED}
 
 
 @dataclass(frozen=True)
-class Outcome:
+class OrderOutcome:
     """The result of a finished order."""
 
     order_id: str
-    outcome: Ending
+    outcome: FinalState
     reason: str | None
     payment_attempts: int
     warehouse_reminded: bool
@@ -36,19 +36,19 @@ class Outcome:
         return asdict(self) | {"seconds": round(self.seconds, 3)}
 
 
-def outcome_of(history: Sequence[Entry]) -> Outcome | None:
+def outcome_of(history: Sequence[LedgerEntry]) -> OrderOutcome | None:
     """Return the order's outcome, or None while it is in progress.
 
     The order process and the notification process are independent, so their facts can arrive in any order.
     """
     facts = {entry.fact for entry in history}
     if facts >= FULFILLED_BY:
-        state, reason = Ending.FULFILLED, None
+        state, reason = FinalState.FULFILLED, None
     elif facts >= REFUSED_BY:
-        state, reason = Ending.REFUSED, "out of stock"
+        state, reason = FinalState.REFUSED, "out of stock"
     else:
         return None
-    return Outcome(
+    return OrderOutcome(
         order_id=history[0].order_id,
         outcome=state,
         reason=reason,
@@ -58,13 +58,13 @@ def outcome_of(history: Sequence[Entry]) -> Outcome | None:
     )
 
 
-def summarize(outcomes: Iterable[Outcome]) -> dict[str, int]:
+def summarize(outcomes: Iterable[OrderOutcome]) -> dict[str, int]:
     """Count the outcomes for the summary line."""
     results = list(outcomes)
     return {
         "orders": len(results),
-        "fulfilled": sum(result.outcome is Ending.FULFILLED for result in results),
-        "refused": sum(result.outcome is Ending.REFUSED for result in results),
+        "fulfilled": sum(result.outcome is FinalState.FULFILLED for result in results),
+        "refused": sum(result.outcome is FinalState.REFUSED for result in results),
         "payment_retried": sum(result.payment_attempts > 1 for result in results),
         "warehouse_reminded": sum(result.warehouse_reminded for result in results),
     }

@@ -5,9 +5,9 @@ import sys
 from collections.abc import Callable
 from typing import Any, TextIO
 
-from examples.order_fulfilment.ledger import Entry, Fact
+from examples.order_fulfilment.ledger import Fact, LedgerEntry
 
-SENTENCES = {
+FACT_MESSAGES = {
     Fact.PLACED: "was placed",
     Fact.PAYMENT_FAILED: "could not be paid; the engine will retry",
     Fact.PAYMENT_RETRIEVED: "is paid",
@@ -28,13 +28,13 @@ def emitter(*, pretty: bool, stream: TextIO | None = None) -> Emit:
     out = stream or sys.stdout
 
     def emit(event: str, **fields: Any) -> None:
-        line = to_sentence(event, fields) if pretty else json.dumps({"event": event, **fields})
+        line = format_event(event, fields) if pretty else json.dumps({"event": event, **fields})
         print(line, file=out, flush=True)
 
     return emit
 
 
-def progress_of(entry: Entry) -> dict[str, Any]:
+def progress_of(entry: LedgerEntry) -> dict[str, Any]:
     """Return the fields of a `progress` event."""
     return {
         "order_id": entry.order_id,
@@ -44,7 +44,7 @@ def progress_of(entry: Entry) -> dict[str, Any]:
     }
 
 
-def to_sentence(event: str, fields: dict[str, Any]) -> str:
+def format_event(event: str, fields: dict[str, Any]) -> str:
     """Format an event as plain text."""
     match event:
         case "deployed":
@@ -52,7 +52,7 @@ def to_sentence(event: str, fields: dict[str, Any]) -> str:
         case "working":
             return "The workers are running. Ctrl-C or SIGTERM stops them after their active jobs."
         case "progress":
-            return f"  {fields['order_id']} {SENTENCES[fields['fact']]}."
+            return f"  {fields['order_id']} {FACT_MESSAGES[fields['fact']]}."
         case "outcome":
             reason = f" ({fields['reason']})" if fields["reason"] else ""
             retried = " after a retried payment" if fields["payment_attempts"] > 1 else ""

@@ -14,9 +14,9 @@ from pyzeebe.errors import ProcessInvalidError
 
 from examples.order_fulfilment.connection import connect
 from examples.order_fulfilment.failures import DeploymentRefused
-from examples.order_fulfilment.ledger import Entry, Ledger
-from examples.order_fulfilment.orders import COMMAND_PATIENCE_SECONDS, run_warehouse
-from examples.order_fulfilment.patience import patiently
+from examples.order_fulfilment.ledger import Ledger, LedgerEntry
+from examples.order_fulfilment.orders import COMMAND_TIMEOUT_SECONDS, run_warehouse
+from examples.order_fulfilment.retries import call_with_retries
 from examples.order_fulfilment.workers import JOB_TIMEOUT_MS, build_worker
 
 T = TypeVar("T")
@@ -48,7 +48,7 @@ async def open_shop(folder: Path) -> AsyncIterator[Shop]:
         async with connect() as channel:
             # pyzeebe never resets its count of connection errors, so any limit would eventually close the channel.
             client = ZeebeClient(channel, max_connection_retries=-1)
-            await patiently(client.topology, give_up_at=time.time() + COMMAND_PATIENCE_SECONDS)
+            await call_with_retries(client.topology, give_up_at=time.time() + COMMAND_TIMEOUT_SECONDS)
             yield Shop(client, ledger, build_worker(channel, ledger))
 
 
@@ -59,7 +59,7 @@ async def deploy(client: ZeebeClient) -> dict[str, int]:
     """
     send = partial(client.deploy_resource, *PROCESS_FILES)
     try:
-        response = await patiently(send, give_up_at=time.time() + COMMAND_PATIENCE_SECONDS)
+        response = await call_with_retries(send, give_up_at=time.time() + COMMAND_TIMEOUT_SECONDS)
     except ProcessInvalidError as error:
         # pyzeebe's error is empty. The engine's message is in the underlying gRPC error.
         details = getattr(error.__cause__, "details", lambda: None)()
@@ -67,7 +67,7 @@ async def deploy(client: ZeebeClient) -> dict[str, int]:
     return {item.bpmn_process_id: item.version for item in response.deployments if hasattr(item, "bpmn_process_id")}
 
 
-async def while_open(shop: Shop, errand: Awaitable[T]) -> T:
+async def run_with_workers(shop: Shop, command: Awaitable[T]) -> T:
     """Run the workers and the warehouse until `command` finishes, and return its result.
 
     Active jobs are always finished and reported, even on cancellation. Raises the command's exception, or an exception
@@ -77,7 +77,7 @@ async def while_open(shop: Shop, errand: Awaitable[T]) -> T:
         work = group.create_task(shop.worker.work())
         warehouse = group.create_task(run_warehouse(shop.client, shop.ledger))
         try:
-            return await errand
+            return await command
         finally:
             warehouse.cancel()
             await _finish(shop.worker, work)
@@ -92,7 +92,7 @@ async def _finish(worker: ZeebeWorker, work: asyncio.Task[None]) -> None:
         work.cancel()
 
 
-async def follow(ledger: Ledger, number: int) -> AsyncIterator[Entry]:
+async def follow(ledger: Ledger, number: int) -> AsyncIterator[LedgerEntry]:
     """Yield each fact after `number` as any process records it, forever."""
     while True:
         for entry in ledger.after(number):

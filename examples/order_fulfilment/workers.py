@@ -20,7 +20,7 @@ from examples.order_fulfilment.decisions import (
     is_in_stock,
 )
 from examples.order_fulfilment.ledger import Fact, Ledger
-from examples.order_fulfilment.patience import make_patient
+from examples.order_fulfilment.retries import enable_retries
 
 OUT_OF_STOCK = "OUT_OF_STOCK"  # the error code that the boundary event in the process catches
 
@@ -116,5 +116,5 @@ def build_worker(channel: grpc.aio.Channel, ledger: Ledger) -> ZeebeWorker:
     for job_type, handler in Services(ledger).handlers().items():
         # pyzeebe's annotation is a union of sync and async that no type checker can solve for either.
         worker.task(job_type, timeout_ms=JOB_TIMEOUT_MS)(handler)  # type: ignore[arg-type]
-    make_patient(worker)
+    enable_retries(worker)
     return worker

@@ -16,11 +16,11 @@ from django.views.decorators.http import require_POST
 
 from common.errors import Conflict
 from provisioning.admin.catalogue_forms import ChannelForm, RegionForm, ReleaseForm, SizeForm
-from provisioning.models import Channel, Cluster, PlanType, Region, Release
-from provisioning.placement import KUBERNETES_CAP, minute
+from provisioning.enums import RegionState, label_of
+from provisioning.models import Channel, Cluster, Region, Release, Size
+from provisioning.placement import KUBERNETES_CAP, format_minute
 from provisioning.reconciler import LEASE_TTL
 from provisioning.services import regions
-from provisioning.states import RegionState, label_of
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import yes_or_no
 
@@ -42,7 +42,7 @@ class CatalogueAdmin(OperatorAdmin):
         return bool(row.clusters.filter(deleted_at=None).exists())
 
 
-DEPARTURES = 500
+MAX_RELOCATIONS_SHOWN = 500
 
 
 class StateFilter(admin.SimpleListFilter):
@@ -59,7 +59,7 @@ class StateFilter(admin.SimpleListFilter):
         """Return the regions in the selected state."""
         active = queryset.filter(maintenance_since=None)
         by_state = {
-            "silent": queryset.filter(silent_since__isnull=False),
+            "silent": queryset.filter(unreachable_since__isnull=False),
             RegionState.MAINTENANCE.value: queryset.filter(maintenance_since__isnull=False),
             RegionState.DRAINING.value: active.filter(draining_since__isnull=False),
             RegionState.OPEN.value: active.filter(draining_since=None, is_open=True),
@@ -78,16 +78,16 @@ class RegionAdmin(CatalogueAdmin):
     fixed_in_use = ("backend", "domain")
     _ACTIONS: ClassVar[dict[str, tuple[Callable[..., Region], str]]] = {
         "begin-maintenance": (
-            regions.begin_maintenance,
+            regions.start_maintenance,
             "{} is in maintenance. Reconciliations in progress finish within {:.0f} s; see below.",
         ),
         "end-maintenance": (regions.end_maintenance, "Maintenance of {} has ended. Waiting changes resume."),
         "begin-draining": (
-            regions.begin_draining,
+            regions.start_draining,
             "{} is draining and accepts no new clusters. See “Show clusters to relocate”.",
         ),
         "end-draining": (
-            regions.end_draining,
+            regions.stop_draining,
             "{} is no longer draining. It is open or closed as it was before.",
         ),
     }
@@ -120,7 +120,7 @@ class RegionAdmin(CatalogueAdmin):
         self, request: HttpRequest, object_id: str, form_url: str = "", extra_context: dict[str, Any] | None = None
     ) -> HttpResponse:
         """Add the number of reconciliations that started before the maintenance and are still in progress."""
-        started_before = Cluster.objects.under_way().filter(claimed_at__lt=F("region__maintenance_since"))
+        started_before = Cluster.objects.leased().filter(claimed_at__lt=F("region__maintenance_since"))
         in_progress = started_before.filter(region_id=object_id).count()
         return super().change_view(request, object_id, form_url, (extra_context or {}) | {"in_progress": in_progress})
 
@@ -146,7 +146,7 @@ class RegionAdmin(CatalogueAdmin):
         context = self.admin_site.each_context(request) | {
             "title": f"Clusters in {region.name}",
             "region": region,
-            "relocations": regions.departures(region, DEPARTURES),
+            "relocations": regions.list_relocations(region, MAX_RELOCATIONS_SHOWN),
         }
         return TemplateResponse(request, "admin/provisioning/region/relocations.html", context)
 
@@ -155,25 +155,25 @@ class RegionAdmin(CatalogueAdmin):
         """Return the region's state, with the start time of maintenance or draining."""
         since = region.maintenance_since or region.draining_since
         label = label_of(region.state)
-        return f"{label} since {minute(since)}" if since else label
+        return f"{label} since {format_minute(since)}" if since else label
 
     @admin.display(description="clusters", ordering="placed")
     def utilization(self, region: Region) -> str:
         """Return the cluster count, with the limit and percentage if the region has a limit."""
         if region.max_clusters is None:
-            return f"{region.placed}"
-        return f"{region.placed} of {region.max_clusters} ({100 * region.placed // max(region.max_clusters, 1)} %)"
+            return f"{region.cluster_count}"
+        return f"{region.cluster_count} of {region.max_clusters} ({100 * region.cluster_count // max(region.max_clusters, 1)} %)"
 
     @admin.display(ordering="answered_at")
     def last_response(self, region: Region) -> str:
         """Return when the region last responded, or since when it has been unreachable and why."""
-        if region.silent_since is not None:
-            return f"Unreachable since {minute(region.silent_since)}. {region.silence}"
-        return minute(region.answered_at) if region.answered_at else "Not checked yet"
+        if region.unreachable_since is not None:
+            return f"Unreachable since {format_minute(region.unreachable_since)}. {region.unreachable_reason}"
+        return format_minute(region.answered_at) if region.answered_at else "Not checked yet"
 
 
-@admin.register(PlanType)
-class PlanTypeAdmin(CatalogueAdmin):
+@admin.register(Size)
+class SizeAdmin(CatalogueAdmin):
     """Cluster sizes."""
 
     list_display = ("name", "slug", "brokers", "partitions", "memory_mib", "disk_mib", "available")

@@ -9,13 +9,13 @@ from __future__ import annotations
 from typing import ClassVar
 
 from provisioning import features
-from provisioning.catalogue import DNS_LABEL, DOMAIN_RULE, SIZE_RANGES, VERSION, is_domain, version_order
+from provisioning.catalogue import DNS_LABEL, INVALID_DOMAIN_MESSAGE, SIZE_RANGES, VERSION, is_domain, version_order
 from provisioning.models import BACKEND_NAMES, Channel, Release
 from provisioning.spec import is_managed
 from tenants.admin.base import ChangeForm
 
 
-class OfferedForm(ChangeForm):
+class AvailabilityForm(ChangeForm):
     """A form for rows that can be hidden from customers with the boolean field named by `availability_field`."""
 
     availability_field = "is_offered"
@@ -26,7 +26,7 @@ class OfferedForm(ChangeForm):
         return self.changes(*names, flag) if self.value_of(flag) else self.changes(*names)
 
 
-class RegionForm(OfferedForm):
+class RegionForm(AvailabilityForm):
     """Validates a region. Its slug is used in file names, and its domain in certificates."""
 
     availability_field = "is_open"
@@ -37,14 +37,14 @@ class RegionForm(OfferedForm):
         if self.changes("slug") and not DNS_LABEL.fullmatch(self.value_of("slug")):
             self.refuse("slug", "Use lower-case letters and digits, with hyphens only between them, such as eu-west-1.")
         if self.must_check("domain") and not is_domain(self.value_of("domain")):
-            self.refuse("domain", DOMAIN_RULE)
+            self.refuse("domain", INVALID_DOMAIN_MESSAGE)
         if self.changes("backend") and self.value_of("backend") == "local":
             self.refuse(
                 "backend", "Add the single local region with manage.py bootstrap, which also creates its folder."
             )
 
 
-class SizeForm(OfferedForm):
+class SizeForm(AvailabilityForm):
     """Validates a size against the limits of the engine and its chart."""
 
     class Meta:
@@ -69,7 +69,7 @@ class SizeForm(OfferedForm):
                 self.refuse(name, f"The engine does not run several {name} yet. A size needs exactly 1.")
 
 
-class ReleaseForm(OfferedForm):
+class ReleaseForm(AvailabilityForm):
     """Validates a release. It must be a release of Flowplane's engine, and can only upgrade from earlier ones."""
 
     class Meta:

@@ -19,9 +19,17 @@ from django.utils.text import Truncator
 from django.views.decorators.http import require_POST
 
 from common.errors import Permanent, Temporary
-from provisioning import conditions, planner, reconciler, selectors, wakeups
+from provisioning import conditions, planner, reconciler, selectors, workqueue
 from provisioning.admin import status
 from provisioning.admin.concerns import CONCERNS
+from provisioning.enums import (
+    STEP_TITLES,
+    BackupState,
+    ConditionStatus,
+    ConditionType,
+    PauseReason,
+    label_of,
+)
 from provisioning.errors import Unmanaged
 from provisioning.models import (
     IS_MANAGED,
@@ -30,17 +38,9 @@ from provisioning.models import (
     ClusterQuerySet,
     Operation,
 )
-from provisioning.placement import minute
-from provisioning.services import installation
+from provisioning.placement import format_minute
+from provisioning.services import stale_database
 from provisioning.spec import DesiredCluster
-from provisioning.states import (
-    STEP_TITLES,
-    BackupState,
-    ConditionType,
-    Hold,
-    Truth,
-    label_of,
-)
 from tenants import audit
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import link, list_of, page_of, yes_or_no
@@ -55,7 +55,7 @@ class ConditionFilter(admin.SimpleListFilter):
 
     def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
         """Return the three condition statuses."""
-        return [(Truth.TRUE, "Yes"), (Truth.FALSE, "No"), (Truth.UNKNOWN, "Unknown")]
+        return [(ConditionStatus.TRUE, "Yes"), (ConditionStatus.FALSE, "No"), (ConditionStatus.UNKNOWN, "Unknown")]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
         """Return the clusters whose condition has the selected status."""
@@ -96,7 +96,7 @@ class ConcernFilter(admin.SimpleListFilter):
         return concern.select(cast(ClusterQuerySet, queryset)) if concern else queryset
 
 
-class GoneFilter(admin.SimpleListFilter):
+class DeletedFilter(admin.SimpleListFilter):
     """Hides soft-deleted clusters by default."""
 
     title = "deleted"
@@ -113,7 +113,7 @@ class GoneFilter(admin.SimpleListFilter):
         return queryset.exclude(deleted_at=None) if self.value() else queryset.filter(deleted_at=None)
 
 
-class HoldFilter(admin.SimpleListFilter):
+class PauseFilter(admin.SimpleListFilter):
     """Filters clusters by the reason they are paused."""
 
     title = "paused"
@@ -121,13 +121,15 @@ class HoldFilter(admin.SimpleListFilter):
 
     def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
         """Return one choice per pause reason, and one for any reason."""
-        return [("any", "Any reason"), *((reason.value, label_of(reason)) for reason in Hold if reason)]
+        return [("any", "Any reason"), *((reason.value, label_of(reason)) for reason in PauseReason if reason)]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
         """Return the clusters that are paused for the selected reason."""
         if not self.value():
             return queryset
-        return queryset.exclude(hold="") if self.value() == "any" else queryset.filter(hold=self.value())
+        return (
+            queryset.exclude(pause_reason="") if self.value() == "any" else queryset.filter(pause_reason=self.value())
+        )
 
 
 @admin.register(Cluster)
@@ -140,14 +142,14 @@ class ClusterAdmin(OperatorAdmin):
         "lifecycle",
         AvailableFilter,
         StalledFilter,
-        HoldFilter,
-        "is_on_trial",
+        PauseFilter,
+        "is_rolling_out",
         "former_engine_runs",
         ("drill_of", admin.EmptyFieldListFilter),
         "region",
         "release",
         "stage",
-        GoneFilter,
+        DeletedFilter,
     )
     search_fields = ("name", "id", "organization__name")
     list_select_related = ("organization", "region", "plan_type", "release")
@@ -173,7 +175,16 @@ class ClusterAdmin(OperatorAdmin):
         ),
         (
             "Upgrades and restores",
-            {"fields": ("former_release", "rolling_out", "trial_ends_at", "data_epoch", "data_source", "drill_of")},
+            {
+                "fields": (
+                    "previous_release",
+                    "rolling_out",
+                    "rollout_deadline",
+                    "data_epoch",
+                    "data_source",
+                    "drill_of",
+                )
+            },
         ),
         (
             "Backups and restore tests",
@@ -198,7 +209,7 @@ class ClusterAdmin(OperatorAdmin):
                     "claimed_at",
                     "lease_epoch",
                     "lease_expires_at",
-                    "deaths",
+                    "worker_crashes",
                     "failures",
                     "start_attempts",
                     "start_after",
@@ -207,7 +218,7 @@ class ClusterAdmin(OperatorAdmin):
         ),
     )
 
-    rolling_out = yes_or_no("is_on_trial", "upgrade or restore in progress")
+    rolling_out = yes_or_no("is_rolling_out", "upgrade or restore in progress")
     protected = yes_or_no("is_protected", "protected against deletion")
     has_served = yes_or_no("was_healthy", "has been healthy")
 
@@ -237,7 +248,7 @@ class ClusterAdmin(OperatorAdmin):
     @admin.display(description="status")
     def phase(self, row: Cluster) -> SafeString:
         """Return badges for the phase, a pause, and the region's state."""
-        return status.of_cluster(row)
+        return status.cluster_badges(row)
 
     @admin.display
     def problem(self, row: Cluster) -> str:
@@ -281,9 +292,9 @@ class ClusterAdmin(OperatorAdmin):
         details = {
             "Release": former.release,
             "Running": {True: "yes", False: "no", None: "not checked yet"}[former.is_running],
-            "Checked": minute(former.seen_at) if former.seen_at else "never",
+            "Checked": format_minute(former.observed_at) if former.observed_at else "never",
             "Owner’s request": former.state or "none",
-            "Data": "; ".join(former.places) or "none",
+            "Data": "; ".join(former.locations) or "none",
             "Backups": former.backups,
             "Message to owner": former.reason,
         }
@@ -296,7 +307,7 @@ class ClusterAdmin(OperatorAdmin):
         row = self._get_cluster(cluster_id)
         context = self.admin_site.each_context(request) | {"title": f"Preview for {row.name}", "cluster": row}
         try:
-            subject, observed, action = reconciler.show_plan(cluster_id)
+            subject, observed, action = reconciler.preview_action(cluster_id)
         except Unmanaged as error:
             return TemplateResponse(
                 request, "admin/provisioning/cluster/preview.html", context | {"error": error.message}
@@ -310,7 +321,7 @@ class ClusterAdmin(OperatorAdmin):
             return TemplateResponse(request, "admin/provisioning/cluster/recorded_preview.html", context)
         context |= {
             "next_action": STEP_TITLES[action.step] if action else "",
-            "steps": [STEP_TITLES[step] for step in planner.foresee(subject.desired, observed)],
+            "steps": [STEP_TITLES[step] for step in planner.simulate(subject.desired, observed)],
             "tables": [
                 ("Desired state", _desired_rows(subject.desired)),
                 ("Observed state", sorted(asdict(observed).items())),
@@ -321,7 +332,7 @@ class ClusterAdmin(OperatorAdmin):
     def reconcile_now(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
         """Enqueue the cluster for immediate reconciliation."""
         row = self._get_cluster(cluster_id)
-        wakeups.wake(cluster_id, is_by_hand=True)
+        workqueue.enqueue(cluster_id, is_manual=True)
         audit.record(operator_of(request), action="operator.cluster.woken", target=row)
         messages.success(request, f"{row.name} is queued. A worker will reconcile it within seconds.")
         return redirect("admin:provisioning_cluster_change", cluster_id)
@@ -329,8 +340,8 @@ class ClusterAdmin(OperatorAdmin):
     def unpause(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
         """Unpause the cluster, so that workers apply its desired state again."""
         row = self._get_cluster(cluster_id)
-        if row.hold:
-            installation.release_hold(actor=operator_of(request), cluster=row)
+        if row.pause_reason:
+            stale_database.unpause_cluster(actor=operator_of(request), cluster=row)
             messages.success(request, f"{row.name} is no longer paused. A worker will reconcile it within seconds.")
         else:
             messages.info(request, f"{row.name} was not paused.")
@@ -353,6 +364,6 @@ def _recorded_action(row: Cluster) -> str:
     up_to_date, available = by_type.get(ConditionType.UP_TO_DATE), by_type.get(ConditionType.AVAILABLE)
     if up_to_date is None or available is None or up_to_date.observed_generation < row.spec_generation:
         return "Unknown: no worker has observed the cluster since its last change."
-    if available.status is Truth.UNKNOWN:
+    if available.status is ConditionStatus.UNKNOWN:
         return "Unknown: the worker could not observe the cluster either."
     return up_to_date.message or "None: the cluster was in its desired state."

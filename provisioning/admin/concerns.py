@@ -12,6 +12,17 @@ from django.utils.timesince import timesince
 
 from provisioning.admin import status
 from provisioning.catalogue import version_order
+from provisioning.enums import (
+    OPEN_STATES,
+    ConditionStatus,
+    ConditionType,
+    FormerState,
+    OperationKind,
+    OperationState,
+    StepKind,
+    StepState,
+    label_of,
+)
 from provisioning.models import (
     IS_MANAGED,
     Channel,
@@ -22,17 +33,6 @@ from provisioning.models import (
     Release,
 )
 from provisioning.spec import Lifecycle
-from provisioning.states import (
-    OPEN_STATES,
-    ConditionType,
-    FormerState,
-    OperationKind,
-    OperationState,
-    StepKind,
-    StepState,
-    Truth,
-    label_of,
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +48,7 @@ def _unhealthy(rows: ClusterQuerySet) -> ClusterQuerySet:
     """Select running clusters that are no longer available. Those with an open operation are reported through it."""
     changing = Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
     serving = rows.managed().filter(~Exists(changing), lifecycle=Lifecycle.RUNNING, was_healthy=True)
-    return serving.exclude(conditions__contains=[{"type": ConditionType.AVAILABLE, "status": Truth.TRUE}])
+    return serving.exclude(conditions__contains=[{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}])
 
 
 def _behind_channel(rows: ClusterQuerySet) -> ClusterQuerySet:
@@ -64,8 +64,8 @@ CONCERNS = {
     "unhealthy": Concern("Unhealthy", _unhealthy, status.problem_of),
     "held": Concern(
         "Paused",
-        lambda rows: rows.managed().exclude(hold=""),
-        lambda row: f"{label_of(row.hold)}. Workers change nothing until an operator unpauses the cluster.",
+        lambda rows: rows.managed().exclude(pause_reason=""),
+        lambda row: f"{label_of(row.pause_reason)}. Workers change nothing until an operator unpauses the cluster.",
     ),
     "backup": Concern(
         "Backup overdue",

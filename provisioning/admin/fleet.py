@@ -13,15 +13,15 @@ from django.utils.timesince import timesince
 from provisioning import selectors
 from provisioning.admin import status
 from provisioning.admin.concerns import CONCERNS, unfinished
-from provisioning.admin.usage import ALLOTTED, in_gib
+from provisioning.admin.usage import ALLOTTED, format_gib
+from provisioning.enums import (
+    OrphanState,
+)
 from provisioning.models import (
     Cluster,
     Installation,
-    Leftover,
     Operation,
-)
-from provisioning.states import (
-    LeftoverState,
+    Orphan,
 )
 from provisioning.verdicts import Verdict
 from tenants.admin.display import link, list_of, page_of
@@ -29,11 +29,11 @@ from tenants.models import Organization
 
 SHOWN_ROWS = 10
 # A verdict needs an operation's steps and its organization's history, so only the oldest operations get one here.
-JUDGED_OPERATIONS = 200
+MAX_VERDICTS = 200
 
 
 @dataclass(frozen=True, slots=True)
-class Line:
+class SectionRow:
     """One cluster or operation that needs attention."""
 
     name: SafeString
@@ -51,7 +51,7 @@ class Section:
     count: int
     url: str
     headings: Sequence[str]
-    lines: Sequence[Line]
+    lines: Sequence[SectionRow]
     is_partial: bool = False
 
 
@@ -61,24 +61,24 @@ def overview() -> dict[str, Any]:
         "sections": [_operations_section(), *map(_clusters_section, CONCERNS)],
         "cluster_count": Cluster.objects.live().count(),
         "regions": _region_rows(),
-        "stale_installation": Installation.objects.exclude(set_back_at=None).first(),
-        "orphans": Leftover.objects.aggregate(
-            found=Count("pk", filter=Q(state=LeftoverState.FOUND)),
-            missing=Count("pk", filter=Q(state=LeftoverState.MISSING)),
+        "stale_installation": Installation.objects.exclude(stale_since=None).first(),
+        "orphans": Orphan.objects.aggregate(
+            found=Count("pk", filter=Q(state=OrphanState.FOUND)),
+            missing=Count("pk", filter=Q(state=OrphanState.MISSING)),
         ),
     }
 
 
 def _operations_section() -> Section:
     oldest = unfinished(Operation.objects.select_related("cluster", "organization")).order_by("created_at")
-    rows = {row.pk: row for row in oldest[:JUDGED_OPERATIONS]}
+    rows = {row.pk: row for row in oldest[:MAX_VERDICTS]}
     views = selectors.operations_across_organizations(Operation.objects.filter(pk__in=rows).order_by("created_at"))
     stuck = [(rows[view.id], view) for view in views if view.verdict not in (None, Verdict.PROGRESSING)]
     lines = [
-        Line(
+        SectionRow(
             link(page_of(row), row),
             row.organization,
-            status.of_operation(view),
+            status.operation_badge(view),
             timesince(row.created_at),
             view.error_message or view.waits_for,
         )
@@ -86,7 +86,7 @@ def _operations_section() -> Section:
     ]
     headings = ("Operation", "Organization", "Status", "Age", "Waits for")
     url = list_of(Operation, unfinished="yes")
-    return Section("Stuck or slow operations", len(stuck), url, headings, lines, len(rows) == JUDGED_OPERATIONS)
+    return Section("Stuck or slow operations", len(stuck), url, headings, lines, len(rows) == MAX_VERDICTS)
 
 
 def _clusters_section(name: str) -> Section:
@@ -94,7 +94,9 @@ def _clusters_section(name: str) -> Section:
     rows = concern.select(Cluster.objects.live())
     first = selectors.with_operation(rows).select_related("organization", "region", "channel").order_by("created_at")
     lines = [
-        Line(link(page_of(row), row), row.organization, status.of_cluster(row), row.region.name, concern.explain(row))
+        SectionRow(
+            link(page_of(row), row), row.organization, status.cluster_badges(row), row.region.name, concern.explain(row)
+        )
         for row in first[:SHOWN_ROWS]
     ]
     headings = ("Cluster", "Organization", "Status", "Region", "Details")
@@ -109,9 +111,9 @@ def _region_rows() -> list[dict[str, Any]]:
         {
             "row": region,
             "name": link(page_of(region), region),
-            "status": status.of_region(region),
-            "memory": in_gib(sums.get(region.pk, {}).get("memory_mib", 0)),
-            "disk": in_gib(sums.get(region.pk, {}).get("disk_mib", 0)),
+            "status": status.region_badges(region),
+            "memory": format_gib(sums.get(region.pk, {}).get("memory_mib", 0)),
+            "disk": format_gib(sums.get(region.pk, {}).get("disk_mib", 0)),
         }
         for region in selectors.regions()
     ]

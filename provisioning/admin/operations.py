@@ -21,14 +21,14 @@ from django.utils.timesince import timesince
 from provisioning import selectors, services
 from provisioning.admin import status
 from provisioning.admin.concerns import unfinished
+from provisioning.enums import (
+    OperationKind,
+)
 from provisioning.models import (
     Operation,
     OperationStep,
 )
-from provisioning.placement import minute
-from provisioning.states import (
-    OperationKind,
-)
+from provisioning.placement import format_minute
 from tenants.actor import Actor
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.roles import Permission
@@ -135,12 +135,12 @@ class OperationAdmin(OperatorAdmin):
     @admin.display(description="status")
     def verdict(self, row: Any) -> SafeString:
         """Return a badge with the same verdict as the console."""
-        return status.of_operation(row.view)
+        return status.operation_badge(row.view)
 
     @admin.display(ordering="-created_at")
     def age(self, row: Operation) -> SafeString:
         """Return the time since the operation was requested."""
-        return format_html('<span title="{}">{}</span>', minute(row.created_at), timesince(row.created_at))
+        return format_html('<span title="{}">{}</span>', format_minute(row.created_at), timesince(row.created_at))
 
     @admin.display
     def waits_for(self, row: Any) -> str:

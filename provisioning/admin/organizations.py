@@ -10,7 +10,7 @@ from django.db.models.functions import Coalesce
 from django.http import HttpRequest
 from django.utils.safestring import SafeString
 
-from provisioning.admin.usage import ALLOTTED, in_gib
+from provisioning.admin.usage import ALLOTTED, format_gib
 from provisioning.models import (
     Cluster,
 )
@@ -42,9 +42,9 @@ class OrganizationUsageAdmin(people.OrganizationAdmin):
     @admin.display(description="allotted memory", ordering="memory_mib")
     def memory(self, row: Any) -> str:
         """Return the total memory of the running clusters."""
-        return in_gib(row.memory_mib)
+        return format_gib(row.memory_mib)
 
     @admin.display(description="allotted disk", ordering="disk_mib")
     def disk(self, row: Any) -> str:
         """Return the total disk space of all clusters."""
-        return in_gib(row.disk_mib)
+        return format_gib(row.disk_mib)

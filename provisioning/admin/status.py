@@ -9,21 +9,21 @@ from django.utils.html import format_html, format_html_join
 from django.utils.safestring import SafeString
 
 from provisioning import conditions, selectors
-from provisioning.models import (
-    Cluster,
-    Region,
-)
-from provisioning.placement import minute
-from provisioning.selectors import OperationView
-from provisioning.states import (
+from provisioning.enums import (
     Condition,
+    ConditionStatus,
     ConditionType,
     OperationState,
     Phase,
     RegionState,
-    Truth,
     label_of,
 )
+from provisioning.models import (
+    Cluster,
+    Region,
+)
+from provisioning.placement import format_minute
+from provisioning.selectors import OperationDetail
 from provisioning.verdicts import Verdict
 from tenants.admin.display import badge
 
@@ -47,15 +47,15 @@ _CONDITIONS = {
 _NEARLY_FULL = 0.9
 
 
-def of_cluster(row: Cluster) -> SafeString:
+def cluster_badges(row: Cluster) -> SafeString:
     """Return badges for the phase and anything that blocks workers. `row` must come from `selectors.with_operation`."""
     phase = selectors.phase_of(row)
     badges = [badge(label_of(phase), _PHASE_TONES.get(phase, "neutral"))]
-    if row.hold:
+    if row.pause_reason:
         badges.append(badge("Paused", "bad"))
     if row.region.maintenance_since is not None:
         badges.append(badge("Region in maintenance", "warning"))
-    elif row.region.silent_since is not None:
+    elif row.region.unreachable_since is not None:
         badges.append(badge("Region unreachable", "bad"))
     return _join_badges(badges)
 
@@ -79,21 +79,21 @@ def condition_table(row: Cluster) -> SafeString:
     return format_html("<table>{}</table>", lines) if lines else badge("Not observed yet")
 
 
-def of_operation(view: OperationView) -> SafeString:
+def operation_badge(view: OperationDetail) -> SafeString:
     """Return a badge for the verdict, or for the final state if the operation can no longer be retried."""
     if view.verdict is not None and (view.is_open or view.can_retry):
         return badge(*_VERDICTS[view.verdict])
     return badge(label_of(view.state), "good" if view.state is OperationState.SUCCEEDED else "neutral")
 
 
-def of_region(region: Region) -> SafeString:
+def region_badges(region: Region) -> SafeString:
     """Return badges for the region's state, and for being unreachable or full."""
     badges = [badge(label_of(region.state), "warning" if region.state is RegionState.MAINTENANCE else "neutral")]
-    if region.silent_since is not None:
+    if region.unreachable_since is not None:
         badges.append(badge("Unreachable", "bad"))
-    if not region.place.has_room:
+    if not region.capacity.has_room:
         badges.append(badge("Full", "bad"))
-    elif (region.place.fill or 0) > _NEARLY_FULL:
+    elif (region.capacity.utilization or 0) > _NEARLY_FULL:
         badges.append(badge("Nearly full", "warning"))
     return _join_badges(badges)
 
@@ -101,13 +101,17 @@ def of_region(region: Region) -> SafeString:
 def _condition_badge(condition: Condition) -> SafeString:
     if_true, if_false = _CONDITIONS[condition.type]
     return badge(
-        *{Truth.TRUE: if_true, Truth.FALSE: if_false}.get(condition.status, (f"{if_true[0]}: unknown", "warning"))
+        *{ConditionStatus.TRUE: if_true, ConditionStatus.FALSE: if_false}.get(
+            condition.status, (f"{if_true[0]}: unknown", "warning")
+        )
     )
 
 
 def _since(condition: Condition) -> str:
     return (
-        f"since {minute(datetime.fromisoformat(condition.last_transition_at))}" if condition.last_transition_at else ""
+        f"since {format_minute(datetime.fromisoformat(condition.last_transition_at))}"
+        if condition.last_transition_at
+        else ""
     )
 
 

@@ -12,19 +12,17 @@ from provisioning.spec import Lifecycle
 
 
 def _total(field: str, condition: Q | None = None) -> Sum:
-    return Sum(Cast(field, BigIntegerField()) * F("plan_type__brokers"), filter=condition, default=0)
+    return Sum(Cast(field, BigIntegerField()) * F("size__nodes"), filter=condition, default=0)
 
 
 # Aggregates over clusters. A suspended cluster keeps only its disk, and so does a stopped former engine.
 ALLOTTED = {
     "cluster_count": Count("pk"),
-    "memory_mib": _total(
-        "plan_type__memory_mib", Q(IS_MANAGED, lifecycle=Lifecycle.RUNNING) | Q(former_engine_runs=True)
-    ),
-    "disk_mib": _total("plan_type__disk_mib"),
+    "memory_mib": _total("size__memory_mib", Q(IS_MANAGED, lifecycle=Lifecycle.RUNNING) | Q(former_engine_runs=True)),
+    "disk_mib": _total("size__disk_mib"),
 }
 
 
-def in_gib(mib: int) -> str:
+def format_gib(mib: int) -> str:
     """Return an amount such as "1.5 GiB"."""
     return f"{mib / 1024:,.1f} GiB"

@@ -20,15 +20,15 @@ from provisioning.api.base import (
     ActorView,
     ClusterActionView,
     WriteView,
-    described,
+    describe_action,
 )
 from provisioning.api.queries import BackupQuery, DryRunQuery
-from tenants.api.base import page_response, page_shape, read_body
+from tenants.api.base import page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.serializers import EmptyBody
 from tenants.api.strict import accepts
 
-_BACKUP_PAGE = page_shape("Backup", shapes.BackupSchema)
+_BACKUP_PAGE = page_serializer("Backup", shapes.BackupSchema)
 
 
 class ClusterBackupsView(WriteView):
@@ -52,10 +52,10 @@ class ClusterBackupsView(WriteView):
     def post(self, request: Request, cluster_id: UUID) -> Response:
         """Take a backup while the engine keeps serving. The operation succeeds when the backup is complete."""
         read_body(EmptyBody, request)
-        return self.change(cluster_id, services.back_up_cluster)
+        return self.submit_cluster_change(cluster_id, services.back_up_cluster)
 
 
-@described(
+@describe_action(
     "restore_backup",
     "Restore a backup to a cluster",
     "Replace the cluster's data with a backup. The current data is kept until the engine is healthy on the backup's "
@@ -126,4 +126,4 @@ class DrillView(WriteView):
         access it.
         """
         read_body(EmptyBody, request)
-        return self.act(services.drill_backup, backup_id=backup_id)
+        return self.submit(services.drill_backup, backup_id=backup_id)

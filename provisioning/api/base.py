@@ -75,17 +75,17 @@ class WriteView(ActorView):
             )
         return int(match[1])
 
-    def change(self, cluster_id: UUID, service: Callable[..., Any], **arguments: Any) -> Response:
+    def submit_cluster_change(self, cluster_id: UUID, service: Callable[..., Any], **arguments: Any) -> Response:
         """Submit or preview a change to a cluster, with the `If-Match` precondition."""
-        return self.act(service, cluster_id=cluster_id, expected_generation=self.expected_generation, **arguments)
+        return self.submit(service, cluster_id=cluster_id, expected_generation=self.expected_generation, **arguments)
 
-    def act(self, service: Callable[..., Any], **arguments: Any) -> Response:
+    def submit(self, service: Callable[..., Any], **arguments: Any) -> Response:
         """Call a service that returns an operation, or preview the call in a dry run."""
         if self.is_dry_run:
             return Response(represent.preview(services.preview(service, actor=self.actor, **arguments)))
-        return self.accepted(service(actor=self.actor, **arguments).pk)
+        return self.accepted_response(service(actor=self.actor, **arguments).pk)
 
-    def accepted(self, operation_id: UUID) -> Response:
+    def accepted_response(self, operation_id: UUID) -> Response:
         """Return a 202 response with the operation and its URL."""
         view = selectors.operation(self.actor, operation_id)
         return Response(
@@ -93,7 +93,7 @@ class WriteView(ActorView):
         )
 
 
-def described(
+def describe_action(
     operation_id: str, summary: str, description: str, body: Any = None
 ) -> Callable[[type[APIView]], type[APIView]]:
     """Return a class decorator that describes an action's `post` in the OpenAPI document."""
@@ -117,7 +117,7 @@ class ClusterActionView(WriteView):
     @idempotent()
     def post(self, request: Request, cluster_id: UUID) -> Response:
         """Submit the change and return without waiting for it."""
-        return self.change(cluster_id, self.service, **read_body(self.body, request))
+        return self.submit_cluster_change(cluster_id, self.service, **read_body(self.body, request))
 
 
 def operation_url(operation_id: UUID) -> str:

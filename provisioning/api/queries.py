@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from rest_framework import serializers
 
+from provisioning.enums import BackupReason, BackupState, OperationKind, OperationState, Phase, Stage
 from provisioning.envfile import FORMATS
 from provisioning.spec import Lifecycle
-from provisioning.states import BackupReason, BackupState, OperationKind, OperationState, Phase, Stage
-from tenants.api.queries import Choice, Flag, NameQuery, PageQuery, Query
+from tenants.api.queries import ChoiceParameter, Flag, NameQuery, PageQuery, Query
 
 
 class DryRunQuery(Query):
@@ -25,26 +25,26 @@ class DeletionQuery(DryRunQuery):
 class ClusterQuery(NameQuery):
     """Filters for listing clusters."""
 
-    stage = Choice(Stage)
-    lifecycle = Choice(Lifecycle)
-    phase = Choice(Phase)
+    stage = ChoiceParameter(Stage)
+    lifecycle = ChoiceParameter(Lifecycle)
+    phase = ChoiceParameter(Phase)
     region = serializers.CharField(required=False)
-    plan_type = serializers.CharField(required=False)
+    plan_type = serializers.CharField(source="size", required=False)
     release = serializers.CharField(required=False)
 
 
 class OperationQuery(PageQuery):
     """Filters for listing operations."""
 
-    kind = Choice(OperationKind)
-    state = Choice(OperationState)
+    kind = ChoiceParameter(OperationKind)
+    state = ChoiceParameter(OperationState)
 
 
 class BackupQuery(PageQuery):
     """Filters for listing backups."""
 
-    reason = Choice(BackupReason)
-    state = Choice([state for state in BackupState if state is not BackupState.REMOVED])
+    reason = ChoiceParameter(BackupReason)
+    state = ChoiceParameter([state for state in BackupState if state is not BackupState.REMOVED])
 
 
 class EnvFileQuery(Query):
@@ -55,4 +55,4 @@ class EnvFileQuery(Query):
         help_text="The credential whose client id goes in the file.",
         error_messages={"invalid": "Give the `id` of one of this cluster's credentials, not its client id."},
     )
-    format = Choice(list(FORMATS), default="dotenv")
+    format = ChoiceParameter(list(FORMATS), default="dotenv")

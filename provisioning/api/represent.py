@@ -5,13 +5,20 @@ from __future__ import annotations
 from dataclasses import asdict
 from typing import Any
 
-from provisioning.selectors import BackupView, ClusterView, FormerEngineView, Offer, OperationView, StepView
+from provisioning.enums import STEP_TITLES, Stage
+from provisioning.selectors import (
+    BackupDetail,
+    Catalogue,
+    ClusterDetail,
+    FormerEngineDetail,
+    OperationDetail,
+    StepDetail,
+)
 from provisioning.services import Preview
 from provisioning.spec import Gateway
-from provisioning.states import STEP_TITLES, Stage
 
 
-def cluster(view: ClusterView) -> dict[str, Any]:
+def cluster(view: ClusterDetail) -> dict[str, Any]:
     """Serialize a cluster: its desired state, observed state and derived fields."""
     row = view.row
     return {
@@ -19,7 +26,7 @@ def cluster(view: ClusterView) -> dict[str, Any]:
         "name": row.name,
         "stage": row.stage,
         "region": row.region_id,
-        "plan_type": row.plan_type_id,
+        "plan_type": row.size_id,
         "channel": row.channel_id,
         "release": row.release_id,
         "is_managed": view.is_managed,
@@ -27,11 +34,11 @@ def cluster(view: ClusterView) -> dict[str, Any]:
         "upgrades": list(view.upgrades),
         "partitions": row.partitions,
         "size": {
-            "brokers": row.plan_type.brokers,
+            "brokers": row.size.nodes,
             "partitions": row.partitions,
-            "replication_factor": row.plan_type.replication_factor,
-            "memory_mib": row.plan_type.memory_mib,
-            "disk_mib": row.plan_type.disk_mib,
+            "replication_factor": row.size.replication_factor,
+            "memory_mib": row.size.memory_mib,
+            "disk_mib": row.size.disk_mib,
         },
         "lifecycle": row.lifecycle,
         "phase": view.phase,
@@ -48,12 +55,12 @@ def cluster(view: ClusterView) -> dict[str, Any]:
         "next_drill_at": row.drill_due_at if view.is_managed else None,
         "last_backup_at": view.backed_up_at,
         "last_verified_backup": {
-            "backup": view.proof.backup_id,
-            "verified_at": view.proof.verified_at,
-            "recovery_seconds": round(view.proof.recovery_seconds, 3),
-            "loss_seconds": round(view.proof.loss_seconds, 3),
+            "backup": view.last_drill.backup_id,
+            "verified_at": view.last_drill.verified_at,
+            "recovery_seconds": round(view.last_drill.recovery_seconds, 3),
+            "loss_seconds": round(view.last_drill.loss_seconds, 3),
         }
-        if view.proof
+        if view.last_drill
         else None,
         "data_source": {"backup": row.data_source_id, "cluster_id": row.data_source.cluster_id}
         if row.data_source
@@ -64,18 +71,18 @@ def cluster(view: ClusterView) -> dict[str, Any]:
     }
 
 
-def _former_engine(view: FormerEngineView) -> dict[str, Any]:
+def _former_engine(view: FormerEngineDetail) -> dict[str, Any]:
     return {
         "release": view.release,
         "reason": view.reason,
         "is_running": view.is_running,
-        "seen_at": view.seen_at,
-        "data_locations": list(view.places),
+        "seen_at": view.observed_at,
+        "data_locations": list(view.locations),
         "backups": view.backups,
     }
 
 
-def backup(view: BackupView) -> dict[str, Any]:
+def backup(view: BackupDetail) -> dict[str, Any]:
     """Serialize a backup's metadata."""
     row = view.row
     return {
@@ -89,7 +96,7 @@ def backup(view: BackupView) -> dict[str, Any]:
         "state": row.state,
         "release": row.release_id,
         "is_of_former_engine": view.is_of_former_engine,
-        "brokers": row.brokers,
+        "brokers": row.nodes,
         "partitions": row.partitions,
         "replication_factor": row.replication_factor,
         "created_at": row.created_at,
@@ -102,7 +109,7 @@ def backup(view: BackupView) -> dict[str, Any]:
     }
 
 
-def operation(view: OperationView) -> dict[str, Any]:
+def operation(view: OperationDetail) -> dict[str, Any]:
     """Serialize an operation with its verdict and steps."""
     return {
         "id": view.id,
@@ -110,7 +117,7 @@ def operation(view: OperationView) -> dict[str, Any]:
         "drill_of": view.drill_of,
         "kind": view.kind,
         "changes": view.changes,
-        "receipt": view.receipt,
+        "receipt": view.deletion_report,
         "state": view.state,
         "verdict": view.verdict,
         "percent": view.percent,
@@ -129,7 +136,7 @@ def operation(view: OperationView) -> dict[str, Any]:
     }
 
 
-def _step(step: StepView) -> dict[str, Any]:
+def _step(step: StepDetail) -> dict[str, Any]:
     return asdict(step) | {"seconds": None if step.seconds is None else round(step.seconds, 3)}
 
 
@@ -139,14 +146,14 @@ def preview(result: Preview) -> dict[str, Any]:
         "steps": [{"kind": step, "title": STEP_TITLES[step]} for step in result.steps],
         "changes": {name: list(pair) for name, pair in result.changes.items()},
         "reversible": result.is_reversible,
-        "way_back": result.way_back,
+        "way_back": result.how_to_undo,
         "expected_seconds": round(result.expected_seconds, 1),
         "waits_for": result.waits_for,
         "interrupts_engine": result.interrupts_engine,
     }
 
 
-def catalogue(options: Offer) -> dict[str, Any]:
+def catalogue(options: Catalogue) -> dict[str, Any]:
     """Serialize the options available for a new cluster."""
     return {
         "regions": [
@@ -155,7 +162,7 @@ def catalogue(options: Offer) -> dict[str, Any]:
                 "name": region.name,
                 "labels": region.labels,
                 "maintenance_since": region.maintenance_since,
-                "silent_since": region.silent_since,
+                "silent_since": region.unreachable_since,
             }
             for region in options.regions
         ],
@@ -163,15 +170,15 @@ def catalogue(options: Offer) -> dict[str, Any]:
             {
                 "slug": size.slug,
                 "name": size.name,
-                "brokers": size.brokers,
+                "brokers": size.nodes,
                 "partitions": size.partitions,
                 "replication_factor": size.replication_factor,
                 "memory_mib": size.memory_mib,
                 "disk_mib": size.disk_mib,
                 "gateway": Gateway.EMBEDDED,
-                "is_available": size in options.plan_types,
+                "is_available": size in options.sizes,
             }
-            for size in (*options.plan_types, *options.later_plan_types)
+            for size in (*options.sizes, *options.future_sizes)
         ],
         "channels": [
             {

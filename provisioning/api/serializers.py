@@ -7,12 +7,10 @@ from typing import Any
 from drf_spectacular.utils import extend_schema_serializer
 from rest_framework import serializers
 
-from provisioning.placement import LABEL, MAX_LABELS
-from provisioning.services.rules import SCHEDULE_BOUNDS
-from provisioning.spec import Gateway, Lifecycle
-from provisioning.states import (
+from provisioning.enums import (
     BackupReason,
     BackupState,
+    ConditionStatus,
     ConditionType,
     OperationKind,
     OperationState,
@@ -20,8 +18,10 @@ from provisioning.states import (
     Stage,
     StepKind,
     StepState,
-    Truth,
 )
+from provisioning.placement import LABEL, MAX_LABELS
+from provisioning.services.validation import SCHEDULE_BOUNDS
+from provisioning.spec import Gateway, Lifecycle
 from provisioning.verdicts import Verdict
 from tenants.actor import PrincipalKind
 from tenants.api.base import StrictSerializer
@@ -67,7 +67,7 @@ class ClusterCreation(StrictSerializer):
         default=list,
         help_text="Labels that the region must have, such as country=de.",
     )
-    plan_type = serializers.CharField(max_length=_MAX_TEXT)
+    plan_type = serializers.CharField(source="size", max_length=_MAX_TEXT)
     channel = serializers.CharField(max_length=_MAX_TEXT)
     release = serializers.CharField(max_length=_MAX_TEXT, required=False, default="", allow_blank=True)
     from_backup = serializers.UUIDField(
@@ -97,7 +97,7 @@ class ClusterChange(StrictSerializer):
 class Resize(StrictSerializer):
     """The cluster's new size."""
 
-    plan_type = serializers.CharField(max_length=_MAX_TEXT)
+    plan_type = serializers.CharField(source="size", max_length=_MAX_TEXT)
 
 
 class Upgrade(StrictSerializer):
@@ -113,6 +113,7 @@ class NewEngineStart(StrictSerializer):
     """The cluster's size on the new engine."""
 
     plan_type = serializers.CharField(
+        source="size",
         max_length=_MAX_TEXT,
         required=False,
         help_text="Default: the current size. Required if the cluster has several nodes or partitions.",
@@ -147,7 +148,7 @@ class ConditionSchema(serializers.Serializer[Any]):
     """One fact about a cluster."""
 
     type = serializers.ChoiceField(choices=[item.value for item in ConditionType])
-    status = serializers.ChoiceField(choices=[item.value for item in Truth])
+    status = serializers.ChoiceField(choices=[item.value for item in ConditionStatus])
     reason = serializers.CharField()
     message = serializers.CharField(allow_blank=True)
     observed_generation = serializers.IntegerField()

@@ -21,21 +21,21 @@ from provisioning.api.base import (
     ActorView,
     ClusterActionView,
     WriteView,
-    described,
+    describe_action,
     etag_of,
     operation_url,
 )
 from provisioning.api.queries import ClusterQuery, DeletionQuery, DryRunQuery, OperationQuery
 from provisioning.errors import NoEndpointYet
 from provisioning.spec import ClusterRequest
-from tenants.api.base import page_response, page_shape, read_body
+from tenants.api.base import page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import NameQuery
 from tenants.api.serializers import CredentialChangeBody, CredentialShape, EmptyBody, NewSecretShape
 from tenants.api.strict import accepts
 from tenants.services import NewSecret
 
-_OPERATION_PAGE = page_shape("Operation", shapes.OperationSchema)
+_OPERATION_PAGE = page_serializer("Operation", shapes.OperationSchema)
 
 # Fields omitted from a replayed response.
 _SECRET_FIELDS = ("client_secret", "env.ZEEBE_CLIENT_SECRET", "env_files")
@@ -63,7 +63,7 @@ class ClustersView(WriteView):
     @extend_schema(
         operation_id="list_clusters",
         summary="List clusters",
-        responses=page_shape("Cluster", shapes.ClusterSchema),
+        responses=page_serializer("Cluster", shapes.ClusterSchema),
     )
     @accepts(ClusterQuery)
     def get(self, request: Request) -> Response:
@@ -119,7 +119,7 @@ class ClusterView(WriteView):
     def patch(self, request: Request, cluster_id: UUID) -> Response:
         """Change the cluster's name, stage, deletion protection, or backup and restore test schedule."""
         fields = read_body(shapes.ClusterChange, request)
-        return self.change(cluster_id, services.update_cluster, **fields)
+        return self.submit_cluster_change(cluster_id, services.update_cluster, **fields)
 
     @extend_schema(
         operation_id="delete_cluster",
@@ -131,31 +131,31 @@ class ClusterView(WriteView):
     @idempotent()
     def delete(self, request: Request, cluster_id: UUID) -> Response:
         """Stop the engine now, and delete its data when the undo window closes. Backups are kept until deleted."""
-        return self.change(cluster_id, services.request_deletion, purge=self.query["purge"])
+        return self.submit_cluster_change(cluster_id, services.request_deletion, purge=self.query["purge"])
 
 
-@described("suspend_cluster", "Suspend a cluster", "Stop the engine and keep its data.")
+@describe_action("suspend_cluster", "Suspend a cluster", "Stop the engine and keep its data.")
 class SuspendView(ClusterActionView):
     """Suspends a cluster."""
 
     service = staticmethod(services.suspend_cluster)
 
 
-@described("resume_cluster", "Resume a suspended cluster", "Start the engine with its existing data.")
+@describe_action("resume_cluster", "Resume a suspended cluster", "Start the engine with its existing data.")
 class ResumeView(ClusterActionView):
     """Resumes a cluster."""
 
     service = staticmethod(services.resume_cluster)
 
 
-@described("restore_cluster", "Undo a deletion", "Only possible while the undo window is open.")
+@describe_action("restore_cluster", "Undo a deletion", "Only possible while the undo window is open.")
 class RestoreView(ClusterActionView):
     """Undoes a cluster's deletion."""
 
-    service = staticmethod(services.restore_cluster)
+    service = staticmethod(services.undo_deletion)
 
 
-@described(
+@describe_action(
     "revoke_access",
     "Revoke all tokens issued so far",
     "The engine restarts. Clients regain access when they request a new token.",
@@ -166,7 +166,7 @@ class RevokeAccessView(ClusterActionView):
     service = staticmethod(services.revoke_access)
 
 
-@described(
+@describe_action(
     "resize_cluster",
     "Resize a cluster",
     "The new size must have the same partition count and replication factor.",
@@ -179,7 +179,7 @@ class ResizeView(ClusterActionView):
     body = shapes.Resize
 
 
-@described(
+@describe_action(
     "upgrade_cluster",
     "Upgrade a cluster to a later release",
     "A backup is taken first, unless `without_backup` is true. The cluster rolls back automatically if the engine is "
@@ -193,7 +193,7 @@ class UpgradeView(ClusterActionView):
     body = shapes.Upgrade
 
 
-@described(
+@describe_action(
     "start_on_new_engine",
     "Start a cluster on the new engine",
     "For a cluster whose `is_managed` is false. The former engine stops permanently, and its data and backups are "
@@ -208,7 +208,7 @@ class StartOnNewEngineView(ClusterActionView):
     body = shapes.NewEngineStart
 
 
-@described(
+@describe_action(
     "stop_former_engine",
     "Stop a cluster's former engine permanently",
     "Flowplane cannot start it again. Its data and backups are kept.",
@@ -219,7 +219,7 @@ class StopFormerEngineView(ClusterActionView):
     service = staticmethod(services.stop_former_engine)
 
 
-@described(
+@describe_action(
     "delete_former_data",
     "Delete the data of a cluster's former engine",
     "The former engine must not be running. The cluster, the new engine's data and all backups are kept.",
@@ -277,7 +277,7 @@ class RetryView(WriteView):
     def post(self, request: Request, operation_id: UUID) -> Response:
         """Run the same operation again."""
         read_body(EmptyBody, request)
-        return self.accepted(services.retry_operation(actor=self.actor, operation_id=operation_id).pk)
+        return self.accepted_response(services.retry_operation(actor=self.actor, operation_id=operation_id).pk)
 
 
 class CancelView(WriteView):
@@ -294,7 +294,7 @@ class CancelView(WriteView):
     def post(self, request: Request, operation_id: UUID) -> Response:
         """Cancel the operation, and return the operation that undoes it."""
         read_body(EmptyBody, request)
-        return self.act(services.cancel_operation, operation_id=operation_id)
+        return self.submit(services.cancel_operation, operation_id=operation_id)
 
 
 class ForceView(WriteView):
@@ -313,7 +313,7 @@ class ForceView(WriteView):
         Any remaining resources are recorded, and removed as soon as the region allows.
         """
         read_body(EmptyBody, request)
-        return self.accepted(services.force_operation(actor=self.actor, operation_id=operation_id).pk)
+        return self.accepted_response(services.force_operation(actor=self.actor, operation_id=operation_id).pk)
 
 
 class CredentialsView(ActorView):
@@ -322,7 +322,7 @@ class CredentialsView(ActorView):
     @extend_schema(
         operation_id="list_cluster_credentials",
         summary="List a cluster's credentials",
-        responses=page_shape("ClusterCredential", CredentialShape),
+        responses=page_serializer("ClusterCredential", CredentialShape),
     )
     @accepts(NameQuery)
     def get(self, request: Request, cluster_id: UUID) -> Response:

@@ -13,7 +13,7 @@ from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Observe
 
 
 @dataclass(frozen=True, slots=True)
-class Find:
+class FoundCluster:
     """A cluster's resources found in a region, whether or not the database knows the cluster.
 
     Attributes:
@@ -24,10 +24,10 @@ class Find:
     """
 
     cluster_id: UUID
-    card: Mapping[str, Any] = field(default_factory=dict)
+    manifest: Mapping[str, Any] = field(default_factory=dict)
     parts: tuple[str, ...] = ()
     since: datetime | None = None
-    epoch: int = 0
+    fencing_token: int = 0
 
 
 class ClusterBackend(Protocol):
@@ -57,7 +57,7 @@ class ClusterBackend(Protocol):
     def check_move(self, desired: DesiredCluster) -> None:
         """Raise any error that `start` is known to raise after the former engine has stopped. Changes nothing."""
 
-    def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
+    def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """Write the configuration of these nodes and start those that are not running, all or none.
 
         A node on another timeline than the desired one switches to the restored data. A node whose data was last
@@ -67,37 +67,37 @@ class ClusterBackend(Protocol):
         Raises `NoCapacity` or `PortTaken` before starting anything.
         """
 
-    def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
+    def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """Stop these nodes gracefully and keep their data. A repeated call after the grace period kills them.
 
         The proxy stops with the last node.
         """
 
-    def rescale(self, desired: DesiredCluster, *, epoch: int) -> None:
+    def rescale(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """Redistribute the partitions over exactly the desired nodes, which must all be running."""
 
-    def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
+    def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """Stop nodes that have left the cluster and delete their resources. Raises `Temporary` for other nodes."""
 
-    def rebalance(self, desired: DesiredCluster, *, epoch: int) -> None:
+    def rebalance(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """Rebalance the partition leaders. The cluster then counts as balanced until a node restarts."""
 
-    def back_up(self, desired: DesiredCluster, *, epoch: int) -> None:
+    def back_up(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """Start the desired backup, unless it has already been started."""
 
-    def restore(self, desired: DesiredCluster, *, epoch: int) -> None:
+    def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """Start fetching the desired backup for every desired node, without touching the live data.
 
         A failed fetch is retried.
         """
 
-    def let_go(self, desired: DesiredCluster, *, epoch: int) -> None:
+    def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """Delete the rollback data."""
 
-    def delete(self, cluster_id: UUID, *, epoch: int) -> bool:
+    def delete(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """Start deleting a cluster with its data, but not its backups. Return True if nothing is left."""
 
-    def belongings(self, cluster_id: UUID) -> Sequence[str]:
+    def list_resources(self, cluster_id: UUID) -> Sequence[str]:
         """Return the kinds and names of all resources that `delete` removes, worded for the customer."""
 
     def drop_backup(self, backup: BackupRef) -> bool:
@@ -106,16 +106,16 @@ class ClusterBackend(Protocol):
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
         """Replace the region's copy of the public token keys. Engines read this copy, never the control plane."""
 
-    def write_register(self, register: Mapping[str, Any]) -> None:
+    def write_region_record(self, record: Mapping[str, Any]) -> None:
         """Replace the region record, which is used to detect that the database was restored from an older copy."""
 
-    def read_register(self) -> Mapping[str, Any]:
+    def read_region_record(self) -> Mapping[str, Any]:
         """Return the region record, or {} if none has been written."""
 
-    def inventory(self) -> Iterator[Find]:
+    def inventory(self) -> Iterator[FoundCluster]:
         """Yield every cluster that has resources in the region. May be slow."""
 
-    def changes(self, hears: Callable[[float], None]) -> Iterator[UUID]:
+    def changes(self, report_age: Callable[[float], None]) -> Iterator[UUID]:
         """Yield the id of every existing cluster, then of each cluster that changes. Never returns.
 
         The ids are hints: they may repeat, and changes may be missed. `report_age` is called every few seconds with the

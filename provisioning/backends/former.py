@@ -18,7 +18,7 @@ class FormerEngine:
     """
 
     is_running: bool = False
-    places: tuple[str, ...] = ()
+    locations: tuple[str, ...] = ()
     has_successor: bool = False
 
 
@@ -29,14 +29,14 @@ class FormerEngines(Protocol):
     the cluster's new engine.
     """
 
-    def look(self, cluster_id: UUID) -> FormerEngine:
+    def observe(self, cluster_id: UUID) -> FormerEngine:
         """Return the observed state. Writes nothing and sends no request to the engine."""
 
-    def stop(self, cluster_id: UUID, *, epoch: int) -> bool:
+    def stop(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """Stop the former engine permanently and keep its data. Return True once it has fully stopped.
 
         After that, `ClusterBackend.start` can start the new engine, with no data and at the same endpoint.
         """
 
-    def delete_data(self, cluster_id: UUID, *, epoch: int) -> bool:
+    def delete_data(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """Start deleting a stopped former engine's data, but not its backups. Return True if nothing is left."""

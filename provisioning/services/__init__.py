@@ -3,13 +3,7 @@
 from __future__ import annotations
 
 from provisioning.services.backups import delete_backup
-from provisioning.services.drills import drill_backup
-from provisioning.services.former_engines import leave_alone
-from provisioning.services.installation import note_act
-from provisioning.services.receipts import note_receipt
-from provisioning.services.trials import end_trial
-from provisioning.services.turns import TurnOutcome, record_turn
-from provisioning.services.wishes import (
+from provisioning.services.clusters import (
     Preview,
     back_up_cluster,
     cancel_operation,
@@ -21,44 +15,50 @@ from provisioning.services.wishes import (
     request_deletion,
     resize_cluster,
     restore_backup,
-    restore_cluster,
     resume_cluster,
     retry_operation,
     revoke_access,
     start_on_new_engine,
     stop_former_engine,
     suspend_cluster,
+    undo_deletion,
     update_cluster,
     upgrade_cluster,
 )
+from provisioning.services.deletion_reports import record_deletion_report
+from provisioning.services.drills import drill_backup
+from provisioning.services.former_engines import record_former_observation
+from provisioning.services.reconcile_results import ReconcileResult, record_reconciliation
+from provisioning.services.rollouts import commit_rollout
+from provisioning.services.stale_database import record_action
 
 __all__ = [
     "Preview",
-    "TurnOutcome",
+    "ReconcileResult",
     "back_up_cluster",
     "cancel_operation",
+    "commit_rollout",
     "create_cluster",
     "delete_backup",
     "delete_former_data",
     "drill_backup",
-    "end_trial",
     "force_operation",
-    "leave_alone",
-    "note_act",
-    "note_receipt",
     "preview",
     "preview_backup_deletion",
-    "record_turn",
+    "record_action",
+    "record_deletion_report",
+    "record_former_observation",
+    "record_reconciliation",
     "request_deletion",
     "resize_cluster",
     "restore_backup",
-    "restore_cluster",
     "resume_cluster",
     "retry_operation",
     "revoke_access",
     "start_on_new_engine",
     "stop_former_engine",
     "suspend_cluster",
+    "undo_deletion",
     "update_cluster",
     "upgrade_cluster",
 ]

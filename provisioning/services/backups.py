@@ -11,41 +11,41 @@ from django.db.models import CharField, Exists, OuterRef, Q, QuerySet
 from django.db.models.functions import Cast, Now
 
 from common.errors import NotFound
-from provisioning.errors import BackupNotUsable, ChangeUnderWay
-from provisioning.models import IS_MANAGED, Backup, Cluster, Leftover
-from provisioning.services import leftovers
-from provisioning.services.rules import next_backup_number
+from provisioning.enums import BackupReason, BackupState, OrphanKind
+from provisioning.errors import BackupNotUsable, OperationInProgress
+from provisioning.models import IS_MANAGED, Backup, Cluster, Orphan
+from provisioning.services import orphans
+from provisioning.services.validation import next_backup_number
 from provisioning.spec import is_managed
-from provisioning.states import BackupReason, BackupState, LeftoverKind
 from tenants import audit
 from tenants.actor import Actor
 from tenants.roles import Permission
 
 
-def want_backup(row: Cluster, reason: BackupReason) -> Backup:
+def request_backup(row: Cluster, reason: BackupReason) -> Backup:
     """Create a pending backup for the reconciler to take. `row` must be locked and annotated with `now`."""
-    if Backup.objects.filter(cluster=row, state=BackupState.WANTED).exists():
-        raise ChangeUnderWay("A backup of this cluster is in progress. Wait for it to finish, or cancel it first.")
-    release = row.former_release or row.release
+    if Backup.objects.filter(cluster=row, state=BackupState.PENDING).exists():
+        raise OperationInProgress("A backup of this cluster is in progress. Wait for it to finish, or cancel it first.")
+    release = row.previous_release or row.release
     return Backup.objects.create(
         organization_id=row.organization_id,
         cluster=row,
         number=next_backup_number(row),
         reason=reason.value,
         release=release,
-        brokers=row.plan_type.brokers,
+        nodes=row.size.nodes,
         partitions=row.partitions,
-        replication_factor=row.plan_type.replication_factor,
+        replication_factor=row.size.replication_factor,
     )
 
 
-def complete_wanted(row: Cluster) -> None:
+def complete_pending(row: Cluster) -> None:
     """Mark the pending backup as completed, and mark scheduled backups beyond the retention count for removal.
 
     The backup that most recently passed a restore test is always kept, because it is known to work. A former engine's
     backups are neither counted nor removed.
     """
-    pending = Backup.objects.filter(cluster=row, state=BackupState.WANTED)
+    pending = Backup.objects.filter(cluster=row, state=BackupState.PENDING)
     pending.update(state=BackupState.COMPLETED, finished_at=Now())
     completed = Backup.objects.filter(IS_MANAGED, cluster=row, state=BackupState.COMPLETED).order_by("-number")
     verified = completed.filter(verified_at__isnull=False).order_by("-verified_at").values_list("pk", flat=True)[:1]
@@ -54,14 +54,14 @@ def complete_wanted(row: Cluster) -> None:
     Backup.objects.filter(pk__in=surplus).update(state=BackupState.REMOVING)
 
 
-def give_up_wanted(row: Cluster, message: str) -> None:
+def fail_pending(row: Cluster, message: str) -> None:
     """Mark the pending backup as failed, and schedule the removal of its partial data from the store."""
-    for backup in Backup.objects.filter(cluster=row, state=BackupState.WANTED):
+    for backup in Backup.objects.filter(cluster=row, state=BackupState.PENDING):
         backup.state, backup.finished_at, backup.error_message = BackupState.FAILED, Now(), message
         backup.save(update_fields=["state", "finished_at", "error_message"])
         # A former engine may have completed the backup, and only the owner may delete a former engine's data.
         if is_managed(backup.release_id):
-            leftovers.record_backup(row, backup.number)
+            orphans.record_failed_backup(row, backup.number)
 
 
 @transaction.atomic
@@ -89,7 +89,7 @@ def delete_backup(*, actor: Actor, backup_id: UUID) -> Backup:
 
 def _readers_of(backup: Any) -> QuerySet[Cluster]:
     """Return the clusters that are still restoring data from a backup."""
-    return Cluster.objects.managed().filter(Q(is_on_trial=True) | Q(was_healthy=False), data_source=backup)
+    return Cluster.objects.managed().filter(Q(is_rolling_out=True) | Q(was_healthy=False), data_source=backup)
 
 
 def purge_backups(row: Cluster) -> None:
@@ -98,32 +98,32 @@ def purge_backups(row: Cluster) -> None:
     kept.update(state=BackupState.REMOVING)
 
 
-def due_removals(limit: int, *, but_not: Collection[str] = ()) -> list[Backup]:
+def due_removals(limit: int, *, excluded_regions: Collection[str] = ()) -> list[Backup]:
     """Return the backups due for their first removal attempt, skipping the given regions. One query.
 
     A backup that is being restored always waits. Further attempts are scheduled through the orphan list.
     """
-    queued = Leftover.objects.filter(
-        kind=LeftoverKind.BACKUP,
+    queued = Orphan.objects.filter(
+        kind=OrphanKind.BACKUP,
         cluster_id=OuterRef("cluster_id"),
         reference=Cast(OuterRef("number"), CharField()),
         ended_at=None,
     )
     rows = Backup.objects.filter(~Exists(queued), ~Exists(_readers_of(OuterRef("pk"))), state=BackupState.REMOVING)
-    rows = rows.exclude(cluster__region__in=but_not).select_related("cluster__region")
+    rows = rows.exclude(cluster__region__in=excluded_regions).select_related("cluster__region")
     return list(rows.order_by("created_at")[:limit])
 
 
-def note_removed(backup: Backup) -> None:
+def record_removed(backup: Backup) -> None:
     """Record that the backup has been fully removed from the store."""
     Backup.objects.filter(pk=backup.pk, state=BackupState.REMOVING).update(state=BackupState.REMOVED)
 
 
-def note_drill(backup_id: UUID, *, recovery_seconds: float, taken_before_seconds: float) -> None:
+def record_drill(backup_id: UUID, *, recovery_seconds: float, loss_seconds: float) -> None:
     """Record a successful restore test of a backup."""
     Backup.objects.filter(pk=backup_id).update(
         verified_at=Now(),
         recovery_seconds=recovery_seconds,
-        loss_seconds=taken_before_seconds,
+        loss_seconds=loss_seconds,
         error_message="",
     )

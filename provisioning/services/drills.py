@@ -10,14 +10,14 @@ from django.db.models import F, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import NotFound
-from provisioning.errors import BackupNotUsable, ChangeUnderWay, InMaintenance
+from provisioning.enums import BackupState, OperationKind, Stage, StepKind
+from provisioning.errors import BackupNotUsable, InMaintenance, OperationInProgress
 from provisioning.models import Backup, Cluster, Operation, Region
 from provisioning.services import backups
 from provisioning.services.operations import make_due, open_operation, supersede_operations
-from provisioning.services.placing import require_room
-from provisioning.services.rules import foresee_creation, require_managed_backup
+from provisioning.services.region_choice import require_capacity
+from provisioning.services.validation import require_managed_backup, simulate_creation
 from provisioning.spec import Lifecycle
-from provisioning.states import BackupState, OperationKind, Stage, StepKind
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM, Actor
@@ -25,7 +25,7 @@ from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
 
 # The Retry-After value for a restore test requested during region maintenance.
-MAINTENANCE_SECONDS = 60.0
+MAINTENANCE_RETRY_SECONDS = 60.0
 
 
 @transaction.atomic
@@ -48,10 +48,10 @@ def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
     region_id = rows.values_list("cluster__region_id", flat=True).first()
     if region_id is None:
         raise NotFound("There is no such backup in this organization.")
-    region = require_room(region_id)
+    region = require_capacity(region_id)
     _require_no_maintenance(region)
     locked = rows.select_for_update(of=("self",), no_key=True)
-    backup = locked.select_related("cluster__plan_type", "release").get()
+    backup = locked.select_related("cluster__size", "release").get()
     if backup.state != BackupState.COMPLETED:
         raise BackupNotUsable("Only a completed backup can be tested.")
     require_managed_backup(backup)
@@ -60,7 +60,7 @@ def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
     row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)
     row.save(force_insert=True)
     changes = {"data_source": [None, str(backup.pk)]}
-    operation = open_operation(actor, row, OperationKind.CREATE, foresee_creation(row), changes)
+    operation = open_operation(actor, row, OperationKind.CREATE, simulate_creation(row), changes)
     audit.record(actor, action="backup.drill_requested", target=backup)
     return operation
 
@@ -70,7 +70,7 @@ def _require_no_maintenance(region: Region) -> None:
         raise InMaintenance(
             f"The region “{region.name}” is in maintenance, so recovery time cannot be measured. Run the restore test "
             "after the maintenance.",
-            retry_after_seconds=MAINTENANCE_SECONDS,
+            retry_after_seconds=MAINTENANCE_RETRY_SECONDS,
         )
 
 
@@ -78,9 +78,9 @@ def _require_no_other_drill(backup: Backup) -> None:
     """Reject a second concurrent restore test. The caller must hold the organization's lock."""
     copies = Cluster.objects.for_organization(backup.organization_id).managed().filter(drill_of__isnull=False)
     if copies.filter(drill_of=backup).exists():
-        raise ChangeUnderWay("A restore test of this backup is already in progress.")
+        raise OperationInProgress("A restore test of this backup is already in progress.")
     if copies.exists():
-        raise ChangeUnderWay(
+        raise OperationInProgress(
             "Your organization can run only one restore test at a time. Wait until the current test has deleted its "
             "temporary copy, or cancel it."
         )
@@ -94,40 +94,40 @@ def _build_copy(backup: Backup) -> Cluster:
         name=f"drill {uuid4().hex}",
         stage=Stage.TEST.value,
         region_id=source.region_id,
-        plan_type=source.plan_type,
+        size=source.size,
         channel_id=source.channel_id,
         release=backup.release,
         partitions=backup.partitions,
-        data_epoch=1,
+        timeline=1,
         data_source=backup,
         drill_of=backup,
     )
 
 
-def conclude(row: Cluster, now: datetime) -> None:
+def record_success(row: Cluster, now: datetime) -> None:
     """Record the measurements of a restore test whose copy is healthy, and delete the copy."""
     assert row.drill_of_id is not None, "not a restore test copy"
     backup = Backup.objects.get(pk=row.drill_of_id)
-    backups.note_drill(
+    backups.record_drill(
         backup.pk,
         recovery_seconds=(now - row.created_at).total_seconds(),
-        taken_before_seconds=(row.created_at - backup.created_at).total_seconds(),
+        loss_seconds=(row.created_at - backup.created_at).total_seconds(),
     )
-    end(row)
+    delete_copy(row)
 
 
-def under_way() -> QuerySet[Cluster]:
+def in_progress() -> QuerySet[Cluster]:
     """Return the temporary copies that have not been observed as healthy yet."""
     return Cluster.objects.managed().filter(drill_of__isnull=False).exclude(lifecycle=Lifecycle.DELETED)
 
 
-def call_off(region: Region) -> None:
+def cancel(region: Region) -> None:
     """Cancel a region's restore tests after maintenance, without marking their backups as failed.
 
     Their recovery time would include the maintenance. Scheduled tests become due again immediately.
     """
-    for row in under_way().filter(region=region).select_for_update(of=("self",), no_key=True):
-        end(
+    for row in in_progress().filter(region=region).select_for_update(of=("self",), no_key=True):
+        delete_copy(
             row,
             error_code="cancelled",
             message="The restore test was cancelled because region maintenance would have distorted the result.",
@@ -135,7 +135,9 @@ def call_off(region: Region) -> None:
         Cluster.objects.filter(backups=row.drill_of_id, drill_every_days__gt=0).update(drill_due_at=Now())
 
 
-def end(row: Cluster, *, error_code: str = "superseded", message: str = "The restore test has ended.") -> Operation:
+def delete_copy(
+    row: Cluster, *, error_code: str = "superseded", message: str = "The restore test has ended."
+) -> Operation:
     """Request the deletion of a temporary copy. Any open operation is cancelled with the given code and message."""
     Cluster.objects.filter(pk=row.pk).update(
         lifecycle=Lifecycle.DELETED.value, delete_after=Now(), spec_generation=F("spec_generation") + 1
@@ -143,10 +145,10 @@ def end(row: Cluster, *, error_code: str = "superseded", message: str = "The res
     row.refresh_from_db(fields=["lifecycle", "spec_generation"])
     make_due(row)
     supersede_operations(row, error_code=error_code, message=message)
-    return open_operation(SYSTEM, row, OperationKind.DELETE, (StepKind.REMOVE, StepKind.CLOSE), {})
+    return open_operation(SYSTEM, row, OperationKind.DELETE, (StepKind.REMOVE, StepKind.FINISH_DELETION), {})
 
 
-def note_failure(row: Cluster, message: str) -> None:
+def record_failure(row: Cluster, message: str) -> None:
     """Record on the backup that its temporary copy failed to start, and delete the copy."""
     assert row.drill_of_id is not None, "not a restore test copy"
     Backup.objects.filter(pk=row.drill_of_id).update(
@@ -155,4 +157,4 @@ def note_failure(row: Cluster, message: str) -> None:
         loss_seconds=None,
         error_message=f"The last restore test failed. {message}",
     )
-    end(row)
+    delete_copy(row)

@@ -11,13 +11,13 @@ from django.db import transaction
 from provisioning import selectors as read
 from provisioning.backends.former import FormerEngine
 from provisioning.conditions import from_json, to_json, with_transitions
+from provisioning.enums import ConditionStatus, ConditionType, FormerState, PauseReason
 from provisioning.errors import Unmanaged
 from provisioning.models import Cluster
 from provisioning.services.operations import supersede_operations
 from provisioning.spec import Lifecycle
-from provisioning.states import ConditionType, FormerState, Hold, Truth
 
-RUNNING_AGAIN = {
+RESTARTED_FIELDS = {
     "former_engine_state": FormerState.UNTOUCHED.value,
     "former_engine_runs": True,
     "lifecycle": Lifecycle.RUNNING.value,
@@ -26,24 +26,26 @@ _COMPLETED = {FormerState.STOPPING: FormerState.STOPPED, FormerState.DELETING: F
 
 
 @transaction.atomic
-def leave_alone(subject: read.TurnSubject, observed: FormerEngine | None, *, due_in_seconds: float) -> None:
+def record_former_observation(
+    subject: read.ReconcileInput, observed: FormerEngine | None, *, due_in_seconds: float
+) -> None:
     """Record an observe-only reconciliation and release its lease. `observed` is None if the region did not respond.
 
     Cancels any operation that an earlier Flowplane release left open.
     """
     row = subject.row
-    fields: dict[str, Any] = {"deaths": 0, "failures": 0}
+    fields: dict[str, Any] = {"worker_crashes": 0, "failures": 0}
     if observed is not None:
         fields |= _observed_fields(observed, subject.now) | {"conditions": _conditions(row, observed, subject.now)}
         # A database from before the move to the new engine has no record of the new data, so the cluster stays paused.
         if not observed.has_successor:
-            fields["hold"] = Hold.NONE.value
-    held_lease = Cluster.objects.give_back(row, due_in_seconds=due_in_seconds, **fields)
+            fields["pause_reason"] = PauseReason.NONE.value
+    held_lease = Cluster.objects.release_lease(row, due_in_seconds=due_in_seconds, **fields)
     if held_lease and (subject.open_operation_id or subject.desired.backup):
         supersede_operations(row, error_code=Unmanaged.code, message=Unmanaged.of(row.release_id).message)
 
 
-def completed_fields(subject: read.TurnSubject, observed: FormerEngine) -> dict[str, Any]:
+def completed_fields(subject: read.ReconcileInput, observed: FormerEngine) -> dict[str, Any]:
     """Return the cluster fields to write once the region has carried out the owner's request."""
     state = _COMPLETED[FormerState(subject.row.former_engine_state)]
     return {"former_engine_state": state.value, **_observed_fields(observed, subject.now)}
@@ -52,14 +54,18 @@ def completed_fields(subject: read.TurnSubject, observed: FormerEngine) -> dict[
 def _observed_fields(observed: FormerEngine, now: datetime) -> dict[str, Any]:
     return {
         "former_engine_runs": observed.is_running,
-        "former_engine_places": list(observed.places),
-        "former_engine_seen_at": now,
+        "former_engine_locations": list(observed.locations),
+        "former_engine_observed_at": now,
     }
 
 
 def _conditions(row: Cluster, observed: FormerEngine, now: datetime) -> list[dict[str, Any]]:
     """Return the conditions with Available set to whether the engine runs, for API clients. Health is not checked."""
-    status, reason = (Truth.TRUE, "FormerEngineRuns") if observed.is_running else (Truth.FALSE, "EngineNotRunning")
+    status, reason = (
+        (ConditionStatus.TRUE, "FormerEngineRuns")
+        if observed.is_running
+        else (ConditionStatus.FALSE, "EngineNotRunning")
+    )
     before = from_json(row.conditions)
     after = [
         replace(condition, status=status, reason=reason, message="")

@@ -8,12 +8,9 @@ from typing import Any
 from django.db.models import F
 from django.db.models.functions import Now
 
-from provisioning import wakeups
+from provisioning import workqueue
 from provisioning.conditions import from_json, to_json
-from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.services import backups
-from provisioning.statements import insert
-from provisioning.states import (
+from provisioning.enums import (
     OPEN_STATES,
     ConditionType,
     OperationKind,
@@ -21,6 +18,9 @@ from provisioning.states import (
     StepKind,
     StepState,
 )
+from provisioning.models import Cluster, Operation, OperationStep
+from provisioning.services import backups
+from provisioning.sql import insert
 from tenants.actor import Actor
 
 Changes = Mapping[str, Sequence[Any]]
@@ -47,7 +47,7 @@ def open_operation(
     if steps:
         # Position 0 is kept free for a step that turns out to be needed first.
         insert(*(_build_step(operation, position, kind) for position, kind in enumerate(steps, start=1)))
-    wakeups.ring(row.pk)
+    workqueue.notify_on_commit(row.pk)
     return operation
 
 
@@ -65,7 +65,7 @@ def supersede_operations(row: Cluster, *, error_code: str, message: str) -> None
         operation.error_code, operation.error_message = error_code, message
         operation.save()
         operation.steps.exclude(state=StepState.DONE).update(state=StepState.SKIPPED, waits_for="")
-    backups.give_up_wanted(row, message)
+    backups.fail_pending(row, message)
 
 
 def make_due(row: Cluster) -> None:
@@ -79,11 +79,11 @@ def make_due(row: Cluster) -> None:
     Cluster.objects.filter(pk=row.pk).update(
         conditions=row.conditions,
         failures=0,
-        deaths=0,
+        worker_crashes=0,
         start_attempts=0,
         start_after=None,
-        trial_ends_at=None,
+        rollout_deadline=None,
         due_at=Now(),
-        lease_epoch=F("lease_epoch") + 1,
+        fencing_token=F("fencing_token") + 1,
         lease_expires_at=None,
     )

@@ -13,11 +13,11 @@ from django.db.models.functions import Greatest, Now, Random
 from common.errors import Conflict
 from provisioning import placement
 from provisioning import selectors as read
+from provisioning.enums import BackupState, Phase, label_of
 from provisioning.models import IS_MANAGED, Backup, Cluster, Region
 from provisioning.services import drills
-from provisioning.services.trials import TRIAL
+from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from provisioning.spec import Lifecycle, is_managed
-from provisioning.states import BackupState, Phase, label_of
 from tenants import audit
 from tenants.actor import Actor
 
@@ -26,14 +26,14 @@ SPREAD_SECONDS = 0.1
 MAX_SPREAD_SECONDS = 300.0
 
 # Idle clusters are polled this many times more often in a region that is not being watched; see `reconciler`.
-UNHEARD_TIMES = 10
+UNWATCHED_POLL_FACTOR = 10
 
 # While a region is reachable, its last response time is written at most this often.
-ANSWERED_EVERY = timedelta(seconds=30)
+RESPONSE_WRITE_INTERVAL = timedelta(seconds=30)
 
 
 @dataclass(frozen=True, slots=True)
-class Departure:
+class Relocation:
     """A cluster in a draining region, with instructions for moving it out."""
 
     row: Cluster
@@ -48,7 +48,7 @@ class Departure:
 
 
 @transaction.atomic
-def begin_maintenance(*, actor: Actor, slug: str, note: str = "") -> Region:
+def start_maintenance(*, actor: Actor, slug: str, note: str = "") -> Region:
     """Stop making changes in a region. Requests are still accepted, and wait.
 
     Reconciliations in progress run to completion; see `Cluster.objects.leased`. Raises `Conflict` if the region is
@@ -71,8 +71,8 @@ def end_maintenance(*, actor: Actor, slug: str) -> Region:
     region = _lock_region(slug)
     if region.maintenance_since is None:
         raise Conflict("This region is not in maintenance.")
-    _extend_rollout_deadlines(region, region.maintenance_since, until=region.silent_since)
-    drills.call_off(region)
+    _extend_rollout_deadlines(region, region.maintenance_since, until=region.unreachable_since)
+    drills.cancel(region)
     Region.objects.filter(pk=slug).update(maintenance_since=None, maintenance_note="")
     _retry_waiting_clusters(region)
     audit.record(actor, action="operator.region.maintenance_ended", target=region)
@@ -80,7 +80,7 @@ def end_maintenance(*, actor: Actor, slug: str) -> Region:
 
 
 @transaction.atomic
-def begin_draining(*, actor: Actor, slug: str) -> Region:
+def start_draining(*, actor: Actor, slug: str) -> Region:
     """Stop accepting new clusters. Existing clusters are managed as usual until their owners move them.
 
     Raises `Conflict` if the region is already draining.
@@ -94,7 +94,7 @@ def begin_draining(*, actor: Actor, slug: str) -> Region:
 
 
 @transaction.atomic
-def end_draining(*, actor: Actor, slug: str) -> Region:
+def stop_draining(*, actor: Actor, slug: str) -> Region:
     """Accept new clusters again if the region is open. Raises `Conflict` if it is not draining."""
     region = _lock_region(slug)
     if region.draining_since is None:
@@ -104,14 +104,14 @@ def end_draining(*, actor: Actor, slug: str) -> Region:
     return _lock_region(slug)
 
 
-def note_answer(region: Region) -> None:
+def record_reachable(region: Region) -> None:
     """Record that a region responded. Normally one statement, which writes only if the stored time is old.
 
     If the region was unreachable, extend rollout deadlines by the lost time and resume waiting changes.
     """
-    if region.silent_since is not None and _clear_unreachable(region.pk):
+    if region.unreachable_since is not None and _clear_unreachable(region.pk):
         _retry_waiting_clusters(region)
-    is_outdated = Q(answered_at=None) | Q(answered_at__lt=Now() - ANSWERED_EVERY)
+    is_outdated = Q(answered_at=None) | Q(answered_at__lt=Now() - RESPONSE_WRITE_INTERVAL)
     Region.objects.filter(is_outdated, pk=region.pk).update(answered_at=Now())
 
 
@@ -123,10 +123,10 @@ def _clear_unreachable(slug: str) -> bool:
     holds the cluster's lock and needs the region's.
     """
     region = _lock_region(slug)
-    if region.silent_since is None:
+    if region.unreachable_since is None:
         return False
-    _extend_rollout_deadlines(region, region.silent_since, until=region.maintenance_since)
-    Region.objects.filter(pk=slug).update(answered_at=Now(), silent_since=None, silence="")
+    _extend_rollout_deadlines(region, region.unreachable_since, until=region.maintenance_since)
+    Region.objects.filter(pk=slug).update(answered_at=Now(), unreachable_since=None, unreachable_reason="")
     return True
 
 
@@ -136,29 +136,31 @@ def _extend_rollout_deadlines(region: Region, since: datetime, *, until: datetim
     `until` is the start of an overlapping interruption, which adds its own time when it ends. A rollout that started
     after `since` only gains the time since its start.
     """
-    started = Greatest(Value(since), F("trial_ends_at") - Value(TRIAL))
+    started = Greatest(Value(since), F("rollout_deadline") - Value(ROLLOUT_TIMEOUT))
     zero = Value(timedelta(0))
     lost = Greatest(ExpressionWrapper((Now() if until is None else Value(until)) - started, DurationField()), zero)
     if until is None or until > since:
-        rolling_out = Cluster.objects.managed().filter(region=region, trial_ends_at__gt=since)
-        rolling_out.update(trial_ends_at=F("trial_ends_at") + lost)
+        rolling_out = Cluster.objects.managed().filter(region=region, rollout_deadline__gt=since)
+        rolling_out.update(rollout_deadline=F("rollout_deadline") + lost)
 
 
-def note_silence(slug: str, reason: str) -> None:
+def record_unreachable(slug: str, reason: str) -> None:
     """Record that a region did not respond, and why. One or two statements."""
-    if not Region.objects.filter(pk=slug, silent_since=None).update(silent_since=Now(), silence=reason[:300]):
-        Region.objects.filter(pk=slug).exclude(silence=reason[:300]).update(silence=reason[:300])
+    if not Region.objects.filter(pk=slug, unreachable_since=None).update(
+        unreachable_since=Now(), unreachable_reason=reason[:300]
+    ):
+        Region.objects.filter(pk=slug).exclude(unreachable_reason=reason[:300]).update(unreachable_reason=reason[:300])
 
 
-def look_sooner(slug: str) -> None:
+def poll_sooner(slug: str) -> None:
     """Move idle clusters to the shorter polling interval after a region's watch has stopped."""
-    delay = ExpressionWrapper((F("due_at") - Now()) / Value(UNHEARD_TIMES), DurationField())
+    delay = ExpressionWrapper((F("due_at") - Now()) / Value(UNWATCHED_POLL_FACTOR), DurationField())
     Cluster.objects.managed().filter(region=slug, failures=0, due_at__gt=Now()).update(due_at=Now() + delay)
 
 
 def _retry_waiting_clusters(region: Region) -> None:
     """Retry a region's failing clusters soon, with jitter so that the region is not overloaded."""
-    waiting = Cluster.objects.live().filter(region=region, failures__gt=0, hold="", due_at__gt=Now())
+    waiting = Cluster.objects.live().filter(region=region, failures__gt=0, pause_reason="", due_at__gt=Now())
     spread = min(MAX_SPREAD_SECONDS, SPREAD_SECONDS * waiting.count())
     jitter = ExpressionWrapper(Value(timedelta(seconds=spread)) * Random(), DurationField())
     waiting.update(due_at=Now() + jitter, failures=0)
@@ -168,19 +170,19 @@ def _lock_region(slug: str) -> Region:
     return Region.objects.select_for_update(no_key=True).get(pk=slug)
 
 
-def departures(region: Region, limit: int) -> list[Departure]:
+def list_relocations(region: Region, limit: int) -> list[Relocation]:
     """Return a region's clusters, oldest first, each with instructions for moving it. Two queries. For operators."""
     newest = Backup.objects.filter(IS_MANAGED, cluster=OuterRef("pk"), state=BackupState.COMPLETED).order_by("-number")
-    rows = read.with_operation(Cluster.objects.live().filter(region=region)).select_related("organization", "plan_type")
+    rows = read.with_operation(Cluster.objects.live().filter(region=region)).select_related("organization", "size")
     rows = rows.annotate(backed_up_at=Subquery(newest.values("created_at")[:1])).order_by("created_at")
-    others = [other.place for other in read.regions() if other.pk != region.pk]
-    targets = ", ".join(capacity.slug for capacity in others if not placement.exclusion(capacity))
+    others = [other.capacity for other in read.regions() if other.pk != region.pk]
+    targets = ", ".join(capacity.slug for capacity in others if not placement.exclusion_reason(capacity))
     return [_build_relocation(row, targets) for row in rows[:limit]]
 
 
-def _build_relocation(row: Cluster, targets: str) -> Departure:
+def _build_relocation(row: Cluster, targets: str) -> Relocation:
     backed_up_at: datetime | None = row.backed_up_at  # type: ignore[attr-defined]
-    return Departure(row, read.phase_of(row), backed_up_at, _relocation_instructions(row, backed_up_at, targets))
+    return Relocation(row, read.phase_of(row), backed_up_at, _relocation_instructions(row, backed_up_at, targets))
 
 
 def _relocation_instructions(row: Cluster, backed_up_at: datetime | None, targets: str) -> str:
@@ -189,7 +191,7 @@ def _relocation_instructions(row: Cluster, backed_up_at: datetime | None, target
     if row.drill_of_id is not None:
         return "No action needed: it is a temporary copy for a restore test."
     if row.lifecycle == Lifecycle.DELETED:
-        window = f" after {placement.minute(row.delete_after)}" if row.delete_after else ""
+        window = f" after {placement.format_minute(row.delete_after)}" if row.delete_after else ""
         return f"No action needed: it will be deleted{window}."
     if not settings.BACKUP_STORE:
         return "The owner must delete it. It cannot be moved: this installation has no backup store."
@@ -200,5 +202,5 @@ def _relocation_instructions(row: Cluster, backed_up_at: datetime | None, target
         return f"The owner must {resume}back it up, create a cluster from the backup in {targets}, and delete this one."
     return (
         f"The owner must stop its job workers, take a new backup, create a cluster from it in {targets}, and delete "
-        f"this one. The latest backup lacks everything after {placement.minute(backed_up_at)}."
+        f"this one. The latest backup lacks everything after {placement.format_minute(backed_up_at)}."
     )

@@ -13,13 +13,13 @@ from django.db.models import Exists, F, OuterRef, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import ControlPlaneError
-from provisioning.errors import ChangeUnderWay, InMaintenance, NoPlace
+from provisioning.enums import OPEN_STATES, BackupReason, BackupState
+from provisioning.errors import InMaintenance, NoRegionAvailable, OperationInProgress
 from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
 from provisioning.services import drills
-from provisioning.services.wishes import back_up_cluster
+from provisioning.services.clusters import back_up_cluster
 from provisioning.spec import Lifecycle
-from provisioning.statements import is_away
-from provisioning.states import OPEN_STATES, BackupReason, BackupState
+from provisioning.sql import is_unavailable
 from tenants.actor import Actor, PrincipalKind
 from tenants.roles import Permission
 
@@ -28,10 +28,10 @@ logger = logging.getLogger(__name__)
 BATCH = 50
 
 # The delay before retrying a scheduled run that could not start.
-AGAIN_AFTER = timedelta(hours=1)
+RETRY_DELAY = timedelta(hours=1)
 
 # A restore test fails if its copy gets no capacity or is not healthy within this time.
-DRILL_PATIENCE = timedelta(hours=1)
+DRILL_TIMEOUT = timedelta(hours=1)
 
 
 def start_due_backups() -> int:
@@ -45,10 +45,10 @@ def _try_start(start: Callable[[dict[str, Any]], bool], row: dict[str, Any], fie
     try:
         return start(row)
     except Exception as error:  # error boundary: one cluster must not block the rest of the batch
-        if is_away(error):
+        if is_unavailable(error):
             raise
         logger.exception("scheduled run failed to start", extra={"cluster_id": row["pk"]})
-        Cluster.objects.filter(pk=row["pk"], **{field: row[field]}).update(**{field: Now() + AGAIN_AFTER})
+        Cluster.objects.filter(pk=row["pk"], **{field: row[field]}).update(**{field: Now() + RETRY_DELAY})
         return False
 
 
@@ -64,7 +64,7 @@ def _start_backup(row: dict[str, Any]) -> bool:
             back_up_cluster(actor=_schedule_actor(row), cluster_id=row["pk"], reason=BackupReason.SCHEDULED)
     except ControlPlaneError as error:
         logger.warning("scheduled backup not started: %s", error.code, extra={"cluster_id": row["pk"]})
-        Cluster.objects.filter(pk=row["pk"]).update(backup_due_at=Now() + AGAIN_AFTER)
+        Cluster.objects.filter(pk=row["pk"]).update(backup_due_at=Now() + RETRY_DELAY)
         return False
     return True
 
@@ -93,13 +93,13 @@ def _start_drill(row: dict[str, Any]) -> bool:
             drills.drill_backup(actor=_schedule_actor(row), backup_id=newest.pk)
     except ControlPlaneError as error:
         logger.warning("scheduled restore test not started: %s", error.code, extra={"cluster_id": row["pk"]})
-        if isinstance(error, ChangeUnderWay | NoPlace | InMaintenance):
-            Cluster.objects.filter(pk=row["pk"]).update(drill_due_at=Now() + DRILL_PATIENCE)
+        if isinstance(error, OperationInProgress | NoRegionAvailable | InMaintenance):
+            Cluster.objects.filter(pk=row["pk"]).update(drill_due_at=Now() + DRILL_TIMEOUT)
         return False
     return True
 
 
-def end_stale_drills() -> int:
+def fail_timed_out_drills() -> int:
     """Fail the restore tests whose copy was not healthy in time, and return their number."""
     return sum(_fail_if_timed_out(cluster_id) for cluster_id in list(_timed_out_copies().values_list("pk", flat=True)))
 
@@ -110,18 +110,18 @@ def _fail_if_timed_out(cluster_id: UUID) -> bool:
     row = _timed_out_copies().select_for_update(of=("self",), no_key=True).filter(pk=cluster_id).first()
     if row is None:
         return False
-    drills.note_failure(row, "The temporary copy was not healthy within an hour.")
+    drills.record_failure(row, "The temporary copy was not healthy within an hour.")
     return True
 
 
 def _timed_out_copies() -> QuerySet[Cluster]:
-    return drills.under_way().filter(created_at__lt=Now() - DRILL_PATIENCE, region__maintenance_since=None)
+    return drills.in_progress().filter(created_at__lt=Now() - DRILL_TIMEOUT, region__maintenance_since=None)
 
 
 def _idle_and_due(field: str) -> Any:
     """Return idle running clusters whose `field` is due, most overdue first. Skips regions in maintenance."""
     busy = Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
-    rows = Cluster.objects.managed().filter(lifecycle=Lifecycle.RUNNING, hold="", drill_of=None)
+    rows = Cluster.objects.managed().filter(lifecycle=Lifecycle.RUNNING, pause_reason="", drill_of=None)
     rows = rows.filter(region__maintenance_since=None)
     return rows.filter(~Exists(busy), **{f"{field}__lte": Now()}).order_by(F(field))
 

@@ -81,12 +81,12 @@ class OperatorAdmin(ModelAdmin):
             # Django later saves every many-to-many field that is still in `cleaned_data`.
             form.cleaned_data = {name: form.cleaned_data[name] for name in form.changed_data}
         verb = "changed" if change else "added"
-        action = f"operator.{obj._meta.model_name}.{verb}"
+        action = f"operator.{audit.kind_of(obj)}.{verb}"
         audit.record(operator_of(request), action=action, target=obj, changes=_changes(form))
 
     def delete_model(self, request: HttpRequest, obj: Model) -> None:
         """Record an audit event and delete the row."""
-        action = f"operator.{obj._meta.model_name}.removed"
+        action = f"operator.{audit.kind_of(obj)}.removed"
         audit.record(operator_of(request), action=action, target=obj, changes={"name": (str(obj), None)})
         super().delete_model(request, obj)
 
@@ -153,7 +153,7 @@ def _changed_columns(row: Model, form: ModelForm[Any]) -> list[str]:
 
 def _changes(form: ModelForm[Any]) -> Mapping[str, tuple[object, object]]:
     return {
-        name: (_normalize(form.initial.get(name)), _normalize(form.cleaned_data.get(name)))
+        audit.key_of(form.instance, name): (_normalize(form.initial.get(name)), _normalize(form.cleaned_data.get(name)))
         for name in form.changed_data
     }
 

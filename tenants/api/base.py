@@ -48,7 +48,7 @@ def page_response(items: Slice[Any], serialize: Callable[[Any], dict[str, Any]])
     return Response({"items": [serialize(item) for item in items], "next_cursor": items.next_cursor or None})
 
 
-def page_shape(name: str, item: type[serializers.Serializer[Any]]) -> type[serializers.Serializer[Any]]:
+def page_serializer(name: str, item: type[serializers.Serializer[Any]]) -> type[serializers.Serializer[Any]]:
     """Return a serializer for a page of these items, for the OpenAPI document."""
     fields = {"items": item(many=True), "next_cursor": serializers.CharField(allow_null=True)}
     return type(f"{name}Page", (serializers.Serializer,), fields)

@@ -17,12 +17,12 @@ from tenants import idempotency
 from tenants.actor import PrincipalKind
 from tenants.api.base import actor_in
 from tenants.api.strict import StrictView
-from tenants.idempotency import Answer
+from tenants.idempotency import StoredResponse
 
 KEY_HEADER = "Idempotency-Key"
 REPLAY_HEADER = "Idempotent-Replay"
 
-SHOWN_BEFORE = (
+SECRET_OMITTED_NOTICE = (
     "This is a replayed response, so the secret is omitted. It was shown once, in the first response. If it is lost, "
     "add a second secret and revoke this one."
 )
@@ -57,10 +57,10 @@ def idempotent(*, secret_fields: Sequence[str] = (), is_personal: bool = False) 
             if is_personal and actor.kind is PrincipalKind.PERSON:
                 actor = replace(actor, organization_id=None)
             reservation = idempotency.begin(actor=actor, key=key, fingerprint=fingerprint)
-            if isinstance(reservation, Answer):
+            if isinstance(reservation, StoredResponse):
                 return _replay(reservation)
             response = handler(view, request, *args, **kwargs)
-            idempotency.finish(reservation, _answer(response, secret_fields))
+            idempotency.finish(reservation, _to_stored(response, secret_fields))
             return response
 
         wrapper.is_idempotent = True  # type: ignore[attr-defined]  # read by the test that every write handler has it
@@ -69,13 +69,15 @@ def idempotent(*, secret_fields: Sequence[str] = (), is_personal: bool = False) 
     return decorate
 
 
-def _answer(response: HttpResponse, secret_fields: Sequence[str]) -> Answer:
+def _to_stored(response: HttpResponse, secret_fields: Sequence[str]) -> StoredResponse:
     data = _redact(response.data, secret_fields) if isinstance(response, Response) else None
     body = "" if data is None else JSONRenderer().render(data).decode()
-    return Answer(response.status_code, body, {name: response[name] for name in _REPLAYED_HEADERS if name in response})
+    return StoredResponse(
+        response.status_code, body, {name: response[name] for name in _REPLAYED_HEADERS if name in response}
+    )
 
 
-def _replay(stored: Answer) -> HttpResponse:
+def _replay(stored: StoredResponse) -> HttpResponse:
     headers = dict(stored.headers) | {REPLAY_HEADER: "true"}
     return HttpResponse(stored.body, status=stored.status, content_type="application/json", headers=headers)
 
@@ -91,4 +93,4 @@ def _redact(data: Any, secret_fields: Sequence[str]) -> Any:
             holder = holder.get(parent) or {}
         if name in holder:
             holder[name] = None
-    return redacted | {"notice": SHOWN_BEFORE}
+    return redacted | {"notice": SECRET_OMITTED_NOTICE}

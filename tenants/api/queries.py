@@ -29,7 +29,7 @@ class Flag(serializers.BooleanField):
         return bool(data == "true")
 
 
-class Choice(serializers.ChoiceField):
+class ChoiceParameter(serializers.ChoiceField):
     """An optional parameter whose error message lists the choices."""
 
     def __init__(self, values: Any, **options: Any) -> None:
@@ -81,14 +81,14 @@ class MemberQuery(PageQuery):
     """Filters for members."""
 
     email = serializers.EmailField(required=False, source="user__email__iexact")
-    role = Choice(Role)
+    role = ChoiceParameter(Role)
 
 
 class InvitationQuery(PageQuery):
     """Filters for invitations."""
 
     email = serializers.EmailField(required=False, source="email__iexact")
-    role = Choice(Role)
+    role = ChoiceParameter(Role)
 
 
 class AuditQuery(PageQuery):

@@ -122,7 +122,7 @@ def _issue_or_refuse(request: HttpRequest) -> HttpResponse:
     # it for engine tokens, and when the request included ignored scopes such as `openid`.
     if issued.scope and set(parsed.scopes) <= API_SCOPES:
         body["scope"] = issued.scope
-    return _answer(200, body)
+    return _json_response(200, body)
 
 
 def _read_request(request: HttpRequest) -> TokenRequest:
@@ -202,10 +202,10 @@ def _parse_basic_auth(header: str) -> tuple[str, str]:
 
 
 def _error(status: int, error: str, description: str) -> HttpResponse:
-    return _answer(status, {"error": error, "error_description": description})
+    return _json_response(status, {"error": error, "error_description": description})
 
 
-def _answer(status: int, body: dict[str, Any]) -> HttpResponse:
+def _json_response(status: int, body: dict[str, Any]) -> HttpResponse:
     response = JsonResponse(body, status=status)
     response["Cache-Control"] = "no-store"
     response["Pragma"] = "no-cache"

@@ -5,12 +5,12 @@ from __future__ import annotations
 from django.urls import URLPattern, path
 
 from tenants.api import views
-from tenants.api.views import PlanOf, Plans
+from tenants.api.views import PlanLookup, PlanOf
 
 
 def routes(*, plan_of: PlanOf) -> list[URLPattern]:
     """Return the URL patterns. `plan_of` is injected because `tenants` must not import `billing`."""
-    plans = Plans(plan_of)
+    plans = PlanLookup(plan_of)
     credential = "api-credentials/<uuid:credential_id>"
     return [
         path("me", views.MeView.as_view()),

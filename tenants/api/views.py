@@ -14,14 +14,14 @@ from rest_framework.response import Response
 
 from tenants import selectors, services
 from tenants.api import serializers as shapes
-from tenants.api.base import actor_in, page_response, page_shape, read_body
+from tenants.api.base import actor_in, page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import AuditQuery, InvitationQuery, MemberQuery, NameQuery
 from tenants.api.strict import StrictView, accepts
 from tenants.services import NewSecret
 
 
-class PlanTerms(Protocol):
+class PlanLimits(Protocol):
     """A plan's limits. `tenants` must not import `billing`, so the URL configuration injects the lookup."""
 
     slug: Any
@@ -31,14 +31,14 @@ class PlanTerms(Protocol):
     max_credentials_per_cluster: Any
 
 
-PlanOf = Callable[[UUID], PlanTerms]
+PlanOf = Callable[[UUID], PlanLimits]
 
 
-def _not_mounted(organization_id: UUID) -> PlanTerms:
+def _not_mounted(organization_id: UUID) -> PlanLimits:
     raise ImproperlyConfigured("mount these views with tenants.api.urls.routes(plan_of=...)")
 
 
-class Plans:
+class PlanLookup:
     """Looks up an organization's plan for the views that need it."""
 
     def __init__(self, plan_of: PlanOf) -> None:
@@ -52,7 +52,7 @@ class Plans:
 class PlanView(StrictView):
     """A view that needs the organization's plan."""
 
-    plans = Plans(_not_mounted)
+    plans = PlanLookup(_not_mounted)
 
 
 class MeView(StrictView):
@@ -76,7 +76,7 @@ class OrganizationsView(StrictView):
     """The user's organizations."""
 
     @extend_schema(
-        operation_id="list_organizations", responses=page_shape("OrganizationEntry", shapes.OrganizationEntryShape)
+        operation_id="list_organizations", responses=page_serializer("OrganizationEntry", shapes.OrganizationEntryShape)
     )
     @accepts(NameQuery)
     def get(self, request: Request) -> Response:
@@ -140,7 +140,7 @@ class TransferView(StrictView):
 class MembersView(StrictView):
     """The organization's members."""
 
-    @extend_schema(operation_id="list_members", responses=page_shape("Member", shapes.MemberShape))
+    @extend_schema(operation_id="list_members", responses=page_serializer("Member", shapes.MemberShape))
     @accepts(MemberQuery)
     def get(self, request: Request) -> Response:
         """List members, newest first."""
@@ -172,7 +172,7 @@ class InvitationsView(PlanView):
 
     @extend_schema(
         operation_id="list_invitations",
-        responses=page_shape("Invitation", shapes.InvitationShape),
+        responses=page_serializer("Invitation", shapes.InvitationShape),
     )
     @accepts(InvitationQuery)
     def get(self, request: Request) -> Response:
@@ -233,7 +233,7 @@ class AuditEventsView(StrictView):
 
     @extend_schema(
         operation_id="list_audit_events",
-        responses=page_shape("AuditEvent", shapes.AuditEventShape),
+        responses=page_serializer("AuditEvent", shapes.AuditEventShape),
     )
     @accepts(AuditQuery)
     def get(self, request: Request) -> Response:
@@ -247,7 +247,7 @@ class ApiCredentialsView(StrictView):
 
     @extend_schema(
         operation_id="list_api_credentials",
-        responses=page_shape("Credential", shapes.CredentialShape),
+        responses=page_serializer("Credential", shapes.CredentialShape),
     )
     @accepts(NameQuery)
     def get(self, request: Request) -> Response:
@@ -265,7 +265,7 @@ class ApiCredentialsView(StrictView):
         """Create a credential. Its secret appears only in this response."""
         body = read_body(shapes.ApiCredentialBody, request)
         created = services.create_credential(actor=actor_in(request), **body)
-        return Response(show_new_credential(actor_in(request), created), status=status.HTTP_201_CREATED)
+        return Response(serialize_new_credential(actor_in(request), created), status=status.HTTP_201_CREATED)
 
 
 class ApiCredentialView(StrictView):
@@ -321,7 +321,7 @@ class ApiCredentialSecretView(StrictView):
         return _no_content()
 
 
-def show_new_credential(actor: Any, created: NewSecret) -> dict[str, Any]:
+def serialize_new_credential(actor: Any, created: NewSecret) -> dict[str, Any]:
     """Serialize a new credential with its secret."""
     credential = selectors.credential(actor, created.credential.pk)
     return dict(shapes.CredentialShape(credential).data) | {

@@ -6,10 +6,10 @@ from tenants.services.accounts import record_account_change
 from tenants.services.credentials import (
     NewSecret,
     add_secret,
-    advance_audience,
     close_audience,
     create_credential,
     ensure_signing_key,
+    increment_token_version,
     open_audience,
     revoke_credential,
     revoke_secret,
@@ -17,7 +17,7 @@ from tenants.services.credentials import (
     update_credential,
 )
 from tenants.services.invitations import accept_invitation, invite_member, resend_invitation, revoke_invitation
-from tenants.services.mails import queue_mail, sweep_mail
+from tenants.services.mails import queue_mail, send_overdue_mail
 from tenants.services.organizations import (
     change_role,
     create_organization,
@@ -31,12 +31,12 @@ __all__ = [
     "NewSecret",
     "accept_invitation",
     "add_secret",
-    "advance_audience",
     "change_role",
     "close_audience",
     "create_credential",
     "create_organization",
     "ensure_signing_key",
+    "increment_token_version",
     "invite_member",
     "leave_organization",
     "open_audience",
@@ -49,7 +49,7 @@ __all__ = [
     "revoke_invitation",
     "revoke_secret",
     "rotate_signing_key",
-    "sweep_mail",
+    "send_overdue_mail",
     "transfer_ownership",
     "update_credential",
 ]

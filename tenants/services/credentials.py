@@ -19,7 +19,7 @@ from common.errors import EntitlementExceeded, InvalidRequest, NotFound
 from tenants import audit, tokens
 from tenants.actor import Actor
 from tenants.audit import Changes
-from tenants.clock import database_now
+from tenants.db_time import database_now
 from tenants.errors import CredentialLimit, NameTaken
 from tenants.models import Audience, Credential, CredentialSecret
 from tenants.naming import clean_name
@@ -183,19 +183,21 @@ def revoke_credential(*, actor: Actor, credential_id: UUID, audience_id: UUID | 
 # --- Audiences: for provisioning, which has already authorized the actor ----------------------------------------------
 
 
-def open_audience(*, organization_id: UUID, audience_id: UUID | None = None, epoch: int = 1) -> Audience:
+def open_audience(*, organization_id: UUID, audience_id: UUID | None = None, token_version: int = 1) -> Audience:
     """Create the audience of a new cluster, with the cluster's id as `audience_id` or with a random id.
 
     An adopted cluster passes the `token_version` that its engine already expects.
     """
-    return Audience.objects.create(pk=audience_id or uuid4(), organization_id=organization_id, epoch=epoch)
+    return Audience.objects.create(
+        pk=audience_id or uuid4(), organization_id=organization_id, token_version=token_version
+    )
 
 
 @transaction.atomic
-def advance_audience(audience_id: UUID) -> int:
+def increment_token_version(audience_id: UUID) -> int:
     """Increment and return the token version. An engine started with it rejects all earlier tokens."""
-    Audience.objects.filter(pk=audience_id).update(epoch=F("epoch") + 1)
-    return Audience.objects.values_list("epoch", flat=True).get(pk=audience_id)
+    Audience.objects.filter(pk=audience_id).update(token_version=F("token_version") + 1)
+    return Audience.objects.values_list("token_version", flat=True).get(pk=audience_id)
 
 
 def close_audience(audience_id: UUID) -> None:

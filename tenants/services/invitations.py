@@ -15,7 +15,7 @@ from django.db.models.functions import Now
 from common.errors import EntitlementExceeded, NotFound, NotPermitted
 from tenants import audit, tokens
 from tenants.actor import Actor, PrincipalKind
-from tenants.clock import database_now
+from tenants.db_time import database_now
 from tenants.errors import InvalidMember, InvitationUnusable
 from tenants.models import Invitation, MailKind, Membership, Organization
 from tenants.roles import Permission

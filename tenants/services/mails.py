@@ -34,7 +34,7 @@ def queue_mail(
     transaction.on_commit(notify_worker, robust=True)
 
 
-def sweep_mail(limit: int = 20) -> int:
+def send_overdue_mail(limit: int = 20) -> int:
     """Send mails whose task was lost or whose last attempt failed, and return how many were sent.
 
     The clock process calls this. Concurrent calls are safe because each mail is claimed. A call stops when the mail

@@ -18,15 +18,15 @@ from tenants import services as tenancy
 from tenants.models import Organization
 from tests.conftest import set_role
 from tests.factories import Person, make_credential, make_invitation, unique
-from tests.provisioning.conftest import ask, region
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.conftest import cluster_request, region
+from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup
 
 __all__ = ["region"]
 
 
 @dataclass(frozen=True)
-class Belongings:
+class TenantResources:
     """One resource of every kind, with the ids that routes take."""
 
     owner: Person
@@ -39,15 +39,15 @@ class Belongings:
         return self.ids | (self.api_ids if "api-credentials" in pattern else {})
 
     @property
-    def marks(self) -> set[str]:
+    def private_values(self) -> set[str]:
         """The ids and user-chosen names that must never leak to another organization."""
         names = {self.owner.organization.name, self.cluster.name, self.owner.user.email}
         return set(self.ids.values()) | set(self.api_ids.values()) | names
 
 
-def make_belongings(owner: Person, developer: Person) -> Belongings:
+def make_resources(owner: Person, developer: Person) -> TenantResources:
     """Give an organization a cluster with its operation and backup, credentials of both kinds, and an invitation."""
-    operation = services.create_cluster(actor=owner.actor, request=ask(name=unique("orders")))
+    operation = services.create_cluster(actor=owner.actor, request=cluster_request(name=unique("orders")))
     Cluster.objects.filter(pk=operation.cluster_id).update(endpoint_grpc="localhost:26500")
     worker = access.create_credential(actor=owner.actor, cluster_id=operation.cluster_id, name=unique("worker"))
     rest = make_credential(owner, scopes=("clusters:read",))
@@ -64,18 +64,18 @@ def make_belongings(owner: Person, developer: Person) -> Belongings:
         "invitation_id": str(invitation.pk),
     }
     api_ids = {"credential_id": str(rest.credential.pk), "secret_id": str(rest.secret_row.pk)}
-    return Belongings(owner, operation.cluster, ids, api_ids)
+    return TenantResources(owner, operation.cluster, ids, api_ids)
 
 
 @pytest.fixture
-def acorns(alice: Person, bob: Person, region: PretendRegion) -> Belongings:
+def resources(alice: Person, bob: Person, region: FakeRegion) -> TenantResources:
     """Create Acorn's resources."""
     tenancy.ensure_signing_key()
     Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
-    return make_belongings(alice, bob)
+    return make_resources(alice, bob)
 
 
-def imprint(organization: Organization) -> dict[str, Any]:
+def fingerprint_rows(organization: Organization) -> dict[str, Any]:
     """Return a fingerprint of every row that belongs to an organization, by table."""
     fingerprints: dict[str, Any] = {}
     with connection.cursor() as cursor:
@@ -94,7 +94,7 @@ def imprint(organization: Organization) -> dict[str, Any]:
 
 
 @contextmanager
-def undone() -> Iterator[None]:
+def rolled_back() -> Iterator[None]:
     """Roll back whatever the block writes, and switch back to the system role."""
     with transaction.atomic():
         yield

@@ -24,11 +24,11 @@ from django_migration_linter.sql_analyser.postgresql import PostgresqlAnalyser
 from tests.architecture.migration_sql import Part, Statement, parts_of
 
 # The baseline migrations predate the first release, so they never run in an upgrade.
-OURS = ("tenants", "billing", "provisioning")
-BASELINE = frozenset((app, name) for app in OURS for name in ("0001_initial", "0002_row_level_security"))
+PROJECT_APPS = ("tenants", "billing", "provisioning")
+BASELINE = frozenset((app, name) for app in PROJECT_APPS for name in ("0001_initial", "0002_row_level_security"))
 
 # Operators fill these tables by hand, so locks on them are brief. Any other table may be large.
-SHORT_TABLES = frozenset(
+SMALL_TABLES = frozenset(
     {
         "billing_plan",
         "provisioning_channel",
@@ -42,7 +42,7 @@ SHORT_TABLES = frozenset(
 SLOW = frozenset({"CREATE_INDEX", "DROP_INDEX", "REINDEX", "ADD_UNIQUE", "ADD_CONSTRAINT", "REWRITE", "VALIDATE"})
 
 # The first duplicates CREATE_INDEX. The others are style checks.
-NOT_ASKED = ("CREATE_INDEX_EXCLUSIVE", "RUNPYTHON_ARGS_NAMING_CONVENTION", "RUNPYTHON_MODEL_VARIABLE_NAME")
+EXCLUDED_CHECKS = ("CREATE_INDEX_EXCLUSIVE", "RUNPYTHON_ARGS_NAMING_CONVENTION", "RUNPYTHON_MODEL_VARIABLE_NAME")
 
 # Code -> (problem, remedy).
 RULES = {
@@ -169,7 +169,7 @@ class Finding:
         return f"{self.code} {self.where}".strip()
 
     @property
-    def sentence(self) -> str:
+    def message(self) -> str:
         """The problem, the remedy, and how to declare an exception."""
         problem, remedy = RULES[self.code]
         return (
@@ -178,11 +178,11 @@ class Finding:
         )
 
 
-def refusals(migration: Migration, state: ProjectState, connection: BaseDatabaseWrapper) -> list[str]:
+def lint_migration(migration: Migration, state: ProjectState, connection: BaseDatabaseWrapper) -> list[str]:
     """Return a message for each violation. `state` is the model state before the migration."""
     found = set(_findings(migration, parts_of(migration, state, connection)))
     exceptions: Mapping[str, str] = getattr(migration, "exceptions", {})
-    messages = [finding.sentence for finding in sorted(found) if finding.key not in exceptions]
+    messages = [finding.message for finding in sorted(found) if finding.key not in exceptions]
     messages += [
         f"the exception “{key}” matches nothing in this migration. Remove it."
         for key in exceptions.keys() - {finding.key for finding in found}
@@ -204,7 +204,7 @@ def _findings(migration: Migration, parts: list[Part]) -> Iterator[Finding]:
         yield from _check_data_functions(part)
         yield from _check_removed_fields(part, migration.app_label)
         for finding in _check_sql(statements):
-            is_small = finding.code in SLOW and finding.where.split(".")[0] in SHORT_TABLES
+            is_small = finding.code in SLOW and finding.where.split(".")[0] in SMALL_TABLES
             if not is_small and not (finding.code == "ALTER_COLUMN" and _widens(part, migration.app_label)):
                 yield finding
     yield from _check_combinations(migration, kept)
@@ -215,7 +215,7 @@ def _check_sql(statements: list[Statement]) -> Iterator[Finding]:
         sorted(statements, key=lambda statement: statement.where), key=lambda statement: statement.where
     ):
         # The sort is stable, so statements on the same column keep their order.
-        analyser = Analyser(NOT_ASKED)
+        analyser = Analyser(EXCLUDED_CHECKS)
         analyser.analyse([statement.text for statement in group])
         yield from (Finding(issue.code, where) for issue in (*analyser.errors, *analyser.warnings))
 
@@ -225,7 +225,7 @@ def _check_data_functions(part: Part) -> Iterator[Finding]:
     if isinstance(operation, RunSQL) and not operation.reversible:
         yield Finding("RUNSQL_REVERSIBLE", "RunSQL")
     if isinstance(operation, RunPython):
-        linter = MigrationLinter(no_cache=True, no_output=True, exclude_migration_tests=NOT_ASKED)
+        linter = MigrationLinter(no_cache=True, no_output=True, exclude_migration_tests=EXCLUDED_CHECKS)
         errors, _, warnings = linter.lint_runpython(operation)
         name = getattr(operation.code, "__name__", "RunPython")  # a `partial` has none
         yield from (Finding(issue.code, name) for issue in (*errors, *warnings))

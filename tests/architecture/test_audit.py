@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 
 from provisioning import services
+from provisioning.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
-from provisioning.states import OperationState
 from tenants.models import AuditEvent
-from tests.architecture.conftest import Belongings, undone
+from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.routes import Route, all_routes
 from tests.architecture.test_permissions import body_of
 from tests.conftest import RestClient, WebClient, set_role
@@ -35,7 +35,7 @@ WITHOUT_EVENT = {
     "/clusters/<uuid:cluster_id>/upgrade/plan": "shows a preview",
 }
 # Pages of allauth and of Django's admin: see tests/tenants/test_accounts.py and tests/operator_site.
-OTHERS = ("/accounts/", "/operator/")
+THIRD_PARTY_PREFIXES = ("/accounts/", "/operator/")
 # Only the invitee can call these: see the last test.
 ACCEPTING = ("/api/v1/invitations/accept", "/invitations/<str:token>/accept")
 
@@ -75,7 +75,7 @@ FORMS: dict[str, dict[str, Any]] = {
 }
 
 
-def writing(prefix: str) -> list[tuple[str, Route]]:
+def write_routes(prefix: str) -> list[tuple[str, Route]]:
     """Return the method and route of every request that may write."""
     exempt = (*WITHOUT_EVENT, *ACCEPTING)
     routes = [route for route in all_routes(prefix) if route.pattern not in exempt]
@@ -83,11 +83,11 @@ def writing(prefix: str) -> list[tuple[str, Route]]:
         (method, route)
         for route in sorted(routes, key=lambda route: route.pattern)
         for method in route.methods
-        if method != "get" and not route.pattern.startswith(OTHERS)
+        if method != "get" and not route.pattern.startswith(THIRD_PARTY_PREFIXES)
     ]
 
 
-def set_the_scene(acorns: Belongings, route: Route) -> dict[str, str]:
+def prepare_cluster(acorns: TenantResources, route: Route) -> dict[str, str]:
     """Put the cluster in a state that allows the change, and return the ids that the route needs."""
     actor, cluster_id = acorns.owner.actor, acorns.cluster.pk
     ids, action = acorns.ids_for(route.pattern), route.pattern.rpartition("/")[2]
@@ -107,13 +107,13 @@ def set_the_scene(acorns: Belongings, route: Route) -> dict[str, str]:
     return ids
 
 
-def events_besides(known: set[Any]) -> list[AuditEvent]:
+def events_except(known: set[Any]) -> list[AuditEvent]:
     """Return the events of all organizations that are not in `known`."""
     set_role("flowplane_system")
     return list(AuditEvent.objects.exclude(pk__in=known))
 
 
-def must_be_one(events: list[AuditEvent], person: Person, response: Any) -> None:
+def assert_one_event(events: list[AuditEvent], person: Person, response: Any) -> None:
     """Assert one event per changed object, attributed to the user and the request."""
     context = f"{response.request['REQUEST_METHOD']} {response.request['PATH_INFO']} returned {response.status_code}"
     # An ownership transfer changes two members and records an event for each.
@@ -125,57 +125,59 @@ def must_be_one(events: list[AuditEvent], person: Person, response: Any) -> None
 
 
 @pytest.fixture
-def ready(acorns: Belongings) -> Belongings:
+def ready(resources: TenantResources) -> TenantResources:
     """Return Acorn's resources, with a healthy cluster."""
-    make_healthy(acorns.cluster)
-    return acorns
+    make_healthy(resources.cluster)
+    return resources
 
 
-def test_api_change_records_one_event(ready: Belongings, alice: Person, api: Callable[[Person], RestClient]) -> None:
+def test_api_change_records_one_event(
+    ready: TenantResources, alice: Person, api: Callable[[Person], RestClient]
+) -> None:
     client, known = api(alice), set(AuditEvent.objects.values_list("pk", flat=True))
-    for method, route in writing("/api/"):
+    for method, route in write_routes("/api/"):
         body = BODIES.get((method, route.pattern), body_of(method, route, ready))
-        with undone():
-            ids = set_the_scene(ready, route)
-            before = known | {event.pk for event in events_besides(known)}
+        with rolled_back():
+            ids = prepare_cluster(ready, route)
+            before = known | {event.pk for event in events_except(known)}
             response = getattr(client, method)(route.address(ids), body, format="json")
             assert 200 <= response.status_code < 300, (method, route.pattern, response.content)
-            must_be_one(events_besides(before), alice, response)
+            assert_one_event(events_except(before), alice, response)
 
 
 def test_console_change_records_one_event(
-    ready: Belongings, alice: Person, browser: Callable[[Person], WebClient]
+    ready: TenantResources, alice: Person, browser: Callable[[Person], WebClient]
 ) -> None:
     client, known = browser(alice), set(AuditEvent.objects.values_list("pk", flat=True))
     changed = 0
-    for _, route in writing("/"):
+    for _, route in write_routes("/"):
         if route.pattern.startswith("/api/"):
             continue
-        with undone():
-            ids = set_the_scene(ready, route)
-            before = known | {event.pk for event in events_besides(known)}
+        with rolled_back():
+            ids = prepare_cluster(ready, route)
+            before = known | {event.pk for event in events_except(known)}
             cluster = Cluster.objects.get(pk=ready.cluster.pk)
             confirmation = {"generation": cluster.spec_generation, "typed_name": cluster.name}
             response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}))
             if response.status_code != 405:  # 405: a read-only page
-                must_be_one(events_besides(before), alice, response)
+                assert_one_event(events_except(before), alice, response)
                 changed += 1
     assert changed > len(FORMS)
 
 
 def test_accepting_an_invitation_records_one_event_in_the_inviting_organization(
-    ready: Belongings, api: Callable[[Person], RestClient], browser: Callable[[Person], WebClient]
+    ready: TenantResources, api: Callable[[Person], RestClient], browser: Callable[[Person], WebClient]
 ) -> None:
     guest, acorn = make_person(), ready.owner.organization
     known = set(AuditEvent.objects.values_list("pk", flat=True))
     for pattern in ACCEPTING:
-        with undone():
+        with rolled_back():
             _, token = make_invitation(acorn, email=guest.user.email)
             response: Any
             if pattern.startswith("/api/"):
                 response = api(guest).post(pattern, {"token": token}, format="json")
             else:
                 response = browser(guest).post(Route(pattern, None).address({"token": token}))
-            events = events_besides(known)
-            must_be_one(events, guest, response)
+            events = events_except(known)
+            assert_one_event(events, guest, response)
             assert events[0].organization_id == acorn.pk

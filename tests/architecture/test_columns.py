@@ -10,8 +10,15 @@ from django.apps import apps
 from django.contrib.postgres.fields import ArrayField
 from django.db import connection, models
 
-OURS = ("tenants", "billing", "provisioning")
-ROOMY = (models.CharField, models.TextField, models.JSONField, models.BinaryField, ArrayField, models.FileField)
+PROJECT_APPS = ("tenants", "billing", "provisioning")
+FREE_FORM_FIELDS = (
+    models.CharField,
+    models.TextField,
+    models.JSONField,
+    models.BinaryField,
+    ArrayField,
+    models.FileField,
+)
 
 # Column -> its content.
 REASONS = {
@@ -119,30 +126,32 @@ THIRD_PARTY = {
 }
 
 
-def roomy_columns() -> set[str]:
+def free_form_columns() -> set[str]:
     """Return the project's columns that could hold arbitrary data."""
     return {
         f"{model._meta.label}.{field.name}"
-        for app in OURS
+        for app in PROJECT_APPS
         for model in apps.get_app_config(app).get_models(include_auto_created=True)
         for field in model._meta.local_fields
-        if isinstance(field, ROOMY)
+        if isinstance(field, FREE_FORM_FIELDS)
     }
 
 
 def test_every_free_form_column_is_listed() -> None:
-    assert roomy_columns() - REASONS.keys() == set(), (
+    assert free_form_columns() - REASONS.keys() == set(), (
         "describe what these columns hold, and why it is not workflow state"
     )
 
 
 def test_every_listed_column_exists() -> None:
-    assert REASONS.keys() - roomy_columns() == set()
+    assert REASONS.keys() - free_form_columns() == set()
 
 
 def test_every_third_party_table_is_listed() -> None:
     third_party_models = {
-        model._meta.label for model in apps.get_models() if model._meta.app_label not in OURS and model._meta.managed
+        model._meta.label
+        for model in apps.get_models()
+        if model._meta.app_label not in PROJECT_APPS and model._meta.managed
     }
     assert third_party_models == THIRD_PARTY.keys()
 

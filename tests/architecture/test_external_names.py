@@ -7,7 +7,7 @@ from pathlib import Path
 from drf_spectacular.generators import SchemaGenerator
 
 from common.errors import ControlPlaneError
-from provisioning import spec, states
+from provisioning import enums, spec
 
 ROOT = Path(__file__).parents[2]
 PINNED = Path(__file__).with_name("external_names.txt")
@@ -33,7 +33,7 @@ def current_names():
     for name, schema in document["components"]["schemas"].items():
         yield from ((f"schema.{name}", field) for field in schema.get("properties", ()))
     yield from (("error", code) for code in error_codes(ControlPlaneError))
-    for enum in (*vars(spec).values(), *vars(states).values()):
+    for enum in (*vars(spec).values(), *vars(enums).values()):
         if isinstance(enum, type) and issubclass(enum, StrEnum):
             yield from (("enum", member.value) for member in enum)
     source = "".join(path.read_text() for package in (*APPS, "config") for path in (ROOT / package).rglob("*.py"))

@@ -28,7 +28,7 @@ from django.db.models.functions import Now
 
 from embedded.setup import CHECKOUT
 from provisioning.models import Cluster
-from tests.architecture.migration_rules import BASELINE, NOT_ASKED, OURS, RULES, Analyser, refusals
+from tests.architecture.migration_rules import BASELINE, EXCLUDED_CHECKS, PROJECT_APPS, RULES, Analyser, lint_migration
 from tests.architecture.migration_sql import statements
 
 pytestmark = pytest.mark.django_db
@@ -48,10 +48,10 @@ def loader() -> MigrationLoader:
     return MigrationLoader(None)
 
 
-def newer() -> list[tuple[str, str]]:
+def migrations_after_baseline() -> list[tuple[str, str]]:
     """Return the project's migrations that may be applied while the previous release is running."""
     known = MigrationLoader(None).disk_migrations
-    return sorted(key for key in known if key[0] in OURS and key not in BASELINE)
+    return sorted(key for key in known if key[0] in PROJECT_APPS and key not in BASELINE)
 
 
 def test_baseline_migrations_exist(loader: MigrationLoader) -> None:
@@ -63,16 +63,18 @@ def test_every_migration_leaves_the_previous_release_working(
 ) -> None:
     violations = [
         message
-        for key in newer()
-        for message in refusals(loader.disk_migrations[key], loader.project_state(key, at_end=False), database)
+        for key in migrations_after_baseline()
+        for message in lint_migration(loader.disk_migrations[key], loader.project_state(key, at_end=False), database)
     ]
     assert not violations, "\n\n".join(["These migrations would break the running release:", *violations])
 
 
-def judged(database: BaseDatabaseWrapper, *operations: Operation, **attributes: Any) -> list[str]:
+def lint(database: BaseDatabaseWrapper, *operations: Operation, **attributes: Any) -> list[str]:
     """Return the linter's messages for a provisioning migration with these operations."""
     migration_class = type("Migration", (migrations.Migration,), {"operations": list(operations), **attributes})
-    return refusals(migration_class("0099_throwaway", "provisioning"), MigrationLoader(None).project_state(), database)
+    return lint_migration(
+        migration_class("0099_throwaway", "provisioning"), MigrationLoader(None).project_state(), database
+    )
 
 
 def codes(messages: list[str]) -> set[str]:
@@ -96,7 +98,7 @@ def fill(apps: Apps, schema_editor: BaseDatabaseSchemaEditor) -> None:
     raise AssertionError("the linter must not run the migration")
 
 
-def fill_todays_model(apps: Apps, schema_editor: BaseDatabaseSchemaEditor) -> None:
+def fill_current_model(apps: Apps, schema_editor: BaseDatabaseSchemaEditor) -> None:
     Cluster.objects.update(failures=0)
 
 
@@ -155,7 +157,7 @@ BAD: list[tuple[str, set[str], list[Operation]]] = [
         [AddConstraintNotValid("cluster", CHECK), ValidateConstraint("cluster", "cluster_failures")],
     ),
     ("a function without reverse", {"RUNPYTHON_REVERSIBLE"}, [data(reverse=None)]),
-    ("a function with the current model", {"RUNPYTHON_MODEL_IMPORT"}, [data(fill_todays_model)]),
+    ("a function with the current model", {"RUNPYTHON_MODEL_IMPORT"}, [data(fill_current_model)]),
     ("a script without reverse", {"RUNSQL_REVERSIBLE"}, [sql("UPDATE provisioning_cluster SET failures = 0", None)]),
     ("a function with a schema change", {"BACKFILL"}, [add(models.IntegerField(null=True)), data()]),
     (
@@ -181,7 +183,7 @@ BAD: list[tuple[str, set[str], list[Operation]]] = [
 def test_unsafe_migration_is_rejected(
     database: BaseDatabaseWrapper, expected: set[str], operations: list[Operation]
 ) -> None:
-    messages = judged(database, *operations)
+    messages = lint(database, *operations)
     assert codes(messages) == expected, messages
     assert all(message.startswith("provisioning.0099_throwaway: ") for message in messages)
 
@@ -236,7 +238,7 @@ GOOD: list[tuple[str, list[Operation]]] = [
 
 @pytest.mark.parametrize("operations", [pytest.param(case[1], id=case[0]) for case in GOOD])
 def test_safe_migration_is_accepted(database: BaseDatabaseWrapper, operations: list[Operation]) -> None:
-    assert judged(database, *operations) == []
+    assert lint(database, *operations) == []
 
 
 def test_non_blocking_operations_are_accepted_outside_a_transaction(database: BaseDatabaseWrapper) -> None:
@@ -244,9 +246,9 @@ def test_non_blocking_operations_are_accepted_outside_a_transaction(database: Ba
         AddIndexConcurrently("cluster", INDEX),
         RemoveIndexConcurrently("cluster", "cluster_newest_first"),
     ):
-        assert judged(database, operation, atomic=False) == []
+        assert lint(database, operation, atomic=False) == []
     validated = [AddConstraintNotValid("cluster", CHECK), ValidateConstraint("cluster", CHECK.name)]
-    assert judged(database, *validated, atomic=False) == []
+    assert lint(database, *validated, atomic=False) == []
 
 
 REMOVAL = migrations.RemoveField("cluster", "was_healthy")
@@ -255,20 +257,20 @@ KEY = "DROP_COLUMN provisioning_cluster.was_healthy"
 
 def test_exception_allows_only_the_named_violation(database: BaseDatabaseWrapper) -> None:
     exceptions = {KEY: "Release 0.3 was the last one to read it."}
-    assert judged(database, REMOVAL, exceptions=exceptions) == []
-    others = judged(database, REMOVAL, migrations.RemoveField("cluster", "seen_at"), exceptions=exceptions)
+    assert lint(database, REMOVAL, exceptions=exceptions) == []
+    others = lint(database, REMOVAL, migrations.RemoveField("cluster", "seen_at"), exceptions=exceptions)
     assert ['"DROP_COLUMN provisioning_cluster.seen_at"' in message for message in others] == [True]
 
 
 def test_unexplained_or_unused_exception_is_rejected(database: BaseDatabaseWrapper) -> None:
-    (message,) = judged(database, REMOVAL, exceptions={KEY: "it is fine"})
+    (message,) = lint(database, REMOVAL, exceptions={KEY: "it is fine"})
     assert "has no reason" in message
-    (message,) = judged(database, data(), exceptions={KEY: "Release 0.3 was the last one to read it."})
+    (message,) = lint(database, data(), exceptions={KEY: "Release 0.3 was the last one to read it."})
     assert "matches nothing in this migration" in message
 
 
 def test_every_rule_has_a_remedy_a_test_and_documentation() -> None:
-    enabled = {check.code for check in Analyser(NOT_ASKED).migration_checks} - set(NOT_ASKED)
+    enabled = {check.code for check in Analyser(EXCLUDED_CHECKS).migration_checks} - set(EXCLUDED_CHECKS)
     assert enabled <= RULES.keys()
     assert {code for _, expected, _ in BAD for code in expected} == RULES.keys()
     assert all(remedy.endswith(".") for _, remedy in RULES.values())

@@ -13,10 +13,10 @@ import pytest
 from rest_framework.test import APIClient
 
 from tenants.roles import API_SCOPES, Role
-from tests.architecture.conftest import Belongings, undone
+from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.routes import Route, all_routes
 from tests.factories import Person, make_person
-from tests.provisioning.api.conftest import wish
+from tests.provisioning.api.conftest import cluster_body
 
 pytestmark = pytest.mark.django_db
 
@@ -28,7 +28,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("patch", "/api/v1/organizations/current"): {"name": "Elm"},
     ("patch", "/api/v1/members/<uuid:member_id>"): {"role": "viewer"},
     ("post", "/api/v1/invitations"): {"email": "someone@example.com", "role": "viewer"},
-    ("post", "/api/v1/clusters"): wish(name="more"),
+    ("post", "/api/v1/clusters"): cluster_body(name="more"),
     ("patch", "/api/v1/clusters/<uuid:cluster_id>"): {"name": "renamed"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/credentials"): {"name": "more"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/resize"): {"plan_type": "small-plus"},
@@ -37,7 +37,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
 }
 
 
-def body_of(method: str, route: Route, acorns: Belongings) -> dict[str, Any]:
+def body_of(method: str, route: Route, acorns: TenantResources) -> dict[str, Any]:
     """Return a valid request body for the endpoint."""
     if route.pattern.endswith("/transfer"):
         return {"member_id": acorns.ids["member_id"]}
@@ -46,16 +46,16 @@ def body_of(method: str, route: Route, acorns: Belongings) -> dict[str, Any]:
     return BODIES.get((method, route.pattern), {})
 
 
-def is_allowed(client: APIClient, method: str, route: Route, acorns: Belongings) -> bool:
+def is_allowed(client: APIClient, method: str, route: Route, acorns: TenantResources) -> bool:
     """Return whether the request passes the permission check. It may still fail validation."""
     address = route.address(acorns.ids_for(route.pattern))
-    with undone():
+    with rolled_back():
         response = getattr(client, method)(address, body_of(method, route, acorns), format="json")
     assert response.status_code < 500, (method, route.pattern, response.content)
     return not (response.status_code == 403 and response.json()["code"] == "not_permitted")
 
 
-def table(clients: dict[str, APIClient], acorns: Belongings) -> str:
+def table(clients: dict[str, APIClient], acorns: TenantResources) -> str:
     """Return one line per endpoint and method, listing the allowed roles."""
     lines = []
     for route in sorted(all_routes("/api/"), key=lambda route: route.pattern):
@@ -68,7 +68,7 @@ def table(clients: dict[str, APIClient], acorns: Belongings) -> str:
 
 
 def test_permissions_match_the_committed_table(
-    acorns: Belongings,
+    resources: TenantResources,
     alice: Person,
     api: Callable[[Person], APIClient],
     bearer: Callable[..., APIClient],
@@ -80,5 +80,5 @@ def test_permissions_match_the_committed_table(
             clients[role.value] = api(make_person(alice.organization, role=role))
     clients["token"] = bearer(alice, *API_SCOPES)
     actual = tmp_path / TABLE.name
-    actual.write_text(table(clients, acorns))
+    actual.write_text(table(clients, resources))
     assert TABLE.read_text() == actual.read_text(), f"the new table is in {actual}"

@@ -6,7 +6,7 @@ import re
 import pytest
 from drf_spectacular.generators import SchemaGenerator
 
-from tests.architecture.conftest import imprint
+from tests.architecture.conftest import fingerprint_rows
 from tests.architecture.routes import all_routes
 
 pytestmark = pytest.mark.django_db
@@ -18,22 +18,22 @@ def paths():
 
 
 @pytest.fixture
-def requests(acorns, paths):
+def requests(resources, paths):
     """Yield the method, path and documented parameters of every route, then assert that no row changed."""
     found = []
     for route in all_routes("/api/"):
         operations = paths.get(re.sub(r"<\w+:(\w+)>", r"{\1}", route.pattern), {})
         for method in route.methods:
             known = {param["name"]: param["in"] for param in operations.get(method, {}).get("parameters", ())}
-            found.append((method.upper(), route.address(acorns.ids_for(route.pattern)), known))
+            found.append((method.upper(), route.address(resources.ids_for(route.pattern)), known))
     assert len(found) > 60
-    before = imprint(acorns.owner.organization)
+    before = fingerprint_rows(resources.owner.organization)
     yield found
-    assert imprint(acorns.owner.organization) == before
+    assert fingerprint_rows(resources.owner.organization) == before
 
 
 @pytest.fixture
-def refuses(api, alice):
+def assert_rejected(api, alice):
     client = api(alice)
 
     def check(name, method, address, body="", **headers):
@@ -44,33 +44,33 @@ def refuses(api, alice):
     return check
 
 
-def test_an_undocumented_parameter_is_refused_by_name(requests, refuses):
+def test_an_undocumented_parameter_is_refused_by_name(requests, assert_rejected):
     for method, address, known in requests:
         for name in {"dryRun", "dry_run", "format"} - known.keys():
-            refuses(name, method, f"{address}?{name}=true")
+            assert_rejected(name, method, f"{address}?{name}=true")
 
 
-def test_an_empty_or_repeated_parameter_is_refused_by_name(requests, refuses):
+def test_an_empty_or_repeated_parameter_is_refused_by_name(requests, assert_rejected):
     for method, address, known in requests:
         for name in (name for name, location in known.items() if location == "query"):
-            refuses(name, method, f"{address}?{name}=true&{name}=false")
-            refuses(name, method, f"{address}?{name}={'odd' if name == 'cursor' else ''}")
+            assert_rejected(name, method, f"{address}?{name}=true&{name}=false")
+            assert_rejected(name, method, f"{address}?{name}={'odd' if name == 'cursor' else ''}")
 
 
-def test_an_unknown_member_is_refused_with_every_method(requests, refuses):
+def test_an_unknown_member_is_refused_with_every_method(requests, assert_rejected):
     for method, address, _ in requests:
-        refuses("dry_run", method, address, json.dumps({"dry_run": True}))
+        assert_rejected("dry_run", method, address, json.dumps({"dry_run": True}))
 
 
-def test_a_precondition_that_is_not_checked_is_refused(requests, refuses):
+def test_a_precondition_that_is_not_checked_is_refused(requests, assert_rejected):
     for method, address, known in requests:
         if method != "GET":
             name = "If-Unmodified-Since" if "If-Match" in known else "If-Match"
-            refuses(name, method, address, **{name: '"1"'})
+            assert_rejected(name, method, address, **{name: '"1"'})
 
 
-def test_misspelled_dry_run_never_deletes(requests, acorns, api, alice):
-    client, address = api(alice), f"/api/v1/clusters/{acorns.cluster.pk}"
+def test_misspelled_dry_run_never_deletes(requests, resources, api, alice):
+    client, address = api(alice), f"/api/v1/clusters/{resources.cluster.pk}"
     for query in ("dry_run", "dry_run=1", "DRY_RUN=true", "dry_run[]=true", "?dry_run=true", "=true", "%00", "%ff=1"):
         assert client.delete(f"{address}?{query}").status_code == 400, query
     assert client.delete(address, ["dry_run"], format="json").status_code == 400
@@ -78,13 +78,13 @@ def test_misspelled_dry_run_never_deletes(requests, acorns, api, alice):
     assert client.delete(address, headers={"X-Dry-Run": "true"}).status_code == 400
 
 
-def test_explicit_defaults_are_accepted(acorns, api, alice):
-    address = f"/api/v1/invitations/{acorns.ids['invitation_id']}?dry_run=false&format=json"
+def test_explicit_defaults_are_accepted(resources, api, alice):
+    address = f"/api/v1/invitations/{resources.ids['invitation_id']}?dry_run=false&format=json"
     assert api(alice).delete(address, {}, format="json", headers={"If-Match": "*"}).status_code == 204
 
 
-def test_empty_bodies_and_harmless_headers_are_accepted(acorns, api, alice):
-    client, address = api(alice), f"/api/v1/clusters/{acorns.cluster.pk}"
+def test_empty_bodies_and_harmless_headers_are_accepted(resources, api, alice):
+    client, address = api(alice), f"/api/v1/clusters/{resources.cluster.pk}"
     for body in ("[]", '""', "null"):
         assert client.delete(f"{address}?dry_run=true", body, content_type="application/json").status_code == 200
     for name, harmless in {"X-HTTP-Method-Override": "PATCH", "X-Dry-Run": "false", "X-Idempotency-Key": "k"}.items():
@@ -101,7 +101,7 @@ def test_token_cannot_select_another_organization(alice, birch, bearer):
         assert client.get("/api/v1/clusters", headers={"X-Organization": str(organization.pk)}).status_code == status
 
 
-def test_every_documented_filter_narrows_its_list(acorns, paths, api, alice):
+def test_every_documented_filter_narrows_its_list(resources, paths, api, alice):
     client, checked = api(alice), 0
     for path, operations in paths.items():
         schemas = {
@@ -109,7 +109,7 @@ def test_every_documented_filter_narrows_its_list(acorns, paths, api, alice):
         }
         if "limit" not in schemas:
             continue
-        address = path.format(**acorns.ids)
+        address = path.format(**resources.ids)
         items = client.get(address).json()["items"]
         for name in schemas.keys() - {"limit", "cursor"}:
             values = [item[name] if name in item else item[name.removesuffix("_id")]["id"] for item in items]

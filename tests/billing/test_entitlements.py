@@ -22,8 +22,8 @@ def test_a_subscription_applies_only_to_its_organization(acorn: Organization, bi
 
 
 def test_a_limit_rejects_the_first_resource_above_it() -> None:
-    require_below(2, used=1, what="clusters")
+    require_below(2, used=1, resource="clusters")
     with pytest.raises(LimitReached, match="2 clusters") as caught:
-        require_below(2, used=2, what="clusters")
+        require_below(2, used=2, resource="clusters")
     assert caught.value.details == {"limit": 2, "used": 2}
     assert caught.value.code == "entitlement_exceeded"

@@ -15,14 +15,14 @@ from uuid import UUID
 
 import yaml
 
-from provisioning.backends.kubernetes.charts import Charts, Wish
+from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.catalogue import CHANNELS, PLAN_TYPES, PlanTypeEntry
+from provisioning.catalogue import CHANNELS, SIZES, SizeEntry
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 
 CHART = Path(__file__).parents[2] / "charts" / "engine-cluster"
 GOLDEN = Path(__file__).with_name("golden")
-PLANS = GOLDEN / "plans"
+GOLDEN_SIZES = GOLDEN / "plans"
 CLUSTER_ID = "0c0ffee0-0000-4000-8000-000000000001"
 NAMESPACE = f"fp-{CLUSTER_ID}"
 IMAGE = "registry.example/engine"
@@ -30,7 +30,7 @@ Object = dict[str, Any]
 Values = dict[str, Any]
 
 EDGE = [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "flowplane-edge"}}}]
-TRIAL: Values = {
+MINIMAL: Values = {
     "cluster": {
         "id": CLUSTER_ID,
         "hostName": f"{CLUSTER_ID}.region.example",
@@ -56,9 +56,9 @@ def merged(base: Mapping[str, Any], overrides: Mapping[str, Any]) -> Values:
     return result
 
 
-def trial(**overrides: Any) -> Values:
+def minimal(**overrides: Any) -> Values:
     """Return the values of the smallest cluster, with overrides."""
-    return merged(TRIAL, overrides)
+    return merged(MINIMAL, overrides)
 
 
 STORE = {
@@ -69,7 +69,7 @@ STORE = {
     "secretKey": "secret",
     "network": {"cidr": "198.51.100.7/32", "port": 9000},
 }
-MANAGED = trial(
+MANAGED = minimal(
     release={"version": "1.0.1"},
     size={"memoryMiB": 1024, "diskMiB": 2048, "cpuMillis": 1000},
     backupStore=STORE,
@@ -104,25 +104,25 @@ SCRAPER = [{"namespaceSelector": {}, "podSelector": {"matchLabels": {"app": "pro
 
 # The golden files of these cases store only the diff against MINIMAL's output.
 VARIANTS: dict[str, Values] = {
-    "suspended": trial(replicas=0),
-    "retained": trial(storage={"retained": {"claims": 3, "mebibytes": 13824}}),
-    "edge-tls-route": trial(edge={"kind": "tlsRoute", "tlsRoute": ROUTE}),
-    "edge-ingress": trial(edge={"kind": "ingress"}),
-    "edge-load-balancer": trial(edge={"kind": "loadBalancer", "loadBalancer": BALANCER}),
-    "edge-node-port": trial(edge={"kind": "nodePort", "nodePort": {"grpc": 30500}}),
-    "observed": trial(
+    "suspended": minimal(replicas=0),
+    "retained": minimal(storage={"retained": {"claims": 3, "mebibytes": 13824}}),
+    "edge-tls-route": minimal(edge={"kind": "tlsRoute", "tlsRoute": ROUTE}),
+    "edge-ingress": minimal(edge={"kind": "ingress"}),
+    "edge-load-balancer": minimal(edge={"kind": "loadBalancer", "loadBalancer": BALANCER}),
+    "edge-node-port": minimal(edge={"kind": "nodePort", "nodePort": {"grpc": 30500}}),
+    "observed": minimal(
         networkPolicy={"managementFrom": SCRAPER},
         monitoring={"serviceMonitor": {"enabled": True, "labels": {"release": "monitoring"}}},
         image={"digest": "sha256:" + "ab" * 32, "pullSecrets": ["registry"], "pullPolicy": "Always"},
     ),
-    "by-hand": trial(
+    "by-hand": minimal(
         tls={"existingSecret": "my-tls", "certificate": "", "key": ""},
         tokenKeys={"existingConfigMap": "my-keys", "jwks": ""},
         backupStore={**STORE, "existingSecret": "my-store", "basePath": "mine", "pathStyle": False},
         networkPolicy={"enabled": False},
     ),
 }
-ALL: dict[str, Values] = {"minimal": TRIAL, "managed": MANAGED} | VARIANTS
+ALL: dict[str, Values] = {"minimal": MINIMAL, "managed": MANAGED} | VARIANTS
 
 
 def run_helm(helm: str, *arguments: str, values: Values | None = None) -> subprocess.CompletedProcess[str]:
@@ -142,7 +142,7 @@ def render(
     return [obj for obj in yaml.safe_load_all(result.stdout) if obj]
 
 
-def find_warned(helm: str, chart: Path, values: Values) -> list[str]:
+def find_ignored_values(helm: str, chart: Path, values: Values) -> list[str]:
     """Return the values that Helm's notes report as ignored."""
     result = run_helm(helm, "install", "--dry-run=client", "notes", str(chart), values=values)
     assert result.returncode == 0, result.stderr
@@ -150,13 +150,13 @@ def find_warned(helm: str, chart: Path, values: Values) -> list[str]:
     return warning[1].split(", ") if warning else []
 
 
-def one(objects: list[Object], kind: str, name: str) -> Object:
+def get_object(objects: list[Object], kind: str, name: str) -> Object:
     """Return the only object with this kind and name."""
     (obj,) = (obj for obj in objects if (obj["kind"], obj["metadata"]["name"]) == (kind, name))
     return obj
 
 
-def of_plan(helm: str, entry: PlanTypeEntry) -> list[Object]:
+def render_size(helm: str, entry: SizeEntry) -> list[Object]:
     """Return the objects that Flowplane renders for a new cluster of this size, in a region without custom values."""
     desired = DesiredCluster(
         cluster_id=UUID(CLUSTER_ID),
@@ -164,7 +164,7 @@ def of_plan(helm: str, entry: PlanTypeEntry) -> list[Object]:
         lifecycle=Lifecycle.RUNNING,
         release=DesiredRelease(CHANNELS[0].default_release),
         size=DesiredSize(
-            entry.brokers,
+            entry.nodes,
             entry.partitions,
             entry.replication_factor,
             entry.memory_mib,
@@ -175,10 +175,10 @@ def of_plan(helm: str, entry: PlanTypeEntry) -> list[Object]:
         host_name="",
     )
     region = KubernetesSettings("north", None, CHART, Path("ca.pem"), Path("ca.key"), helm, IMAGE)
-    return [dict(obj) for obj in Charts(region).kinds(Wish(desired, entry.brokers))]
+    return [dict(obj) for obj in Charts(region).render_placeholders(RenderInput(desired, entry.nodes))]
 
 
-def require_kept(texts: Iterable[tuple[Path, str]], writer: str) -> None:
+def assert_matches_golden(texts: Iterable[tuple[Path, str]], writer: str) -> None:
     """Assert that the golden files are exactly `texts`. `writer` is the module that regenerates them."""
     rendered = dict(texts)
     golden = {path: path.read_text() for folder in {path.parent for path in rendered} for path in folder.glob("*.*")}
@@ -190,13 +190,13 @@ def require_kept(texts: Iterable[tuple[Path, str]], writer: str) -> None:
 def golden_texts(helm: str) -> Iterator[tuple[Path, str]]:
     """Yield the path and expected content of each golden file."""
     yield GOLDEN / "managed.yaml", to_text(render(helm, MANAGED))
-    plain = render(helm, TRIAL)
+    plain = render(helm, MINIMAL)
     for name, values in VARIANTS.items():
-        yield GOLDEN / f"{name}.diff", to_difference(plain, render(helm, values))
-    first, *others = (entry for entry in PLAN_TYPES if entry.brokers == entry.partitions == 1)
+        yield GOLDEN / f"{name}.diff", to_diff(plain, render(helm, values))
+    first, *others = (entry for entry in SIZES if entry.nodes == entry.partitions == 1)
     for entry in others:
-        yield PLANS / f"{entry.slug}.diff", to_difference(of_plan(helm, first), of_plan(helm, entry))
-    yield PLANS / f"{first.slug}.yaml", to_text(of_plan(helm, first))
+        yield GOLDEN_SIZES / f"{entry.slug}.diff", to_diff(render_size(helm, first), render_size(helm, entry))
+    yield GOLDEN_SIZES / f"{first.slug}.yaml", to_text(render_size(helm, first))
 
 
 def to_text(objects: list[Object]) -> str:
@@ -204,7 +204,7 @@ def to_text(objects: list[Object]) -> str:
     return yaml.safe_dump_all(objects, sort_keys=False, width=120, allow_unicode=True)
 
 
-def to_difference(baseline: Sequence[Object], objects: Sequence[Object]) -> str:
+def to_diff(baseline: Sequence[Object], objects: Sequence[Object]) -> str:
     """Return one line per removed (-) or added (+) value, with its path."""
     lines = difflib.unified_diff(_lines(baseline), _lines(objects), n=0, lineterm="")
     return "".join(f"{line}\n" for line in list(lines)[2:] if not line.startswith("@@"))
@@ -226,7 +226,7 @@ def _flatten(part: Any, path: str) -> Iterator[str]:
         yield f"{path}: {json.dumps(part, ensure_ascii=False)}"
 
 
-def keep(texts: Callable[[str], Iterable[tuple[Path, str]]]) -> int:
+def write_golden_files(texts: Callable[[str], Iterable[tuple[Path, str]]]) -> int:
     """Regenerate the golden files, delete obsolete ones, and return the exit status."""
     helm = shutil.which("helm")
     if helm is None:
@@ -243,4 +243,4 @@ def keep(texts: Callable[[str], Iterable[tuple[Path, str]]]) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(keep(golden_texts))
+    sys.exit(write_golden_files(golden_texts))

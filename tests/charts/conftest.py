@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.charts.installations import Installation, prepared
+from tests.charts.installations import Installation, prepare_installation
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.tokens import Issuer
 
@@ -24,7 +24,7 @@ def helm() -> str:
 @pytest.fixture(scope="package")
 def tenant(kubernetes: Kubernetes, helm: str) -> Iterator[Installation]:
     """An engine that Helm installed on the real node. Tests share it and must leave it serving."""
-    with prepared(kubernetes, helm, Issuer()) as installation:
-        installation.set()
+    with prepare_installation(kubernetes, helm, Issuer()) as installation:
+        installation.apply()
         installation.wait()
         yield installation

@@ -15,10 +15,10 @@ from typing import Any
 from django.conf import settings
 
 from embedded.setup import CHECKOUT
-from provisioning.backends.engine.tls import KeyPair, load_authority, provide_certificate
+from provisioning.backends.engine.tls import KeyPair, ensure_key_pair, load_authority
 from testbed.engine_image import RELEASES, REPOSITORY
-from tests.charts.cases import CHART, EDGE, Values, merged, one, render, run_helm
-from tests.kubernetes import Kubernetes, Namespace, Refused, eventually
+from tests.charts.cases import CHART, EDGE, Values, get_object, merged, render, run_helm
+from tests.kubernetes import KubectlError, Kubernetes, Namespace, eventually
 from tests.provisioning.backends.tokens import EngineClient, Issuer
 
 OLD, NEW = RELEASES
@@ -43,26 +43,26 @@ class Installation:
         """The client address, through the edge."""
         return f"{self.values['cluster']['hostName']}:443"
 
-    def set(self, chart: Path = CHART, **values: object) -> None:
+    def apply(self, chart: Path = CHART, **values: object) -> None:
         """Install or upgrade the release with these overrides. Raise if Helm fails."""
         flags = ("--kubeconfig", str(self.namespace.cluster.kubeconfig), "--namespace", self.namespace.name)
         all_values = merged(self.values, values)
         result = run_helm(self.helm, "upgrade", "--install", "engine", str(chart), *flags, values=all_values)
         if result.returncode != 0:
-            raise Refused(result.stderr)
+            raise KubectlError(result.stderr)
 
     def wait(self) -> None:
         """Wait until the rollout completes and the engine responds through the edge."""
         self.namespace.kubectl("rollout", "status", "statefulset/engine", "--timeout=240s")
-        assert eventually(lambda: self.ask(self.token) == "OK"), self.namespace.kubectl("logs", POD)
+        assert eventually(lambda: self.call_status(self.token) == "OK"), self.namespace.kubectl("logs", POD)
 
     def client(self) -> EngineClient:
         return EngineClient(self.address, settings.CA_CERT_FILE, self.token)
 
-    def ask(self, token: str | None) -> str:
+    def call_status(self, token: str | None) -> str:
         """Return the gRPC status of a call with this token."""
         with self.client() as client:
-            return client.ask(token)
+            return client.probe(token)
 
     def manage(self, path: str, *, post: bool = False) -> Any:
         """Call the management interface through the API server, as the chart's README does."""
@@ -75,11 +75,11 @@ class Installation:
 
 
 @contextmanager
-def prepared(kubernetes: Kubernetes, helm: str, issuer: Issuer) -> Iterator[Installation]:
+def prepare_installation(kubernetes: Kubernetes, helm: str, issuer: Issuer) -> Iterator[Installation]:
     """Create the chart's namespace and the values for one cluster, without installing anything."""
     cluster_id = str(uuid.uuid4())
     host, namespace = f"{cluster_id}.{kubernetes.domain}", kubernetes.inside(f"fp-{cluster_id}")
-    pair = provide_certificate(KeyPair(b"", b""), load_authority(settings.CA_CERT_FILE, settings.CA_KEY_FILE), [host])
+    pair = ensure_key_pair(KeyPair(b"", b""), load_authority(settings.CA_CERT_FILE, settings.CA_KEY_FILE), [host])
     values: Values = {
         "cluster": {"id": cluster_id, "hostName": host, "audience": f"{cluster_id}/1"},
         "release": {"version": OLD},
@@ -90,7 +90,7 @@ def prepared(kubernetes: Kubernetes, helm: str, issuer: Issuer) -> Iterator[Inst
         "networkPolicy": {"clientsFrom": EDGE},
     }
     objects = render(helm, values | {"namespace": {"create": True}}, namespace=namespace.name)
-    kubernetes.apply(json.dumps(one(objects, "Namespace", namespace.name)))
+    kubernetes.apply(json.dumps(get_object(objects, "Namespace", namespace.name)))
     try:
         yield Installation(helm, namespace, values, issuer)
     finally:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.charts import cases
-from tests.charts.cases import Object, Values, keep, merged, to_difference, to_text
+from tests.charts.cases import Object, Values, merged, to_diff, to_text, write_golden_files
 
 CHART = Path(__file__).parents[2] / "charts" / "flowplane"
 GOLDEN = Path(__file__).with_name("golden-flowplane")
@@ -47,7 +47,7 @@ def external(**overrides: Any) -> Values:
 
 
 # Pairs of baseline and variant. The golden files store only the diff between the two.
-PARTS: dict[str, tuple[Values, Values]] = {
+VARIANTS: dict[str, tuple[Values, Values]] = {
     "trial": (EXTERNAL, TRIAL),
     "everything": (
         EXTERNAL,
@@ -88,9 +88,14 @@ PARTS: dict[str, tuple[Values, Values]] = {
     ),
     "open-network": (EXTERNAL, external(networkPolicy={"enabled": False}, rbac={"create": False})),
 }
-ALL: dict[str, Values] = {"external": EXTERNAL} | {name: values for name, (_, values) in PARTS.items()}
+ALL: dict[str, Values] = {"external": EXTERNAL} | {name: values for name, (_, values) in VARIANTS.items()}
 # These get their own golden file, so that permission changes stand out in review.
-RIGHTS = ("ClusterRole", "ClusterRoleBinding", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding")
+PERMISSION_KINDS = (
+    "ClusterRole",
+    "ClusterRoleBinding",
+    "ValidatingAdmissionPolicy",
+    "ValidatingAdmissionPolicyBinding",
+)
 
 
 def render(helm: str, values: Values) -> list[Object]:
@@ -101,12 +106,12 @@ def render(helm: str, values: Values) -> list[Object]:
 def golden_texts(helm: str) -> Iterator[tuple[Path, str]]:
     """Yield the path and expected content of each golden file."""
     objects = render(helm, EXTERNAL)
-    permissions = [obj for obj in objects if obj["kind"] in RIGHTS]
+    permissions = [obj for obj in objects if obj["kind"] in PERMISSION_KINDS]
     yield GOLDEN / "rights.yaml", to_text(permissions)
     yield GOLDEN / "external.yaml", to_text([obj for obj in objects if obj not in permissions])
-    for name, (baseline, values) in PARTS.items():
-        yield GOLDEN / f"{name}.diff", to_difference(render(helm, baseline), render(helm, values))
+    for name, (baseline, values) in VARIANTS.items():
+        yield GOLDEN / f"{name}.diff", to_diff(render(helm, baseline), render(helm, values))
 
 
 if __name__ == "__main__":
-    sys.exit(keep(golden_texts))
+    sys.exit(write_golden_files(golden_texts))

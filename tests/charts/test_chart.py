@@ -19,19 +19,19 @@ from tests.charts.cases import (
     ALL,
     CHART,
     CLUSTER_ID,
+    MINIMAL,
     NAMESPACE,
     STORE,
-    TRIAL,
     Object,
     Values,
-    find_warned,
+    assert_matches_golden,
+    find_ignored_values,
+    get_object,
     golden_texts,
     merged,
-    one,
+    minimal,
     render,
-    require_kept,
     run_helm,
-    trial,
 )
 
 pytestmark = pytest.mark.kubernetes
@@ -81,7 +81,7 @@ def amount(quantity: str) -> Decimal:
 
 
 def test_output_matches_the_golden_files(helm: str) -> None:
-    require_kept(golden_texts(helm), "tests.charts.cases")
+    assert_matches_golden(golden_texts(helm), "tests.charts.cases")
 
 
 @pytest.mark.parametrize("name", ALL)
@@ -143,7 +143,7 @@ def test_every_pod_meets_the_restricted_standard(objects: list[Object]) -> None:
 
 
 def test_every_mount_has_a_volume(objects: list[Object]) -> None:
-    owner, template = one(objects, "StatefulSet", "engine"), pod_of(objects)
+    owner, template = get_object(objects, "StatefulSet", "engine"), pod_of(objects)
     volumes = {volume["name"] for volume in template["spec"]["volumes"]}
     volumes |= {claim["metadata"]["name"] for claim in owner["spec"].get("volumeClaimTemplates", [])}
     container = container_of(objects)
@@ -175,7 +175,7 @@ def test_nothing_opens_the_management_port(name: str, rendered: dict[str, list[O
     if not ALL[name]["networkPolicy"].get("enabled", True):
         assert not policies
         return
-    assert one(policies, "NetworkPolicy", "default-deny")["spec"] == {
+    assert get_object(policies, "NetworkPolicy", "default-deny")["spec"] == {
         "podSelector": {},
         "policyTypes": ["Ingress", "Egress"],
     }
@@ -194,10 +194,10 @@ def test_nothing_opens_the_management_port(name: str, rendered: dict[str, list[O
 
 
 def test_only_listed_peers_reach_the_client_port(rendered: dict[str, list[Object]], helm: str) -> None:
-    (rule,) = one(rendered["minimal"], "NetworkPolicy", "clients")["spec"]["ingress"]
-    assert rule == {"from": TRIAL["networkPolicy"]["clientsFrom"], "ports": [{"port": 26500, "protocol": "TCP"}]}
+    (rule,) = get_object(rendered["minimal"], "NetworkPolicy", "clients")["spec"]["ingress"]
+    assert rule == {"from": MINIMAL["networkPolicy"]["clientsFrom"], "ports": [{"port": 26500, "protocol": "TCP"}]}
 
-    without_clients = render(helm, merged(TRIAL, {"networkPolicy": {"clientsFrom": []}}))
+    without_clients = render(helm, merged(MINIMAL, {"networkPolicy": {"clientsFrom": []}}))
     assert not [obj for obj in without_clients if obj["metadata"]["name"] == "clients"]
 
 
@@ -222,9 +222,9 @@ def test_quantities_are_canonical(objects: list[Object]) -> None:
 @pytest.mark.parametrize("name", ["minimal", "managed", "suspended", "retained"])
 def test_quota_matches_the_size(name: str, rendered: dict[str, list[Object]]) -> None:
     objects = rendered[name]
-    hard = one(objects, "ResourceQuota", "engine")["spec"]["hard"]
+    hard = get_object(objects, "ResourceQuota", "engine")["spec"]["hard"]
     resources = container_of(objects)["resources"]
-    (claim,) = one(objects, "StatefulSet", "engine")["spec"]["volumeClaimTemplates"]
+    (claim,) = get_object(objects, "StatefulSet", "engine")["spec"]["volumeClaimTemplates"]
     volume = amount(claim["spec"]["resources"]["requests"]["storage"])
     retained = ALL[name].get("storage", {}).get("retained", {"claims": 0, "mebibytes": 0})
     assert hard["pods"] == "1"
@@ -232,7 +232,7 @@ def test_quota_matches_the_size(name: str, rendered: dict[str, list[Object]]) ->
     assert hard["requests.memory"] == hard["limits.memory"] == resources["limits"]["memory"]
     assert int(hard["persistentvolumeclaims"]) == 1 + retained["claims"]
     assert amount(hard["requests.storage"]) == volume + retained["mebibytes"] * 2**20
-    container_limits, claim_limits = one(objects, "LimitRange", "engine")["spec"]["limits"]
+    container_limits, claim_limits = get_object(objects, "LimitRange", "engine")["spec"]["limits"]
     assert container_limits["max"]["memory"] == resources["limits"]["memory"]
     assert amount(claim_limits["max"]["storage"]) == max(volume, retained["mebibytes"] * 2**20)
 
@@ -253,7 +253,7 @@ def test_tls_and_tokens_are_always_configured(objects: list[Object]) -> None:
     container = container_of(objects)
     env = variables(container)
     mounts = {mount["mountPath"]: mount["name"] for mount in container["volumeMounts"]}
-    assert env["AUDIENCE"] == TRIAL["cluster"]["audience"]
+    assert env["AUDIENCE"] == MINIMAL["cluster"]["audience"]
     for setting, volume in {"TOKEN_KEYS": "token-keys", "TLS_CERTIFICATE": "tls", "TLS_KEY": "tls"}.items():
         assert mounts[str(Path(env[setting]).parent)] == volume
 
@@ -261,7 +261,7 @@ def test_tls_and_tokens_are_always_configured(objects: list[Object]) -> None:
 def test_a_suspended_cluster_keeps_everything_but_its_pods(rendered: dict[str, list[Object]]) -> None:
     plain, suspended = rendered["minimal"], rendered["suspended"]
     assert [obj["metadata"]["name"] for obj in plain] == [obj["metadata"]["name"] for obj in suspended]
-    assert one(suspended, "StatefulSet", "engine")["spec"]["replicas"] == 0
+    assert get_object(suspended, "StatefulSet", "engine")["spec"]["replicas"] == 0
 
 
 def test_manifest_is_stored_on_the_namespace(rendered: dict[str, list[Object]]) -> None:
@@ -334,14 +334,14 @@ REFUSED: list[tuple[Values, str]] = [
     ("overrides", "message"), REFUSED, ids=[json.dumps(overrides)[:60] for overrides, _ in REFUSED]
 )
 def test_invalid_values_are_rejected_by_name(helm: str, overrides: Values, message: str) -> None:
-    result = run_helm(helm, "template", "x", str(CHART), "--namespace", NAMESPACE, values=trial(**overrides))
+    result = run_helm(helm, "template", "x", str(CHART), "--namespace", NAMESPACE, values=minimal(**overrides))
     assert result.returncode != 0, result.stdout
     assert message in result.stderr
 
 
 WITHOUT_EFFECT = yaml.safe_load((CHART / "without-effect.yaml").read_text())
-FORMER_DEFAULTS = yaml.safe_load(Path(__file__).with_name("previous-values.yaml").read_text())
-IDLE: Values = {
+PREVIOUS_DEFAULTS = yaml.safe_load(Path(__file__).with_name("previous-values.yaml").read_text())
+IGNORED_VALUES: Values = {
     "release": {"mainClass": "a.Main", "servesRest": True},
     "license": {"key": "a", "existingSecret": "b"},
     "restore": {"enabled": True, "checkpoints": {"1": "4503"}},
@@ -355,16 +355,16 @@ IDLE: Values = {
 
 def test_ignored_values_are_accepted(helm: str) -> None:
     """Guarantee: every value of chart 0.1.0 is accepted, and one warning lists those that are ignored."""
-    values = merged(FORMER_DEFAULTS, trial(**IDLE))
-    assert render(helm, values) == render(helm, trial(networkPolicy={"dns": values["networkPolicy"]["dns"]}))
-    assert find_warned(helm, CHART, values) == WITHOUT_EFFECT
-    assert find_warned(helm, CHART, TRIAL) == []
+    values = merged(PREVIOUS_DEFAULTS, minimal(**IGNORED_VALUES))
+    assert render(helm, values) == render(helm, minimal(networkPolicy={"dns": values["networkPolicy"]["dns"]}))
+    assert find_ignored_values(helm, CHART, values) == WITHOUT_EFFECT
+    assert find_ignored_values(helm, CHART, MINIMAL) == []
 
 
 def test_quantities_of_any_size_are_exact(helm: str) -> None:
     for memory, storage in itertools.product((1023, 2048), (256, 1048576)):
-        objects = render(helm, trial(size={"memoryMiB": memory, "diskMiB": storage, "cpuMillis": 2000}))
-        spec = one(objects, "StatefulSet", "engine")["spec"]
+        objects = render(helm, minimal(size={"memoryMiB": memory, "diskMiB": storage, "cpuMillis": 2000}))
+        spec = get_object(objects, "StatefulSet", "engine")["spec"]
         (engine,) = spec["template"]["spec"]["containers"]
         assert amount(engine["resources"]["limits"]["memory"]) == memory * 2**20
         assert engine["resources"]["requests"]["cpu"] == "2"

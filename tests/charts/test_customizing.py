@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from tests.charts import cases, product_cases
-from tests.charts.cases import ARBITRARY_USER, SCRAPER, STORE, Object, Values, merged, one, trial
+from tests.charts.cases import ARBITRARY_USER, SCRAPER, STORE, Object, Values, get_object, merged, minimal
 from tests.charts.product_cases import EXTERNAL, external
 from tests.charts.test_chart import container_of, pod_of, variables
 from tests.charts.test_product import containers, pod, pods, secrets
@@ -38,7 +38,7 @@ BOTH: Values = {
     "networkPolicy": {"extraEgress": [{"to": product_cases.host("198.51.100.9"), "ports": [{"port": 26379}]}]},
 }
 ENGINE = merged(
-    trial(**BOTH, **LIMITED),
+    minimal(**BOTH, **LIMITED),
     {
         "namespace": {"create": True},
         "tls": {"existingSecret": "tls", "secretKeys": {"certificate": "chain.pem"}},
@@ -80,7 +80,7 @@ def objects(request: pytest.FixtureRequest) -> list[Object]:
 
 
 def region_values(objects: list[Object]) -> Values:
-    return dict(yaml.safe_load(one(objects, "ConfigMap", "regions")["data"]["north.yaml"]))
+    return dict(yaml.safe_load(get_object(objects, "ConfigMap", "regions")["data"]["north.yaml"]))
 
 
 def web_of(objects: list[Object]) -> Object:
@@ -132,7 +132,7 @@ def test_dns_is_open_on_gke_and_openshift_and_link_local_addresses_get_only_port
 def test_the_platform_may_assign_the_user(helm: str, context: Values | None) -> None:
     unset = {"podSecurityContext": context}
     product = product_cases.render(helm, merged(product_cases.TRIAL, {**unset, "region": {"values": unset}}))
-    for _, spec in pods(product + cases.render(helm, trial(**region_values(product)))):
+    for _, spec in pods(product + cases.render(helm, minimal(**region_values(product)))):
         assert spec["securityContext"].keys() == {"runAsNonRoot", "fsGroupChangePolicy", "seccompProfile"}
 
 
@@ -149,21 +149,24 @@ def test_secret_key_names_are_configurable(engine: list[Object], product: list[O
 
 
 def test_the_quota_leaves_room_for_a_sidecar_and_a_larger_claim(engine: list[Object]) -> None:
-    hard = one(engine, "ResourceQuota", "engine")["spec"]["hard"]
+    hard = get_object(engine, "ResourceQuota", "engine")["spec"]["hard"]
     assert (hard["requests.cpu"], hard["limits.memory"], hard["requests.storage"]) == ("300m", "1664Mi", "3Gi")
-    limits = one(engine, "LimitRange", "engine")["spec"]["limits"]
+    limits = get_object(engine, "LimitRange", "engine")["spec"]["limits"]
     assert [limit["max"] for limit in limits] == [{"memory": "1664Mi"}, {"storage": "3Gi"}]
 
 
 def test_prometheus_reaches_web_with_the_token(product: list[Object]) -> None:
-    monitor = one(product, "ServiceMonitor", "web")["spec"]
-    assert monitor["selector"]["matchLabels"].items() <= one(product, "Service", "web")["metadata"]["labels"].items()
+    monitor = get_object(product, "ServiceMonitor", "web")["spec"]
+    assert (
+        monitor["selector"]["matchLabels"].items()
+        <= get_object(product, "Service", "web")["metadata"]["labels"].items()
+    )
     assert monitor["endpoints"][0]["authorization"] == {"credentials": {"name": "flowplane", "key": "TOKEN"}}
-    assert SCRAPER[0] in one(product, "NetworkPolicy", "web")["spec"]["ingress"][0]["from"]
+    assert SCRAPER[0] in get_object(product, "NetworkPolicy", "web")["spec"]["ingress"][0]["from"]
 
 
 def test_web_serves_dual_stack_behind_external_tls(product: list[Object]) -> None:
-    assert "tls" not in one(product, "Ingress", "web")["spec"]
+    assert "tls" not in get_object(product, "Ingress", "web")["spec"]
     assert "[::]:8000" in web_of(product)["command"]
 
 
@@ -171,7 +174,9 @@ def test_changed_values_reach_the_processes_and_the_job(helm: str, product: list
     assert region_values(product) == {"global": BOTH["global"]}
     change = {"region": {"values": {"storage": {"className": "fast"}}}, "migration": {"podLabels": {"a": "b"}}}
     changed = product_cases.render(helm, merged(PRODUCT, change))
-    assert pod_of([one(product, "Deployment", "worker")]) != pod_of([one(changed, "Deployment", "worker")])
+    assert pod_of([get_object(product, "Deployment", "worker")]) != pod_of(
+        [get_object(changed, "Deployment", "worker")]
+    )
     assert len({obj["metadata"]["name"] for obj in product + changed if obj["kind"] == "Job"}) == 2
 
 
@@ -216,12 +221,12 @@ def test_web_image_override_gets_only_supported_settings(helm: str, tmp_path: Pa
 
 def test_other_ingress_controllers_get_no_nginx_annotations(helm: str) -> None:
     ingress = {"className": "haproxy", "annotations": {"haproxy.org/ssl-passthrough": "true"}}
-    assert "nginx" not in str(cases.render(helm, trial(edge={"kind": "ingress", "ingress": ingress})))
+    assert "nginx" not in str(cases.render(helm, minimal(edge={"kind": "ingress", "ingress": ingress})))
 
 
 def test_relying_on_ingress_nginx_gets_a_warning(helm: str) -> None:
     edge = {"edge": {"kind": "ingress"}}
-    for chart, values in ((cases.CHART, trial(**edge)), (product_cases.CHART, external(region={"values": edge}))):
+    for chart, values in ((cases.CHART, minimal(**edge)), (product_cases.CHART, external(region={"values": edge}))):
         result = cases.run_helm(helm, "install", "--dry-run=client", "notes", str(chart), values=values)
         assert "ingress-nginx, which is retired" in result.stdout
 
@@ -229,7 +234,7 @@ def test_relying_on_ingress_nginx_gets_a_warning(helm: str) -> None:
 @pytest.mark.parametrize(
     ("chart", "defaults", "values"),
     [
-        (cases.CHART, "previous-values.yaml", cases.TRIAL),
+        (cases.CHART, "previous-values.yaml", cases.MINIMAL),
         (product_cases.CHART, "previous-product-values.yaml", EXTERNAL),
     ],
     ids=["engine", "product"],

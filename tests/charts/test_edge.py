@@ -52,7 +52,7 @@ def test_a_stock_client_fulfils_orders_through_the_edge(tenant: Installation, to
     assert sum(count for _, count in tenant.manage("/usage")["instances_started"]) >= 3
 
 
-def shake_hands(host: str) -> None:
+def tls_handshake(host: str) -> None:
     context = ssl.create_default_context(cafile=settings.CA_CERT_FILE)
     context.set_alpn_protocols(["h2"])
     with socket.create_connection((host, 443), timeout=60) as connection:
@@ -60,10 +60,10 @@ def shake_hands(host: str) -> None:
 
 
 def test_edge_rejects_unknown_host_names(kubernetes: Kubernetes, tenant: Installation) -> None:
-    shake_hands(tenant.values["cluster"]["hostName"])
+    tls_handshake(tenant.values["cluster"]["hostName"])
     for name in ("www", uuid.uuid4()):
         with pytest.raises((ssl.SSLEOFError, ssl.SSLZeroReturnError, ConnectionResetError)):
-            shake_hands(f"{name}.{kubernetes.domain}")
+            tls_handshake(f"{name}.{kubernetes.domain}")
 
 
 def test_edge_rejects_plaintext(tenant: Installation) -> None:

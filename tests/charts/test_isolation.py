@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 
 from tests.charts.cases import EDGE
-from tests.charts.installations import POD, Installation, prepared
-from tests.kubernetes import Kubernetes, Namespace, Refused, eventually
+from tests.charts.installations import POD, Installation, prepare_installation
+from tests.kubernetes import KubectlError, Kubernetes, Namespace, eventually
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.timeout(600)]
 
@@ -43,7 +43,7 @@ RESTRICTED = {
     "capabilities": {"drop": ["ALL"]},
     "seccompProfile": {"type": "RuntimeDefault"},
 }
-BOX: dict[str, Any] = {
+CONTAINER: dict[str, Any] = {
     "name": "box",
     "image": "localhost/tools:testbed",
     "imagePullPolicy": "Never",
@@ -63,26 +63,26 @@ UNREADY = {"exec": {"command": ["false"]}}
 class Tenants:
     """Two clusters that share token signing keys, like all clusters of one Flowplane installation."""
 
-    one: Installation
+    first: Installation
     other: Installation
 
 
 @contextmanager
 def without_policies(installation: Installation) -> Iterator[None]:
     """Remove a tenant's policies temporarily, to simulate a network without NetworkPolicy support."""
-    installation.set(networkPolicy={"enabled": False})
+    installation.apply(networkPolicy={"enabled": False})
     assert installation.namespace.get("networkpolicy")["items"] == []
     try:
         yield
     finally:
-        installation.set()
+        installation.apply()
 
 
 @pytest.fixture(scope="module")
 def tenants(kubernetes: Kubernetes, helm: str, tenant: Installation) -> Iterator[Tenants]:
     """Two tenants whose engines serve."""
-    with prepared(kubernetes, helm, tenant.issuer) as other:
-        other.set()
+    with prepare_installation(kubernetes, helm, tenant.issuer) as other:
+        other.apply()
         other.wait()
         yield Tenants(tenant, other)
 
@@ -90,9 +90,9 @@ def tenants(kubernetes: Kubernetes, helm: str, tenant: Installation) -> Iterator
 @pytest.fixture(scope="module")
 def metadata(tenants: Tenants) -> Iterator[str]:
     """A link-local address with a listener, in a pod that has the node's network."""
-    default = tenants.one.namespace.cluster.inside("default")
-    node = tenants.one.namespace.get("pod", POD)["spec"]["nodeName"]
-    container = BOX | {
+    default = tenants.first.namespace.cluster.inside("default")
+    node = tenants.first.namespace.get("pod", POD)["spec"]["nodeName"]
+    container = CONTAINER | {
         "command": ["bash", "-c", f"ip address replace {LINK_LOCAL}/32 dev lo && exec nc -lk {LINK_LOCAL} 80"],
         "securityContext": {"capabilities": {"add": ["NET_ADMIN"]}},
     }
@@ -111,33 +111,33 @@ def neighbour(tenants: Tenants) -> Iterator[Namespace]:
 
     It is never ready: with the engine's labels the gateway's Service would send clients to it.
     """
-    namespace = tenants.one.namespace
+    namespace = tenants.first.namespace
     # The quota has no room for it. The policies must work even without the quota.
     namespace.kubectl("delete", "resourcequota", "engine")
-    manifest = pod("neighbour", BOX | {"readinessProbe": UNREADY})
+    manifest = pod("neighbour", CONTAINER | {"readinessProbe": UNREADY})
     assert eventually(lambda: bool(namespace.kubectl("apply", "-f", "-", objects=manifest)))
     try:
         namespace.kubectl("wait", "--for=jsonpath={.status.phase}=Running", "pod/neighbour", "--timeout=240s")
         yield namespace
     finally:
         namespace.kubectl("delete", "pod", "neighbour", "--wait=true")
-        tenants.one.set()
-        assert eventually(lambda: used(namespace, "pods") == "1")
+        tenants.first.apply()
+        assert eventually(lambda: quota_used(namespace, "pods") == "1")
 
 
 def pod(name: str, *containers: dict[str, Any], **spec: Any) -> str:
     """Return an idle pod. By default it satisfies Pod Security "restricted"."""
-    pod_spec = {"terminationGracePeriodSeconds": 1, "containers": list(containers) or [BOX], **spec}
+    pod_spec = {"terminationGracePeriodSeconds": 1, "containers": list(containers) or [CONTAINER], **spec}
     return json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": pod_spec})
 
 
-def reached(namespace: Namespace, source: str, targets: dict[str, str]) -> set[str]:
+def find_reachable(namespace: Namespace, source: str, targets: dict[str, str]) -> set[str]:
     """Return the targets that accept a connection from this pod."""
     found = namespace.in_pod(source, "bash", "-c", PROBE, "probe", *targets.values()).split()
     return {name for name, address in targets.items() if address in found}
 
 
-def doors(installation: Installation, owner: str) -> dict[str, str]:
+def engine_ports(installation: Installation, owner: str) -> dict[str, str]:
     """Return the address of each port of the engine's pod."""
     address = installation.namespace.get("pod", POD)["status"]["podIP"]
     return {f"{owner} {port}": f"{address}:{port}" for port in PORTS}
@@ -149,17 +149,17 @@ def name_server(kubernetes: Kubernetes) -> dict[str, str]:
     return {"dns": f"{address}:53"}
 
 
-def surroundings(tenants: Tenants, metadata: str) -> dict[str, str]:
+def forbidden_targets(tenants: Tenants, metadata: str) -> dict[str, str]:
     """Return the targets that a tenant must not reach: the other tenant, the control plane, the node and the edge."""
-    kubernetes = tenants.one.namespace.cluster
+    kubernetes = tenants.first.namespace.cluster
     service = kubernetes.get("-n", "default", "service/kubernetes")["spec"]["clusterIP"]
     (slice_,) = kubernetes.get("-n", "default", "endpointslice", "-l", "kubernetes.io/service-name=kubernetes")["items"]
     server = f"{slice_['endpoints'][0]['addresses'][0]}:{slice_['ports'][0]['port']}"
-    node = tenants.one.namespace.get("pod", POD)["status"]["hostIP"]
+    node = tenants.first.namespace.get("pod", POD)["status"]["hostIP"]
     gateway = tenants.other.namespace.get("service/gateway")["spec"]["clusterIP"]
     edge = kubernetes.get("-n", "flowplane-edge", "service/edge")["spec"]["clusterIP"]
     return {
-        **doors(tenants.other, "the other's"),
+        **engine_ports(tenants.other, "the other's"),
         "the other's gateway": f"{gateway}:26500",
         "API server by its Service": f"{service}:443",
         "API server by its node": server,
@@ -171,27 +171,27 @@ def surroundings(tenants: Tenants, metadata: str) -> dict[str, str]:
 
 def reaches(namespace: Namespace, source: str, targets: dict[str, str], expected: Set[str]) -> bool:
     """Return whether exactly the expected targets become reachable. New policies take a moment to apply."""
-    return eventually(lambda: reached(namespace, source, targets) == expected, seconds=60)
+    return eventually(lambda: find_reachable(namespace, source, targets) == expected, seconds=60)
 
 
-def require_held(namespace: Namespace, source: str, targets: dict[str, str], allowed: Set[str]) -> None:
+def assert_enforced(namespace: Namespace, source: str, targets: dict[str, str], allowed: Set[str]) -> None:
     """Assert that established policies allow exactly these targets.
 
     A forbidden target must fail on the first probe. Allowed targets are retried, because a connection can time out on a
     busy node.
     """
-    assert reached(namespace, source, targets) <= allowed
+    assert find_reachable(namespace, source, targets) <= allowed
     assert reaches(namespace, source, targets, allowed)
 
 
 def test_engine_reaches_only_dns(tenants: Tenants, metadata: str) -> None:
-    namespace, other = tenants.one.namespace, tenants.other.namespace
-    allowed, forbidden = name_server(namespace.cluster), surroundings(tenants, metadata)
+    namespace, other = tenants.first.namespace, tenants.other.namespace
+    allowed, forbidden = name_server(namespace.cluster), forbidden_targets(tenants, metadata)
     everything = allowed | forbidden
-    require_held(namespace, POD, everything, allowed.keys())
+    assert_enforced(namespace, POD, everything, allowed.keys())
     resolved = namespace.in_pod(POD, "getent", "hosts", f"engine-0.engines.{other.name}.svc")
     assert other.get("pod", POD)["status"]["podIP"] in resolved
-    with without_policies(tenants.one):
+    with without_policies(tenants.first):
         theirs = {name for name in everything if name.startswith("the other's")}
         assert reaches(namespace, POD, everything, everything.keys() - theirs), (
             "the other tenant's policies still apply"
@@ -202,8 +202,8 @@ def test_engine_reaches_only_dns(tenants: Tenants, metadata: str) -> None:
 
 
 def test_another_pod_in_the_namespace_reaches_only_dns(tenants: Tenants, metadata: str, neighbour: Namespace) -> None:
-    own = doors(tenants.one, "own")
-    allowed, forbidden = name_server(neighbour.cluster), own | surroundings(tenants, metadata)
+    own = engine_ports(tenants.first, "own")
+    allowed, forbidden = name_server(neighbour.cluster), own | forbidden_targets(tenants, metadata)
     everything = allowed | forbidden
     assert reaches(neighbour, "neighbour", everything, allowed.keys())
 
@@ -213,40 +213,40 @@ def test_another_pod_in_the_namespace_reaches_only_dns(tenants: Tenants, metadat
     neighbour.kubectl("label", "pod", "neighbour", *(f"{name}={labels[name]}" for name in chosen))
     assert reaches(neighbour, "neighbour", everything, allowed.keys())
 
-    with without_policies(tenants.one), without_policies(tenants.other):
+    with without_policies(tenants.first), without_policies(tenants.other):
         assert reaches(neighbour, "neighbour", everything, everything.keys()), "the probe must succeed without policies"
     assert reaches(neighbour, "neighbour", everything, allowed.keys())
     # The first tenant's policies already block this pod, so check the other tenant's from the edge.
     edge = neighbour.cluster.inside("flowplane-edge")
-    assert reaches(edge, "deployment/edge", doors(tenants.other, "other's"), {"other's 26500"})
+    assert reaches(edge, "deployment/edge", engine_ports(tenants.other, "other's"), {"other's 26500"})
 
 
 def test_edge_reaches_only_the_client_port(tenants: Tenants) -> None:
-    edge = tenants.one.namespace.cluster.inside("flowplane-edge")
-    targets = doors(tenants.one, "first's") | doors(tenants.other, "other's")
-    require_held(edge, "deployment/edge", targets, {"first's 26500", "other's 26500"})
+    edge = tenants.first.namespace.cluster.inside("flowplane-edge")
+    targets = engine_ports(tenants.first, "first's") | engine_ports(tenants.other, "other's")
+    assert_enforced(edge, "deployment/edge", targets, {"first's 26500", "other's 26500"})
 
 
 @pytest.fixture
 def workers(tenants: Tenants) -> Iterator[Namespace]:
     """A namespace for the first tenant's job workers, listed in its `clientsFrom`."""
-    kubernetes, name = tenants.one.namespace.cluster, f"workers-{tenants.one.namespace.name}"
+    kubernetes, name = tenants.first.namespace.cluster, f"workers-{tenants.first.namespace.name}"
     kubernetes.kubectl("create", "namespace", name)
     namespace = kubernetes.inside(name)
     own = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": name}}}
-    tenants.one.set(networkPolicy={"clientsFrom": [*EDGE, own]})
+    tenants.first.apply(networkPolicy={"clientsFrom": [*EDGE, own]})
     try:
         namespace.kubectl("apply", "-f", "-", objects=pod("worker"))
         namespace.kubectl("wait", "--for=condition=Ready", "pod/worker", "--timeout=240s")
         yield namespace
     finally:
-        tenants.one.set()
+        tenants.first.apply()
         kubernetes.kubectl("delete", "namespace", name, "--wait=false")
 
 
 def test_client_pod_reaches_only_its_own_gateway(tenants: Tenants, workers: Namespace) -> None:
-    first, other = tenants.one, tenants.other
-    targets = doors(first, "own") | doors(other, "the other's")
+    first, other = tenants.first, tenants.other
+    targets = engine_ports(first, "own") | engine_ports(other, "the other's")
     assert reaches(workers, "worker", targets, {"own 26500"})
 
     def call(token: str) -> str:
@@ -258,20 +258,20 @@ def test_client_pod_reaches_only_its_own_gateway(tenants: Tenants, workers: Name
 
 def test_node_network_reaches_every_port(tenants: Tenants, metadata: str) -> None:
     """The kubelet must reach port 9600 for the readiness probe, so no pod may use the host network."""
-    kubernetes = tenants.one.namespace.cluster
-    own = doors(tenants.one, "own")
+    kubernetes = tenants.first.namespace.cluster
+    own = engine_ports(tenants.first, "own")
     assert reaches(kubernetes.inside("default"), "metadata", own, own.keys())
-    assert tenants.one.manage("/readyz") == {"ready": True}
+    assert tenants.first.manage("/readyz") == {"ready": True}
 
 
 def test_token_is_valid_only_for_its_own_cluster(tenants: Tenants) -> None:
-    first, other = tenants.one, tenants.other
+    first, other = tenants.first, tenants.other
     assert first.issuer is other.issuer, "the audience alone must tell them apart"
     for mine, theirs in ((first, other), (other, first)):
         with mine.client() as client:
-            assert client.ask(mine.token) == "OK"
-            assert client.ask(theirs.token) == "UNAUTHENTICATED"
-            assert client.ask(mine.token) == "OK"
+            assert client.probe(mine.token) == "OK"
+            assert client.probe(theirs.token) == "UNAUTHENTICATED"
+            assert client.probe(mine.token) == "OK"
 
 
 @pytest.mark.parametrize(
@@ -289,38 +289,40 @@ def test_token_is_valid_only_for_its_own_cluster(tenants: Tenants) -> None:
 def test_pod_security_violations_are_rejected(
     tenants: Tenants, violation: str, container: dict[str, Any], spec: dict[str, Any]
 ) -> None:
-    namespace = tenants.one.namespace
+    namespace = tenants.first.namespace
     # The quota is checked last, so this pod has passed Pod Security.
-    with pytest.raises(Refused, match="exceeded quota"):
-        create(namespace, pod("harmless"))
-    with pytest.raises(Refused, match=f'violates PodSecurity "restricted.*{violation}'):
-        create(namespace, pod("harmful", BOX | container, **spec))
+    with pytest.raises(KubectlError, match="exceeded quota"):
+        dry_run_create(namespace, pod("harmless"))
+    with pytest.raises(KubectlError, match=f'violates PodSecurity "restricted.*{violation}'):
+        dry_run_create(namespace, pod("harmful", CONTAINER | container, **spec))
 
 
 def test_quota_rejects_resources_beyond_the_size(tenant: Installation) -> None:
     namespace = tenant.namespace
-    with pytest.raises(Refused, match=r"exceeded quota: engine.*limits\.memory.*pods.*requests\.cpu.*requests\.memory"):
-        create(namespace, pod("second"))
-    with pytest.raises(Refused, match="maximum memory usage per Container is 640Mi"):
-        create(namespace, pod("huge", BOX | {"resources": {"limits": {"memory": "1Gi"}}}))
-    with pytest.raises(Refused, match=r"exceeded quota: engine.*persistentvolumeclaims.*requests\.storage"):
-        create(namespace, json.dumps(CLAIM))
-    with pytest.raises(Refused, match=r"exceeded quota: engine.*services\.nodeports"):
+    with pytest.raises(
+        KubectlError, match=r"exceeded quota: engine.*limits\.memory.*pods.*requests\.cpu.*requests\.memory"
+    ):
+        dry_run_create(namespace, pod("second"))
+    with pytest.raises(KubectlError, match="maximum memory usage per Container is 640Mi"):
+        dry_run_create(namespace, pod("huge", CONTAINER | {"resources": {"limits": {"memory": "1Gi"}}}))
+    with pytest.raises(KubectlError, match=r"exceeded quota: engine.*persistentvolumeclaims.*requests\.storage"):
+        dry_run_create(namespace, json.dumps(CLAIM))
+    with pytest.raises(KubectlError, match=r"exceeded quota: engine.*services\.nodeports"):
         namespace.kubectl("create", "service", "nodeport", "open", "--tcp=9600", "--dry-run=server")
 
 
-def create(namespace: Namespace, objects: str) -> None:
+def dry_run_create(namespace: Namespace, objects: str) -> None:
     """Create the objects in a server-side dry run. Raise if the API server rejects them."""
     namespace.kubectl("create", "--dry-run=server", "-f", "-", objects=objects)
 
 
-def used(namespace: Namespace, resource: str) -> str:
+def quota_used(namespace: Namespace, resource: str) -> str:
     """Return the quota's current usage of a resource."""
     return str(namespace.get("resourcequota/engine")["status"].get("used", {}).get(resource))
 
 
 def test_engine_has_no_kubernetes_api_access(tenants: Tenants) -> None:
-    namespace = tenants.one.namespace
+    namespace = tenants.first.namespace
     default = namespace.cluster.inside("default")
     keys = "/var/run/secrets/kubernetes.io"
     find_token = ("bash", "-c", f"test -e {keys} || grep -q {keys} /proc/mounts")

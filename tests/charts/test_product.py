@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.charts.cases import Object, Values, find_warned, one, require_kept, run_helm
+from tests.charts.cases import Object, Values, assert_matches_golden, find_ignored_values, get_object, run_helm
 from tests.charts.product_cases import (
     ALL,
     CHART,
@@ -28,9 +28,9 @@ pytestmark = pytest.mark.kubernetes
 CHECKOUT = Path(__file__).parents[2]
 SETTINGS = (CHECKOUT / "config" / "settings.py").read_text()
 REGION_RIGHTS = CHECKOUT / "docs" / "region-rights.yaml"
-EVERYWHERE = {"ClusterRole", "ClusterRoleBinding", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
+CLUSTER_SCOPED = {"ClusterRole", "ClusterRoleBinding", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
 # All kinds that `helm uninstall` deletes.
-KINDS = EVERYWHERE | {
+KINDS = CLUSTER_SCOPED | {
     "ConfigMap",
     "Deployment",
     "Ingress",
@@ -95,7 +95,7 @@ def strings(value: Any) -> Iterator[str]:
 
 
 def test_output_matches_the_golden_files(helm: str) -> None:
-    require_kept(golden_texts(helm), "tests.charts.product_cases")
+    assert_matches_golden(golden_texts(helm), "tests.charts.product_cases")
 
 
 @pytest.mark.parametrize("name", ALL)
@@ -112,7 +112,7 @@ def test_every_object_has_ownership_labels(objects: list[Object]) -> None:
         assert labels["app.kubernetes.io/name"] == "flowplane"
         assert labels["app.kubernetes.io/instance"] == RELEASE
         assert labels["app.kubernetes.io/managed-by"] == "Helm"
-        if obj["kind"] in EVERYWHERE:
+        if obj["kind"] in CLUSTER_SCOPED:
             assert obj["metadata"]["name"].startswith(f"flowplane-{NAMESPACE}-"), "installations must not collide"
         else:
             assert obj["metadata"]["namespace"] == NAMESPACE
@@ -164,7 +164,7 @@ def test_every_pod_meets_the_restricted_standard(objects: list[Object]) -> None:
 
 
 # Releases that ran the former engine require these. `web.image` selects such a release during an upgrade.
-FORMER = {"JAVA_HOME", "OFFERING"}
+FORMER_ENGINE_SETTINGS = {"JAVA_HOME", "OFFERING"}
 
 
 def test_settings_are_known_and_complete(objects: list[Object]) -> None:
@@ -179,8 +179,8 @@ def test_settings_are_known_and_complete(objects: list[Object]) -> None:
             if not given:
                 continue
             if container["image"].endswith(":before"):
-                assert given >= FORMER
-                given -= FORMER
+                assert given >= FORMER_ENGINE_SETTINGS
+                given -= FORMER_ENGINE_SETTINGS
             plain = {name if name in known else name.removesuffix("_FILE") for name in given}
             assert plain <= known
             assert needed - {"BACKUP_S3_ENDPOINT"} <= plain
@@ -278,11 +278,11 @@ def test_grace_periods_allow_a_clean_shutdown(objects: list[Object]) -> None:
 
 def test_rollout_keeps_web_available_and_never_runs_two_watch_processes(objects: list[Object]) -> None:
     for name in ("web", "worker", "clock"):
-        spec = one(objects, "Deployment", name)["spec"]
+        spec = get_object(objects, "Deployment", name)["spec"]
         assert spec["strategy"] == {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0, "maxSurge": 1}}
         budgets = [obj for obj in objects if obj["kind"] == "PodDisruptionBudget"]
         assert (name in {obj["metadata"]["name"] for obj in budgets}) is (spec["replicas"] > 1)
-    watch = one(objects, "Deployment", "watch")["spec"]
+    watch = get_object(objects, "Deployment", "watch")["spec"]
     assert (watch["replicas"], watch["strategy"]) == (1, {"type": "Recreate"})
 
 
@@ -308,8 +308,8 @@ READ_BY_WATCH = {
 }  # fmt: skip
 APPLIED = READ_BY_WATCH - {"namespaces", "pods", "persistentvolumeclaims"}
 REPLACED = {"resourcequotas", "limitranges", "networkpolicies"}
-OF_FORMER_ENGINES = {"deployments", "jobs", "poddisruptionbudgets"}
-USED = {
+FORMER_ENGINE_RESOURCES = {"deployments", "jobs", "poddisruptionbudgets"}
+USED_PERMISSIONS = {
     **{key: {"list", "create", "patch", "delete"} for key in APPLIED},
     **{key: {"list", "create", "patch", "update", "delete"} for key in REPLACED},
     "namespaces": {"get", "list", "create", "patch", "delete"},
@@ -320,11 +320,11 @@ USED = {
     "pods": {"list", "delete"},
     "pods/proxy": {"get", "create"},
     "events": {"list"},
-    **{key: {"list", "delete"} for key in OF_FORMER_ENGINES},
+    **{key: {"list", "delete"} for key in FORMER_ENGINE_RESOURCES},
 }
 
 
-def rights(role: Object) -> dict[str, set[str]]:
+def permissions_of(role: Object) -> dict[str, set[str]]:
     verbs: dict[str, set[str]] = {}
     for rule in role["rules"]:
         assert rule.keys() == {"apiGroups", "resources", "verbs"}
@@ -336,24 +336,24 @@ def rights(role: Object) -> dict[str, set[str]]:
 
 def test_chart_grants_exactly_the_used_permissions(rendered: dict[str, list[Object]]) -> None:
     objects = rendered["external"]
-    assert rights(one(objects, "ClusterRole", "flowplane-flowplane-engines")) == USED
-    assert rights(one(objects, "ClusterRole", "flowplane-flowplane-watch")) == {
+    assert permissions_of(get_object(objects, "ClusterRole", "flowplane-flowplane-engines")) == USED_PERMISSIONS
+    assert permissions_of(get_object(objects, "ClusterRole", "flowplane-flowplane-watch")) == {
         key: {"list", "watch"} for key in READ_BY_WATCH
     }
     for name, accounts in (("engines", ["worker", "clock"]), ("watch", ["watch"])):
-        binding = one(objects, "ClusterRoleBinding", f"flowplane-flowplane-{name}")
+        binding = get_object(objects, "ClusterRoleBinding", f"flowplane-flowplane-{name}")
         assert [subject["name"] for subject in binding["subjects"]] == accounts
         assert binding["roleRef"]["name"] == binding["metadata"]["name"]
     for name, extra in (("everything", ("ingresses",)), ("tls-route", ("tlsroutes", "servicemonitors"))):
-        engines = rights(one(rendered[name], "ClusterRole", "flowplane-flowplane-engines"))
-        assert engines == USED | {key: {"list", "create", "patch", "delete"} for key in extra}
-        watch = rights(one(rendered[name], "ClusterRole", "flowplane-flowplane-watch"))
+        engines = permissions_of(get_object(rendered[name], "ClusterRole", "flowplane-flowplane-engines"))
+        assert engines == USED_PERMISSIONS | {key: {"list", "create", "patch", "delete"} for key in extra}
+        watch = permissions_of(get_object(rendered[name], "ClusterRole", "flowplane-flowplane-watch"))
         assert watch == {key: {"list", "watch"} for key in (*READ_BY_WATCH, *extra)}
 
 
 def test_guide_lists_exactly_the_used_permissions() -> None:
-    guide = rights(yaml.safe_load(REGION_RIGHTS.read_text()))
-    watched = {key: verbs | ({"watch"} if key in READ_BY_WATCH else set()) for key, verbs in USED.items()}
+    guide = permissions_of(yaml.safe_load(REGION_RIGHTS.read_text()))
+    watched = {key: verbs | ({"watch"} if key in READ_BY_WATCH else set()) for key, verbs in USED_PERMISSIONS.items()}
     assert guide == watched | {"ingresses": {"list", "watch", "create", "patch", "delete"}}
 
 
@@ -375,7 +375,7 @@ def test_only_pods_that_call_kubernetes_get_a_token(objects: list[Object]) -> No
             assert obj["automountServiceAccountToken"] is False
     for component, spec in pods(objects):
         assert spec["serviceAccountName"] == ("trial" if component.startswith("trial-") else component)
-        one(objects, "ServiceAccount", spec["serviceAccountName"])
+        get_object(objects, "ServiceAccount", spec["serviceAccountName"])
         has_token = spec["automountServiceAccountToken"]
         assert has_token is False or component in ("worker", "clock", "watch")
         assert has_token or component not in bound
@@ -383,7 +383,7 @@ def test_only_pods_that_call_kubernetes_get_a_token(objects: list[Object]) -> No
 
 def test_remote_regions_use_only_their_kubeconfigs(rendered: dict[str, list[Object]]) -> None:
     objects = rendered["other-clusters"]
-    assert not [obj for obj in objects if obj["kind"] in EVERYWHERE]
+    assert not [obj for obj in objects if obj["kind"] in CLUSTER_SCOPED]
     for component, spec in pods(objects):
         assert spec["automountServiceAccountToken"] is False
         mounted = {mount["mountPath"] for container in spec["containers"] for mount in container["volumeMounts"]}
@@ -400,7 +400,7 @@ def test_network_policies_allow_only_required_traffic(rendered: dict[str, list[O
     for name in set(ALL) - {"open-network"}:
         objects = rendered[name]
         policies = [obj for obj in objects if obj["kind"] == "NetworkPolicy"]
-        closed = one(objects, "NetworkPolicy", "default-deny")["spec"]
+        closed = get_object(objects, "NetworkPolicy", "default-deny")["spec"]
         assert closed.keys() == {"podSelector", "policyTypes"}
         reach: dict[str, set[int]] = {}
         for component, _ in pods(objects):
@@ -521,5 +521,9 @@ def test_ignored_values_are_accepted(helm: str) -> None:
     """Guarantee: values written for an earlier chart keep working."""
     ignored = {"offering": "commercial", "secrets": {"withLicense": True}, "region": {"edgeRestPort": 8443}}
     assert render(helm, external(**ignored)) == render(helm, EXTERNAL)
-    assert find_warned(helm, CHART, external(**ignored)) == ["offering", "secrets.withLicense", "region.edgeRestPort"]
-    assert find_warned(helm, CHART, EXTERNAL) == []
+    assert find_ignored_values(helm, CHART, external(**ignored)) == [
+        "offering",
+        "secrets.withLicense",
+        "region.edgeRestPort",
+    ]
+    assert find_ignored_values(helm, CHART, EXTERNAL) == []

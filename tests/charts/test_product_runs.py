@@ -21,7 +21,7 @@ import pytest
 import requests
 from django.conf import settings
 
-from embedded.doors import Visitor, confirmation_path, wait_for
+from embedded.http_client import UserClient, confirmation_path, wait_for
 from embedded.keyring import SECRETS
 from provisioning.backends.engine.store import BackupStore
 from testbed.bed import NODE_ADDRESS
@@ -32,7 +32,7 @@ from tests.charts.cases import ARBITRARY_USER, EDGE, Object, merged, run_helm
 from tests.charts.installations import NEW, OLD, fulfil_orders
 from tests.charts.product_cases import CHART, TRIAL
 from tests.e2e.stack import Customer
-from tests.kubernetes import Kubernetes, Namespace, Refused, eventually
+from tests.kubernetes import KubectlError, Kubernetes, Namespace, eventually
 from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.backends.kubernetes_stage import node_address
 from tests.provisioning.backends.tokens import EngineClient
@@ -50,7 +50,7 @@ READY_SECONDS = 420
 # Long enough to stop an engine and then undo the deletion.
 WINDOW_SECONDS = 60
 # Equivalent to adding a release on the operator site.
-OFFER_RELEASE = f"""
+ADD_RELEASE = f"""
 from provisioning.models import Channel, Release
 Channel.objects.get(slug="next").releases.add(Release.objects.create(version="{NEW}", upgrades_from=["{OLD}"]))
 """
@@ -165,12 +165,12 @@ def trial(kubernetes: Kubernetes, helm: str, store: BackupStore) -> Iterator[Nam
     kubernetes.kubectl("delete", "namespace", NAMESPACE, "--wait=false")
 
 
-def mails(trial: Namespace) -> str | None:
+def read_mail(trial: Namespace) -> str | None:
     """Return the body of the mail sent by the worker or clock process, or None."""
     for name in ("worker", "clock"):
         try:
             sent = trial.kubectl("exec", f"deploy/{name}", "-c", name, "--", "sh", "-c", "cat /tmp/mail/*")
-        except Refused:
+        except KubectlError:
             continue
         body = email.message_from_string(sent, policy=policy.default).get_body(("plain", "html"))
         return str(body.get_content()) if body else None
@@ -183,14 +183,14 @@ def customer(trial: Namespace) -> Customer:
     visitor = Customer(ADDRESS)
     login = {"email": "ada@example.org", "password": secrets.token_urlsafe(16)}
     assert visitor.submit("/accounts/signup/", email=login["email"], password1=login["password"])
-    path = wait_for(lambda: confirmation_path(mails(trial) or ""), seconds=150, what="The mail")
+    path = wait_for(lambda: confirmation_path(read_mail(trial) or ""), seconds=150, what="The mail")
     assert visitor.submit(path)
     assert visitor.submit("/accounts/login/", login=login["email"], password=login["password"])
     visitor.api("POST", "/organizations", {"name": "Ada's"})
     return visitor
 
 
-def test_user_signs_up(customer: Visitor) -> None:
+def test_user_signs_up(customer: UserClient) -> None:
     assert customer.is_signed_in
     assert customer.api("GET", "/me")["kind"] == "person"
     members = customer.api("GET", "/members")["items"]
@@ -198,7 +198,7 @@ def test_user_signs_up(customer: Visitor) -> None:
 
 
 def test_migration_and_mail_readiness_checks_pass(trial: Namespace) -> None:
-    checks = json.loads(Visitor(ADDRESS).page("/readyz"))["checks"]
+    checks = json.loads(UserClient(ADDRESS).page("/readyz"))["checks"]
     assert checks["migrations"]["ok"], checks
     assert checks["mail"]["ok"], checks
 
@@ -217,30 +217,30 @@ def test_each_web_pod_is_scraped_by_its_address(trial: Namespace) -> None:
 @pytest.fixture(scope="module")
 def cluster(customer: Customer) -> dict[str, Any]:
     """A healthy cluster."""
-    return made(customer, channel="next", release=OLD)
+    return create_healthy_cluster(customer, channel="next", release=OLD)
 
 
-def made(customer: Customer, **fields: str) -> dict[str, Any]:
+def create_healthy_cluster(customer: Customer, **fields: str) -> dict[str, Any]:
     response = customer.create_cluster(region=REGION, **fields)
-    operation = customer.finished(response["operation"])
+    operation = customer.wait_for_operation(response["operation"])
     assert operation["state"] == "succeeded", operation
-    return customer.until(response["cluster"]["id"], "healthy")
+    return customer.wait_for_phase(response["cluster"]["id"], "healthy")
 
 
-def acted(customer: Customer, method: str, path: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
+def run_operation(customer: Customer, method: str, path: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
     """Request a change, wait for it to succeed, and return its operation."""
-    operation = customer.finished(customer.api(method, path, body))
+    operation = customer.wait_for_operation(customer.api(method, path, body))
     assert operation["state"] == "succeeded", operation
     return operation
 
 
-def home_of(kubernetes: Kubernetes, cluster: Mapping[str, Any]) -> Namespace:
+def namespace_of(kubernetes: Kubernetes, cluster: Mapping[str, Any]) -> Namespace:
     return kubernetes.inside(f"fp-{cluster['id']}")
 
 
 def credentials(customer: Customer, cluster: Mapping[str, Any]) -> dict[str, str]:
     """Create a credential and return its variables, with the local path of the CA certificate."""
-    variables = customer.credential(cluster["id"])
+    variables = customer.create_credential(cluster["id"])
     ca_file = str(settings.CA_CERT_FILE)
     return {name: ca_file if value.startswith("/") else value for name, value in variables.items()}
 
@@ -257,18 +257,18 @@ def engine_of(customer: Customer, cluster: Mapping[str, Any]) -> Iterator[Engine
     )
     assert response.ok, response.text
     with EngineClient(variables["ZEEBE_ADDRESS"], settings.CA_CERT_FILE, response.json()["access_token"]) as client:
-        client.await_answer()
+        client.await_ready()
         yield client
 
 
-def leave(customer: Customer, cluster: Mapping[str, Any], *numbers: int) -> None:
+def start_instances(customer: Customer, cluster: Mapping[str, Any], *numbers: int) -> None:
     """Start process instances that wait for a job worker."""
     with engine_of(customer, cluster) as engine:
         engine.deploy()
         engine.create(*numbers)
 
 
-def finish(customer: Customer, cluster: Mapping[str, Any]) -> set[int]:
+def complete_instances(customer: Customer, cluster: Mapping[str, Any]) -> set[int]:
     """Complete the waiting instances and return their numbers."""
     with engine_of(customer, cluster) as engine:
         return engine.complete_waiting()
@@ -278,14 +278,14 @@ def test_a_stock_client_fulfils_orders_through_the_edge(
     kubernetes: Kubernetes, customer: Customer, cluster: dict[str, Any], tmp_path: Path
 ) -> None:
     assert cluster["endpoint"]["grpc"] == f"{cluster['id']}.{kubernetes.domain}:443"
-    assert home_of(kubernetes, cluster).get("statefulset/engine")["status"]["readyReplicas"] == 1
-    assert home_of(kubernetes, cluster).get("secret/registry")["type"] == "kubernetes.io/dockerconfigjson"
+    assert namespace_of(kubernetes, cluster).get("statefulset/engine")["status"]["readyReplicas"] == 1
+    assert namespace_of(kubernetes, cluster).get("secret/registry")["type"] == "kubernetes.io/dockerconfigjson"
     fulfil_orders(credentials(customer, cluster), tmp_path / "ledger")
 
 
 def test_modified_network_policies_are_repaired_promptly(kubernetes: Kubernetes, cluster: dict[str, Any]) -> None:
     """The watch process reports the change. Without it, the next reconciliation would be minutes away."""
-    namespace = home_of(kubernetes, cluster)
+    namespace = namespace_of(kubernetes, cluster)
     closed = namespace.get("networkpolicy/default-deny")["spec"]
     opened = {"spec": {"podSelector": {"matchLabels": {"nobody": "here"}}}}
     namespace.kubectl("patch", "networkpolicy/default-deny", "--type=merge", "-p", json.dumps(opened))
@@ -297,48 +297,48 @@ def test_modified_network_policies_are_repaired_promptly(kubernetes: Kubernetes,
 def test_resize_backup_clone_upgrade_undo_and_delete(
     kubernetes: Kubernetes, trial: Namespace, customer: Customer, cluster: dict[str, Any]
 ) -> None:
-    path, namespace = f"/clusters/{cluster['id']}", home_of(kubernetes, cluster)
-    leave(customer, cluster, 1, 2)
+    path, namespace = f"/clusters/{cluster['id']}", namespace_of(kubernetes, cluster)
+    start_instances(customer, cluster, 1, 2)
 
-    acted(customer, "POST", f"{path}/resize", {"plan_type": "small-plus"})
-    customer.until(cluster["id"], "healthy")
+    run_operation(customer, "POST", f"{path}/resize", {"plan_type": "small-plus"})
+    customer.wait_for_phase(cluster["id"], "healthy")
     (engine,) = namespace.get("pod/engine-0")["spec"]["containers"]
     assert engine["resources"]["limits"]["memory"] == "1Gi"
 
-    acted(customer, "POST", f"{path}/backups")
+    run_operation(customer, "POST", f"{path}/backups")
     (backup,) = customer.api("GET", f"{path}/backups")["items"]
-    leave(customer, cluster, 3)
-    clone = made(customer, channel="next", from_backup=backup["id"])
-    assert finish(customer, clone) == {1, 2}
-    purge = acted(customer, "DELETE", f"/clusters/{clone['id']}?purge=true")
+    start_instances(customer, cluster, 3)
+    clone = create_healthy_cluster(customer, channel="next", from_backup=backup["id"])
+    assert complete_instances(customer, clone) == {1, 2}
+    purge = run_operation(customer, "DELETE", f"/clusters/{clone['id']}?purge=true")
     assert {f"Namespace fp-{clone['id']}", "Pod engine-0", "StatefulSet engine"} <= set(purge["receipt"]["removed"])
 
-    trial.in_pod("deploy/worker", "python", "manage.py", "shell", "--command", OFFER_RELEASE)
-    upgrade = acted(customer, "POST", f"{path}/upgrade", {"release": NEW})
+    trial.in_pod("deploy/worker", "python", "manage.py", "shell", "--command", ADD_RELEASE)
+    upgrade = run_operation(customer, "POST", f"{path}/upgrade", {"release": NEW})
     assert upgrade["steps"][0]["kind"] == "take_backup"
-    assert customer.until(cluster["id"], "healthy")["release"] == NEW
+    assert customer.wait_for_phase(cluster["id"], "healthy")["release"] == NEW
     assert namespace.get("pod/engine-0")["spec"]["containers"][0]["image"] == f"{REPOSITORY}:{NEW}"
 
-    check_taken_back(customer, cluster, namespace)
-    check_removed(customer, cluster, namespace)
+    check_undo_deletion(customer, cluster, namespace)
+    check_deletion(customer, cluster, namespace)
 
 
-def check_taken_back(customer: Customer, cluster: Mapping[str, Any], namespace: Namespace) -> None:
+def check_undo_deletion(customer: Customer, cluster: Mapping[str, Any], namespace: Namespace) -> None:
     """Check that the engine stops during the undo window and that undoing the deletion loses nothing."""
     deletion = customer.api("DELETE", f"/clusters/{cluster['id']}")
-    customer.until(cluster["id"], "deletion_scheduled")
+    customer.wait_for_phase(cluster["id"], "deletion_scheduled")
     assert eventually(lambda: namespace.get("pods")["items"] == [], seconds=WINDOW_SECONDS / 2)
-    acted(customer, "POST", f"/clusters/{cluster['id']}/restore")
-    restored = customer.until(cluster["id"], "healthy")
+    run_operation(customer, "POST", f"/clusters/{cluster['id']}/restore")
+    restored = customer.wait_for_phase(cluster["id"], "healthy")
     assert restored["endpoint"] == cluster["endpoint"]
-    assert finish(customer, cluster) == {1, 2, 3}
+    assert complete_instances(customer, cluster) == {1, 2, 3}
     assert customer.api("GET", f"/operations/{deletion['id']}")["receipt"] is None
 
 
-def check_removed(customer: Customer, cluster: Mapping[str, Any], namespace: Namespace) -> None:
+def check_deletion(customer: Customer, cluster: Mapping[str, Any], namespace: Namespace) -> None:
     """Check that everything is deleted after the undo window and listed in the deletion report."""
     volume = namespace.get("pvc/data-engine-0")["spec"]["volumeName"]
-    deletion = acted(customer, "DELETE", f"/clusters/{cluster['id']}")
+    deletion = run_operation(customer, "DELETE", f"/clusters/{cluster['id']}")
     report = deletion["receipt"]
     assert {
         f"Namespace {namespace.name}",

@@ -12,16 +12,16 @@ import yaml
 from tests.charts import cases
 from tests.charts.cases import Object, run_helm
 from tests.charts.product_cases import ALL, CHART, EXTERNAL, NAMESPACE, RELEASE, render
-from tests.charts.test_product import READ_BY_WATCH, USED
-from tests.charts.test_server import require_kept_by_server
-from tests.kubernetes import Kubernetes, Refused, eventually
+from tests.charts.test_product import READ_BY_WATCH, USED_PERMISSIONS
+from tests.charts.test_server import assert_stored_unchanged
+from tests.kubernetes import KubectlError, Kubernetes, eventually
 
 pytestmark = pytest.mark.kubernetes
 
 ENGINE = cases.NAMESPACE
 FOREIGN_NAMESPACE = "unrelated"
-MEMORY = "flowplane-system"
-OURS = {"app.kubernetes.io/managed-by": "flowplane", "flowplane.dev/cluster": cases.CLUSTER_ID}
+SYSTEM_NAMESPACE = "flowplane-system"
+MANAGED_LABELS = {"app.kubernetes.io/managed-by": "flowplane", "flowplane.dev/cluster": cases.CLUSTER_ID}
 RESTRICTED = {"pod-security.kubernetes.io/enforce": "restricted"}
 KINDS = (
     *(
@@ -40,7 +40,7 @@ KINDS = (
     ("rbac.authorization.k8s.io", "clusterroles"),
 )
 VERBS = ("get", "list", "watch", "create", "patch", "update", "delete", "deletecollection", "escalate", "bind")
-POLICY = "namespaces of engine clusters only"
+POLICY_MESSAGE = "namespaces of engine clusters only"
 SERVER_SIDE = ("--server-side", "--field-manager=flowplane", "--force-conflicts", "-f", "-")
 
 
@@ -69,7 +69,7 @@ class Account:
 
     def refusal(self, *arguments: str, objects: str = "") -> str:
         """Run a kubectl command that must fail, and return its error."""
-        with pytest.raises(Refused) as caught:
+        with pytest.raises(KubectlError) as caught:
             self.kubectl(*arguments, objects=objects)
         return str(caught.value)
 
@@ -102,7 +102,7 @@ def installed(kubernetes: Kubernetes, helm: str) -> Iterator[Kubernetes]:
     """The installed release and its permissions. Its pods do not need to run."""
     flags = ("--kubeconfig", str(kubernetes.kubeconfig), "--namespace", NAMESPACE)
     run_helm(helm, "uninstall", RELEASE, *flags)
-    remove(kubernetes, NAMESPACE, FOREIGN_NAMESPACE, MEMORY, ENGINE)
+    remove(kubernetes, NAMESPACE, FOREIGN_NAMESPACE, SYSTEM_NAMESPACE, ENGINE)
     kubernetes.apply(json.dumps(namespace_named(NAMESPACE, **RESTRICTED)))
     kubernetes.apply(json.dumps(namespace_named(FOREIGN_NAMESPACE)))
     result = run_helm(helm, "install", RELEASE, str(CHART), *flags, values=EXTERNAL)
@@ -111,18 +111,21 @@ def installed(kubernetes: Kubernetes, helm: str) -> Iterator[Kubernetes]:
     probe = json.dumps(config_map("probe"))
     # The roles and the policy take a moment to apply. Until then, the error comes from RBAC.
     assert eventually(
-        lambda: POLICY in said_to(worker, "create", "--dry-run=server", "-n", "default", "-f", "-", objects=probe)
+        lambda: (
+            POLICY_MESSAGE
+            in output_or_error(worker, "create", "--dry-run=server", "-n", "default", "-f", "-", objects=probe)
+        )
     )
     yield kubernetes
     run_helm(helm, "uninstall", RELEASE, *flags)
-    remove(kubernetes, NAMESPACE, FOREIGN_NAMESPACE, MEMORY, ENGINE)
+    remove(kubernetes, NAMESPACE, FOREIGN_NAMESPACE, SYSTEM_NAMESPACE, ENGINE)
 
 
-def said_to(account: Account, *arguments: str, objects: str = "") -> str:
+def output_or_error(account: Account, *arguments: str, objects: str = "") -> str:
     """Return kubectl's output, or its error if it fails."""
     try:
         return account.kubectl(*arguments, objects=objects)
-    except Refused as refused:
+    except KubectlError as refused:
         return str(refused)
 
 
@@ -134,14 +137,14 @@ def worker(installed: Kubernetes) -> Account:
 @pytest.fixture(scope="module")
 def engine(worker: Account) -> Account:
     """The worker account, after it has created an engine namespace."""
-    manifest = json.dumps(namespace_named(ENGINE, **OURS, **RESTRICTED))
+    manifest = json.dumps(namespace_named(ENGINE, **MANAGED_LABELS, **RESTRICTED))
     worker.kubectl("create", "-f", "-", objects=manifest)
     return worker
 
 
 @pytest.mark.parametrize("name", ALL)
 def test_server_stores_objects_unchanged(installed: Kubernetes, helm: str, name: str) -> None:
-    require_kept_by_server(installed, render(helm, ALL[name]), "helm")
+    assert_stored_unchanged(installed, render(helm, ALL[name]), "helm")
 
 
 def test_admission_policy_passes_type_checking(installed: Kubernetes) -> None:
@@ -155,8 +158,8 @@ def test_admission_policy_passes_type_checking(installed: Kubernetes) -> None:
 
 def test_accounts_have_exactly_the_used_permissions(installed: Kubernetes, worker: Account) -> None:
     for account, permissions in (
-        (worker, USED),
-        (Account(installed, "clock"), USED),
+        (worker, USED_PERMISSIONS),
+        (Account(installed, "clock"), USED_PERMISSIONS),
         (Account(installed, "watch"), {kind: {"list", "watch"} for kind in READ_BY_WATCH}),
     ):
         for (resource, verb), is_allowed in account.allowed(KINDS, VERBS).items():
@@ -183,34 +186,36 @@ def test_an_engine_is_applied_changed_and_removed(engine: Account, helm: str) ->
 
 
 def test_system_namespace_accepts_only_config_maps(worker: Account) -> None:
-    worker.kubectl("create", "-f", "-", objects=json.dumps(namespace_named(MEMORY, app="memory")))
-    worker.apply(MEMORY, config_map("register"))
-    worker.apply(MEMORY, config_map("register", "2"))
-    worker.kubectl("delete", "configmap", "register", "-n", MEMORY)
-    worker.apply(MEMORY, config_map("fences"))
+    worker.kubectl("create", "-f", "-", objects=json.dumps(namespace_named(SYSTEM_NAMESPACE, app="memory")))
+    worker.apply(SYSTEM_NAMESPACE, config_map("register"))
+    worker.apply(SYSTEM_NAMESPACE, config_map("register", "2"))
+    worker.kubectl("delete", "configmap", "register", "-n", SYSTEM_NAMESPACE)
+    worker.apply(SYSTEM_NAMESPACE, config_map("fences"))
     secret = json.dumps({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "taken"}})
-    assert "ConfigMaps to flowplane-system" in worker.refusal("create", "-n", MEMORY, "-f", "-", objects=secret)
+    assert "ConfigMaps to flowplane-system" in worker.refusal(
+        "create", "-n", SYSTEM_NAMESPACE, "-f", "-", objects=secret
+    )
 
 
 @pytest.mark.parametrize("target", ["default", "kube-system", FOREIGN_NAMESPACE, NAMESPACE])
 def test_writes_to_other_namespaces_are_denied(worker: Account, target: str) -> None:
     new = json.dumps(config_map("ours"))
-    assert POLICY in worker.refusal("create", "-n", target, "-f", "-", objects=new)
-    assert POLICY in worker.refusal("delete", "configmap", "kube-root-ca.crt", "-n", target, "--wait=false")
-    assert POLICY in worker.refusal(
+    assert POLICY_MESSAGE in worker.refusal("create", "-n", target, "-f", "-", objects=new)
+    assert POLICY_MESSAGE in worker.refusal("delete", "configmap", "kube-root-ca.crt", "-n", target, "--wait=false")
+    assert POLICY_MESSAGE in worker.refusal(
         "patch", "configmap", "kube-root-ca.crt", "-n", target, "--type=merge", "-p", '{"data":{"a":"b"}}'
     )
 
 
 def test_unmanaged_namespaces_cannot_be_changed(worker: Account, installed: Kubernetes) -> None:
-    unprefixed = json.dumps(namespace_named("mine", **OURS, **RESTRICTED))
-    assert POLICY in worker.refusal("create", "-f", "-", objects=unprefixed)
-    assert POLICY in worker.refusal("delete", "namespace", FOREIGN_NAMESPACE, "--wait=false")
+    unprefixed = json.dumps(namespace_named("mine", **MANAGED_LABELS, **RESTRICTED))
+    assert POLICY_MESSAGE in worker.refusal("create", "-f", "-", objects=unprefixed)
+    assert POLICY_MESSAGE in worker.refusal("delete", "namespace", FOREIGN_NAMESPACE, "--wait=false")
     foreign = "fp-unmanaged"
     installed.apply(json.dumps(namespace_named(foreign, **RESTRICTED)))
     try:
         assert "managed by flowplane" in worker.refusal("delete", "namespace", foreign, "--wait=false")
-        claim = json.dumps({"metadata": {"labels": OURS}})
+        claim = json.dumps({"metadata": {"labels": MANAGED_LABELS}})
         assert "managed by flowplane" in worker.refusal("patch", "namespace", foreign, "--type=merge", "-p", claim)
     finally:
         remove(installed, foreign)
@@ -220,7 +225,7 @@ def test_an_engines_namespace_stays_restricted(engine: Account) -> None:
     for level in ('"privileged"', "null"):
         change = f'{{"metadata":{{"labels":{{"pod-security.kubernetes.io/enforce":{level}}}}}}}'
         assert "restricted" in engine.refusal("patch", "namespace", ENGINE, "--type=merge", "-p", change)
-    unrestricted = json.dumps(namespace_named("fp-open", **OURS))
+    unrestricted = json.dumps(namespace_named("fp-open", **MANAGED_LABELS))
     assert "restricted" in engine.refusal("create", "-f", "-", objects=unrestricted)
 
 
@@ -228,15 +233,17 @@ def test_uninstall_keeps_engines_and_region_state(installed: Kubernetes, engine:
     """Must run last: it uninstalls the release that the other tests use."""
     engine.apply(ENGINE, config_map("mark"))
     flags = ("--kubeconfig", str(installed.kubeconfig), "--namespace", NAMESPACE)
-    before = {name: {obj["kind"] for obj in everything(installed, name)} for name in (ENGINE, MEMORY)}
+    before = {name: {obj["kind"] for obj in list_objects(installed, name)} for name in (ENGINE, SYSTEM_NAMESPACE)}
 
     result = run_helm(helm, "uninstall", RELEASE, *flags)
     assert result.returncode == 0, result.stderr
     remove(installed, NAMESPACE)
 
-    assert {name: {obj["kind"] for obj in everything(installed, name)} for name in (ENGINE, MEMORY)} == before
+    assert {
+        name: {obj["kind"] for obj in list_objects(installed, name)} for name in (ENGINE, SYSTEM_NAMESPACE)
+    } == before
     assert "StatefulSet" in before[ENGINE]
-    assert "ConfigMap" in before[MEMORY]
+    assert "ConfigMap" in before[SYSTEM_NAMESPACE]
     assert not any(
         obj["metadata"]["name"].startswith(f"flowplane-{NAMESPACE}-")
         for kind in ("clusterroles", "clusterrolebindings", "validatingadmissionpolicies")
@@ -244,7 +251,7 @@ def test_uninstall_keeps_engines_and_region_state(installed: Kubernetes, engine:
     )
 
 
-def everything(cluster: Kubernetes, namespace: str) -> list[Object]:
+def list_objects(cluster: Kubernetes, namespace: str) -> list[Object]:
     kinds = "statefulsets,services,secrets,configmaps,networkpolicies,serviceaccounts,resourcequotas"
     objects: list[Object] = cluster.get(kinds, "-n", namespace)["items"]
     return objects

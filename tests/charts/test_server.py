@@ -10,18 +10,18 @@ import pytest
 import yaml
 
 from embedded.home import locate
-from provisioning.backends.kubernetes.drift import key_of, where_it_differs
-from provisioning.backends.kubernetes.kinds import RULES
+from provisioning.backends.kubernetes.drift import diff_object, key_of
+from provisioning.backends.kubernetes.kinds import POLICY_KINDS
 from testbed.definitions import provide
 from tests.charts import product_cases
 from tests.charts.cases import ALL, NAMESPACE, Object, render
 from tests.charts.test_customizing import PRODUCT
-from tests.kubernetes import Kubernetes, Refused, eventually
+from tests.kubernetes import KubectlError, Kubernetes, eventually
 
 pytestmark = pytest.mark.kubernetes
 
 # For each case with a custom resource: its kind, and the place for a value that its CRD rejects.
-FOREIGN = {
+CUSTOM_RESOURCES = {
     "edge-tls-route": ("TLSRoute", "rules", "backendRefs"),
     "observed": ("ServiceMonitor", "endpoints", "intervall"),
 }
@@ -66,7 +66,7 @@ def differences(applied: Any, stored: Any, path: str = "") -> Iterator[str]:
         yield f"{path}: {applied!r} is stored as {stored!r}"
 
 
-def require_kept_by_server(cluster: Kubernetes, objects: list[Object], manager: str) -> None:
+def assert_stored_unchanged(cluster: Kubernetes, objects: list[Object], manager: str) -> None:
     """Assert that a server-side dry run preserves every field and adds nothing to policy objects."""
     options = ("--server-side", f"--field-manager={manager}", "--dry-run=server", "--force-conflicts", "-o", "json")
     output = cluster.kubectl("apply", *options, "-f", "-", objects=yaml.safe_dump_all(objects))
@@ -78,28 +78,28 @@ def require_kept_by_server(cluster: Kubernetes, objects: list[Object], manager: 
         for applied in objects
     }
     assert not {name: lines for name, lines in changes.items() if lines}
-    assert {where_it_differs(policy, stored[key_of(policy)]) for policy in objects if policy["kind"] in RULES} <= {""}
+    assert {diff_object(policy, stored[key_of(policy)]) for policy in objects if policy["kind"] in POLICY_KINDS} <= {""}
 
 
 @pytest.mark.usefixtures("definitions", "namespace")
 @pytest.mark.parametrize("name", ALL)
 def test_server_stores_objects_unchanged(kubernetes: Kubernetes, helm: str, name: str) -> None:
-    require_kept_by_server(kubernetes, render(helm, ALL[name]), "flowplane")
+    assert_stored_unchanged(kubernetes, render(helm, ALL[name]), "flowplane")
 
 
 @pytest.mark.usefixtures("definitions", "namespace")
-@pytest.mark.parametrize("name", FOREIGN)
+@pytest.mark.parametrize("name", CUSTOM_RESOURCES)
 def test_server_validates_custom_resources(kubernetes: Kubernetes, helm: str, name: str) -> None:
     """The server rejects fields that violate the CRD, so the test above really validates these kinds."""
-    kind, part, field = FOREIGN[name]
+    kind, part, field = CUSTOM_RESOURCES[name]
     obj = next(obj for obj in render(helm, ALL[name]) if obj["kind"] == kind)
     obj["spec"][part][0][field] = "nonsense"
-    with pytest.raises(Refused, match=rf"spec\.{part}\[0\]\.{field}"):
-        require_kept_by_server(kubernetes, [obj], "flowplane")
+    with pytest.raises(KubectlError, match=rf"spec\.{part}\[0\]\.{field}"):
+        assert_stored_unchanged(kubernetes, [obj], "flowplane")
 
 
 @pytest.mark.usefixtures("definitions")
 def test_server_stores_the_customized_flowplane_chart_unchanged(kubernetes: Kubernetes, helm: str) -> None:
     objects = render(helm, PRODUCT, chart=product_cases.CHART, namespace="default")
     assert {"HTTPRoute", "ServiceMonitor", "PrometheusRule"} <= {obj["kind"] for obj in objects}
-    require_kept_by_server(kubernetes, objects, "helm")
+    assert_stored_unchanged(kubernetes, objects, "helm")

@@ -36,12 +36,12 @@ def clock() -> Clock:
 
 
 @pytest.fixture
-def vitals(clock: Clock) -> pulse.Vitals:
-    return pulse.Vitals(clock)
+def liveness(clock: Clock) -> pulse.WorkerLiveness:
+    return pulse.WorkerLiveness(clock)
 
 
 def test_probe_accepts_a_recent_heartbeat(tmp_path: Path) -> None:
-    pulse.beat(tmp_path / "pulse")
+    pulse.write_heartbeat(tmp_path / "pulse")
     result = probe(tmp_path / "pulse", 60)
     assert (result.returncode, result.stderr) == (0, "")
 
@@ -63,38 +63,38 @@ def test_probe_rejects_a_missing_or_invalid_heartbeat(tmp_path: Path, content: s
 
 
 def test_heartbeat_file_is_optional() -> None:
-    pulse.beat(None)
+    pulse.write_heartbeat(None)
 
 
-def test_idle_worker_is_not_stuck(vitals: pulse.Vitals, clock: Clock) -> None:
+def test_idle_worker_is_not_stuck(liveness: pulse.WorkerLiveness, clock: Clock) -> None:
     for _ in range(100):
-        vitals.turn()
+        liveness.record_poll()
         clock.seconds += pulse.MAX_LOOP_SECONDS
-        assert vitals.fault() == ""
+        assert liveness.stuck_reason() == ""
 
 
-def test_worker_without_a_broker_is_not_stuck(vitals: pulse.Vitals, clock: Clock) -> None:
+def test_worker_without_a_broker_is_not_stuck(liveness: pulse.WorkerLiveness, clock: Clock) -> None:
     clock.seconds += 1e6
-    assert vitals.fault() == "", "never connected"
-    vitals.turn()
-    vitals.disconnect()
+    assert liveness.stuck_reason() == "", "never connected"
+    liveness.record_poll()
+    liveness.record_disconnect()
     clock.seconds += 1e6
-    assert vitals.fault() == "", "disconnected"
+    assert liveness.stuck_reason() == "", "disconnected"
 
 
-def test_worker_that_stops_polling_is_stuck(vitals: pulse.Vitals, clock: Clock) -> None:
-    vitals.turn()
+def test_worker_that_stops_polling_is_stuck(liveness: pulse.WorkerLiveness, clock: Clock) -> None:
+    liveness.record_poll()
     clock.seconds += pulse.MAX_LOOP_SECONDS + 1
-    assert "the consumer has not polled" in vitals.fault()
+    assert "the consumer has not polled" in liveness.stuck_reason()
 
 
-def test_worker_with_an_overlong_task_is_stuck(vitals: pulse.Vitals, clock: Clock) -> None:
-    vitals.begin("one")
+def test_worker_with_an_overlong_task_is_stuck(liveness: pulse.WorkerLiveness, clock: Clock) -> None:
+    liveness.record_task_start("one")
     clock.seconds += pulse.MAX_TASK_SECONDS
-    vitals.begin("two")
-    assert vitals.fault() == ""
+    liveness.record_task_start("two")
+    assert liveness.stuck_reason() == ""
     clock.seconds += 1
-    assert "a task has been running" in vitals.fault()
-    vitals.end("one")
-    assert vitals.fault() == ""
-    vitals.end("unknown")
+    assert "a task has been running" in liveness.stuck_reason()
+    liveness.record_task_end("one")
+    assert liveness.stuck_reason() == ""
+    liveness.record_task_end("unknown")

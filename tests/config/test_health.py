@@ -18,30 +18,30 @@ from django.test.utils import CaptureQueriesContext
 from pytest_django.fixtures import Settings
 
 from config import backup, health, restore
-from provisioning import services, wakeups
-from provisioning.backends.base import Find
+from provisioning import services, workqueue
+from provisioning.backends.base import FoundCluster
+from provisioning.enums import ConditionStatus, ConditionType
 from provisioning.models import Backup, Cluster, OperationStep, Region
-from provisioning.services import installation, leftovers
-from provisioning.states import ConditionType, Truth
+from provisioning.services import orphans, stale_database
 from tenants.models import MailKind, OutgoingMail
 from tests.config.test_archive import make_manifest
 from tests.conftest import WebClient
 from tests.factories import Person
-from tests.provisioning.conftest import ask
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup
 
 pytestmark = pytest.mark.django_db
 
 
 @pytest.fixture
-def cluster(alice: Person, region: PretendRegion) -> Cluster:
+def cluster(alice: Person, region: FakeRegion) -> Cluster:
     """Create a cluster in the organization Acorn."""
-    return services.create_cluster(actor=alice.actor, request=ask()).cluster
+    return services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
 
 
 @pytest.fixture(autouse=True)
-def quiet() -> None:
+def nothing_due() -> None:
     """Ensure that no existing row is due."""
     Cluster.objects.update(due_at=None)
     OutgoingMail.objects.update(due_at=None)
@@ -69,21 +69,21 @@ def test_ready_when_nothing_is_overdue(client: WebClient) -> None:
     assert all(check["ok"] and check["message"].endswith(".") for check in response.json()["checks"].values())
 
 
-def test_region_problems_are_reported_without_failing_readiness(client: WebClient, region: PretendRegion) -> None:
+def test_region_problems_are_reported_without_failing_readiness(client: WebClient, region: FakeRegion) -> None:
     Region.objects.exclude(pk="pretend").delete()
-    wakeups.note_watch("pretend", age_seconds=20)
+    workqueue.record_watch("pretend", age_seconds=20)
     text = client.get("/readyz").json()["checks"]["regions"]["message"]
     assert re.fullmatch(r"All regions are reachable\. Last watch update: pretend 2\d s ago\.", text)
     text = client.get("/metrics").content.decode()
     assert 'flowplane_region_watched{region="pretend"} 1.0' in text
     assert 'flowplane_region_watch_age_seconds{region="pretend"} 2' in text
-    wakeups.forget_watch("pretend")
+    workqueue.clear_watch("pretend")
     assert "pretend: not watched" in client.get("/readyz").json()["checks"]["regions"]["message"]
     text = client.get("/metrics").content.decode()
     assert 'flowplane_region_watched{region="pretend"} 0.0' in text
     assert "flowplane_region_watch_age_seconds{" not in text
     Region.objects.filter(pk="pretend").update(
-        silent_since=Now() - timedelta(hours=1), placed=3, max_clusters=4, silence="No."
+        unreachable_since=Now() - timedelta(hours=1), cluster_count=3, max_clusters=4, unreachable_reason="No."
     )
     response = client.get("/readyz")
     assert response.status_code == 200
@@ -107,7 +107,7 @@ def test_step_age_is_reported_until_the_step_finishes(client: WebClient, cluster
 
 
 def test_overdue_reconciliation_fails_readiness(client: WebClient, cluster: Cluster) -> None:
-    late = Now() - timedelta(seconds=health.MAX_OVERDUE_TURN_SECONDS + 5)
+    late = Now() - timedelta(seconds=health.MAX_OVERDUE_RECONCILE_SECONDS + 5)
     Cluster.objects.filter(pk=cluster.pk).update(due_at=late)
     response = client.get("/readyz")
     assert response.status_code == 503
@@ -125,7 +125,7 @@ def test_overdue_mail_fails_readiness(client: WebClient) -> None:
 
 
 def test_metrics_count_rows(client: WebClient, cluster: Cluster) -> None:
-    conditions = [{"type": ConditionType.AVAILABLE.value, "status": Truth.TRUE.value}]
+    conditions = [{"type": ConditionType.AVAILABLE.value, "status": ConditionStatus.TRUE.value}]
     Cluster.objects.filter(pk=cluster.pk).update(conditions=conditions, due_at=Now() - timedelta(seconds=30))
     with CaptureQueriesContext(connection) as queries:
         response = client.get("/metrics")
@@ -164,7 +164,7 @@ def test_backup_metrics_contain_no_ids(client: WebClient, cluster: Cluster) -> N
 OVERDUE, WORST = "flowplane_backups_overdue", "flowplane_backups_overdue_seconds"
 
 
-def scheduled(cluster: Cluster, *, every_hours: int, created_hours_ago: int = 0, **overrides: Any) -> None:
+def set_schedule(cluster: Cluster, *, every_hours: int, created_hours_ago: int = 0, **overrides: Any) -> None:
     """Set a cluster's backup interval and age."""
     created_at = Now() - timedelta(hours=created_hours_ago)
     Cluster.objects.filter(pk=cluster.pk).update(backup_every_hours=every_hours, created_at=created_at, **overrides)
@@ -174,12 +174,12 @@ def test_recent_backup_of_one_cluster_does_not_hide_overdue_clusters(
     client: WebClient, alice: Person, charlie: Person, cluster: Cluster
 ) -> None:
     busy = cluster
-    daily = services.create_cluster(actor=alice.actor, request=ask(name="daily")).cluster
-    hourly = services.create_cluster(actor=charlie.actor, request=ask(name="hourly")).cluster
+    daily = services.create_cluster(actor=alice.actor, request=cluster_request(name="daily")).cluster
+    hourly = services.create_cluster(actor=charlie.actor, request=cluster_request(name="hourly")).cluster
     assert (sample(client, OVERDUE), sample(client, WORST)) == (0, 0)
-    scheduled(busy, every_hours=1, created_hours_ago=100)
-    scheduled(daily, every_hours=24, created_hours_ago=100)
-    scheduled(hourly, every_hours=1, created_hours_ago=100)
+    set_schedule(busy, every_hours=1, created_hours_ago=100)
+    set_schedule(daily, every_hours=24, created_hours_ago=100)
+    set_schedule(hourly, every_hours=1, created_hours_ago=100)
     make_backup(busy, finished_at=Now() - timedelta(minutes=5))
     make_backup(daily, finished_at=Now() - timedelta(hours=47))
     make_backup(hourly, finished_at=Now() - timedelta(hours=3))
@@ -207,7 +207,7 @@ def test_recent_backup_of_one_cluster_does_not_hide_overdue_clusters(
 def test_cluster_without_backups_counts_from_its_creation(
     client: WebClient, cluster: Cluster, fields: dict[str, Any], count: int
 ) -> None:
-    scheduled(cluster, **fields)
+    set_schedule(cluster, **fields)
     assert sample(client, OVERDUE) == count
     assert sample(client, WORST) == pytest.approx(count * 100 * 3600, abs=60)
 
@@ -215,13 +215,13 @@ def test_cluster_without_backups_counts_from_its_creation(
 def test_metrics_report_the_age_of_the_installation_backup(client: WebClient) -> None:
     name, now = "flowplane_installation_backup_seconds", datetime.now(UTC)
     assert sample(client, name) == math.inf, "an alert on the age must fire when there is no backup"
-    backup.put_on_record(make_manifest(created_at=now - timedelta(hours=30)), 1)
-    backup.put_on_record(make_manifest(created_at=now - timedelta(hours=2)), 1)
+    backup.record_backup(make_manifest(created_at=now - timedelta(hours=30)), 1)
+    backup.record_backup(make_manifest(created_at=now - timedelta(hours=2)), 1)
     assert sample(client, name) == pytest.approx(2 * 3600, abs=60)
     # Restore an older backup, which does not contain its own audit event.
     restore.after_restore(connection, make_manifest(created_at=now - timedelta(hours=5)))
     assert sample(client, name) == pytest.approx(5 * 3600, abs=60)
-    backup.put_on_record(make_manifest(created_at=now), 1)
+    backup.record_backup(make_manifest(created_at=now), 1)
     assert sample(client, name) == pytest.approx(0, abs=60)
 
 
@@ -233,10 +233,10 @@ def test_metrics_report_what_waits_for_an_operator(client: WebClient, cluster: C
         "flowplane_clusters_missing",
     )
     before = [sample(client, name) for name in names]
-    installation.set_back()
-    leftovers.note_finds(cluster.region, [Find(uuid4())])
+    stale_database.mark_stale()
+    orphans.record_found(cluster.region, [FoundCluster(uuid4())])
     Cluster.objects.filter(pk=cluster.pk).update(was_healthy=True, created_at=Now() - timedelta(days=1))
-    leftovers.note_missing(cluster.region, [])
+    orphans.record_missing(cluster.region, [])
     after = [sample(client, name) for name in names]
     assert [then is not None and now is not None and now > then for then, now in zip(before, after, strict=True)] == [
         True, True, True, True,
@@ -244,7 +244,7 @@ def test_metrics_report_what_waits_for_an_operator(client: WebClient, cluster: C
 
 
 def test_stale_database_is_reported_without_failing_readiness(client: WebClient, cluster: Cluster) -> None:
-    installation.set_back()
+    stale_database.mark_stale()
     Cluster.objects.update(due_at=None)
     response = client.get("/readyz")
     assert response.status_code == 200
@@ -278,7 +278,7 @@ def test_readiness_reports_redis_without_depending_on_it(client, monkeypatch):
     assert client.get("/readyz").json()["checks"]["broker"]["message"] == "Redis is available."
     with Celery(broker="redis+socket:///nonexistent", set_as_current=False, fixups=[]) as unreachable:
         unreachable.conf.broker_transport_options = {"max_retries": 0}
-        monkeypatch.setattr(wakeups, "current_app", unreachable)
+        monkeypatch.setattr(workqueue, "current_app", unreachable)
         response = client.get("/readyz")
     assert response.status_code == 200
     assert "Redis is unavailable" in response.json()["checks"]["broker"]["message"]

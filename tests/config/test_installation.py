@@ -22,14 +22,14 @@ from cryptography.fernet import Fernet
 from psycopg import sql
 from pyrage import x25519
 
-from bench.crowd import fill
+from bench.seed_installation import fill
 from config import archive
 from config.database_server import PROCESSES
 from embedded import certificates, keyring
 from embedded.setup import CHECKOUT
 from embedded.testbench import Testbench
 from tests.config.postgres import NEWER_PROGRAMS
-from tests.e2e.canaries import spellings
+from tests.e2e.canaries import encodings_of
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -39,17 +39,17 @@ EVENT = "INSERT INTO tenants_auditevent (id, actor_kind, actor_id, actor_label, 
 target_kind, target_id, changes) VALUES (gen_random_uuid(), 'system', '', %s, '', '', 'test.noted', 'test', '', '{}')"
 
 # The cluster columns that a restore changes: it pauses each cluster and fences earlier reconciliations.
-HELD = ["hold", "due_at", "lease_epoch", "lease_expires_at"]
+PAUSE_COLUMNS = ["hold", "due_at", "lease_epoch", "lease_expires_at"]
 # The tables that a restore changes, to record its audit event and mark the database as stale.
-MARKED = {"tenants_auditevent", "provisioning_cluster", "provisioning_installation"}
+CHANGED_TABLES = {"tenants_auditevent", "provisioning_cluster", "provisioning_installation"}
 
 CASTS = re.compile(r"::(character varying|text)(\[\])?|[()]")
 
 
 @dataclass(frozen=True)
-class Done:
+class CommandResult:
     status: int
-    said: str
+    output: str
 
 
 class Installation:
@@ -79,12 +79,12 @@ class Installation:
             text=True,
         )
 
-    def run(self, *arguments: str | Path, role: str = "owner", **overrides: str) -> Done:
+    def run(self, *arguments: str | Path, role: str = "owner", **overrides: str) -> CommandResult:
         """Run a management command to completion."""
         with self.start(*arguments, role=role, **overrides) as process:
             output = process.communicate()[0]
         assert "Traceback" not in output, output
-        return Done(process.returncode, output)
+        return CommandResult(process.returncode, output)
 
     def run_script(self, script: str) -> subprocess.CompletedProcess[str]:
         """Run Python code in a new process, with the same settings as a command."""
@@ -97,23 +97,23 @@ class Installation:
             check=False,
         )
 
-    def new_name(self) -> Path:
+    def new_path(self) -> Path:
         """Return an unused file name."""
         return self.files / f"{uuid4().hex[:8]}.age"
 
     def back_up(self, **overrides: str) -> Path:
         """Create a backup file and delete its audit event."""
-        path = self.new_name()
+        path = self.new_path()
         result = self.run("installation_backup", "--to", path, "--recipient", self.recipient, **overrides)
-        assert result.status == 0, result.said
-        self.forget("installation.backed_up")
+        assert result.status == 0, result.output
+        self.delete_audit_events("installation.backed_up")
         return path
 
-    def forget(self, action: str) -> None:
+    def delete_audit_events(self, action: str) -> None:
         with self.connect() as connection:
             connection.execute("DELETE FROM tenants_auditevent WHERE action = %s", [action])
 
-    def restoring(self, path: Path, *flags: str) -> tuple[str | Path, ...]:
+    def restore_arguments(self, path: Path, *flags: str) -> tuple[str | Path, ...]:
         return ("installation_restore", "--from", path, "--identity", self.identity, *flags)
 
     def connect(self, role: str = "postgres", database: str = "flowplane") -> psycopg.Connection[Any]:
@@ -121,12 +121,12 @@ class Installation:
         address = f"host={self.bench.home.postgres} user={role} dbname={database}"
         return psycopg.connect(address, autocommit=True, application_name="the test")
 
-    def ask(self, statement: str, *values: object, role: str = "postgres", database: str = "flowplane") -> list[Any]:
+    def query(self, statement: str, *values: object, role: str = "postgres", database: str = "flowplane") -> list[Any]:
         """Run a query and return its rows."""
         with self.connect(role, database) as connection:
             return connection.execute(statement, values or None).fetchall()
 
-    def imprint(self, database: str = "flowplane") -> dict[str, tuple[int, str]]:
+    def checksums(self, database: str = "flowplane") -> dict[str, tuple[int, str]]:
         """Return the row count and a content hash of every table."""
         checksums = {}
         with self.connect(database=database) as connection:
@@ -140,11 +140,11 @@ class Installation:
     def clusters(self, database: str = "flowplane") -> list[Any]:
         """Return all cluster rows without the columns that pausing changes."""
         statement = "SELECT to_jsonb(c) - %s::text[] FROM provisioning_cluster c ORDER BY id"
-        return self.ask(statement, HELD, database=database)
+        return self.query(statement, PAUSE_COLUMNS, database=database)
 
-    def holds(self, database: str = "flowplane") -> list[Any]:
+    def pause_state(self, database: str = "flowplane") -> list[Any]:
         """Return the distinct pause reasons, and whether the database is marked as stale."""
-        return self.ask(
+        return self.query(
             "SELECT array(SELECT DISTINCT hold FROM provisioning_cluster),"
             " EXISTS (SELECT FROM provisioning_installation WHERE set_back_at IS NOT NULL)",
             database=database,
@@ -152,7 +152,7 @@ class Installation:
 
     def schema(self, database: str = "flowplane") -> str:
         """Return the schema as SQL, including owners, grants, default privileges, policies and triggers."""
-        argv = [str(self.bench.parts.postgres / "bin" / "pg_dump"), "--schema-only", "--username=postgres", database]
+        argv = [str(self.bench.binaries.postgres / "bin" / "pg_dump"), "--schema-only", "--username=postgres", database]
         env = {"PGHOST": str(self.bench.home.postgres), "PATH": os.environ["PATH"]}
         result = subprocess.run(argv, env=env, capture_output=True, text=True, check=True)
         # Each dump has a random restrict key, and a restore changes how casts in conditions are printed.
@@ -161,7 +161,7 @@ class Installation:
 
     def databases(self) -> set[str]:
         """Return the names of all databases except the built-in ones."""
-        return {name for (name,) in self.ask("SELECT datname FROM pg_database")} - {
+        return {name for (name,) in self.query("SELECT datname FROM pg_database")} - {
             "postgres",
             "template0",
             "template1",
@@ -195,39 +195,39 @@ def saved(installation: Installation) -> Path:
 
 
 @pytest.fixture
-def before(installation: Installation) -> Iterator[dict[str, tuple[int, str]]]:
+def unchanged_database(installation: Installation) -> Iterator[dict[str, tuple[int, str]]]:
     """Assert after the test that the database is unchanged and that no other database exists."""
-    state = installation.imprint()
+    state = installation.checksums()
     yield state
-    assert installation.imprint() == state
+    assert installation.checksums() == state
     assert installation.databases() == {"flowplane"}
 
 
 @pytest.fixture
-def tidy(installation: Installation, saved: Path) -> Iterator[None]:
+def reset_database(installation: Installation, saved: Path) -> Iterator[None]:
     """Reset the database from a copy after the test, and drop all other databases."""
     with installation.connect(database="postgres") as connection:
         connection.execute("CREATE DATABASE kept TEMPLATE flowplane OWNER flowplane_owner")
-    acl = installation.ask("SELECT datacl FROM pg_database WHERE datname = 'flowplane'")
+    acl = installation.query("SELECT datacl FROM pg_database WHERE datname = 'flowplane'")
     yield
     installation.drop("flowplane")
     with installation.connect(database="postgres") as connection:
         connection.execute("ALTER DATABASE kept RENAME TO flowplane")
         connection.execute("REVOKE ALL ON DATABASE flowplane FROM PUBLIC")
         connection.execute("GRANT CONNECT ON DATABASE flowplane TO flowplane_app, flowplane_system")
-    assert installation.ask("SELECT datacl FROM pg_database WHERE datname = 'flowplane'") == acl
+    assert installation.query("SELECT datacl FROM pg_database WHERE datname = 'flowplane'") == acl
     installation.drop(*installation.databases() - {"flowplane"})
 
 
-def note(installation: Installation, label: str, role: str = "flowplane_owner") -> None:
+def insert_event(installation: Installation, label: str, role: str = "flowplane_owner") -> None:
     """Insert a row that no backup contains yet."""
     with installation.connect(role) as connection:
         connection.execute(EVENT, [label])
 
 
-def opened(installation: Installation, path: Path) -> archive.Archive:
+def read_archive(installation: Installation, path: Path) -> archive.Archive:
     """Read and verify a whole backup file."""
-    with archive.opened(path, archive.identities_from(installation.identity)) as source:
+    with archive.open_archive(path, archive.read_private_keys(installation.identity)) as source:
         for _ in source.dump():
             pass
         return source
@@ -237,7 +237,7 @@ def opened(installation: Installation, path: Path) -> archive.Archive:
 
 
 def test_no_policy_hides_a_row_from_the_backup(installation: Installation, saved: Path) -> None:
-    rows = opened(installation, saved).manifest.rows
+    rows = read_archive(installation, saved).manifest.rows
     for role in ("postgres", "flowplane_system"):
         with installation.connect(role) as connection:
             counted = {}
@@ -253,18 +253,18 @@ def test_no_policy_hides_a_row_from_the_backup(installation: Installation, saved
 def test_backup_fails_if_a_policy_would_hide_rows(installation: Installation) -> None:
     with installation.connect() as connection:
         connection.execute("ALTER TABLE tenants_credential FORCE ROW LEVEL SECURITY")
-        path = installation.new_name()
+        path = installation.new_path()
         result = installation.run("installation_backup", "--to", path, "--recipient", installation.recipient)
         connection.execute("ALTER TABLE tenants_credential NO FORCE ROW LEVEL SECURITY")
     assert result.status == 1
-    assert "pg_dump failed." in result.said
-    assert "row-level security policy" in result.said
+    assert "pg_dump failed." in result.output
+    assert "row-level security policy" in result.output
     assert list(path.parent.glob(f"*{path.name}*")) == []
 
 
 def test_backup_contains_the_secrets(installation: Installation, saved: Path) -> None:
     home = installation.bench.home
-    found = opened(installation, saved).secrets
+    found = read_archive(installation, saved).secrets
     kept = ("secret_key", "credential_pepper", "master_keys")
     assert found == {
         **{name: keyring.secret_file(home, name).read_bytes() for name in kept},
@@ -273,36 +273,36 @@ def test_backup_contains_the_secrets(installation: Installation, saved: Path) ->
     }
 
 
-def test_backup_is_audited(installation: Installation, before: Any) -> None:
-    path = installation.new_name()
+def test_backup_is_audited(installation: Installation, unchanged_database: Any) -> None:
+    path = installation.new_path()
     result = installation.run("installation_backup", "--to", path, "--recipient", installation.recipient)
-    assert result.status == 0, result.said
-    manifest = opened(installation, path).manifest
+    assert result.status == 0, result.output
+    manifest = read_archive(installation, path).manifest
     statement = "SELECT target_id, changes FROM tenants_auditevent WHERE action = 'installation.backed_up'"
-    ((target, changes),) = installation.ask(statement)
+    ((target, changes),) = installation.query(statement)
     assert target == manifest.archive_id
     assert changes == {
         "created_at": [None, manifest.created_at.isoformat()],
         "size_bytes": [None, path.stat().st_size],
     }
-    installation.forget("installation.backed_up")
+    installation.delete_audit_events("installation.backed_up")
 
 
-def test_failed_audit_is_reported_and_keeps_the_backup(installation: Installation, before: Any) -> None:
-    path = installation.new_name()
+def test_failed_audit_is_reported_and_keeps_the_backup(installation: Installation, unchanged_database: Any) -> None:
+    path = installation.new_path()
     with installation.connect() as connection:
         quiet = "CHECK (action <> 'installation.backed_up') NOT VALID"
         connection.execute(f"ALTER TABLE tenants_auditevent ADD CONSTRAINT quiet {quiet}")
         result = installation.run("installation_backup", "--to", path, "--recipient", installation.recipient)
         connection.execute("ALTER TABLE tenants_auditevent DROP CONSTRAINT quiet")
     assert result.status == 1
-    assert f"{path} is complete, but is missing from the audit trail and so from /metrics." in result.said
-    opened(installation, path)
+    assert f"{path} is complete, but is missing from the audit trail and so from /metrics." in result.output
+    read_archive(installation, path)
 
 
 def test_backup_is_unreadable_without_the_private_key(installation: Installation, saved: Path) -> None:
     content = saved.read_bytes()
-    canaries = [*(secret.decode() for secret in opened(installation, saved).secrets.values())]
+    canaries = [*(secret.decode() for secret in read_archive(installation, saved).secrets.values())]
     for statement in (
         "SELECT digest FROM tenants_credentialsecret LIMIT 3",
         "SELECT encode(private_sealed, 'escape') FROM tenants_signingkey",
@@ -310,15 +310,15 @@ def test_backup_is_unreadable_without_the_private_key(installation: Installation
         "SELECT email FROM tenants_user LIMIT 3",
         "SELECT name || ' ' FROM tenants_organization LIMIT 3",
     ):
-        canaries += [text for (text,) in installation.ask(statement)]
+        canaries += [text for (text,) in installation.query(statement)]
     assert len(canaries) > 10
-    assert [text for text in canaries if any(spelling in content for spelling in spellings(text))] == []
+    assert [text for text in canaries if any(spelling in content for spelling in encodings_of(text))] == []
     assert b"CREATE TABLE" not in content
     assert b"PGDMP" not in content
     assert stat.S_IMODE(saved.stat().st_mode) == 0o600
 
 
-def test_backup_is_consistent_under_concurrent_writes(installation: Installation, tidy: None) -> None:
+def test_backup_is_consistent_under_concurrent_writes(installation: Installation, reset_database: None) -> None:
     is_over = threading.Event()
 
     def write() -> None:
@@ -334,8 +334,8 @@ def test_backup_is_consistent_under_concurrent_writes(installation: Installation
         is_over.set()
         writer.join()
     # The restore test compares every table's row count with the count from the backup's snapshot.
-    result = installation.run(*installation.restoring(path, "--rehearse"))
-    assert result.status == 0, result.said
+    result = installation.run(*installation.restore_arguments(path, "--rehearse"))
+    assert result.status == 0, result.output
 
 
 @dataclass(frozen=True)
@@ -343,7 +343,7 @@ class Spies:
     """Wrappers that log their arguments and environment, then run PostgreSQL's real programs."""
 
     folder: Path
-    notes: Path
+    log: Path
 
 
 @pytest.fixture
@@ -351,7 +351,7 @@ def spies(installation: Installation, tmp_path: Path) -> Spies:
     folder = tmp_path / "bin"
     folder.mkdir()
     for name in ("pg_dump", "pg_restore"):
-        real = installation.bench.parts.postgres / "bin" / name
+        real = installation.bench.binaries.postgres / "bin" / name
         (folder / name).write_text(
             f'#!/bin/sh\necho "ARGV $*" >>{tmp_path}/notes\nenv >>{tmp_path}/notes\nexec {real} "$@"\n'
         )
@@ -366,7 +366,7 @@ def test_no_secret_is_on_a_command_line_and_only_the_password_in_an_environment(
     key = Fernet.generate_key().decode()
     environment = installation.environment()
     master = f"{Path(environment['FLOWPLANE_MASTER_KEYS_FILE']).read_text()},{key}"
-    path = installation.new_name()
+    path = installation.new_path()
     with subprocess.Popen(
         [sys.executable, "manage.py", "installation_backup", "--to", path, "--recipient", installation.recipient],
         cwd=CHECKOUT,
@@ -378,8 +378,8 @@ def test_no_secret_is_on_a_command_line_and_only_the_password_in_an_environment(
         },
     ) as process:
         assert process.wait() == 0
-    installation.forget("installation.backed_up")
-    log = spies.notes.read_text()
+    installation.delete_audit_events("installation.backed_up")
+    log = spies.log.read_text()
     argv = [line for line in log.splitlines() if line.startswith("ARGV")]
     assert sum("--snapshot=" in line for line in argv) == 1
     assert not any("canary" in line for line in argv)
@@ -392,10 +392,10 @@ def test_no_secret_is_on_a_command_line_and_only_the_password_in_an_environment(
 
 
 def test_backup_requires_the_owner_role(installation: Installation) -> None:
-    arguments = ("--to", installation.new_name(), "--recipient", installation.recipient)
+    arguments = ("--to", installation.new_path(), "--recipient", installation.recipient)
     result = installation.run("installation_backup", *arguments, role="system")
     assert result.status == 1
-    assert "Run this as flowplane_owner: FLOWPLANE_DATABASE_URL names flowplane_system" in result.said
+    assert "Run this as flowplane_owner: FLOWPLANE_DATABASE_URL names flowplane_system" in result.output
 
 
 @pytest.mark.parametrize(
@@ -412,14 +412,14 @@ def test_missing_or_older_pg_dump_is_reported(
     if version:
         (tmp_path / "pg_dump").write_text(f"#!/bin/sh\necho '{version}'\n")
         (tmp_path / "pg_dump").chmod(0o755)
-    arguments = ("installation_backup", "--to", installation.new_name(), "--recipient", installation.recipient)
+    arguments = ("installation_backup", "--to", installation.new_path(), "--recipient", installation.recipient)
     result = installation.run(*arguments, POSTGRES_BIN=str(tmp_path))
     assert result.status == 1
-    assert message.format(folder=tmp_path) in result.said
+    assert message.format(folder=tmp_path) in result.output
 
 
 def test_empty_or_unreachable_database_is_reported(installation: Installation) -> None:
-    path = installation.new_name()
+    path = installation.new_path()
     arguments = ("installation_backup", "--to", path, "--recipient", installation.recipient)
     for url, message in (
         (f"?host={installation.bench.home.postgres}", "never migrated"),
@@ -427,19 +427,19 @@ def test_empty_or_unreachable_database_is_reported(installation: Installation) -
     ):
         result = installation.run(*arguments, DATABASE_URL=f"postgresql://flowplane_owner@/postgres{url}")
         assert result.status == 1
-        assert message in result.said
+        assert message in result.output
     assert list(path.parent.glob(f"*{path.name}*")) == []
 
 
 def test_missing_ca_key_is_reported(installation: Installation) -> None:
-    arguments = ("installation_backup", "--to", installation.new_name(), "--recipient", installation.recipient)
+    arguments = ("installation_backup", "--to", installation.new_path(), "--recipient", installation.recipient)
     result = installation.run(*arguments, CA_KEY_FILE="/nonexistent/ca.key")
     assert result.status == 1
-    assert "/nonexistent/ca.key is missing" in result.said
+    assert "/nonexistent/ca.key is missing" in result.output
 
 
 def test_full_disk_is_reported_and_leaves_no_file(installation: Installation) -> None:
-    path = installation.new_name()
+    path = installation.new_path()
     arguments = (sys.executable, "manage.py", "installation_backup", "--to", str(path))
     result = subprocess.run(
         ["sh", "-c", 'ulimit -f 200; exec "$@"', "sh", *arguments, "--recipient", installation.recipient],
@@ -457,31 +457,33 @@ def test_full_disk_is_reported_and_leaves_no_file(installation: Installation) ->
 # --- Successful restores ---
 
 
-def test_restore_recovers_rows_schema_and_grants(installation: Installation, saved: Path, tidy: None) -> None:
-    state, schema, clusters = installation.imprint(), installation.schema(), installation.clusters()
-    grants = installation.ask("SELECT datdba::regrole::text, datacl::text FROM pg_database WHERE datname = 'flowplane'")
+def test_restore_recovers_rows_schema_and_grants(installation: Installation, saved: Path, reset_database: None) -> None:
+    state, schema, clusters = installation.checksums(), installation.schema(), installation.clusters()
+    grants = installation.query(
+        "SELECT datdba::regrole::text, datacl::text FROM pg_database WHERE datname = 'flowplane'"
+    )
     with installation.connect() as connection:
         connection.execute("TRUNCATE tenants_credential, provisioning_cluster CASCADE")
         connection.execute("UPDATE tenants_organization SET name = 'Spoilt'")
         connection.execute("DROP POLICY tenants_credential_seen ON tenants_credential")
         connection.execute("GRANT DELETE ON tenants_auditevent TO flowplane_app")
-    damaged = installation.imprint()
+    damaged = installation.checksums()
 
-    result = installation.run(*installation.restoring(saved))
-    assert result.status == 0, result.said
+    result = installation.run(*installation.restore_arguments(saved))
+    assert result.status == 0, result.output
 
-    now = installation.imprint()
-    assert {table for table in state if now[table] != state[table]} == MARKED
+    now = installation.checksums()
+    assert {table for table in state if now[table] != state[table]} == CHANGED_TABLES
     assert installation.clusters() == clusters
     assert installation.schema() == schema
-    assert grants == installation.ask(
+    assert grants == installation.query(
         "SELECT datdba::regrole::text, datacl::text FROM pg_database WHERE datname = 'flowplane'"
     )
     (previous,) = [name for name in installation.databases() if "_replaced_" in name]
-    assert f"The previous database is kept as {previous}" in result.said
-    assert installation.imprint(previous) == damaged
-    manifest = opened(installation, saved).manifest
-    ((target, changes),) = installation.ask(
+    assert f"The previous database is kept as {previous}" in result.output
+    assert installation.checksums(previous) == damaged
+    manifest = read_archive(installation, saved).manifest
+    ((target, changes),) = installation.query(
         "SELECT target_id, changes FROM tenants_auditevent WHERE action = 'installation.restored'"
     )
     assert target == manifest.archive_id
@@ -490,34 +492,36 @@ def test_restore_recovers_rows_schema_and_grants(installation: Installation, sav
 
 
 def test_restore_marks_the_database_stale_and_a_restore_test_does_not(
-    installation: Installation, saved: Path, tidy: None
+    installation: Installation, saved: Path, reset_database: None
 ) -> None:
-    assert installation.holds() == [([""], False)]
-    result = installation.run(*installation.restoring(saved, "--rehearse"))
-    assert result.status == 0, result.said
-    assert "“Installations” at /operator/" not in result.said
-    assert installation.holds() == [([""], False)]
+    assert installation.pause_state() == [([""], False)]
+    result = installation.run(*installation.restore_arguments(saved, "--rehearse"))
+    assert result.status == 0, result.output
+    assert "“Installations” at /operator/" not in result.output
+    assert installation.pause_state() == [([""], False)]
 
-    result = installation.run(*installation.restoring(saved))
-    assert result.status == 0, result.said
-    assert "nothing is deleted in any region" in result.said
-    assert "“Installations” at /operator/" in result.said
-    assert installation.holds() == [(["set_back"], True)]
+    result = installation.run(*installation.restore_arguments(saved))
+    assert result.status == 0, result.output
+    assert "nothing is deleted in any region" in result.output
+    assert "“Installations” at /operator/" in result.output
+    assert installation.pause_state() == [(["set_back"], True)]
     (previous,) = [name for name in installation.databases() if "_replaced_" in name]
-    assert installation.holds(previous) == [([""], False)]
+    assert installation.pause_state(previous) == [([""], False)]
 
 
-def test_tenant_isolation_works_in_a_restored_database(installation: Installation, saved: Path, tidy: None) -> None:
-    assert installation.run(*installation.restoring(saved)).status == 0
+def test_tenant_isolation_works_in_a_restored_database(
+    installation: Installation, saved: Path, reset_database: None
+) -> None:
+    assert installation.run(*installation.restore_arguments(saved)).status == 0
     owned = [
         table
-        for (table,) in installation.ask(
+        for (table,) in installation.query(
             "SELECT table_name FROM information_schema.columns WHERE table_schema = 'public'"
             " AND column_name = 'organization_id'"
         )
     ]
     assert "provisioning_cluster" in owned
-    ((organization,),) = installation.ask("SELECT id FROM tenants_organization ORDER BY id LIMIT 1")
+    ((organization,),) = installation.query("SELECT id FROM tenants_organization ORDER BY id LIMIT 1")
     with installation.connect("flowplane_app") as connection, connection.transaction():
         for table in owned:
             assert connection.execute(f"SELECT 1 FROM {table}").fetchall() == [], table
@@ -528,49 +532,51 @@ def test_tenant_isolation_works_in_a_restored_database(installation: Installatio
         assert connection.execute("SELECT count(*) FROM provisioning_cluster").fetchone() == (1,)
     with installation.connect("flowplane_app") as connection, pytest.raises(psycopg.errors.InsufficientPrivilege):
         connection.execute("DELETE FROM tenants_auditevent")
-    assert installation.ask("SELECT count(*) FROM provisioning_cluster", role="flowplane_system") == [(CLUSTERS,)]
+    assert installation.query("SELECT count(*) FROM provisioning_cluster", role="flowplane_system") == [(CLUSTERS,)]
 
 
-def test_the_product_works_on_a_restored_database(installation: Installation, saved: Path, tidy: None) -> None:
+def test_the_product_works_on_a_restored_database(
+    installation: Installation, saved: Path, reset_database: None
+) -> None:
     """The token-signing keys decrypt, sequences continue, and the catalogue is complete."""
-    assert installation.run(*installation.restoring(saved)).status == 0
+    assert installation.run(*installation.restore_arguments(saved)).status == 0
     script = (
         "from tenants import tokens; from tenants.models import SigningKey;"
         "from django.contrib.auth.models import Group;"
         "tokens._private_key(SigningKey.objects.get().kid); Group.objects.create(name='next'); print('opened')"
     )
     result = installation.run("shell", "--no-imports", "--command", script, role="owner")
-    assert "opened" in result.said
+    assert "opened" in result.output
     assert installation.run("migrate", "--check").status == 0
     assert installation.run("bootstrap", role="system").status == 0
 
 
 @pytest.mark.parametrize("name", ["fresh", "absent"])
 def test_a_database_without_data_is_replaced_and_not_kept(
-    installation: Installation, saved: Path, name: str, tidy: None
+    installation: Installation, saved: Path, name: str, reset_database: None
 ) -> None:
     if name == "fresh":
         with installation.connect(database="postgres") as connection:
             connection.execute("CREATE DATABASE fresh OWNER flowplane_owner")
     url = f"postgresql://flowplane_owner@/{name}?host={installation.bench.home.postgres}"
-    result = installation.run(*installation.restoring(saved), DATABASE_URL=url)
-    assert result.status == 0, result.said
+    result = installation.run(*installation.restore_arguments(saved), DATABASE_URL=url)
+    assert result.status == 0, result.output
     assert installation.databases() == {"flowplane", "kept", name}
-    restored, original = installation.imprint(name), installation.imprint()
-    assert {table for table in original if restored[table] != original[table]} == MARKED
+    restored, original = installation.checksums(name), installation.checksums()
+    assert {table for table in original if restored[table] != original[table]} == CHANGED_TABLES
     assert installation.clusters(name) == installation.clusters()
 
 
-def test_an_older_schema_is_migrated_forward(installation: Installation, tidy: None) -> None:
+def test_an_older_schema_is_migrated_forward(installation: Installation, reset_database: None) -> None:
     with installation.connect(database="postgres") as connection:
         connection.execute("CREATE DATABASE older TEMPLATE flowplane OWNER flowplane_owner")
     url = f"postgresql://flowplane_owner@/older?host={installation.bench.home.postgres}"
     assert installation.run("migrate", "mfa", "0001", DATABASE_URL=url).status == 0
     path = installation.back_up(DATABASE_URL=url)
-    assert "mfa.0003_authenticator_type_uniq" not in opened(installation, path).manifest.migrations
+    assert "mfa.0003_authenticator_type_uniq" not in read_archive(installation, path).manifest.migrations
 
-    result = installation.run(*installation.restoring(path))
-    assert result.status == 0, result.said
+    result = installation.run(*installation.restore_arguments(path))
+    assert result.status == 0, result.output
     assert installation.schema() == installation.schema("kept")
     assert installation.run("migrate", "--check").status == 0
 
@@ -578,68 +584,70 @@ def test_an_older_schema_is_migrated_forward(installation: Installation, tidy: N
 # --- A restore that is refused changes nothing ---
 
 
-def test_restore_works_with_programs_newer_than_the_server(installation: Installation, tidy: None) -> None:
+def test_restore_works_with_programs_newer_than_the_server(installation: Installation, reset_database: None) -> None:
     schema, clusters = installation.schema(), installation.clusters()
     path = installation.back_up(POSTGRES_BIN=str(NEWER_PROGRAMS))
-    result = installation.run(*installation.restoring(path), POSTGRES_BIN=str(NEWER_PROGRAMS))
-    assert result.status == 0, result.said
+    result = installation.run(*installation.restore_arguments(path), POSTGRES_BIN=str(NEWER_PROGRAMS))
+    assert result.status == 0, result.output
     assert (installation.schema(), installation.clusters()) == (schema, clusters)
 
 
-def test_a_newer_schema_is_refused(installation: Installation, before: Any) -> None:
+def test_a_newer_schema_is_refused(installation: Installation, unchanged_database: Any) -> None:
     with installation.connect("flowplane_owner") as connection:
         connection.execute("INSERT INTO django_migrations (app, name, applied) VALUES ('tenants', '0999_later', now())")
         path = installation.back_up()
         connection.execute("DELETE FROM django_migrations WHERE name = '0999_later'")
-    result = installation.run(*installation.restoring(path))
+    result = installation.run(*installation.restore_arguments(path))
     assert result.status == 1
-    assert "from a newer Flowplane" in result.said
-    assert "does not know tenants.0999_later" in result.said
+    assert "from a newer Flowplane" in result.output
+    assert "does not know tenants.0999_later" in result.output
 
 
 def test_wrong_private_key_changes_nothing(
-    installation: Installation, saved: Path, before: Any, tmp_path: Path
+    installation: Installation, saved: Path, unchanged_database: Any, tmp_path: Path
 ) -> None:
     other = tmp_path / "identity"
     other.write_text(str(x25519.Identity.generate()))
     result = installation.run("installation_restore", "--from", saved, "--identity", other)
     assert result.status == 1
-    assert "it was encrypted for another key" in result.said
+    assert "it was encrypted for another key" in result.output
 
 
 @pytest.mark.parametrize("share", [0.0005, 0.5, 0.999])
 def test_truncated_backup_changes_nothing(
-    installation: Installation, saved: Path, before: Any, tmp_path: Path, share: float
+    installation: Installation, saved: Path, unchanged_database: Any, tmp_path: Path, share: float
 ) -> None:
     content = saved.read_bytes()
     cut = tmp_path / "cut.age"
     cut.write_bytes(content[: int(len(content) * share)])
-    result = installation.run(*installation.restoring(cut))
+    result = installation.run(*installation.restore_arguments(cut))
     assert result.status == 1
-    assert "is truncated" in result.said
+    assert "is truncated" in result.output
 
 
-def test_damaged_backup_changes_nothing(installation: Installation, saved: Path, before: Any, tmp_path: Path) -> None:
+def test_damaged_backup_changes_nothing(
+    installation: Installation, saved: Path, unchanged_database: Any, tmp_path: Path
+) -> None:
     content = bytearray(saved.read_bytes())
     content[len(content) * 2 // 3] ^= 1
     damaged = tmp_path / "damaged.age"
     damaged.write_bytes(content)
-    result = installation.run(*installation.restoring(damaged))
+    result = installation.run(*installation.restore_arguments(damaged))
     assert result.status == 1
-    assert "is damaged" in result.said
+    assert "is damaged" in result.output
 
 
 def test_missing_createdb_privilege_is_reported_with_the_remedy(
-    installation: Installation, saved: Path, before: Any
+    installation: Installation, saved: Path, unchanged_database: Any
 ) -> None:
     with installation.connect(database="postgres") as connection:
         connection.execute("ALTER ROLE flowplane_owner NOCREATEDB")
-        result = installation.run(*installation.restoring(saved))
+        result = installation.run(*installation.restore_arguments(saved))
         connection.execute("ALTER ROLE flowplane_owner CREATEDB")
     assert result.status == 1
     assert (
         "flowplane_owner may not create a database (permission denied to create database). Ask the administrator"
-        in result.said
+        in result.output
     )
 
 
@@ -647,36 +655,36 @@ def test_missing_createdb_privilege_is_reported_with_the_remedy(
 
 
 @pytest.fixture
-def strange_keys(tmp_path: Path) -> Path:
+def other_keys(tmp_path: Path) -> Path:
     path = tmp_path / "master_keys"
     path.write_text(Fernet.generate_key().decode())
     return path
 
 
-def with_keys(installation: Installation, path: Path, *arguments: str | Path, **overrides: str) -> Done:
+def run_with_keys(installation: Installation, path: Path, *arguments: str | Path, **overrides: str) -> CommandResult:
     """Run a command with other master keys."""
     return installation.run(*arguments, MASTER_KEYS_FILE=str(path), **overrides)
 
 
 def test_backup_of_another_installation_cannot_replace_existing_data(
-    installation: Installation, saved: Path, before: Any, strange_keys: Path
+    installation: Installation, saved: Path, unchanged_database: Any, other_keys: Path
 ) -> None:
-    result = with_keys(installation, strange_keys, *installation.restoring(saved))
+    result = run_with_keys(installation, other_keys, *installation.restore_arguments(saved))
     assert result.status == 1
-    assert "The backup is from another installation (http://localhost:8080)" in result.said
-    assert "do not contain its MASTER_KEYS, and the current database has data" in result.said
-    assert "python -m config.archive secrets" in result.said
+    assert "The backup is from another installation (http://localhost:8080)" in result.output
+    assert "do not contain its MASTER_KEYS, and the current database has data" in result.output
+    assert "python -m config.archive secrets" in result.output
 
 
-def test_new_machine_needs_the_secrets_first(installation: Installation, saved: Path, strange_keys: Path) -> None:
+def test_new_machine_needs_the_secrets_first(installation: Installation, saved: Path, other_keys: Path) -> None:
     with installation.connect(database="postgres") as connection:
         connection.execute("CREATE DATABASE fresh OWNER flowplane_owner")
     url = f"postgresql://flowplane_owner@/fresh?host={installation.bench.home.postgres}"
-    result = with_keys(installation, strange_keys, *installation.restoring(saved), DATABASE_URL=url)
+    result = run_with_keys(installation, other_keys, *installation.restore_arguments(saved), DATABASE_URL=url)
     assert result.status == 1
-    assert "do not contain the backup's MASTER_KEYS yet" in result.said
+    assert "do not contain the backup's MASTER_KEYS yet" in result.output
 
-    secrets = strange_keys.parent / "secrets"
+    secrets = other_keys.parent / "secrets"
     arguments = ("secrets", "--from", saved, "--identity", installation.identity, "--to", secrets)
     subprocess.run(
         [sys.executable, "-m", "config.archive", *map(str, arguments)], cwd=CHECKOUT, check=True, capture_output=True
@@ -684,25 +692,25 @@ def test_new_machine_needs_the_secrets_first(installation: Installation, saved: 
     # The CA files are already at their configured paths.
     extracted = [path for path in secrets.iterdir() if not path.name.startswith("ca.")]
     overrides = {f"{path.name.upper()}_FILE": str(path) for path in extracted}
-    result = installation.run(*installation.restoring(saved), **overrides, DATABASE_URL=url)
-    assert result.status == 0, result.said
+    result = installation.run(*installation.restore_arguments(saved), **overrides, DATABASE_URL=url)
+    assert result.status == 0, result.output
     installation.drop("fresh")
 
 
 def test_newer_master_keys_may_precede_the_backups_keys(
-    installation: Installation, saved: Path, before: Any, strange_keys: Path
+    installation: Installation, saved: Path, unchanged_database: Any, other_keys: Path
 ) -> None:
     old = keyring.secret_file(installation.bench.home, "master_keys").read_text()
-    strange_keys.write_text(f"{strange_keys.read_text()},{old}")
-    result = with_keys(installation, strange_keys, *installation.restoring(saved, "--rehearse"))
-    assert result.status == 0, result.said
-    installation.forget("installation.restore_rehearsed")
+    other_keys.write_text(f"{other_keys.read_text()},{old}")
+    result = run_with_keys(installation, other_keys, *installation.restore_arguments(saved, "--rehearse"))
+    assert result.status == 0, result.output
+    installation.delete_audit_events("installation.restore_rehearsed")
 
 
-def test_missing_ca_is_restored(installation: Installation, saved: Path, tidy: None, tmp_path: Path) -> None:
+def test_missing_ca_is_restored(installation: Installation, saved: Path, reset_database: None, tmp_path: Path) -> None:
     files = {"CA_CERT_FILE": str(tmp_path / "ca.pem"), "CA_KEY_FILE": str(tmp_path / "ca.key")}
-    result = installation.run(*installation.restoring(saved), **files)
-    assert result.status == 0, result.said
+    result = installation.run(*installation.restore_arguments(saved), **files)
+    assert result.status == 0, result.output
     home = installation.bench.home
     assert (tmp_path / "ca.pem").read_bytes() == home.certificate.read_bytes()
     assert (tmp_path / "ca.key").read_bytes() == certificates.authority_key_file(home).read_bytes()
@@ -711,31 +719,31 @@ def test_missing_ca_is_restored(installation: Installation, saved: Path, tidy: N
 
 
 def test_failed_ca_write_is_reported_and_a_second_restore_fixes_it(
-    installation: Installation, saved: Path, tidy: None, tmp_path: Path
+    installation: Installation, saved: Path, reset_database: None, tmp_path: Path
 ) -> None:
     files = {"CA_CERT_FILE": str(tmp_path / "absent" / "ca.pem"), "CA_KEY_FILE": str(tmp_path / "absent" / "ca.key")}
-    result = installation.run(*installation.restoring(saved), **files)
+    result = installation.run(*installation.restore_arguments(saved), **files)
     assert result.status == 1
-    assert "Its audit trail shows whether it is the restored one. System error: [Errno 2]" in result.said
+    assert "Its audit trail shows whether it is the restored one. System error: [Errno 2]" in result.output
     restored = "SELECT count(*) FROM tenants_auditevent WHERE action = 'installation.restored'"
-    assert installation.ask(restored) == [(1,)]
+    assert installation.query(restored) == [(1,)]
     (tmp_path / "absent").mkdir()
-    result = installation.run(*installation.restoring(saved), **files)
-    assert result.status == 0, result.said
+    result = installation.run(*installation.restore_arguments(saved), **files)
+    assert result.status == 0, result.output
     assert sorted(path.name for path in (tmp_path / "absent").iterdir()) == ["ca.key", "ca.pem"]
 
 
 def test_different_ca_and_secret_key_are_kept_and_reported(
-    installation: Installation, saved: Path, tidy: None, tmp_path: Path
+    installation: Installation, saved: Path, reset_database: None, tmp_path: Path
 ) -> None:
     (tmp_path / "ca.pem").write_text("another")
     (tmp_path / "secret_key").write_text("another-" * 10)
     files = {"CA_CERT_FILE": str(tmp_path / "ca.pem"), "CA_KEY_FILE": str(tmp_path / "ca.key")}
     files["SECRET_KEY_FILE"] = str(tmp_path / "secret_key")
-    result = installation.run(*installation.restoring(saved), **files)
-    assert result.status == 0, result.said
-    assert f"{tmp_path / 'ca.pem'} contains a different CA than the backup, and was kept" in result.said
-    assert "all users must sign in again" in result.said
+    result = installation.run(*installation.restore_arguments(saved), **files)
+    assert result.status == 0, result.output
+    assert f"{tmp_path / 'ca.pem'} contains a different CA than the backup, and was kept" in result.output
+    assert "all users must sign in again" in result.output
     assert (tmp_path / "ca.pem").read_text() == "another"
     assert not (tmp_path / "ca.key").exists()
 
@@ -744,64 +752,66 @@ def test_different_ca_and_secret_key_are_kept_and_reported(
 
 
 def test_connected_processes_are_listed_and_block_the_restore(
-    installation: Installation, saved: Path, before: Any
+    installation: Installation, saved: Path, unchanged_database: Any
 ) -> None:
     with installation.connect("flowplane_app") as web, installation.connect("flowplane_system") as worker:
-        result = installation.run(*installation.restoring(saved))
+        result = installation.run(*installation.restore_arguments(saved))
         assert result.status == 1
         for role in ("flowplane_app", "flowplane_system"):
-            assert f"{role} ({PROCESSES[role]}; the test, pid " in result.said
+            assert f"{role} ({PROCESSES[role]}; the test, pid " in result.output
         assert web.execute("SELECT 1").fetchone() == worker.execute("SELECT 1").fetchone() == (1,)
 
 
-def test_force_terminates_connections(installation: Installation, saved: Path, tidy: None) -> None:
-    note(installation, "lost")
+def test_force_terminates_connections(installation: Installation, saved: Path, reset_database: None) -> None:
+    insert_event(installation, "lost")
     with installation.connect("flowplane_app") as web, installation.connect("flowplane_system") as worker:
         worker.autocommit = False
         worker.execute("SELECT pg_advisory_xact_lock(1)")  # leaves a transaction open
-        result = installation.run(*installation.restoring(saved, "--force"))
-        assert result.status == 0, result.said
+        result = installation.run(*installation.restore_arguments(saved, "--force"))
+        assert result.status == 0, result.output
         for connection in (web, worker):
             with pytest.raises(psycopg.OperationalError):
                 connection.execute("SELECT 1")
-    assert installation.ask("SELECT count(*) FROM tenants_auditevent WHERE actor_label = 'lost'") == [(0,)]
+    assert installation.query("SELECT count(*) FROM tenants_auditevent WHERE actor_label = 'lost'") == [(0,)]
 
 
-def test_force_does_not_disconnect_the_administrator(installation: Installation, saved: Path, before: Any) -> None:
+def test_force_does_not_disconnect_the_administrator(
+    installation: Installation, saved: Path, unchanged_database: Any
+) -> None:
     with installation.connect("postgres") as administrator:
-        result = installation.run(*installation.restoring(saved, "--force"))
+        result = installation.run(*installation.restore_arguments(saved, "--force"))
         assert result.status == 1
-        assert "Connected to flowplane: postgres (not a Flowplane process; " in result.said
+        assert "Connected to flowplane: postgres (not a Flowplane process; " in result.output
         assert administrator.execute("SELECT 1").fetchone() == (1,)
 
 
-def test_one_restore_at_a_time(installation: Installation, saved: Path, before: Any) -> None:
+def test_one_restore_at_a_time(installation: Installation, saved: Path, unchanged_database: Any) -> None:
     with installation.connect("flowplane_owner", "postgres") as other:
         other.execute("SELECT pg_advisory_lock(hashtext('flowplane.restore.flowplane'))")
-        result = installation.run(*installation.restoring(saved))
+        result = installation.run(*installation.restore_arguments(saved))
     assert result.status == 1
-    assert "Another restore of flowplane is running" in result.said
+    assert "Another restore of flowplane is running" in result.output
 
 
 def test_restore_test_runs_alongside_the_product_and_is_audited(installation: Installation, saved: Path) -> None:
-    state = installation.imprint()
+    state = installation.checksums()
     with installation.connect("flowplane_system") as worker:
-        result = installation.run(*installation.restoring(saved, "--rehearse"))
-        assert result.status == 0, result.said
-        assert "Restore test passed and cleaned up" in result.said
+        result = installation.run(*installation.restore_arguments(saved, "--rehearse"))
+        assert result.status == 0, result.output
+        assert "Restore test passed and cleaned up" in result.output
         assert worker.execute("SELECT 1").fetchone() == (1,)
     assert installation.databases() == {"flowplane"}
-    ((target, seconds),) = installation.ask(
+    ((target, seconds),) = installation.query(
         "SELECT target_id, changes->'seconds'->1 FROM tenants_auditevent"
         " WHERE action = 'installation.restore_rehearsed'"
     )
-    assert target == opened(installation, saved).manifest.archive_id
+    assert target == read_archive(installation, saved).manifest.archive_id
     assert seconds >= 0
-    installation.forget("installation.restore_rehearsed")
-    assert installation.imprint() == state
+    installation.delete_audit_events("installation.restore_rehearsed")
+    assert installation.checksums() == state
 
 
-BUSY_CLEANER = {
+BUSY_AUTOVACUUM = {
     "autovacuum_naptime": "1s",
     "autovacuum_vacuum_insert_threshold": "0",
     "autovacuum_analyze_threshold": "0",
@@ -809,7 +819,7 @@ BUSY_CLEANER = {
     "autovacuum_vacuum_cost_delay": "100ms",
     "autovacuum_vacuum_cost_limit": "1",
 }
-CLEANED_BESIDE = """
+AUTOVACUUM_SCRIPT = """
 import django; django.setup()
 import time
 from django.db import connection
@@ -825,12 +835,14 @@ print("gone")
 """
 
 
-def test_autovacuum_does_not_prevent_dropping_the_new_database(installation: Installation, before: Any) -> None:
+def test_autovacuum_does_not_prevent_dropping_the_new_database(
+    installation: Installation, unchanged_database: Any
+) -> None:
     with installation.connect(database="postgres") as connection:
-        for name, value in BUSY_CLEANER.items():
+        for name, value in BUSY_AUTOVACUUM.items():
             connection.execute(sql.SQL("ALTER SYSTEM SET {} = {}").format(sql.Identifier(name), sql.Literal(value)))
         connection.execute("SELECT pg_reload_conf()")
-        result = installation.run_script(CLEANED_BESIDE)
+        result = installation.run_script(AUTOVACUUM_SCRIPT)
         connection.execute("ALTER SYSTEM RESET ALL")
         connection.execute("SELECT pg_reload_conf()")
     assert result.stdout == "gone\n", result.stderr
@@ -849,16 +861,18 @@ print("gone")
 
 @pytest.mark.parametrize("call", ["finish()", "send_query(b'SELECT 1')"], ids=["closed", "mid-query"])
 def test_new_database_is_dropped_after_an_interrupt_breaks_the_connection(
-    installation: Installation, before: Any, call: str
+    installation: Installation, unchanged_database: Any, call: str
 ) -> None:
     """The driver leaves the connection in these states when an interrupt arrives during a response."""
     result = installation.run_script(INTERRUPTED.format(call=call))
     with installation.connect(database="postgres") as monitor:
-        until_it_has_left(monitor)
+        wait_for_disconnect(monitor)
     assert result.stdout == "gone\n", result.stderr
 
 
-def test_error_in_after_restore_aborts_the_restore(installation: Installation, saved: Path, before: Any) -> None:
+def test_error_in_after_restore_aborts_the_restore(
+    installation: Installation, saved: Path, unchanged_database: Any
+) -> None:
     script = (
         "import django; django.setup()\n"
         "from pathlib import Path\n"
@@ -869,27 +883,27 @@ def test_error_in_after_restore_aborts_the_restore(installation: Installation, s
         f"restore.restore(Path({str(saved)!r}), Path({str(installation.identity)!r}))\n"
     )
     result = installation.run_script(script)
-    assert "config.archive.Refusal: Rejected." in result.stderr
+    assert "config.archive.InstallationBackupError: Rejected." in result.stderr
 
 
 # --- Killed commands ---
 
 
-def until(condition: Callable[[], bool], running: subprocess.Popen[str]) -> None:
+def wait_until(condition: Callable[[], bool], process: subprocess.Popen[str]) -> None:
     """Wait until the condition is true or the command has exited."""
-    while not condition() and running.poll() is None:
+    while not condition() and process.poll() is None:
         time.sleep(0.01)
 
 
-def kill(running: subprocess.Popen[str]) -> None:
+def kill(process: subprocess.Popen[str]) -> None:
     """Send SIGKILL, like the kernel's OOM killer."""
-    running.send_signal(signal.SIGKILL)
-    running.communicate()
+    process.send_signal(signal.SIGKILL)
+    process.communicate()
 
 
-def until_it_has_left(watch: psycopg.Connection[Any]) -> None:
+def wait_for_disconnect(monitor: psycopg.Connection[Any]) -> None:
     """Wait until a killed restore's sessions close. Each first finishes its last statement, which may be a commit."""
-    while watch.execute("SELECT 1 FROM pg_stat_activity WHERE application_name = 'flowplane restore'").fetchone():
+    while monitor.execute("SELECT 1 FROM pg_stat_activity WHERE application_name = 'flowplane restore'").fetchone():
         time.sleep(0.05)
 
 
@@ -897,33 +911,33 @@ def until_it_has_left(watch: psycopg.Connection[Any]) -> None:
 def test_a_killed_backup_leaves_no_archive_and_the_next_one_works(
     installation: Installation, later_seconds: float
 ) -> None:
-    path = installation.new_name()
+    path = installation.new_path()
     unfinished = path.with_name(f".{path.name}.unfinished")
     arguments = ("installation_backup", "--to", path, "--recipient", installation.recipient)
     with installation.start(*arguments) as process:
-        until(unfinished.exists, process)
+        wait_until(unfinished.exists, process)
         time.sleep(later_seconds)
         kill(process)
     if path.exists():  # it finished before the kill, so it must be valid
-        installation.forget("installation.backed_up")
-        opened(installation, path)
+        installation.delete_audit_events("installation.backed_up")
+        read_archive(installation, path)
         return
     assert stat.S_IMODE(unfinished.stat().st_mode) == 0o600
     assert installation.run(*arguments).status == 0
-    installation.forget("installation.backed_up")
+    installation.delete_audit_events("installation.backed_up")
     assert not unfinished.exists()
-    opened(installation, path)
+    read_archive(installation, path)
 
 
-def moments(installation: Installation, watch: psycopg.Connection[Any]) -> Mapping[str, Callable[[], bool]]:
+def restore_stages(installation: Installation, monitor: psycopg.Connection[Any]) -> Mapping[str, Callable[[], bool]]:
     """Return a check for each externally visible stage of a restore, in order."""
 
     def has_rows(statement: str) -> bool:
-        return bool(watch.execute(statement).fetchone())
+        return bool(monitor.execute(statement).fetchone())
 
     def new_database_has_rows(statement: str) -> bool:
         try:
-            return bool(installation.ask(statement, database="flowplane_restoring"))
+            return bool(installation.query(statement, database="flowplane_restoring"))
         except psycopg.OperationalError:
             return False
 
@@ -941,24 +955,24 @@ def moments(installation: Installation, watch: psycopg.Connection[Any]) -> Mappi
 
 @pytest.mark.parametrize("stage", ["created", "loading", "loaded", "finished", "swapped"])
 def test_a_killed_restore_leaves_the_old_database_or_the_new_one(
-    installation: Installation, saved: Path, tidy: None, stage: str
+    installation: Installation, saved: Path, reset_database: None, stage: str
 ) -> None:
-    new = installation.imprint()
-    note(installation, "only in the old one")
-    old = installation.imprint()
+    new = installation.checksums()
+    insert_event(installation, "only in the old one")
+    old = installation.checksums()
     with installation.connect(database="postgres") as monitor:
-        with installation.start(*installation.restoring(saved)) as process:
+        with installation.start(*installation.restore_arguments(saved)) as process:
             # Some later stages need a new connection for each check, which is expensive.
-            until(moments(installation, monitor)["created"], process)
-            until(moments(installation, monitor)[stage], process)
+            wait_until(restore_stages(installation, monitor)["created"], process)
+            wait_until(restore_stages(installation, monitor)[stage], process)
             kill(process)
-        until_it_has_left(monitor)
-        is_new = moments(installation, monitor)["swapped"]()
-    now = installation.imprint()
+        wait_for_disconnect(monitor)
+        is_new = restore_stages(installation, monitor)["swapped"]()
+    now = installation.checksums()
     if is_new:
-        assert {table for table in new if now[table] != new[table]} == MARKED
-        assert installation.holds() == [(["set_back"], True)]
-        assert installation.ask("SELECT count(*) FROM tenants_auditevent WHERE action = 'installation.restored'") == [
+        assert {table for table in new if now[table] != new[table]} == CHANGED_TABLES
+        assert installation.pause_state() == [(["set_back"], True)]
+        assert installation.query("SELECT count(*) FROM tenants_auditevent WHERE action = 'installation.restored'") == [
             (1,)
         ]
     else:
@@ -966,38 +980,38 @@ def test_a_killed_restore_leaves_the_old_database_or_the_new_one(
     assert installation.run("migrate", "--check").status == 0
 
     # A database left by the killed restore does not block the next one.
-    result = installation.run(*installation.restoring(saved))
-    assert result.status == 0, result.said
+    result = installation.run(*installation.restore_arguments(saved))
+    assert result.status == 0, result.output
     assert "flowplane_restoring" not in installation.databases()
 
 
 def test_restore_killed_during_the_swap_keeps_the_old_database(
-    installation: Installation, saved: Path, tidy: None
+    installation: Installation, saved: Path, reset_database: None
 ) -> None:
     """A client has connected, so PostgreSQL waits 5 s for it inside the rename transaction."""
-    note(installation, "only in the old one")
-    old = installation.imprint()
+    insert_event(installation, "only in the old one")
+    old = installation.checksums()
     with installation.connect(database="postgres") as monitor:
-        with installation.start(*installation.restoring(saved)) as process:
-            until(moments(installation, monitor)["created"], process)
+        with installation.start(*installation.restore_arguments(saved)) as process:
+            wait_until(restore_stages(installation, monitor)["created"], process)
             with installation.connect("flowplane_app"):
                 waiting = "SELECT 1 FROM pg_stat_activity WHERE query LIKE 'ALTER DATABASE%' AND state = 'active'"
-                until(lambda: bool(monitor.execute(waiting).fetchone()), process)
+                wait_until(lambda: bool(monitor.execute(waiting).fetchone()), process)
                 assert process.poll() is None
                 kill(process)
-        until_it_has_left(monitor)
-    assert installation.imprint() == old
+        wait_for_disconnect(monitor)
+    assert installation.checksums() == old
 
 
 def test_client_that_connects_during_a_restore_keeps_the_old_database(
-    installation: Installation, saved: Path, before: Any, tmp_path: Path
+    installation: Installation, saved: Path, unchanged_database: Any, tmp_path: Path
 ) -> None:
     files = {"CA_CERT_FILE": str(tmp_path / "ca.pem"), "CA_KEY_FILE": str(tmp_path / "ca.key")}
     with (
         installation.connect(database="postgres") as monitor,
-        installation.start(*installation.restoring(saved), **files) as process,
+        installation.start(*installation.restore_arguments(saved), **files) as process,
     ):
-        until(moments(installation, monitor)["created"], process)
+        wait_until(restore_stages(installation, monitor)["created"], process)
         with installation.connect("flowplane_app"):
             output = process.communicate()[0]
     assert process.returncode == 1
@@ -1005,13 +1019,13 @@ def test_client_that_connects_during_a_restore_keeps_the_old_database(
     assert list(tmp_path.iterdir()) == [], "the backup's CA must not be installed either"
 
 
-def test_an_interrupted_restore_cleans_up(installation: Installation, saved: Path, before: Any) -> None:
+def test_an_interrupted_restore_cleans_up(installation: Installation, saved: Path, unchanged_database: Any) -> None:
     with installation.connect(database="postgres") as monitor:
         # A background test run ignores SIGINT, and the child would inherit that.
         previous_handler = signal.signal(signal.SIGINT, signal.default_int_handler)
-        with installation.start(*installation.restoring(saved)) as process:
+        with installation.start(*installation.restore_arguments(saved)) as process:
             signal.signal(signal.SIGINT, previous_handler)
-            until(moments(installation, monitor)["created"], process)
+            wait_until(restore_stages(installation, monitor)["created"], process)
             process.send_signal(signal.SIGINT)
             process.communicate()
         assert process.returncode != 0

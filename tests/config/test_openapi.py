@@ -20,9 +20,9 @@ from provisioning.models import Cluster
 from tenants.roles import API_SCOPES
 from tests.conftest import RestClient
 from tests.factories import Person
-from tests.provisioning.api.conftest import wish
-from tests.provisioning.conftest import ask
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.api.conftest import cluster_body
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup
 
 # Serves the document itself.
@@ -90,11 +90,11 @@ def test_the_document_is_served(document: dict[str, Any], anonymous: RestClient,
 
 @pytest.mark.django_db
 def test_responses_match_their_schemas(
-    document: dict[str, Any], api: Callable[[Person], APIClient], alice: Person, region: PretendRegion
+    document: dict[str, Any], api: Callable[[Person], APIClient], alice: Person, region: FakeRegion
 ) -> None:
-    cluster: Cluster = services.create_cluster(actor=alice.actor, request=ask()).cluster
+    cluster: Cluster = services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
     verified = make_backup(cluster, verified_at=Now(), recovery_seconds=12.5, loss_seconds=3600.0)
-    Cluster.objects.filter(pk=cluster.pk).update(data_epoch=1, data_source=verified)
+    Cluster.objects.filter(pk=cluster.pk).update(timeline=1, data_source=verified)
     services.drill_backup(actor=alice.actor, backup_id=verified.pk)
     client = api(alice)
     operation = client.get(f"/api/v1/clusters/{cluster.pk}/operations").json()["items"][0]
@@ -109,20 +109,20 @@ def test_responses_match_their_schemas(
         response = client.get(address)
         assert response.status_code == 200, (address, response.content)
         schema = operations["get"]["responses"]["200"]["content"]["application/json"]["schema"]
-        jsonschema.Draft202012Validator(closed(schema | {"components": document["components"]})).validate(
+        jsonschema.Draft202012Validator(to_strict_schema(schema | {"components": document["components"]})).validate(
             response.json()
         )
         checked += 1
     assert checked >= 14
 
 
-def closed(schema: Any) -> Any:
+def to_strict_schema(schema: Any) -> Any:
     """Return the schema with undocumented members forbidden, and OpenAPI 3.0's `nullable` converted to JSON Schema."""
     if isinstance(schema, list):
-        return [closed(item) for item in schema]
+        return [to_strict_schema(item) for item in schema]
     if not isinstance(schema, dict):
         return schema
-    plain = {name: closed(value) for name, value in schema.items()}
+    plain = {name: to_strict_schema(value) for name, value in schema.items()}
     if plain.get("type") == "object" and "properties" in plain and "additionalProperties" not in plain:
         plain["additionalProperties"] = False
     if plain.pop("nullable", False):
@@ -141,9 +141,9 @@ def test_request_schemas_reject_what_the_server_rejects(document: dict[str, Any]
         schema = document["paths"][f"/api/v1/{path}"][method]["requestBody"]["content"]["application/json"]["schema"]
         return bool(jsonschema.Draft202012Validator(schema | {"components": document["components"]}).is_valid(body))
 
-    assert is_valid("post", "clusters", wish(labels=["country=de"]))
+    assert is_valid("post", "clusters", cluster_body(labels=["country=de"]))
     for name, value in {"name": "n" * 51, "stage": "odd", "channel": "", "labels": ["a b"], "unknown": 1}.items():
-        assert not is_valid("post", "clusters", wish(**{name: value})), name
+        assert not is_valid("post", "clusters", cluster_body(**{name: value})), name
     assert not is_valid("patch", "organizations/current", {})
     assert not is_valid("patch", "clusters/{cluster_id}", {"backups_kept": 0})
     assert not is_valid("patch", "members/{member_id}", {"role": "owner"})

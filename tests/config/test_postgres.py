@@ -11,7 +11,7 @@ from django.core.management.sql import emit_post_migrate_signal
 from django.db import connection
 
 from config import postgres_version
-from config.archive import Refusal
+from config.archive import InstallationBackupError
 from config.connections.database import read_database_url
 from config.postgres_tools import find_tools
 from embedded import database
@@ -57,12 +57,12 @@ def test_roles_can_be_created_without_a_superuser(url):
 
 
 def test_only_timeout_errors_of_a_newer_pg_restore_are_ignored(url, newer_dump):
-    with pytest.raises(Refusal, match='"words" already exists'):
-        find_tools(NEWER_PROGRAMS, server_major=16).fill(read_database_url(url), iter([newer_dump]))
+    with pytest.raises(InstallationBackupError, match='"words" already exists'):
+        find_tools(NEWER_PROGRAMS, server_major=16).restore_dump(read_database_url(url), iter([newer_dump]))
 
 
 def test_an_older_pg_restore_asks_for_newer_programs(newer_dump):
-    with pytest.raises(Refusal, match="a newer pg_dump wrote this backup"):
+    with pytest.raises(InstallationBackupError, match="a newer pg_dump wrote this backup"):
         find_tools(PROGRAMS, server_major=16).check(iter([newer_dump]))
 
 

@@ -40,7 +40,7 @@ def running(file: Path, *command: str, **settings: str) -> Iterator[subprocess.P
             process.wait(timeout=30)
 
 
-def beats(file: Path, *, seconds: float = 90) -> bool:
+def has_new_heartbeat(file: Path, *, seconds: float = 90) -> bool:
     """Return whether a new heartbeat is written within the timeout."""
     before, deadline = file.read_text() if file.exists() else "", time.monotonic() + seconds
     while time.monotonic() < deadline:
@@ -56,18 +56,18 @@ def test_process_writes_heartbeats_until_it_is_frozen(
 ) -> None:
     file = tmp_path / "pulse"
     with running(file, *command) as process:
-        assert beats(file), (tmp_path / "log").read_text()
-        assert beats(file), (tmp_path / "log").read_text()
+        assert has_new_heartbeat(file), (tmp_path / "log").read_text()
+        assert has_new_heartbeat(file), (tmp_path / "log").read_text()
         process.send_signal(signal.SIGSTOP)
         time.sleep(0.5)
-        assert not beats(file, seconds=2 * pulse.BEAT_SECONDS)
+        assert not has_new_heartbeat(file, seconds=2 * pulse.HEARTBEAT_SECONDS)
 
 
 def test_worker_writes_heartbeats_without_a_broker(django_db_setup: None, tmp_path: Path) -> None:
     file = tmp_path / "pulse"
     with running(file, *WORKER, *QUIET, FLOWPLANE_BROKER_URL="redis://127.0.0.1:1/0") as process:
-        assert beats(file), (tmp_path / "log").read_text()
-        assert beats(file)
+        assert has_new_heartbeat(file), (tmp_path / "log").read_text()
+        assert has_new_heartbeat(file)
         deadline = time.monotonic() + 90
         while "Cannot connect to redis" not in (log := (tmp_path / "log").read_text()):
             assert time.monotonic() < deadline, log

@@ -16,7 +16,7 @@ from django.test import Client
 
 from config import hypercorn
 from config.wsgi import MAX_BODY_BYTES
-from embedded.doors import wait_for
+from embedded.http_client import wait_for
 from embedded.scratch import free_port
 from embedded.setup import CHECKOUT
 from embedded.supervision import HYPERCORN
@@ -55,16 +55,16 @@ def headers(django_db_setup, django_db_blocker):
 
 
 @pytest.fixture
-def line(port):
+def connection(port):
     with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as line:
         yield line
 
 
 @pytest.fixture
-def call(line, headers):
+def call(connection, headers):
     def call(method, path, body=None, extra=()):
-        line.request(method, path, body, {**headers, **dict(extra)})
-        return json.load(line.getresponse())
+        connection.request(method, path, body, {**headers, **dict(extra)})
+        return json.load(connection.getresponse())
 
     return call
 
@@ -73,28 +73,28 @@ def test_a_chunked_body_is_read(call):
     assert call("PATCH", ORGANIZATION, iter([b'{"name":', b'"Chunked"}']))["name"] == "Chunked"
 
 
-def test_an_http2_stream_is_read(line, headers):
+def test_an_http2_stream_is_read(connection, headers):
     client = h2.connection.H2Connection()
     client.initiate_connection()
     request = {":method": "PATCH", ":scheme": "http", ":authority": "localhost", ":path": ORGANIZATION}
     client.send_headers(1, list({**request, **headers}.items()))
     client.send_data(1, b'{"name":')
     client.send_data(1, b'"Streamed"}', end_stream=True)
-    line.send(client.data_to_send())
+    connection.send(client.data_to_send())
     events = []
     while not any(isinstance(event, h2.events.StreamEnded) for event in events):
-        data = line.sock.recv(65536)
+        data = connection.sock.recv(65536)
         assert data
         events += client.receive_data(data)
     body = b"".join(event.data for event in events if isinstance(event, h2.events.DataReceived))
     assert json.loads(body)["name"] == "Streamed"
 
 
-def test_a_body_that_cannot_be_read_is_refused_with_the_reason(line, call):
+def test_a_body_that_cannot_be_read_is_refused_with_the_reason(connection, call):
     assert call("PATCH", ORGANIZATION, b"x", {"content-encoding": "gzip"})["code"] == "unsupported_media_type"
-    line.putrequest("PATCH", ORGANIZATION)
-    line.endheaders()
-    assert json.load(line.getresponse())["code"] == "length_required"
+    connection.putrequest("PATCH", ORGANIZATION)
+    connection.endheaders()
+    assert json.load(connection.getresponse())["code"] == "length_required"
 
 
 def test_a_large_chunked_body_is_refused(call):

@@ -6,7 +6,7 @@ import pytest
 
 from provisioning import selectors, services
 from provisioning.models import Region
-from provisioning.selectors import ClusterView
+from provisioning.selectors import ClusterDetail
 from provisioning.spec import ClusterRequest
 from tests.factories import Person
 
@@ -21,7 +21,7 @@ def region(db: None) -> Region:
 
 
 @pytest.fixture
-def orders(alice: Person) -> ClusterView:
+def orders(alice: Person) -> ClusterDetail:
     """Request a cluster for Alice."""
     request = ClusterRequest("orders", "dev", REGION, "small", "stable")
     operation = services.create_cluster(actor=alice.actor, request=request)

@@ -10,9 +10,9 @@ import pytest
 from django.db.models.functions import Now
 
 from provisioning import services
+from provisioning.enums import BackupState, OperationKind
 from provisioning.models import Backup, Cluster, Operation
-from provisioning.selectors import ClusterView
-from provisioning.states import BackupState, OperationKind
+from provisioning.selectors import ClusterDetail
 from tenants.models import Organization
 from tenants.roles import Role
 from tests.conftest import WebClient
@@ -24,7 +24,7 @@ Browser = Callable[[Person], WebClient]
 
 
 @pytest.fixture
-def healthy(orders: ClusterView) -> Cluster:
+def healthy(orders: ClusterDetail) -> Cluster:
     """Make Alice's cluster healthy."""
     return make_healthy(Cluster.objects.get(pk=orders.row.pk))
 
@@ -35,8 +35,8 @@ def backup(healthy: Cluster) -> Backup:
     return make_backup(healthy)
 
 
-def text_of(client: WebClient, address: str) -> str:
-    response = client.get(address)
+def text_of(client: WebClient, url: str) -> str:
+    response = client.get(url)
     assert response.status_code == 200, response.content
     return str(response.content.decode())
 
@@ -55,7 +55,7 @@ def test_a_backup_is_taken_with_a_button(browser: Browser, alice: Person, health
     assert "A backup of this cluster is being taken" in again
 
 
-def test_an_unhealthy_cluster_has_no_backup_button(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_an_unhealthy_cluster_has_no_backup_button(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     session = browser(alice)
     text = text_of(session, page("cluster_backups", orders.row.pk))
     assert "Back up now" not in text

@@ -7,10 +7,10 @@ from collections.abc import Callable
 import pytest
 
 from provisioning import services
-from provisioning.models import Cluster, Operation, PlanType, Release
-from provisioning.selectors import ClusterView
+from provisioning.enums import BackupState, OperationKind
+from provisioning.models import Cluster, Operation, Release, Size
+from provisioning.selectors import ClusterDetail
 from provisioning.spec import ClusterRequest
-from provisioning.states import BackupState, OperationKind
 from tests.conftest import WebClient
 from tests.console.conftest import REGION
 from tests.console.test_clusters import clusters, operations, page
@@ -27,8 +27,8 @@ def healthy(alice: Person) -> Cluster:
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
-def text_of(client: WebClient, address: str) -> str:
-    response = client.get(address)
+def text_of(client: WebClient, url: str) -> str:
+    response = client.get(url)
     assert response.status_code == 200, response.content
     return str(response.content.decode())
 
@@ -39,7 +39,7 @@ def test_resize_and_upgrade_are_shown_only_when_available(browser: Browser, alic
     assert page("cluster_resize", healthy.pk) in text
     assert page("cluster_upgrade", healthy.pk) in text
     Release.objects.filter(pk="1.0.1").update(is_offered=False)
-    PlanType.objects.filter(partitions=1).update(is_offered=False)
+    Size.objects.filter(partitions=1).update(is_offered=False)
     text = text_of(session, url)
     assert page("cluster_resize", healthy.pk) not in text
     assert page("cluster_upgrade", healthy.pk) not in text
@@ -76,7 +76,7 @@ def test_an_upgrade_shows_a_preview_first(browser: Browser, alice: Person, healt
     assert response.headers["Location"] == page("cluster", healthy.pk)
     upgrade = operations(alice).latest("created_at")
     assert upgrade.kind == OperationKind.UPGRADE
-    assert healthy.backups.get().state == BackupState.WANTED
+    assert healthy.backups.get().state == BackupState.PENDING
     text = text_of(session, page("cluster", healthy.pk))
     assert "upgrading from 1.0.0" in text
     assert page("cluster_upgrade", healthy.pk) not in text, "one at a time"
@@ -90,7 +90,7 @@ def test_a_resize_shows_a_preview_first(browser: Browser, alice: Person, healthy
     assert "Small plus: 1 node, 1 partition" in text
     assert "Give it its former size again" in text
     session.post(url, {"generation": 1, "plan_type": "small-plus"})
-    assert clusters(alice).get().plan_type_id == "small-plus"
+    assert clusters(alice).get().size_id == "small-plus"
 
 
 @pytest.mark.parametrize(
@@ -124,7 +124,7 @@ def test_a_deletion_shows_its_report(browser: Browser, alice: Person, healthy: C
     session, url = browser(alice), page("operation", operation.pk)
     assert "Resources to delete" not in text_of(session, url)
     report = {"removed": ["StatefulSet broker"], "kept": ["Backup 7 of 2026-11-28 12:00 UTC"]}
-    Operation.objects.filter(pk=operation.pk).update(receipt=report)
+    Operation.objects.filter(pk=operation.pk).update(deletion_report=report)
     assert "Resources to delete" in text_of(session, url)
     Operation.objects.filter(pk=operation.pk).update(state="succeeded")
     text = text_of(session, url)
@@ -164,5 +164,5 @@ def test_force_delete_requires_the_delete_permission(
     assert session.post(url).status_code == 403
 
 
-def test_a_cluster_being_created_has_no_upgrade_button(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_a_cluster_being_created_has_no_upgrade_button(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     assert page("cluster_upgrade", orders.row.pk) not in text_of(browser(alice), page("cluster", orders.row.pk))

@@ -11,9 +11,9 @@ from django.db.models.functions import Now
 from django.urls import reverse
 
 from provisioning import services
+from provisioning.enums import StepKind
 from provisioning.models import Cluster, ClusterQuerySet, Operation, OperationStep, Region, Release
-from provisioning.selectors import ClusterView
-from provisioning.states import StepKind
+from provisioning.selectors import ClusterDetail
 from tenants.scoping import OrganizationQuerySet
 from tests.conftest import WebClient
 from tests.console.conftest import REGION
@@ -105,7 +105,7 @@ def region_choices(session: WebClient) -> list[str]:
     ],
 )
 def test_region_notices_appear_on_the_list_and_the_cluster_page(
-    browser: Browser, alice: Person, orders: ClusterView, fields: dict[str, Any], message: str
+    browser: Browser, alice: Person, orders: ClusterDetail, fields: dict[str, Any], message: str
 ) -> None:
     session = browser(alice)
     urls = (page("clusters"), page("cluster", orders.row.pk))
@@ -117,14 +117,14 @@ def test_region_notices_appear_on_the_list_and_the_cluster_page(
 
 
 def test_a_duplicate_name_is_a_field_error(
-    browser: Browser, alice: Person, orders: ClusterView, form_data: dict[str, str]
+    browser: Browser, alice: Person, orders: ClusterDetail, form_data: dict[str, str]
 ) -> None:
     response = browser(alice).post(page("cluster_new"), {**form_data, "name": "orders"})
     assert "You have a cluster named “orders” already" in response.context["form"].errors["name"][0]
 
 
 def test_exceeding_the_plan_limit_shows_an_error(
-    browser: Browser, alice: Person, orders: ClusterView, form_data: dict[str, str]
+    browser: Browser, alice: Person, orders: ClusterDetail, form_data: dict[str, str]
 ) -> None:
     session = browser(alice)
     session.post(page("cluster_new"), form_data)
@@ -147,7 +147,7 @@ def test_the_preview_works_without_javascript(browser: Browser, alice: Person, f
 
 
 def test_a_local_region_supports_backups_upgrades_and_single_node_sizes(
-    browser: Browser, alice: Person, orders: ClusterView
+    browser: Browser, alice: Person, orders: ClusterDetail
 ) -> None:
     make_healthy(orders.row)
     Region.objects.update(backend="local")
@@ -173,7 +173,7 @@ def test_without_an_open_region_the_form_reports_regions_and_not_sizes(browser: 
 
 
 def test_a_former_engine_cluster_shows_the_reason_and_only_its_own_actions(
-    browser: Browser, alice: Person, orders: ClusterView
+    browser: Browser, alice: Person, orders: ClusterDetail
 ) -> None:
     Release.objects.create(version="8.5.8")
     Cluster.objects.filter(pk=orders.row.pk).update(release="8.5.8")
@@ -184,7 +184,7 @@ def test_a_former_engine_cluster_shows_the_reason_and_only_its_own_actions(
 
 
 def test_the_page_polls_every_second_only_during_an_operation(
-    browser: Browser, alice: Person, orders: ClusterView
+    browser: Browser, alice: Person, orders: ClusterDetail
 ) -> None:
     session, url = browser(alice), page("cluster_live", orders.row.pk)
     assert 'hx-trigger="every 1s"' in session.get(url).content.decode()
@@ -192,7 +192,7 @@ def test_the_page_polls_every_second_only_during_an_operation(
     assert 'hx-trigger="every 10s"' in session.get(url).content.decode()
 
 
-def test_pages_poll_slowly_during_the_undo_window(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_pages_poll_slowly_during_the_undo_window(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     operation = services.request_deletion(actor=alice.actor, cluster_id=orders.row.pk)
     operation.steps.filter(kind=StepKind.UNDO_WINDOW).update(state="running")
     session = browser(alice)
@@ -200,7 +200,7 @@ def test_pages_poll_slowly_during_the_undo_window(browser: Browser, alice: Perso
         assert 'hx-trigger="every 10s"' in session.get(url).content.decode()
 
 
-def test_a_step_shows_what_it_waits_for(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_a_step_shows_what_it_waits_for(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     OperationStep.objects.filter(operation__cluster=orders.row, kind=StepKind.PREPARE_RELEASE).update(
         state="running", waits_for="the archive arrives from Maven Central: 41 of 203 MB"
     )
@@ -210,7 +210,7 @@ def test_a_step_shows_what_it_waits_for(browser: Browser, alice: Person, orders:
 
 
 @pytest.mark.parametrize("change", ["suspend", "revoke-access"])
-def test_a_change_shows_a_preview_first(browser: Browser, alice: Person, orders: ClusterView, change: str) -> None:
+def test_a_change_shows_a_preview_first(browser: Browser, alice: Person, orders: ClusterDetail, change: str) -> None:
     session, url = browser(alice), page(f"cluster_{change}", orders.row.pk)
     assert ">Preview<" in session.get(url).content.decode()
     assert operations(alice).count() == 1
@@ -219,13 +219,13 @@ def test_a_change_shows_a_preview_first(browser: Browser, alice: Person, orders:
     assert operations(alice).count() == 2
 
 
-def test_a_no_op_change_previews_no_changes(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_a_no_op_change_previews_no_changes(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     text = browser(alice).get(page("cluster_resume", orders.row.pk)).content.decode()
     assert "No changes." in text
     assert "Can be undone" not in text
 
 
-def test_a_stale_generation_is_rejected_and_refreshed(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_a_stale_generation_is_rejected_and_refreshed(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     services.update_cluster(actor=alice.actor, cluster_id=orders.row.pk, name="orders two")
     url = page("cluster_suspend", orders.row.pk)
     response = browser(alice).post(url, {"generation": 1})
@@ -234,7 +234,7 @@ def test_a_stale_generation_is_rejected_and_refreshed(browser: Browser, alice: P
     assert 'name="generation" value="2"' in response.content.decode()
 
 
-def test_deleting_needs_the_name(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_deleting_needs_the_name(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     session, url = browser(alice), page("cluster_delete", orders.row.pk)
     assert "Its data is kept until" in session.get(url).content.decode()
     response = session.post(url, {"generation": 1, "typed_name": "order"})
@@ -244,7 +244,9 @@ def test_deleting_needs_the_name(browser: Browser, alice: Person, orders: Cluste
     assert clusters(alice).get().lifecycle == "deleted"
 
 
-def test_a_deletion_can_be_undone_during_the_undo_window(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_a_deletion_can_be_undone_during_the_undo_window(
+    browser: Browser, alice: Person, orders: ClusterDetail
+) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=orders.row.pk)
     session = browser(alice)
     text = session.get(page("cluster", orders.row.pk)).content.decode()
@@ -256,7 +258,7 @@ def test_a_deletion_can_be_undone_during_the_undo_window(browser: Browser, alice
 
 
 def test_deleting_a_protected_cluster_links_to_its_settings(
-    browser: Browser, alice: Person, orders: ClusterView
+    browser: Browser, alice: Person, orders: ClusterDetail
 ) -> None:
     session = browser(alice)
     form_data: dict[str, Any] = {"name": "orders", "stage": "dev", "is_protected": "on", "generation": 1}
@@ -266,7 +268,7 @@ def test_deleting_a_protected_cluster_links_to_its_settings(
     assert page("cluster_settings", orders.row.pk) in text
 
 
-def test_rejected_settings_keep_the_entered_values(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_rejected_settings_keep_the_entered_values(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     form_data = {"name": "y" * 60, "stage": "test", "generation": 1}
     response = browser(alice).post(page("cluster_settings", orders.row.pk), form_data)
     assert "This name has 60 characters" in response.content.decode()
@@ -274,20 +276,20 @@ def test_rejected_settings_keep_the_entered_values(browser: Browser, alice: Pers
     assert clusters(alice).get().name == "orders"
 
 
-def test_an_operation_can_be_cancelled(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_an_operation_can_be_cancelled(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     response = browser(alice).post(page("operation_cancel", orders.current_operation_id), follow=True)
     assert "Cancelled" in response.content.decode()
     assert clusters(alice).get().lifecycle == "deleted"
 
 
 def test_retrying_an_operation_that_did_not_fail_shows_an_error(
-    browser: Browser, alice: Person, orders: ClusterView
+    browser: Browser, alice: Person, orders: ClusterDetail
 ) -> None:
     response = browser(alice).post(page("operation_retry", orders.current_operation_id), follow=True)
     assert "There is nothing to try again" in response.content.decode()
 
 
-def test_the_operation_list_is_paginated(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_the_operation_list_is_paginated(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     for number in range(25):
         services.update_cluster(actor=alice.actor, cluster_id=orders.row.pk, name=f"orders {number}")
     session = browser(alice)

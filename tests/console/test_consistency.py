@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from provisioning import selectors, services
-from provisioning.errors import ChangeUnderWay
+from provisioning.errors import OperationInProgress
 from provisioning.models import Cluster, Operation
-from provisioning.selectors import ClusterView
+from provisioning.selectors import ClusterDetail
 from provisioning.spec import ClusterRequest
 from tests.console.conftest import REGION
 from tests.console.test_changes import text_of
@@ -38,7 +38,7 @@ def test_a_rollout_hides_the_actions_it_blocks(browser: Browser, alice: Person, 
     start_operation(kind, alice, healthy)
     assert session.get(page("cluster", healthy.pk)).context["buttons"] == {"settings", "delete"}
     assert "restore" not in session.get(page("backup", backup.pk)).context["buttons"]
-    with pytest.raises(ChangeUnderWay) as refusal:
+    with pytest.raises(OperationInProgress) as refusal:
         start_operation("backup", alice, healthy)
     text = text_of(session, page("cluster_backups", healthy.pk))
     assert refusal.value.message in text
@@ -77,7 +77,7 @@ def test_the_summary_of_backups_is_refreshed_with_the_list(browser: Browser, ali
 
 
 def test_a_creation_that_finishes_between_two_reads_is_shown_as_finished(
-    browser: Browser, alice: Person, orders: ClusterView, monkeypatch: pytest.MonkeyPatch
+    browser: Browser, alice: Person, orders: ClusterDetail, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     read = selectors.operations_of
 

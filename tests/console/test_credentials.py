@@ -13,7 +13,7 @@ from django.utils import timezone
 
 from provisioning import access
 from provisioning.models import Cluster
-from provisioning.selectors import ClusterView
+from provisioning.selectors import ClusterDetail
 from tenants.models import Credential, CredentialSecret
 from tenants.roles import Role
 from tests.conftest import WebClient
@@ -28,13 +28,13 @@ def page(name: str, *args: object) -> str:
 
 
 @pytest.fixture
-def credential(alice: Person, orders: ClusterView) -> Credential:
+def credential(alice: Person, orders: ClusterDetail) -> Credential:
     """Create a credential for Alice's cluster."""
     created = access.create_credential(actor=alice.actor, cluster_id=orders.row.pk, name="order workers")
     return created.credential
 
 
-def test_a_new_secret_is_shown_once_with_the_env_file(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_a_new_secret_is_shown_once_with_the_env_file(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     Cluster.objects.filter(pk=orders.row.pk).update(endpoint_grpc="orders.nowhere.example:26500")
     session, url = browser(alice), page("credentials", orders.row.pk)
     response = session.post(url, {"name": "order workers", "lifetime_days": "30"})
@@ -51,7 +51,7 @@ def test_a_new_secret_is_shown_once_with_the_env_file(browser: Browser, alice: P
         assert secret not in session.get(other_url).content.decode()
 
 
-def test_pages_report_a_missing_endpoint(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_pages_report_a_missing_endpoint(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     session = browser(alice)
     text = session.post(page("credentials", orders.row.pk), {"name": "order workers"}).content.decode()
     assert "The cluster has no endpoint yet" in text
@@ -67,7 +67,7 @@ def test_pages_report_a_missing_endpoint(browser: Browser, alice: Person, orders
     ],
 )
 def test_an_invalid_name_shows_the_error_and_keeps_the_values(
-    browser: Browser, alice: Person, orders: ClusterView, name: str, message: str
+    browser: Browser, alice: Person, orders: ClusterDetail, name: str, message: str
 ) -> None:
     response = browser(alice).post(page("credentials", orders.row.pk), {"name": name, "lifetime_days": "90"})
     text = response.content.decode()
@@ -78,14 +78,14 @@ def test_an_invalid_name_shows_the_error_and_keeps_the_values(
 
 
 def test_a_duplicate_name_is_a_field_error(
-    browser: Browser, alice: Person, orders: ClusterView, credential: Credential
+    browser: Browser, alice: Person, orders: ClusterDetail, credential: Credential
 ) -> None:
     response = browser(alice).post(page("credentials", orders.row.pk), {"name": credential.name})
     assert "Choose another name" in response.context["form"].errors["name"][0]
 
 
 def test_rotation_allows_at_most_two_secrets(
-    browser: Browser, alice: Person, orders: ClusterView, credential: Credential
+    browser: Browser, alice: Person, orders: ClusterDetail, credential: Credential
 ) -> None:
     session, url = browser(alice), page("secret_add", orders.row.pk, credential.pk)
     first = session.post(url)
@@ -98,7 +98,7 @@ def test_rotation_allows_at_most_two_secrets(
 
 
 def test_a_credential_can_be_disabled_and_enabled(
-    browser: Browser, alice: Person, orders: ClusterView, credential: Credential
+    browser: Browser, alice: Person, orders: ClusterDetail, credential: Credential
 ) -> None:
     session, url = browser(alice), page("credential_disable", orders.row.pk, credential.pk)
     assert "Disabled" in session.post(url, {"is_disabled": "true"}, follow=True).content.decode()
@@ -106,7 +106,7 @@ def test_a_credential_can_be_disabled_and_enabled(
 
 
 def test_a_past_expiry_shows_the_error_and_keeps_the_value(
-    browser: Browser, alice: Person, orders: ClusterView, credential: Credential
+    browser: Browser, alice: Person, orders: ClusterDetail, credential: Credential
 ) -> None:
     response = browser(alice).post(page("credential", orders.row.pk, credential.pk), {"expires_on": "2001-02-03"})
     text = response.content.decode()
@@ -116,7 +116,7 @@ def test_a_past_expiry_shows_the_error_and_keeps_the_value(
 
 
 def test_a_deleted_credential_is_not_listed(
-    browser: Browser, alice: Person, orders: ClusterView, credential: Credential
+    browser: Browser, alice: Person, orders: ClusterDetail, credential: Credential
 ) -> None:
     url = page("credential_revoke", orders.row.pk, credential.pk)
     text = browser(alice).post(url, follow=True).content.decode()

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from provisioning.models import Cluster
-from provisioning.selectors import ClusterView
+from provisioning.selectors import ClusterDetail
 from tenants.auth import ORGANIZATION_KEY
 from tenants.models import Organization
 from tests.conftest import WebClient
@@ -28,7 +28,7 @@ def switched(browser: Browser, alice: Person) -> WebClient:
 
 @pytest.mark.parametrize("name", ["cluster", "cluster_delete", "operation", "backup", "api_credential"])
 def test_a_link_switches_to_its_organization(
-    switched: WebClient, alice: Person, orders: ClusterView, name: str
+    switched: WebClient, alice: Person, orders: ClusterDetail, name: str
 ) -> None:
     ids = {
         "operation": orders.current_operation_id,
@@ -41,13 +41,13 @@ def test_a_link_switches_to_its_organization(
     assert switched.session[ORGANIZATION_KEY] == str(alice.organization.pk)
 
 
-def test_polling_does_not_switch_the_organization(switched: WebClient, alice: Person, orders: ClusterView) -> None:
+def test_polling_does_not_switch_the_organization(switched: WebClient, alice: Person, orders: ClusterDetail) -> None:
     assert switched.get(page("cluster_live", orders.row.pk), headers={"HX-Request": "true"}).status_code == 200
     assert switched.session[ORGANIZATION_KEY] != str(alice.organization.pk)
 
 
 def test_a_link_uses_the_role_in_its_organization(
-    browser: Browser, acorn: Organization, charlie: Person, orders: ClusterView
+    browser: Browser, acorn: Organization, charlie: Person, orders: ClusterDetail
 ) -> None:
     make_membership(acorn, user=charlie.user, role="viewer")
     assert browser(charlie).post(page("cluster_suspend", orders.row.pk), {"generation": 1}).status_code == 403
@@ -66,7 +66,7 @@ def test_a_form_posts_to_the_organization_it_was_opened_in(
 
 @pytest.mark.parametrize("has_switched_back", [False, True])
 def test_a_button_uses_the_role_in_its_organization(
-    switched: WebClient, alice: Person, orders: ClusterView, has_switched_back: bool
+    switched: WebClient, alice: Person, orders: ClusterDetail, has_switched_back: bool
 ) -> None:
     backup = make_backup(orders.row)
     if has_switched_back:

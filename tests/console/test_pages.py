@@ -8,9 +8,9 @@ from uuid import uuid4
 import pytest
 from django.urls import reverse
 
-from console.policy import POLICY
+from console.csp import POLICY
 from console.urls import urlpatterns
-from provisioning.selectors import ClusterView
+from provisioning.selectors import ClusterDetail
 from tenants.models import Organization
 from tenants.roles import Role
 from tests.conftest import WebClient
@@ -39,7 +39,7 @@ def page(name: str, *args: object) -> str:
 @pytest.mark.parametrize("role", list(Role))
 @pytest.mark.parametrize("name", ORGANIZATION_PAGES)
 def test_every_role_can_view_organization_pages(
-    browser: Browser, acorn: Organization, alice: Person, orders: ClusterView, role: Role, name: str
+    browser: Browser, acorn: Organization, alice: Person, orders: ClusterDetail, role: Role, name: str
 ) -> None:
     reader = alice if role is Role.OWNER else make_person(acorn, role=role)
     assert browser(reader).get(page(name)).status_code == 200
@@ -48,7 +48,7 @@ def test_every_role_can_view_organization_pages(
 @pytest.mark.parametrize("role", list(Role))
 @pytest.mark.parametrize("name", CLUSTER_PAGES)
 def test_every_role_can_view_cluster_pages(
-    browser: Browser, acorn: Organization, alice: Person, orders: ClusterView, role: Role, name: str
+    browser: Browser, acorn: Organization, alice: Person, orders: ClusterDetail, role: Role, name: str
 ) -> None:
     reader = alice if role is Role.OWNER else make_person(acorn, role=role)
     assert browser(reader).get(page(name, orders.row.pk)).status_code == 200
@@ -59,7 +59,7 @@ def test_every_role_can_view_cluster_pages(
 )
 @pytest.mark.parametrize("name", CLUSTER_WRITE_PAGES)
 def test_only_writers_open_the_pages_that_change_a_cluster(
-    browser: Browser, acorn: Organization, alice: Person, orders: ClusterView, role: Role, status: int, name: str
+    browser: Browser, acorn: Organization, alice: Person, orders: ClusterDetail, role: Role, status: int, name: str
 ) -> None:
     reader = alice if role is Role.OWNER else make_person(acorn, role=role)
     assert browser(reader).get(page(name, orders.row.pk)).status_code == status
@@ -67,7 +67,7 @@ def test_only_writers_open_the_pages_that_change_a_cluster(
 
 @pytest.mark.parametrize(("role", "status"), [(Role.OWNER, 200), (Role.ADMIN, 200), (Role.DEVELOPER, 403)])
 def test_only_owner_and_admin_open_deletion_and_audit(
-    browser: Browser, acorn: Organization, alice: Person, orders: ClusterView, role: Role, status: int
+    browser: Browser, acorn: Organization, alice: Person, orders: ClusterDetail, role: Role, status: int
 ) -> None:
     reader = browser(alice if role is Role.OWNER else make_person(acorn, role=role))
     backup = make_backup(orders.row)
@@ -78,7 +78,7 @@ def test_only_owner_and_admin_open_deletion_and_audit(
     assert reader.get(page("audit")).status_code == status
 
 
-def test_a_viewer_sees_no_change_buttons(browser: Browser, acorn: Organization, orders: ClusterView) -> None:
+def test_a_viewer_sees_no_change_buttons(browser: Browser, acorn: Organization, orders: ClusterDetail) -> None:
     reader = browser(make_person(acorn, role=Role.VIEWER))
     for url in (page("clusters"), page("cluster", orders.row.pk), page("credentials", orders.row.pk)):
         text = reader.get(url).content.decode()
@@ -89,7 +89,7 @@ def test_a_viewer_sees_no_change_buttons(browser: Browser, acorn: Organization, 
 
 
 def test_another_organizations_objects_return_404(
-    browser: Browser, alice: Person, charlie: Person, orders: ClusterView
+    browser: Browser, alice: Person, charlie: Person, orders: ClusterDetail
 ) -> None:
     outsider = browser(charlie)
     credential = make_credential(alice, scopes=["clusters:read"]).credential
@@ -158,7 +158,7 @@ def test_organization_pages_are_not_stored_in_shared_caches(browser: Browser, al
     assert "private" in browser(alice).get(page("clusters")).headers["Cache-Control"]
 
 
-def test_switching_shows_the_other_organization(browser: Browser, alice: Person, orders: ClusterView) -> None:
+def test_switching_shows_the_other_organization(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     other = make_organization(name="Cedar")
     make_membership(other, user=alice.user, role=Role.VIEWER.value)
     session = browser(alice)

@@ -20,10 +20,10 @@ from embedded.home import Home
 from tests.e2e.stack import Stack
 
 # A location's name and its bytes.
-Piece = tuple[str, bytes]
+Chunk = tuple[str, bytes]
 
 
-def spellings(text: str) -> set[bytes]:
+def encodings_of(text: str) -> set[bytes]:
     """Return the encodings in which a string might be stored."""
     raw = text.encode()
     inside_base64 = set()
@@ -34,9 +34,9 @@ def spellings(text: str) -> set[bytes]:
     return {raw, raw.hex().encode(), text.encode("utf-16-le"), *inside_base64}
 
 
-def hits(canaries: Mapping[str, str], chunks: Iterator[Piece]) -> list[str]:
+def find_canaries(canaries: Mapping[str, str], chunks: Iterator[Chunk]) -> list[str]:
     """Return a description of each canary found, with its location."""
-    encodings = {name: spellings(text) for name, text in canaries.items()}
+    encodings = {name: encodings_of(text) for name, text in canaries.items()}
     return [
         f"the {name} in {location}"
         for location, content in chunks
@@ -45,20 +45,20 @@ def hits(canaries: Mapping[str, str], chunks: Iterator[Piece]) -> list[str]:
     ]
 
 
-def postgres_dump(stack: Stack) -> Iterator[Piece]:
+def postgres_dump(stack: Stack) -> Iterator[Chunk]:
     """Yield a text dump of the database."""
-    dump = stack.machine.parts.postgres / "bin" / "pg_dump"
+    dump = stack.machine.binaries.postgres / "bin" / "pg_dump"
     address = stack.database_address()
     text = subprocess.run([dump, "--dbname", address, "--inserts"], capture_output=True, check=True).stdout
     yield "a dump of PostgreSQL", text
 
 
-def postgres_files(home: Home) -> Iterator[Piece]:
+def postgres_files(home: Home) -> Iterator[Chunk]:
     """Yield the server's files, which include deleted rows and the write-ahead log."""
     yield from files(home.database_folder)
 
 
-def redis_keys(home: Home) -> Iterator[Piece]:
+def redis_keys(home: Home) -> Iterator[Chunk]:
     """Yield every Redis key with its value, whatever its type."""
     client: Any = redis.Redis(unix_socket_path=str(home.broker_socket))
     readers: dict[bytes, Callable[[bytes], Any]] = {
@@ -74,21 +74,21 @@ def redis_keys(home: Home) -> Iterator[Piece]:
             yield f"Redis at {key!r}", key + repr(readers[kind](key)).encode()
 
 
-class Wiretap:
+class RedisMonitor:
     """Records all Redis commands. Task arguments only pass through Redis, so a key scan would miss them."""
 
     def __init__(self) -> None:
         self.commands: list[str] = []
 
-    def pieces(self) -> Iterator[Piece]:
+    def chunks(self) -> Iterator[Chunk]:
         for command in self.commands:
             yield f"a command to Redis ({command[:40]}…)", command.encode()
 
 
 @contextmanager
-def listening(home: Home) -> Iterator[Wiretap]:
+def monitor_redis(home: Home) -> Iterator[RedisMonitor]:
     """Record Redis commands during the block."""
-    recorder = Wiretap()
+    recorder = RedisMonitor()
     client: Any = redis.Redis(unix_socket_path=str(home.broker_socket))
     stopped = threading.Event()
 
@@ -110,14 +110,14 @@ def listening(home: Home) -> Iterator[Wiretap]:
         thread.join(timeout=10)
 
 
-def our_files(home: Home) -> Iterator[Piece]:
+def control_plane_files(home: Home) -> Iterator[Chunk]:
     """Yield logs, mails and other state files, except engine folders, backups, the database and customer files."""
     excluded = (home.region, home.store / "data", home.demo, home.database_folder)
     for path in sorted(home.root.iterdir()):
         yield from (chunk for chunk in files(path, except_below=excluded))
 
 
-def files(path: Path, *, except_below: tuple[Path, ...] = ()) -> Iterator[Piece]:
+def files(path: Path, *, except_below: tuple[Path, ...] = ()) -> Iterator[Chunk]:
     """Yield every regular file at or below a path."""
     if path in except_below:
         return

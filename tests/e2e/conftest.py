@@ -10,7 +10,7 @@ import pytest
 from embedded.engine import provide_engine
 from embedded.machine import running
 from embedded.scratch import temporary_folder
-from tests.e2e.stack import Stack, machine_of_its_own
+from tests.e2e.stack import Stack, temporary_machine
 
 
 @contextlib.contextmanager
@@ -29,7 +29,7 @@ def later_releases(machine):
 def stack() -> Iterator[Stack]:
     """Run PostgreSQL, Redis, web, worker, clock and watch under the supervisor. Teardown also stops the engines."""
     with (
-        machine_of_its_own() as machine,
+        temporary_machine() as machine,
         later_releases(machine),
         running(machine, lambda _title: contextlib.nullcontext()) as supervisor,
     ):

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 import grpc
 
-from embedded.doors import wait_for
+from embedded.http_client import wait_for
 from tests.e2e.stack import topology
 
 PROCESS_ID = "one-step"
@@ -20,12 +20,12 @@ PROCESS = f"""<?xml version="1.0" encoding="UTF-8"?>
     <endEvent id="done"/>
   </process>
 </definitions>"""
-PATIENCE_SECONDS = 60.0
+TIMEOUT_SECONDS = 60.0
 
 
-def insist(call: Callable[[], object]) -> None:
+def retry_rpc(call: Callable[[], object]) -> None:
     """Retry a call until it succeeds, because the engine may have only just started."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while True:
         try:
             call()
@@ -37,7 +37,7 @@ def insist(call: Callable[[], object]) -> None:
             return
 
 
-def refused(variables: dict[str, str], token: str) -> bool:
+def is_refused(variables: dict[str, str], token: str) -> bool:
     try:
         topology(variables, token)
     except grpc.RpcError as error:
@@ -45,13 +45,13 @@ def refused(variables: dict[str, str], token: str) -> bool:
     return False
 
 
-def accepted(variables: dict[str, str], token: str) -> bool:
+def is_accepted(variables: dict[str, str], token: str) -> bool:
     """Return whether the engine accepts the token. False if the engine does not respond."""
     with contextlib.suppress(grpc.RpcError):
         return bool(topology(variables, token).partitionsCount)
     return False
 
 
-def until_accepted(variables: dict[str, str], token: str) -> None:
+def wait_until_accepted(variables: dict[str, str], token: str) -> None:
     """Wait until the engine accepts the token. The row may briefly show the previous process's state."""
-    wait_for(lambda: accepted(variables, token) or None, seconds=120, what="The engine's response")
+    wait_for(lambda: is_accepted(variables, token) or None, seconds=120, what="The engine's response")

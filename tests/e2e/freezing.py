@@ -22,7 +22,7 @@ SLOW_SECONDS = 0.5
 
 
 @contextlib.contextmanager
-def worker_frozen_in_its_turn(stack: Stack, cluster_id: str) -> Iterator[None]:
+def worker_frozen_mid_reconcile(stack: Stack, cluster_id: str) -> Iterator[None]:
     """Freeze the worker while it holds the cluster's lease, outside any transaction or backend call.
 
     Inside a backend call it would hold the fence and block all other workers. A trigger delays its claim by half a
@@ -63,7 +63,7 @@ def worker_frozen_in_its_turn(stack: Stack, cluster_id: str) -> Iterator[None]:
             os.kill(worker, signal.SIGCONT)
             return None
 
-        soon(try_freeze)
+        poll_until(try_freeze)
     try:
         yield
     finally:
@@ -87,7 +87,7 @@ def _slow_claims(admin: psycopg.Connection, cluster_id: str) -> Iterator[None]:
         admin.execute("DROP FUNCTION slow_claim() CASCADE")
 
 
-def soon(check: Callable[[], Found | None]) -> Found:
+def poll_until(check: Callable[[], Found | None]) -> Found:
     """Return the first result that is not None. Polls often, because the awaited state is brief."""
     deadline = time.monotonic() + 60
     while (result := check()) is None:

@@ -19,19 +19,19 @@ import requests
 from pyzeebe.proto import gateway_pb2, gateway_pb2_grpc
 
 from embedded.database import superuser_address
-from embedded.doors import Visitor, confirmation_path, wait_for
 from embedded.errors import SetupError
-from embedded.machine import Machine, furnish, wait_for_web
-from embedded.processes import Process, identity
+from embedded.http_client import UserClient, confirmation_path, wait_for
+from embedded.machine import Machine, prepare_machine, wait_for_web
+from embedded.processes import OsProcess, user_arguments
 from embedded.scratch import engine_ports, free_ports, temporary_home
 from embedded.setup import CHECKOUT
 from embedded.supervision import Supervisor
 
 # Generous even on a busy machine.
-PATIENCE_SECONDS = 300.0
+TIMEOUT_SECONDS = 300.0
 
 
-class Customer(Visitor):
+class Customer(UserClient):
     """A signed-up user with an organization, who calls the REST API."""
 
     def at(self, url: str) -> Customer:
@@ -76,7 +76,7 @@ class Customer(Visitor):
         response: dict[str, Any] = self.api("POST", "/clusters", body)
         return response
 
-    def until(self, cluster_id: str, phase: str, *, seconds: float = PATIENCE_SECONDS) -> dict[str, Any]:
+    def wait_for_phase(self, cluster_id: str, phase: str, *, seconds: float = TIMEOUT_SECONDS) -> dict[str, Any]:
         """Wait for a cluster's phase and return the cluster."""
 
         def check() -> dict[str, Any] | None:
@@ -85,7 +85,7 @@ class Customer(Visitor):
 
         return wait_for(check, seconds=seconds, what=f"The phase {phase}")
 
-    def finished(self, operation: Mapping[str, Any], *, seconds: float = PATIENCE_SECONDS) -> dict[str, Any]:
+    def wait_for_operation(self, operation: Mapping[str, Any], *, seconds: float = TIMEOUT_SECONDS) -> dict[str, Any]:
         """Wait for an operation to finish and return it."""
         latest: dict[str, Any] = {}
 
@@ -98,7 +98,7 @@ class Customer(Visitor):
         except SetupError as error:
             raise SetupError(f"{error} It waits for: {latest['waits_for']} {latest['error'] or ''}") from error
 
-    def credential(self, cluster_id: str) -> dict[str, str]:
+    def create_credential(self, cluster_id: str) -> dict[str, str]:
         """Create a credential and return its env file's variables."""
         created = self.api("POST", f"/clusters/{cluster_id}/credentials", {"name": f"app-{uuid4().hex[:6]}"})
         variables: dict[str, str] = created["env"]
@@ -170,7 +170,7 @@ class Stack:
                 self.supervisor.start((program,))
             wait_for_web(self.machine.ports)
 
-    def is_complete(self) -> bool:
+    def is_fully_running(self) -> bool:
         """Return whether all supervised processes are running."""
         return set(self.supervisor.states().values()) == {"RUNNING"}
 
@@ -185,7 +185,7 @@ class Stack:
                     pids.append(int(entry.name))
         return pids
 
-    def until_running(self, cluster_id: str) -> list[int]:
+    def wait_for_engine(self, cluster_id: str) -> list[int]:
         """Wait for a cluster's engine process and return the pids. The row may still show an earlier state."""
         return wait_for(lambda: self.engines(cluster_id) or None, seconds=120, what="The engine's process")
 
@@ -203,9 +203,9 @@ class Stack:
 
 
 @contextlib.contextmanager
-def restarted_by_hand(stack: Stack, engine: int) -> Iterator[int]:
+def restarted_manually(stack: Stack, engine: int) -> Iterator[int]:
     """Stop an engine and rerun it with the same command and environment for the duration of the block."""
-    original = Process(engine)
+    original = OsProcess(engine)
     command, variables, folder = original.command[:-1], original.environment, original.working_directory
     os.kill(engine, signal.SIGTERM)
     wait_for(lambda: None if is_alive(engine) else True, seconds=120, what="The engine's exit")
@@ -218,7 +218,7 @@ def restarted_by_hand(stack: Stack, engine: int) -> Iterator[int]:
         stderr=subprocess.DEVNULL,
         start_new_session=True,
         umask=0o077,
-        **identity(stack.home.account),
+        **user_arguments(stack.home.account),
     )
     try:
         yield process.pid
@@ -228,11 +228,11 @@ def restarted_by_hand(stack: Stack, engine: int) -> Iterator[int]:
 
 
 @contextlib.contextmanager
-def machine_of_its_own() -> Iterator[Machine]:
+def temporary_machine() -> Iterator[Machine]:
     """Yield a machine with a temporary state directory. The caller must stop whatever it starts."""
     with temporary_home() as home, pytest.MonkeyPatch.context() as patch:
         patch.setenv("FLOWPLANE_ENGINE_PORTS", engine_ports())
-        yield furnish(home, free_ports())
+        yield prepare_machine(home, free_ports())
 
 
 def topology(variables: Mapping[str, str], token: str, *, seconds: float = 15.0) -> Any:

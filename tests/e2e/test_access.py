@@ -10,11 +10,11 @@ from uuid import uuid4
 
 import pytest
 
-from embedded.doors import wait_for
+from embedded.http_client import wait_for
 from embedded.processes import run
 from embedded.setup import CHECKOUT, VENV
 from engine.tests.go_tools import build_go_tool
-from tests.e2e.engine import accepted, refused, until_accepted
+from tests.e2e.engine import is_accepted, is_refused, wait_until_accepted
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -28,11 +28,11 @@ def customer(stack):
 def variables(stack, customer):
     created = customer.create_cluster()
     cluster_id = created["cluster"]["id"]
-    assert customer.finished(created["operation"])["state"] == "succeeded"
+    assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
     nodes = stack.engines(cluster_id)
     yield customer.credential(cluster_id)
     assert stack.engines(cluster_id) == nodes, "nothing here may restart an engine"
-    customer.finished(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
+    customer.wait_for_operation(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
 
 
 def test_zbctl_needs_only_the_env_file(variables, tmp_path):
@@ -80,11 +80,11 @@ def test_tokens_survive_key_rotation_but_not_withdrawal(stack, variables):
 
     stack.manage("system", "rotate_signing_key")
     wait_for(lambda: keys.read_bytes() != before or None, seconds=120, what="The new key")
-    assert accepted(variables, old)
+    assert is_accepted(variables, old)
 
     stack.manage("system", "rotate_signing_key", "--withdraw")
-    until_accepted(variables, stack.access_token(variables))
-    assert refused(variables, old)
+    wait_until_accepted(variables, stack.access_token(variables))
+    assert is_refused(variables, old)
 
 
 def test_tokens_from_a_previous_api_url_are_accepted_while_it_is_listed(stack, variables):
@@ -94,7 +94,7 @@ def test_tokens_from_a_previous_api_url_are_accepted_while_it_is_listed(stack, v
 
     with stack.without("clock"):
         run(publish, purpose="Publishing the keys", cwd=CHECKOUT, env=moved)
-        assert refused(variables, token)
+        assert is_refused(variables, token)
         moved["FLOWPLANE_FORMER_API_URLS"] = stack.api_url
         run(publish, purpose="Publishing the keys", cwd=CHECKOUT, env=moved)
-        assert accepted(variables, token)
+        assert is_accepted(variables, token)

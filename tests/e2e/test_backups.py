@@ -9,7 +9,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from embedded.doors import wait_for
+from embedded.http_client import wait_for
 from embedded.processes import processes_inside
 from embedded.store import BUCKET
 from tests.provisioning.backends.tokens import EngineClient
@@ -28,26 +28,26 @@ class Cluster:
 
     @property
     def client(self):
-        self._client.await_answer()
+        self._client.await_ready()
         return self._client
 
     def request(self, change, **body):
         return self.customer.api("POST", f"{self.path}/{change}", body)
 
     def change(self, change, **body):
-        operation = self.customer.finished(self.request(change, **body))
+        operation = self.customer.wait_for_operation(self.request(change, **body))
         assert operation["state"] == "succeeded", operation
         return operation
 
     def fail(self, change, **body):
-        error = self.customer.finished(self.request(change, **body))["error"]
+        error = self.customer.wait_for_operation(self.request(change, **body))["error"]
         return f"{error['code']}: {error['message']}"
 
     def healthy(self):
         """Wait for the operations that follow a failure, and return the healthy cluster."""
         for operation in self.customer.api("GET", f"{self.path}/operations")["items"]:
-            self.customer.finished(operation)
-        return self.customer.until(self.id, "healthy")
+            self.customer.wait_for_operation(operation)
+        return self.customer.wait_for_phase(self.id, "healthy")
 
     def backups(self):
         return self.customer.api("GET", f"{self.path}/backups")["items"]
@@ -62,13 +62,13 @@ def running_cluster(stack, customer, **overrides):
     created = customer.create_cluster(channel="next", **overrides)
     cluster_id = created["cluster"]["id"]
     try:
-        assert customer.finished(created["operation"])["state"] == "succeeded"
+        assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
         variables = customer.credential(cluster_id)
         roots = Path(variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"])
         with EngineClient(variables["ZEEBE_ADDRESS"], roots, stack.access_token(variables)) as client:
             yield Cluster(stack, customer, cluster_id, client)
     finally:
-        customer.finished(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
+        customer.wait_for_operation(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
 
 
 @pytest.fixture(scope="module")
@@ -103,7 +103,7 @@ def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cl
         assert copy.client.complete_waiting() == {1, 2}
     assert cluster.client.list_waiting() == {1, 2, 3}
 
-    drill = customer.finished(customer.api("POST", f"/backups/{backup}/drill"))
+    drill = customer.wait_for_operation(customer.api("POST", f"/backups/{backup}/drill"))
     tested = customer.api("GET", f"/backups/{backup}")
     assert tested["verified_at"] is not None
     assert min(tested["recovery_seconds"], tested["loss_seconds"]) > 0
@@ -153,7 +153,7 @@ def test_a_restore_repairs_damaged_data_and_a_damaged_backup_changes_nothing(sta
     assert stack.engines(cluster.id) == serving
     assert cluster.client.list_waiting() == {1, 2, 3}
 
-    drill = customer.finished(customer.api("POST", f"/backups/{backup}/drill"))
+    drill = customer.wait_for_operation(customer.api("POST", f"/backups/{backup}/drill"))
     assert "could not restore the backup" in drill["error"]["message"]
     assert customer.api("GET", f"/backups/{backup}")["verified_at"] is None
 
@@ -171,7 +171,7 @@ def test_a_restore_survives_a_hanging_store_and_an_engine_crash(stack, cluster):
     finally:
         store.resume()
 
-    assert cluster.customer.finished(restore)["state"] == "succeeded"
+    assert cluster.customer.wait_for_operation(restore)["state"] == "succeeded"
     assert cluster.client.complete_waiting() == {1, 2}
 
 
@@ -199,7 +199,7 @@ def test_a_schedule_takes_backups_and_the_store_keeps_only_the_newest(stack, cus
 def test_lost_data_is_reported_and_only_replaced_by_a_backup(customer, cluster):
     backup = cluster.back_up()
     cluster.data.rename(cluster.data.with_name("lost"))
-    assert "data is missing" in str(customer.until(cluster.id, "unhealthy"))
+    assert "data is missing" in str(customer.wait_for_phase(cluster.id, "unhealthy"))
 
     # The rollback of a failed restore finds a new, empty folder.
     hidden = cluster.stored.rename(cluster.stored.with_suffix(".hidden"))

@@ -7,13 +7,13 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from embedded.screenshots import DESKTOP, PHONE, Newcomer, browser
+from embedded.screenshots import DESKTOP, PHONE, BrowserUser, browser
 from tests.e2e.stack import Stack
 
 pytestmark = [pytest.mark.browser, pytest.mark.stack, pytest.mark.engine]
 
 
-def assert_fits(newcomer: Newcomer) -> None:
+def assert_fits(newcomer: BrowserUser) -> None:
     """Assert that the page fits both a phone and a desktop screen."""
     for size in (PHONE, DESKTOP):
         assert newcomer.overflow(size) <= 0, f"{newcomer.page.url} is wider than {size[0]} pixels"
@@ -22,7 +22,7 @@ def assert_fits(newcomer: Newcomer) -> None:
 @pytest.mark.timeout(900)
 def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
     with browser() as context:
-        ada = Newcomer(context.pages[0], stack.public_url)
+        ada = BrowserUser(context.pages[0], stack.public_url)
         ada.sign_up()
         assert_fits(ada)
         ada.read_mail()
@@ -31,7 +31,7 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         assert_fits(ada)
         ada.create_organization("Harbour Coffee")
         assert_fits(ada)
-        ada.plan_cluster("orders")
+        ada.preview_cluster("orders")
         assert_fits(ada)
         cluster_id = ada.create_cluster()
         assert_fits(ada)
@@ -41,7 +41,7 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         expect(ada.page.locator("#live")).to_contain_text("Start the engine")
         assert_fits(ada)
         ada.open(f"/clusters/{cluster_id}")
-        ada.watch_until("healthy")
+        ada.wait_for_phase("healthy")
         expect(ada.page.locator("#endpoint-grpc")).to_be_visible()
         assert_fits(ada)
         assert_selection_survives_refresh(ada)
@@ -51,11 +51,11 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         assert f"export ZEEBE_TOKEN_AUDIENCE='{cluster_id}'" in env_file
         assert re.search(r"^export ZEEBE_CLIENT_SECRET='fps_\w+'$", env_file, re.MULTILINE)
         visit_other_pages(ada, cluster_id)
-        assert ada.complaints == []
+        assert ada.errors == []
         assert_error_clears_on_typing(ada)
 
 
-def assert_selection_survives_refresh(newcomer: Newcomer) -> None:
+def assert_selection_survives_refresh(newcomer: BrowserUser) -> None:
     page, endpoint = newcomer.page, newcomer.page.locator("#endpoint-grpc")
     page.evaluate("getSelection().selectAllChildren(document.getElementById('endpoint-grpc'))")
     page.evaluate("htmx.ajax('GET', `${location.pathname}/live`, {target: '#live', swap: 'outerHTML'})")
@@ -63,7 +63,7 @@ def assert_selection_survives_refresh(newcomer: Newcomer) -> None:
     expect(page.get_by_role("button", name="Copy the endpoint")).to_be_visible()
 
 
-def assert_error_clears_on_typing(newcomer: Newcomer) -> None:
+def assert_error_clears_on_typing(newcomer: BrowserUser) -> None:
     newcomer.open("/clusters/new")
     page, errors = newcomer.page, newcomer.page.locator(".invalid-feedback, .is-invalid")
     page.get_by_role("button", name="Create the cluster").click()
@@ -73,7 +73,7 @@ def assert_error_clears_on_typing(newcomer: Newcomer) -> None:
     expect(errors).to_have_count(0)
 
 
-def visit_other_pages(newcomer: Newcomer, cluster_id: str) -> None:
+def visit_other_pages(newcomer: BrowserUser, cluster_id: str) -> None:
     """Assert that every other page a new user can reach renders and fits the screen."""
     cluster = f"/clusters/{cluster_id}"
     for path in (

@@ -14,13 +14,13 @@ import psycopg
 import pytest
 
 from embedded import database
+from embedded.binaries import Binaries
 from embedded.database import provide_roles, superuser_address
-from embedded.doors import wait_for
 from embedded.home import Home
+from embedded.http_client import wait_for
 from embedded.machine import running
-from embedded.parts import Parts
-from tests.e2e.freezing import worker_frozen_in_its_turn
-from tests.e2e.stack import Customer, Stack, machine_of_its_own
+from tests.e2e.freezing import worker_frozen_mid_reconcile
+from tests.e2e.stack import Customer, Stack, temporary_machine
 from tests.e2e.traffic import Traffic
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
@@ -60,13 +60,13 @@ class DatabaseClock:
 @pytest.fixture
 def clock_and_stack(monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[DatabaseClock, Stack]]:
     """A separate stack whose database clock can be shifted."""
-    with machine_of_its_own() as machine:
+    with temporary_machine() as machine:
         clock, original_command = DatabaseClock(machine.home), database.server_command
 
-        def wrapped_command(home: Home, parts: Parts) -> list[str]:
+        def wrapped_command(home: Home, parts: Binaries) -> list[str]:
             return clock.wrap(original_command(home, parts))
 
-        def without_idle_timeout(home: Home, parts: Parts) -> None:
+        def without_idle_timeout(home: Home, parts: Binaries) -> None:
             # libfaketime shows the true time to a signal handler that interrupts epoll_wait. With the clock an hour
             # behind, any alarm would then treat this timeout as expired and abort a transaction that just started.
             provide_roles(home, parts)
@@ -87,29 +87,29 @@ def test_clock_jumps_do_not_disrupt_operations_or_other_clusters(
     clock, stack = clock_and_stack
     customer = stack.customer()
     steady, changed = (_healthy(customer) for _ in range(2))
-    variables = customer.credential(steady["id"])
+    variables = customer.create_credential(steady["id"])
     before = stack.engines(steady["id"])
     with Traffic(variables, stack.access_token(variables)) as traffic:
         for hours, is_killed in ((1, False), (-1, True)):
             suspension = customer.api("POST", f"/clusters/{changed['id']}/suspend")
-            assert customer.finished(suspension)["state"] == "succeeded"
+            assert customer.wait_for_operation(suspension)["state"] == "succeeded"
             assert stack.engines(changed["id"]) == []
             resumption = customer.api("POST", f"/clusters/{changed['id']}/resume")
-            with worker_frozen_in_its_turn(stack, changed["id"]):
+            with worker_frozen_mid_reconcile(stack, changed["id"]):
                 clock.jump_to(hours)
                 if is_killed:
                     os.kill(stack.supervisor.pid_of("worker"), signal.SIGKILL)
-            assert customer.finished(resumption)["state"] == "succeeded"
+            assert customer.wait_for_operation(resumption)["state"] == "succeeded"
             assert len(stack.engines(changed["id"])) == 1
             stack.access_token(variables)  # works even if every key's activation time is in the future
     assert traffic.counts.failed == []
     assert stack.engines(steady["id"]) == before
     for cluster in (steady, changed):
-        customer.until(cluster["id"], "healthy")
-    assert stack.is_complete()
+        customer.wait_for_phase(cluster["id"], "healthy")
+    assert stack.is_fully_running()
 
 
 def _healthy(customer: Customer) -> dict[str, Any]:
     created = customer.create_cluster()
-    assert customer.finished(created["operation"])["state"] == "succeeded"
-    return customer.until(created["cluster"]["id"], "healthy")
+    assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
+    return customer.wait_for_phase(created["cluster"]["id"], "healthy")

@@ -14,10 +14,10 @@ from uuid import uuid4
 import pytest
 import requests
 
-from embedded.doors import wait_for
 from embedded.errors import SetupError
-from provisioning.sweeper import MAX_RINGS
-from tests.e2e.freezing import worker_frozen_in_its_turn
+from embedded.http_client import wait_for
+from provisioning.periodic import MAX_NOTIFICATIONS
+from tests.e2e.freezing import worker_frozen_mid_reconcile
 from tests.e2e.stack import Customer, Stack
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
@@ -35,9 +35,9 @@ def customer(stack: Stack) -> Customer:
 @pytest.fixture(scope="module")
 def cluster(customer: Customer) -> Iterator[dict[str, Any]]:
     created = customer.create_cluster()
-    customer.finished(created["operation"])
-    yield customer.until(created["cluster"]["id"], "healthy")
-    customer.finished(customer.api("DELETE", f"/clusters/{created['cluster']['id']}?purge=true"))
+    customer.wait_for_operation(created["operation"])
+    yield customer.wait_for_phase(created["cluster"]["id"], "healthy")
+    customer.wait_for_operation(customer.api("DELETE", f"/clusters/{created['cluster']['id']}?purge=true"))
 
 
 def drop_connections(stack: Stack) -> None:
@@ -97,7 +97,7 @@ def test_a_read_only_database_still_serves_reads(stack: Stack, customer: Custome
         assert_retry_later(call(stack, header, "PATCH", path, {"name": "changed"}), "read_only")
         assert_retry_later(call(stack, header, "POST", f"{path}/suspend"), "read_only")
     wait_for(lambda: _ok(call(stack, header, "PATCH", path, {"name": "changed"})), seconds=30, what="The change")
-    wait_for(lambda: True if stack.is_complete() else None, seconds=60, what="The restart of all processes")
+    wait_for(lambda: True if stack.is_fully_running() else None, seconds=60, what="The restart of all processes")
 
 
 def _ok(response: requests.Response) -> requests.Response | None:
@@ -125,8 +125,8 @@ def test_a_failed_statement_leaves_no_partial_change(
             admin.execute("DROP FUNCTION refuse() CASCADE")
     assert name not in [item["name"] for item in customer.api("GET", "/clusters")["items"]]
     created = customer.api("POST", "/clusters", body)
-    customer.finished(created["operation"])
-    customer.finished(customer.api("DELETE", f"/clusters/{created['cluster']['id']}?purge=true"))
+    customer.wait_for_operation(created["operation"])
+    customer.wait_for_operation(customer.api("DELETE", f"/clusters/{created['cluster']['id']}?purge=true"))
 
 
 def test_exhausted_connections_cause_503_until_they_are_available_again(
@@ -201,7 +201,7 @@ def test_workers_without_a_connection_lose_no_change_and_neither_crash_nor_spin(
     wait_for(lambda: stack.engines(new) or None, seconds=120, what="The new cluster's engine")
     pids = {name: stack.supervisor.pid_of(name) for name in ("worker", "clock", "watch")}
     with counted_crashes(stack) as crashes, contextlib.ExitStack() as frozen:
-        frozen.enter_context(worker_frozen_in_its_turn(stack, new))
+        frozen.enter_context(worker_frozen_mid_reconcile(stack, new))
         logs = Logs(stack)
         with altered(stack, f"{limit} 0", f"{limit} -1"):
             frozen.close()  # the worker cannot record its result
@@ -220,19 +220,19 @@ def test_workers_without_a_connection_lose_no_change_and_neither_crash_nor_spin(
             # frequent tasks together log less than one line a second.
             messages = logs.lines("worker", "received")
             assert logs.lines("watch") == 1
-            assert messages <= MAX_RINGS + 2, "those in flight, plus one per change"
-            assert logs.lines("worker") <= 3 * (messages + MAX_RINGS)
+            assert messages <= MAX_NOTIFICATIONS + 2, "those in flight, plus one per change"
+            assert logs.lines("worker") <= 3 * (messages + MAX_NOTIFICATIONS)
             assert logs.lines("clock") <= 2 * (logs.seconds + 1) + PERIODIC_TASKS
             assert {name: stack.supervisor.pid_of(name) for name in pids} == pids
 
-        assert customer.finished(created["operation"])["state"] == "succeeded"
-        assert customer.finished(revoked.json())["state"] == "succeeded"
-        assert customer.until(new, "healthy")["name"] == name
-        customer.until(cluster["id"], "healthy")
+        assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
+        assert customer.wait_for_operation(revoked.json())["state"] == "succeeded"
+        assert customer.wait_for_phase(new, "healthy")["name"] == name
+        customer.wait_for_phase(cluster["id"], "healthy")
         assert [len(stack.engines(cluster_id)) for cluster_id in (new, cluster["id"])] == [1, 1]
         assert crashes() == 0
     assert {name: stack.supervisor.pid_of(name) for name in pids} == pids
-    customer.finished(customer.api("DELETE", f"/clusters/{new}?purge=true"))
+    customer.wait_for_operation(customer.api("DELETE", f"/clusters/{new}?purge=true"))
 
 
 @contextlib.contextmanager
@@ -252,9 +252,9 @@ def test_killing_the_database_loses_no_accepted_change(
     stack: Stack, customer: Customer, cluster: dict[str, Any]
 ) -> None:
     header, path = api_client(stack, customer), f"/clusters/{cluster['id']}"
-    customer.finished(customer.api("POST", f"{path}/suspend"))
+    customer.wait_for_operation(customer.api("POST", f"{path}/suspend"))
     accepted = customer.api("POST", f"{path}/resume")
-    with worker_frozen_in_its_turn(stack, cluster["id"]), database_killed(stack):
+    with worker_frozen_mid_reconcile(stack, cluster["id"]), database_killed(stack):
         assert_retry_later(call(stack, header, "GET", path), "unavailable")
     wait_for(lambda: _ok(call(stack, header, "GET", path)), seconds=60, what="A response")
 
@@ -265,28 +265,28 @@ def test_killing_the_database_loses_no_accepted_change(
         return None
 
     wait_for(succeeded, seconds=240, what="The resumption's end")
-    customer.until(cluster["id"], "healthy")
+    customer.wait_for_phase(cluster["id"], "healthy")
 
 
 def test_flushing_redis_loses_nothing(stack: Stack, customer: Customer, cluster: dict[str, Any]) -> None:
-    cli = stack.machine.parts.redis / "redis-cli"
+    cli = stack.machine.binaries.redis / "redis-cli"
     operation = customer.api("POST", f"/clusters/{cluster['id']}/suspend")
     for _ in range(20):
         subprocess.run([cli, "-s", stack.home.broker_socket, "FLUSHALL"], check=True, capture_output=True)
         time.sleep(0.1)
-    assert customer.finished(operation)["state"] == "succeeded"
-    customer.finished(customer.api("POST", f"/clusters/{cluster['id']}/resume"))
+    assert customer.wait_for_operation(operation)["state"] == "succeeded"
+    customer.wait_for_operation(customer.api("POST", f"/clusters/{cluster['id']}/resume"))
 
 
 def test_a_worker_with_an_expired_lease_does_no_harm(stack: Stack, customer: Customer, cluster: dict[str, Any]) -> None:
     """The worker is frozen past its 20 s lease and the clock process takes over. On resuming, it is fenced."""
     log = stack.home.logs / "worker.log"
-    customer.finished(customer.api("POST", f"/clusters/{cluster['id']}/suspend"))
+    customer.wait_for_operation(customer.api("POST", f"/clusters/{cluster['id']}/suspend"))
     operation = customer.api("POST", f"/clusters/{cluster['id']}/resume")
-    with worker_frozen_in_its_turn(stack, cluster["id"]):
+    with worker_frozen_mid_reconcile(stack, cluster["id"]):
         written = log.stat().st_size
-        assert customer.finished(operation, seconds=240)["state"] == "succeeded"
-        suspended = customer.finished(customer.api("POST", f"/clusters/{cluster['id']}/suspend"), seconds=240)
+        assert customer.wait_for_operation(operation, seconds=240)["state"] == "succeeded"
+        suspended = customer.wait_for_operation(customer.api("POST", f"/clusters/{cluster['id']}/suspend"), seconds=240)
         assert suspended["state"] == "succeeded"
         assert stack.engines(cluster["id"]) == []
 
@@ -296,6 +296,6 @@ def test_a_worker_with_an_expired_lease_does_no_harm(stack: Stack, customer: Cus
 
     wait_for(is_fenced, seconds=60, what="The fencing of the stale worker")
     assert stack.engines(cluster["id"]) == [], "the stale worker's desired state is still running"
-    customer.until(cluster["id"], "suspended")
-    customer.finished(customer.api("POST", f"/clusters/{cluster['id']}/resume"))
-    customer.until(cluster["id"], "healthy")
+    customer.wait_for_phase(cluster["id"], "suspended")
+    customer.wait_for_operation(customer.api("POST", f"/clusters/{cluster['id']}/resume"))
+    customer.wait_for_phase(cluster["id"], "healthy")

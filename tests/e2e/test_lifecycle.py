@@ -16,10 +16,10 @@ from typing import Any, NamedTuple
 import psutil
 import pytest
 
-from embedded.doors import wait_for
 from embedded.errors import SetupError
-from tests.e2e.engine import accepted, refused, until_accepted
-from tests.e2e.stack import Customer, Stack, is_alive, restarted_by_hand
+from embedded.http_client import wait_for
+from tests.e2e.engine import is_accepted, is_refused, wait_until_accepted
+from tests.e2e.stack import Customer, Stack, is_alive, restarted_manually
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -32,13 +32,13 @@ def customer(stack: Stack) -> Customer:
 @pytest.fixture(scope="module")
 def cluster(customer: Customer) -> dict[str, Any]:
     created = customer.create_cluster()
-    assert customer.finished(created["operation"])["state"] == "succeeded"
-    return customer.until(created["cluster"]["id"], "healthy")
+    assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
+    return customer.wait_for_phase(created["cluster"]["id"], "healthy")
 
 
 @pytest.fixture(scope="module")
 def variables(customer: Customer, cluster: dict[str, Any]) -> dict[str, str]:
-    return customer.credential(cluster["id"])
+    return customer.create_credential(cluster["id"])
 
 
 def events(lines: str) -> list[dict[str, Any]]:
@@ -55,18 +55,18 @@ def test_the_order_example_runs_with_only_the_env_file(stack: Stack, variables: 
 def test_creation_survives_a_worker_crash_and_foreign_tokens_are_refused(
     stack: Stack, customer: Customer, variables: dict[str, str]
 ) -> None:
-    assert not refused(variables, stack.access_token(variables))
-    assert refused(variables, "")
-    assert refused(variables, "no token at all")
-    assert refused(variables, stack.access_token(variables)[:-4] + "AAAA")
+    assert not is_refused(variables, stack.access_token(variables))
+    assert is_refused(variables, "")
+    assert is_refused(variables, "no token at all")
+    assert is_refused(variables, stack.access_token(variables)[:-4] + "AAAA")
     other = customer.create_cluster()["cluster"]
     # Kill the worker during creation. The next worker must continue without creating anything twice.
     os.kill(stack.supervisor.pid_of("worker"), signal.SIGKILL)
-    customer.until(other["id"], "healthy")
+    customer.wait_for_phase(other["id"], "healthy")
     assert len(stack.engines(other["id"])) == 1
-    foreign = customer.credential(other["id"])
-    assert refused(variables, stack.access_token(foreign))
-    customer.finished(customer.api("DELETE", f"/clusters/{other['id']}?purge=true"))
+    foreign = customer.create_credential(other["id"])
+    assert is_refused(variables, stack.access_token(foreign))
+    customer.wait_for_operation(customer.api("DELETE", f"/clusters/{other['id']}?purge=true"))
     assert stack.engines(other["id"]) == []
 
 
@@ -76,11 +76,11 @@ def test_suspension_keeps_the_data(
     assert stack.run_example(variables, "deploy").returncode == 0
     left = stack.run_example(variables, "leave-waiting", "kept-order")
     assert left.returncode == 0, left.stdout + left.stderr
-    customer.finished(customer.api("POST", f"/clusters/{cluster['id']}/suspend"))
-    customer.until(cluster["id"], "suspended")
+    customer.wait_for_operation(customer.api("POST", f"/clusters/{cluster['id']}/suspend"))
+    customer.wait_for_phase(cluster["id"], "suspended")
     assert stack.engines(cluster["id"]) == []
-    customer.finished(customer.api("POST", f"/clusters/{cluster['id']}/resume"))
-    resumed = customer.until(cluster["id"], "healthy")
+    customer.wait_for_operation(customer.api("POST", f"/clusters/{cluster['id']}/resume"))
+    resumed = customer.wait_for_phase(cluster["id"], "healthy")
     assert resumed["endpoint"] == cluster["endpoint"]
     shipped = stack.run_example(variables, "ship")
     assert shipped.returncode == 0, shipped.stdout + shipped.stderr
@@ -92,10 +92,10 @@ def test_revoking_access_invalidates_tokens_but_not_env_files(
 ) -> None:
     old = stack.access_token(variables)
     operation = customer.api("POST", f"/clusters/{cluster['id']}/revoke-access")
-    assert customer.finished(operation)["state"] == "succeeded"
-    assert not accepted(variables, old)
-    until_accepted(variables, stack.access_token(variables))
-    assert refused(variables, old)
+    assert customer.wait_for_operation(operation)["state"] == "succeeded"
+    assert not is_accepted(variables, old)
+    wait_until_accepted(variables, stack.access_token(variables))
+    assert is_refused(variables, old)
 
 
 def test_a_killed_engine_is_restarted(
@@ -108,9 +108,9 @@ def test_a_killed_engine_is_restarted(
         return True if stack.engines(cluster["id"]) not in ([], [engine]) else None
 
     wait_for(replaced, seconds=120, what="Another engine")
-    customer.until(cluster["id"], "healthy")
+    customer.wait_for_phase(cluster["id"], "healthy")
     assert len(stack.engines(cluster["id"])) == 1
-    until_accepted(variables, stack.access_token(variables))
+    wait_until_accepted(variables, stack.access_token(variables))
 
 
 def test_engines_outlive_the_control_plane_and_are_not_restarted(
@@ -121,7 +121,7 @@ def test_engines_outlive_the_control_plane_and_are_not_restarted(
     killed = {program: stack.supervisor.pid_of(program) for program in ("web", "worker", "clock", "watch")}
     for pid in killed.values():
         os.kill(pid, signal.SIGKILL)
-    assert not refused(variables, token)
+    assert not is_refused(variables, token)
 
     def are_restarted() -> bool | None:
         with contextlib.suppress(SetupError):
@@ -130,9 +130,9 @@ def test_engines_outlive_the_control_plane_and_are_not_restarted(
 
     wait_for(are_restarted, seconds=60, what="The restart of all processes")
     with stack.without("web", "worker", "clock", "watch", "redis", "postgres"):
-        assert not refused(variables, token)
+        assert not is_refused(variables, token)
         assert is_alive(engine)
-    customer.until(cluster["id"], "healthy")
+    customer.wait_for_phase(cluster["id"], "healthy")
     time.sleep(2)
     assert stack.engines(cluster["id"]) == [engine]
 
@@ -143,19 +143,19 @@ def test_an_engine_restarted_while_flowplane_is_down_accepts_existing_tokens(
     (engine,) = stack.engines(cluster["id"])
     token = stack.access_token(variables)
     with stack.without("web", "worker", "clock", "watch", "redis", "postgres"):
-        with restarted_by_hand(stack, engine) as manual_pid:
-            until_accepted(variables, token)
-            assert refused(variables, token[:-4] + "AAAA")
+        with restarted_manually(stack, engine) as manual_pid:
+            wait_until_accepted(variables, token)
+            assert is_refused(variables, token[:-4] + "AAAA")
             assert stack.engines(cluster["id"]) == [manual_pid]
         assert stack.engines(cluster["id"]) == []
 
-    assert len(stack.until_running(cluster["id"])) == 1
-    customer.until(cluster["id"], "healthy")
-    until_accepted(variables, token)
+    assert len(stack.wait_for_engine(cluster["id"])) == 1
+    customer.wait_for_phase(cluster["id"], "healthy")
+    wait_until_accepted(variables, token)
 
 
 def test_all_processes_listen_only_on_loopback(stack: Stack, customer: Customer, cluster: dict[str, Any]) -> None:
-    customer.until(cluster["id"], "healthy")
+    customer.wait_for_phase(cluster["id"], "healthy")
     runners = [psutil.Process(pid) for pid in (stack.supervisor.pid, *stack.engines(cluster["id"]))]
     pids = {child.pid for runner in runners for child in (runner, *runner.children(recursive=True))}
     listening = [listener for pid in pids for listener in listeners(pid)]
@@ -192,13 +192,13 @@ def test_a_change_completes_without_redis(stack: Stack, customer: Customer, clus
     with stack.without("redis"):
         response = customer.request("POST", f"/clusters/{cluster['id']}/suspend")
         assert response.status_code == 202
-        customer.until(cluster["id"], "suspended")
-    customer.finished(customer.api("POST", f"/clusters/{cluster['id']}/resume"))
+        customer.wait_for_phase(cluster["id"], "suspended")
+    customer.wait_for_operation(customer.api("POST", f"/clusters/{cluster['id']}/resume"))
 
 
 def test_deletion_leaves_nothing(stack: Stack, customer: Customer, cluster: dict[str, Any]) -> None:
     operation = customer.api("DELETE", f"/clusters/{cluster['id']}?purge=true")
-    assert customer.finished(operation)["state"] == "succeeded"
+    assert customer.wait_for_operation(operation)["state"] == "succeeded"
     assert customer.request("GET", f"/clusters/{cluster['id']}").status_code == 404
     assert stack.engines(cluster["id"]) == []
     # `os.walk` tolerates concurrent deletions.

@@ -16,9 +16,17 @@ from pyzeebe.proto import gateway_pb2 as messages
 from pyzeebe.proto import gateway_pb2_grpc
 
 import examples.order_fulfilment
-from embedded.doors import wait_for
-from tests.e2e.canaries import files, hits, listening, our_files, postgres_dump, postgres_files, redis_keys
-from tests.e2e.engine import insist
+from embedded.http_client import wait_for
+from tests.e2e.canaries import (
+    control_plane_files,
+    files,
+    find_canaries,
+    monitor_redis,
+    postgres_dump,
+    postgres_files,
+    redis_keys,
+)
+from tests.e2e.engine import retry_rpc
 from tests.e2e.stack import Stack
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
@@ -63,7 +71,7 @@ def run_workflow(variables: Mapping[str, str], token: str, canaries: Mapping[str
     with engine(variables, token) as (stub, call):
         resource = messages.Resource(name=f"{canaries['resource name']}.bpmn", content=marked_process(canaries))
         # The engine has only just started.
-        insist(lambda: stub.DeployResource(messages.DeployResourceRequest(resources=[resource]), **call))
+        retry_rpc(lambda: stub.DeployResource(messages.DeployResourceRequest(resources=[resource]), **call))
         stub.PublishMessage(
             messages.PublishMessageRequest(
                 name=canaries["message name"],
@@ -95,44 +103,44 @@ def first_job(stub: Any, call: dict[str, Any], canaries: Mapping[str, str]) -> A
 def test_workflow_data_is_stored_only_in_the_engine(stack: Stack) -> None:
     canaries = {name: f"canary-{uuid4().hex}" for name in CANARIES}
     customer = stack.customer()
-    with listening(stack.home) as monitor:
+    with monitor_redis(stack.home) as monitor:
         created = customer.create_cluster(name="watched")
         cluster_id = created["cluster"]["id"]
-        assert customer.finished(created["operation"])["state"] == "succeeded"
-        variables = customer.credential(cluster_id)
+        assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
+        variables = customer.create_credential(cluster_id)
         token = stack.access_token(variables)
         run_workflow(variables, token, canaries)
         # Now that the engine has data, run everything that observes a cluster: stop, start, backup, restore and the
         # read endpoints.
         for change in ("suspend", "resume", "backups"):
             operation = customer.api("POST", f"/clusters/{cluster_id}/{change}", {})
-            assert customer.finished(operation)["state"] == "succeeded"
+            assert customer.wait_for_operation(operation)["state"] == "succeeded"
         (backup,) = customer.api("GET", f"/clusters/{cluster_id}/backups")["items"]
         restore = customer.api("POST", f"/clusters/{cluster_id}/restore-backup", {"backup": backup["id"]})
-        assert customer.finished(restore)["state"] == "succeeded"
+        assert customer.wait_for_operation(restore)["state"] == "succeeded"
         for path in ("", "/operations", "/credentials"):
             customer.api("GET", f"/clusters/{cluster_id}{path}")
         stack.manage("system", "reconcile", cluster_id, "--dry-run")
 
-    assert set(hits(canaries, files(stack.home.region))), "the engine has never seen the canaries"
-    assert set(hits(canaries, files(stack.home.store))), "the backup does not hold the canaries"
+    assert set(find_canaries(canaries, files(stack.home.region))), "the engine has never seen the canaries"
+    assert set(find_canaries(canaries, files(stack.home.store))), "the backup does not hold the canaries"
     # Positive control: each search must find a string that is known to be there.
     control = {"cluster id": cluster_id}
     for name, chunks in {
         "dump": postgres_dump(stack),
         "files": postgres_files(stack.home),
-        "tasks": monitor.pieces(),
+        "tasks": monitor.chunks(),
         "logs": files(stack.home.logs),
     }.items():
-        assert hits(control, chunks), f"the search of {name} finds nothing"
+        assert find_canaries(control, chunks), f"the search of {name} finds nothing"
 
     # Secrets and access tokens must not be stored either.
     canaries |= {"client secret": variables["ZEEBE_CLIENT_SECRET"], "access token": token}
     found = [
-        *hits(canaries, postgres_dump(stack)),
-        *hits(canaries, postgres_files(stack.home)),
-        *hits(canaries, redis_keys(stack.home)),
-        *hits(canaries, monitor.pieces()),
-        *hits(canaries, our_files(stack.home)),
+        *find_canaries(canaries, postgres_dump(stack)),
+        *find_canaries(canaries, postgres_files(stack.home)),
+        *find_canaries(canaries, redis_keys(stack.home)),
+        *find_canaries(canaries, monitor.chunks()),
+        *find_canaries(canaries, control_plane_files(stack.home)),
     ]
     assert found == []

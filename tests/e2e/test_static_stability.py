@@ -8,7 +8,7 @@ import time
 import pytest
 
 from embedded.supervision import PRODUCT, STORES
-from tests.e2e.stack import Stack, restarted_by_hand
+from tests.e2e.stack import Stack, restarted_manually
 from tests.e2e.traffic import Traffic
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(3600)]
@@ -18,22 +18,22 @@ def test_no_call_fails_while_the_control_plane_is_down(stack: Stack, request: py
     seconds = request.config.getoption("off_seconds")
     customer = stack.customer()
     created = customer.create_cluster()
-    assert customer.finished(created["operation"])["state"] == "succeeded"
+    assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
     cluster_id = created["cluster"]["id"]
-    variables = customer.credential(cluster_id)
+    variables = customer.create_credential(cluster_id)
     token = stack.access_token(variables)
     (engine,) = stack.engines(cluster_id)
     with stack.without(*PRODUCT, *reversed(STORES)), contextlib.ExitStack() as outage:
         stopped_at = time.monotonic()
         with Traffic(variables, token) as traffic:
             time.sleep(seconds / 2)
-            manual_pid = outage.enter_context(restarted_by_hand(stack, engine))
+            manual_pid = outage.enter_context(restarted_manually(stack, engine))
             time.sleep(max(0.0, seconds - (time.monotonic() - stopped_at)))
             assert stack.engines(cluster_id) == [manual_pid]
     counts = traffic.counts
     print(f"{counts.calls} calls in {seconds} s, {counts.retries} retries, worst {counts.worst_seconds:.1f} s")
     assert counts.failed == []
     assert counts.calls > seconds / 5
-    stack.until_running(cluster_id)
-    customer.until(cluster_id, "healthy")
-    customer.finished(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
+    stack.wait_for_engine(cluster_id)
+    customer.wait_for_phase(cluster_id, "healthy")
+    customer.wait_for_operation(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))

@@ -11,9 +11,9 @@ from pathlib import Path
 import grpc
 from pyzeebe.proto import gateway_pb2, gateway_pb2_grpc
 
-from examples.order_fulfilment.orders import COMMAND_PATIENCE_SECONDS
-from examples.order_fulfilment.patience import WORTH_ASKING_AGAIN, delays
-from tests.e2e.engine import PROCESS, PROCESS_ID, insist
+from examples.order_fulfilment.orders import COMMAND_TIMEOUT_SECONDS
+from examples.order_fulfilment.retries import RETRYABLE_CODES, delays
+from tests.e2e.engine import PROCESS, PROCESS_ID, retry_rpc
 
 CALL_SECONDS = 5.0
 PAUSE_SECONDS = 0.05
@@ -44,7 +44,9 @@ class Traffic:
     def __enter__(self) -> Traffic:
         resource = gateway_pb2.Resource(name="one-step.bpmn", content=PROCESS.encode())
         request = gateway_pb2.DeployResourceRequest(resources=[resource])
-        insist(lambda: self._gateway.DeployResource(request, metadata=self._metadata, timeout=15, wait_for_ready=True))
+        retry_rpc(
+            lambda: self._gateway.DeployResource(request, metadata=self._metadata, timeout=15, wait_for_ready=True)
+        )
         self._thread.start()
         return self
 
@@ -56,7 +58,7 @@ class Traffic:
     def _run(self) -> None:
         while not self._stop.wait(PAUSE_SECONDS):
             started = time.monotonic()
-            failure = self._run_instance(started + COMMAND_PATIENCE_SECONDS)
+            failure = self._run_instance(started + COMMAND_TIMEOUT_SECONDS)
             self.counts.calls += 1
             self.counts.worst_seconds = max(self.counts.worst_seconds, time.monotonic() - started)
             if failure:
@@ -72,7 +74,7 @@ class Traffic:
             try:
                 self._gateway.CreateProcessInstanceWithResult(request, metadata=self._metadata, timeout=CALL_SECONDS)
             except grpc.RpcError as error:
-                if error.code() not in WORTH_ASKING_AGAIN or time.monotonic() > deadline:
+                if error.code() not in RETRYABLE_CODES or time.monotonic() > deadline:
                     return f"{error.code().name}: {error.details()}"
                 self.counts.retries += 1
                 time.sleep(delay)

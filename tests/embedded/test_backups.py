@@ -13,11 +13,11 @@ import psycopg
 import pytest
 from pyrage import x25519
 
-from config.archive import recipients_from, write
+from config.archive import parse_public_keys, write
 from embedded import keyring
 from embedded.environment import base_environment, chosen_settings
 from embedded.home import Home, locate, prepare
-from embedded.machine import furnish, held, running, take_down
+from embedded.machine import lock_home, prepare_machine, running, take_down
 from embedded.scratch import free_ports
 from embedded.setup import CHECKOUT
 from embedded.supervision import PRODUCT
@@ -56,11 +56,11 @@ class Laptop:
         return result.returncode, result.stdout
 
     @contextlib.contextmanager
-    def demonstrating(self) -> Iterator[Supervisor]:
+    def running_demo(self) -> Iterator[Supervisor]:
         """Run the product as `make demo` does."""
         prepare(self.home)
-        with held(self.home):
-            machine = furnish(self.home, self.ports)
+        with lock_home(self.home):
+            machine = prepare_machine(self.home, self.ports)
             with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
                 yield supervisor
 
@@ -77,7 +77,7 @@ class Laptop:
     def connect(self) -> psycopg.Connection[Any]:
         return psycopg.connect(f"host={self.home.postgres} user=flowplane_owner dbname=flowplane", autocommit=True)
 
-    def is_quiet(self) -> bool:
+    def is_stopped(self) -> bool:
         """Return whether the database and supervisor are both stopped."""
         sockets = (self.home.postgres / ".s.PGSQL.5432", self.home.supervisor_socket)
         return not any(socket.exists() for socket in sockets)
@@ -102,7 +102,7 @@ def test_backup_and_restore_when_running_when_stopped_and_into_a_new_state_direc
     laptop: Laptop, folder: Path
 ) -> None:
     archive, identity = folder / "one.age", folder / "identity"
-    with laptop.demonstrating() as supervisor, engine(laptop.home) as engine_process:
+    with laptop.running_demo() as supervisor, engine(laptop.home) as engine_process:
         laptop.add("Kept")
         before = {name: supervisor.pid_of(name) for name in (*PRODUCT, "postgres", "redis")}
         status, output = laptop.command("backup", "--to", archive)
@@ -131,7 +131,7 @@ def test_backup_and_restore_when_running_when_stopped_and_into_a_new_state_direc
         status, output = laptop.command("restore", "--from", second)
         assert status == 0, output
         assert engine_process.poll() is None
-    assert laptop.is_quiet()
+    assert laptop.is_stopped()
 
     # The machine is lost, the key was kept elsewhere.
     identity.write_bytes(keyring.backup_identity_file(laptop.home).read_bytes())
@@ -145,22 +145,22 @@ def test_backup_and_restore_when_running_when_stopped_and_into_a_new_state_direc
     assert "Specify the backup's private key with IDENTITY=FILE" in output
     status, output = laptop.command("restore", "--from", second, "--identity", identity)
     assert status == 0, output
-    assert laptop.is_quiet()
+    assert laptop.is_stopped()
     assert {name: keyring.secret_file(laptop.home, name).read_text() for name in secrets} == secrets
     # The data behind the old store key was lost with the state directory.
     assert keyring.secret_file(laptop.home, "backup_s3_secret_key").read_text() != store_key
     assert laptop.home.certificate.read_text() == authority
-    with laptop.demonstrating():  # the store, web, clock and watch start on it
+    with laptop.running_demo():  # the store, web, clock and watch start on it
         assert laptop.organizations() == ["Kept"]
 
 
 def test_state_directory_with_other_secrets_is_unchanged(laptop: Laptop, folder: Path) -> None:
     prepare(laptop.home)
-    furnish(laptop.home, laptop.ports)
+    prepare_machine(laptop.home, laptop.ports)
     recipient = keyring.ensure_backup_identity(laptop.home)
     secrets = dict.fromkeys((*keyring.SECRETS, "ca.key", "ca.pem"), b"another")
     manifest = make_manifest(secrets=tuple(secrets))
-    write(folder / "one.age", manifest, secrets, [], recipients=recipients_from([recipient]), check=exhaust)
+    write(folder / "one.age", manifest, secrets, [], recipients=parse_public_keys([recipient]), check=exhaust)
     original = keyring.secret_file(laptop.home, "master_keys").read_text()
     status, output = laptop.command("restore", "--from", folder / "one.age")
     assert status == 1
@@ -187,7 +187,7 @@ def test_nothing_to_back_up(laptop: Laptop, folder: Path) -> None:
 
 def test_backup_is_refused_while_a_demo_is_starting(laptop: Laptop, folder: Path) -> None:
     prepare(laptop.home)
-    with held(laptop.home):
+    with lock_home(laptop.home):
         status, output = laptop.command("backup", "--to", folder / "one.age")
     assert status == 1
     assert "is starting or stopping. Try again in a moment" in output

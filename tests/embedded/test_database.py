@@ -10,7 +10,7 @@ import pytest
 
 from embedded import database
 from embedded.errors import SetupError
-from embedded.processes import Process, identity, run
+from embedded.processes import OsProcess, run, user_arguments
 
 if TYPE_CHECKING:
     from embedded.testbench import Testbench
@@ -25,8 +25,8 @@ def server_pid(bench: Testbench) -> int:
 
 
 def test_creating_the_roles_is_idempotent(bench: Testbench) -> None:
-    database.provide_roles(bench.home, bench.parts)
-    database.provide_roles(bench.home, bench.parts)
+    database.provide_roles(bench.home, bench.binaries)
+    database.provide_roles(bench.home, bench.binaries)
 
 
 def test_no_role_bypasses_row_level_security(bench: Testbench) -> None:
@@ -78,17 +78,17 @@ def test_the_database_listens_on_no_network(bench: Testbench) -> None:
 def test_the_user_that_engines_run_as_cannot_sign_in(bench: Testbench) -> None:
     if bench.home.account is None:
         return  # Without root there is one user for everything.
-    psql = str(bench.parts.postgres / "bin" / "psql")
+    psql = str(bench.binaries.postgres / "bin" / "psql")
     argv = [psql, database.superuser_address(bench.home), "-c", "SELECT 1"]
     result = subprocess.run(
-        argv, cwd=bench.home.postgres, capture_output=True, check=False, text=True, **identity(bench.home.account)
+        argv, cwd=bench.home.postgres, capture_output=True, check=False, text=True, **user_arguments(bench.home.account)
     )
     assert result.returncode != 0
     assert "Peer authentication failed" in result.stderr
 
 
 def test_the_server_runs_as_the_service_user(bench: Testbench) -> None:
-    owner = (Process(server_pid(bench)).folder).stat().st_uid
+    owner = (OsProcess(server_pid(bench)).folder).stat().st_uid
     assert owner == (bench.home.account.uid if bench.home.account else os.geteuid())
 
 
@@ -96,7 +96,7 @@ def test_killed_server_restarts_even_if_its_pid_was_reused(bench: Testbench) -> 
     os.kill(server_pid(bench), signal.SIGKILL)
     lock = bench.home.database_folder / "postmaster.pid"
     # A process of the same user has the old pid, so PostgreSQL would refuse to start.
-    with subprocess.Popen(["sleep", "60"], cwd="/", **identity(bench.home.account)) as unrelated:
+    with subprocess.Popen(["sleep", "60"], cwd="/", **user_arguments(bench.home.account)) as unrelated:
         text = lock.read_text().splitlines()
         lock.write_text("\n".join([str(unrelated.pid), *text[1:]]) + "\n")
         database.stop_strays(bench.home)
@@ -110,7 +110,7 @@ def test_killed_server_restarts_even_if_its_pid_was_reused(bench: Testbench) -> 
 def test_a_stray_server_is_stopped(bench: Testbench) -> None:
     stray = server_pid(bench)
     database.stop_strays(bench.home)
-    assert Process(stray).working_directory is None
+    assert OsProcess(stray).working_directory is None
     bench.restart_database()
 
 
@@ -120,24 +120,24 @@ def test_data_of_another_major_version_is_refused(bench: Testbench) -> None:
     version.write_text("11\n")
     try:
         with pytest.raises(SetupError, match="is from PostgreSQL 11, but this release includes"):
-            database.initialise(bench.home, bench.parts)
+            database.initialise(bench.home, bench.binaries)
     finally:
         version.write_text(before)
 
 
 def test_initialising_again_keeps_the_data(bench: Testbench) -> None:
     before = (bench.home.database_folder / "global").stat().st_ino
-    database.initialise(bench.home, bench.parts)
+    database.initialise(bench.home, bench.binaries)
     assert (bench.home.database_folder / "global").stat().st_ino == before
 
 
 def test_psql_ignores_the_machines_own_settings(bench: Testbench, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PGHOST", "elsewhere.example")
     monkeypatch.setenv("PGPORT", "1")
-    database.provide_roles(bench.home, bench.parts)
+    database.provide_roles(bench.home, bench.binaries)
     database.wait_until_ready(bench.home)
 
 
 def test_client_version_matches_the_server(bench: Testbench) -> None:
-    output = run([bench.parts.postgres / "bin" / "psql", "--version"], purpose="Reading the psql version")
+    output = run([bench.binaries.postgres / "bin" / "psql", "--version"], purpose="Reading the psql version")
     assert (bench.home.database_folder / "PG_VERSION").read_text().strip() in output

@@ -15,10 +15,10 @@ from uuid import uuid4
 
 import pytest
 
-from embedded.doors import Visitor
 from embedded.environment import base_environment
 from embedded.home import locate
-from embedded.processes import Process, processes, runs_inside
+from embedded.http_client import UserClient
+from embedded.processes import OsProcess, processes, runs_inside
 from embedded.scratch import engine_ports, free_port
 from embedded.setup import CHECKOUT
 from tests.embedded.test_home import modes_of_parents
@@ -53,11 +53,11 @@ class Laptop:
             output: str = running.communicate()[0]
         return running.returncode, output
 
-    def leftovers(self) -> list[list[str]]:
+    def remaining_processes(self) -> list[list[str]]:
         """Return the command lines of all processes of this state directory."""
         return [process.command for process in processes() if self._belongs_to_demo(process)]
 
-    def _belongs_to_demo(self, process: Process) -> bool:
+    def _belongs_to_demo(self, process: OsProcess) -> bool:
         if runs_inside(process, self.folder):
             return True
         return str(self.folder) in f"{process.command}{process.environment}"
@@ -77,7 +77,7 @@ def laptop(folder: Path) -> Iterator[Laptop]:
     laptop = Laptop(folder, variables)
     yield laptop
     laptop.finish("down", "--purge")
-    assert laptop.leftovers() == []
+    assert laptop.remaining_processes() == []
 
 
 def read_until(running: subprocess.Popen[str], mark: str) -> str:
@@ -97,7 +97,7 @@ def test_demo_completes_and_a_second_run_reuses_the_engine(laptop: Laptop) -> No
     assert status == 0, first
     assert "Sign up" in first
     assert "orders fulfilled" in first
-    assert laptop.leftovers() == []
+    assert laptop.remaining_processes() == []
     assert modes_of_parents(laptop.folder / "home") == before
     login = json.loads((laptop.folder / "home/secrets/demo.json").read_text())
 
@@ -105,7 +105,7 @@ def test_demo_completes_and_a_second_run_reuses_the_engine(laptop: Laptop) -> No
     assert status == 0, second
     assert "Bring the engine back" in second
     assert "Sign up" not in second
-    assert laptop.leftovers() == []
+    assert laptop.remaining_processes() == []
     assert json.loads((laptop.folder / "home/secrets/demo.json").read_text()) == login
 
     status, output = laptop.finish("down", "--purge")
@@ -117,7 +117,7 @@ def test_demo_resumes_its_cluster_and_leaves_a_former_engine_running(laptop: Lap
     with laptop.command("demo") as demo:
         read_until(demo, "Serving until")
         login = json.loads((laptop.folder / "home/secrets/demo.json").read_text())
-        visitor = Visitor(f"http://localhost:{laptop.variables['FLOWPLANE_WEB_PORT']}")
+        visitor = UserClient(f"http://localhost:{laptop.variables['FLOWPLANE_WEB_PORT']}")
         visitor.submit("/accounts/login/", login=login["email"], password=login["password"])
         visitor.request("PATCH", f"/clusters/{login['cluster_id']}", {"name": "mine"})
         suspended = visitor.request("POST", f"/clusters/{login['cluster_id']}/suspend")
@@ -151,7 +151,7 @@ def test_interrupted_demo_leaves_no_process_and_the_next_one_resumes(laptop: Lap
         demo.send_signal(signal.SIGTERM)
         demo.communicate()
     assert demo.returncode == 130
-    assert laptop.leftovers() == []
+    assert laptop.remaining_processes() == []
 
     with laptop.command("demo") as demo:
         journey = read_until(demo, "Serving until")
@@ -161,7 +161,7 @@ def test_interrupted_demo_leaves_no_process_and_the_next_one_resumes(laptop: Lap
     assert status == 0, output
     assert f"Stopped all processes of {laptop.folder / 'home'}. Its state is kept." in output
     assert demo.returncode == 0
-    assert laptop.leftovers() == []
+    assert laptop.remaining_processes() == []
 
 
 def test_a_second_demo_is_refused_and_a_killed_one_is_taken_down(laptop: Laptop) -> None:
@@ -175,10 +175,10 @@ def test_a_second_demo_is_refused_and_a_killed_one_is_taken_down(laptop: Laptop)
         for pid in (demo.pid, *(process.pid for process in own_supervisors)):
             os.kill(pid, signal.SIGKILL)
         demo.communicate()
-    assert laptop.leftovers() != []
+    assert laptop.remaining_processes() != []
     status, output = laptop.finish("down")
     assert status == 0, output
-    assert laptop.leftovers() == []
+    assert laptop.remaining_processes() == []
     assert (laptop.folder / "home").exists()
 
 
@@ -188,4 +188,4 @@ def test_port_in_use_prevents_startup_with_a_message_and_leaves_no_process(lapto
     assert status == 1
     assert f"Port {laptop.variables['FLOWPLANE_WEB_PORT']} of 127.0.0.1 is taken by another program" in output
     assert "Traceback" not in output
-    assert laptop.leftovers() == []
+    assert laptop.remaining_processes() == []

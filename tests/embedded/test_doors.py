@@ -2,8 +2,8 @@ from __future__ import annotations
 
 import pytest
 
-from embedded.doors import confirmation_path, wait_for
 from embedded.errors import SetupError
+from embedded.http_client import confirmation_path, wait_for
 
 PAGE = """<p>To: ada@demo.example</p><pre>Please follow
 <a href="http://localhost:8080/accounts/confirm-email/MQ:1vN:x_y-z/">this link</a></pre>"""

@@ -5,20 +5,20 @@ import sys
 
 import pytest
 
+from embedded.binaries import Binaries
 from embedded.environment import (
     TEST_KUBECONFIG,
-    Ports,
+    ServerPorts,
     base_environment,
     chosen_ports,
     chosen_settings,
     detached_environment,
     environment,
-    refuse_foreign_settings,
+    refuse_unsupported_settings,
 )
 from embedded.errors import SetupError
 from embedded.home import Home
 from embedded.keyring import SECRETS, secret_file
-from embedded.parts import Parts
 from embedded.setup import CHECKOUT
 from embedded.testbench import Testbench
 
@@ -53,12 +53,14 @@ def test_redirecting_variables_are_dropped_and_others_are_kept() -> None:
 
 def test_user_overrides_reach_the_product(bench: Testbench) -> None:
     chosen = {"FLOWPLANE_OFFERING": "commercial", "FLOWPLANE_ENGINE_PORTS": "30000-30099"}
-    variables = environment(bench.home, bench.parts, "app", environ=chosen)
+    variables = environment(bench.home, bench.binaries, "app", environ=chosen)
     assert chosen.items() <= variables.items()
 
 
 def test_chosen_settings_reproduce_the_state_directory_and_ports(home: Home) -> None:
-    settings = chosen_settings(home, Ports(9001, 9002, 9003), {"FLOWPLANE_MFA": "off", "FLOWPLANE_BROKER_URL": "x"})
+    settings = chosen_settings(
+        home, ServerPorts(9001, 9002, 9003), {"FLOWPLANE_MFA": "off", "FLOWPLANE_BROKER_URL": "x"}
+    )
     assert settings == {
         "FLOWPLANE_HOME": str(home.root),
         "FLOWPLANE_CACHE": str(home.cache),
@@ -67,19 +69,19 @@ def test_chosen_settings_reproduce_the_state_directory_and_ports(home: Home) -> 
         "FLOWPLANE_STORE_PORT": "9003",
         "FLOWPLANE_MFA": "off",
     }
-    assert chosen_ports(settings) == Ports(9001, 9002, 9003)
+    assert chosen_ports(settings) == ServerPorts(9001, 9002, 9003)
 
 
 def test_a_setting_that_the_demo_would_ignore_is_refused_by_name() -> None:
     with pytest.raises(SetupError, match=r"^FLOWPLANE_DATABASE_URL: embedded mode sets this variable itself"):
-        refuse_foreign_settings({"FLOWPLANE_DATABASE_URL": "postgresql://prod", "FLOWPLANE_HOME": "/srv"})
+        refuse_unsupported_settings({"FLOWPLANE_DATABASE_URL": "postgresql://prod", "FLOWPLANE_HOME": "/srv"})
 
 
 def test_kubeconfig_for_tests_is_accepted_only_in_tests() -> None:
     given = {TEST_KUBECONFIG: "/srv/kubeconfig"}
-    refuse_foreign_settings(given, also=(TEST_KUBECONFIG,))
+    refuse_unsupported_settings(given, also=(TEST_KUBECONFIG,))
     with pytest.raises(SetupError, match=TEST_KUBECONFIG):
-        refuse_foreign_settings(given)
+        refuse_unsupported_settings(given)
 
 
 @pytest.mark.parametrize("given", ["80", "x", "65536", "-1"])
@@ -95,5 +97,5 @@ def test_duplicate_port_is_refused() -> None:
 
 def test_the_engine_user_is_named_only_when_there_is_one(home: Home) -> None:
     without_account = Home(home.root, home.cache, None)
-    binaries = Parts(home.cache, home.cache, home.cache, home.cache)
+    binaries = Binaries(home.cache, home.cache, home.cache, home.cache)
     assert "FLOWPLANE_ENGINE_USER" not in environment(without_account, binaries, "system", environ={})

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from embedded.accounts import Account, find, require_passage, service_account
+from embedded.accounts import Account, find, require_access, service_account
 from embedded.errors import SetupError
 from embedded.home import MARKER, Home, locate, prepare, purge
 
@@ -58,7 +58,7 @@ def test_strict_umask_does_not_lock_out_the_service_user(home: Home) -> None:
         prepare(Home(home.root / "deep" / "er", home.cache, home.account))
     finally:
         os.umask(before)
-    require_passage(home.root / "deep" / "er" / "region", home.account, variable="FLOWPLANE_HOME")
+    require_access(home.root / "deep" / "er" / "region", home.account, variable="FLOWPLANE_HOME")
 
 
 def test_secrets_and_server_folders_are_private(home: Home) -> None:

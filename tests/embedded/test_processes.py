@@ -10,19 +10,21 @@ from typing import TYPE_CHECKING
 import pytest
 
 from embedded.errors import SetupError
-from embedded.processes import Process, held_back, processes_inside, run, runs_inside, stop
+from embedded.processes import OsProcess, defer_interrupts, processes_inside, run, runs_inside, stop
 from embedded.setup import CHECKOUT
 from tests.embedded.conftest import wait_until
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-STUBBORN = "import signal, time; signal.signal(signal.SIGTERM, signal.SIG_IGN); print('up', flush=True); time.sleep(60)"
+IGNORES_SIGTERM = (
+    "import signal, time; signal.signal(signal.SIGTERM, signal.SIG_IGN); print('up', flush=True); time.sleep(60)"
+)
 
 
 def is_alive(pid: int) -> bool:
     try:
-        return "\nState:\tZ" not in (Process(pid).folder / "status").read_text()
+        return "\nState:\tZ" not in (OsProcess(pid).folder / "status").read_text()
     except OSError:
         return False
 
@@ -66,7 +68,7 @@ def test_deferred_interrupt_arrives_after_the_block() -> None:
     events = []
     before = signal.signal(signal.SIGTERM, lambda *_: events.append("the interrupt"))
     try:
-        with held_back():
+        with defer_interrupts():
             signal.raise_signal(signal.SIGTERM)
             events.append("the end of the block")
     finally:
@@ -75,7 +77,7 @@ def test_deferred_interrupt_arrives_after_the_block() -> None:
 
 
 def test_process_that_ignores_sigterm_is_killed(tmp_path: Path) -> None:
-    with subprocess.Popen([sys.executable, "-c", STUBBORN], cwd=tmp_path, stdout=subprocess.PIPE) as child:
+    with subprocess.Popen([sys.executable, "-c", IGNORES_SIGTERM], cwd=tmp_path, stdout=subprocess.PIPE) as child:
         assert child.stdout is not None
         child.stdout.readline()
         stop(processes_inside(tmp_path), lambda process: runs_inside(process, tmp_path), grace_seconds=0.3)
@@ -84,14 +86,14 @@ def test_process_that_ignores_sigterm_is_killed(tmp_path: Path) -> None:
 
 def test_reused_pid_is_not_signalled() -> None:
     with subprocess.Popen(["sleep", "60"]) as child:
-        stop([Process(child.pid)], lambda _: False, grace_seconds=0.1)
+        stop([OsProcess(child.pid)], lambda _: False, grace_seconds=0.1)
         assert child.poll() is None
         child.kill()
 
 
 def test_process_details_can_be_read(tmp_path: Path) -> None:
     with subprocess.Popen(["sleep", "60"], cwd=tmp_path, env={"MARK": "a=b"}, start_new_session=True) as child:
-        process = Process(child.pid)
+        process = OsProcess(child.pid)
         # Popen returns just before the kernel has set up the new environment.
         deadline = time.monotonic() + 30
         while not process.environment and time.monotonic() < deadline:
@@ -106,6 +108,6 @@ def test_process_details_can_be_read(tmp_path: Path) -> None:
 def test_exited_process_has_empty_details() -> None:
     with subprocess.Popen(["true"]) as child:
         pass
-    process = Process(child.pid)
+    process = OsProcess(child.pid)
     assert (process.environment, process.working_directory, process.command) == ({}, None, [])
     assert not process.leads_session

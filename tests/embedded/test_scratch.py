@@ -4,7 +4,7 @@ import socket
 import subprocess
 import sys
 
-from embedded.processes import Process
+from embedded.processes import OsProcess
 from embedded.scratch import free_port, reserve_ports, temporary_home
 from embedded.setup import CHECKOUT
 from tests.embedded.conftest import wait_until
@@ -27,7 +27,7 @@ def test_temporary_home_cleanup_stops_only_its_own_processes() -> None:
     with temporary_home() as other, start(other) as neighbour:
         with temporary_home() as home:
             runner = start(home)
-            wait_until(lambda: Process(runner.pid).environment)
+            wait_until(lambda: OsProcess(runner.pid).environment)
         with runner:
             assert runner.poll() is not None
         assert neighbour.poll() is None

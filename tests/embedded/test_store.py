@@ -10,7 +10,7 @@ from minio.error import MinioException
 
 from embedded import store
 from embedded.keyring import secret_file
-from embedded.processes import Process, processes_inside
+from embedded.processes import OsProcess, processes_inside
 
 if TYPE_CHECKING:
     from embedded.testbench import Testbench
@@ -59,7 +59,7 @@ def test_the_store_listens_on_loopback_only(bench: Testbench) -> None:
     assert listening(server) == {f"0100007F:{bench.store_port:04X}"}
 
 
-def listening(process: Process) -> set[str]:
+def listening(process: OsProcess) -> set[str]:
     """Return the addresses of a process's listening TCP sockets (state 0A), in the kernel's format."""
     descriptors = set()
     for path in (process.folder / "fd").iterdir():

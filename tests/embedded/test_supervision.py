@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from embedded.environment import Ports
+from embedded.environment import ServerPorts
 from embedded.errors import SetupError
 from embedded.home import Home, prepare
-from embedded.processes import Process, processes
+from embedded.processes import OsProcess, processes
 from embedded.supervision import Program, Supervisor, render_configuration, require_free_ports, stop_orphans
 from tests.embedded.conftest import wait_until
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 SLEEP = [sys.executable, "-c", "import time; time.sleep(300)"]
 # Creates its file once the signal handler is installed.
-POLITE = (
+EXITS_ON_SIGTERM = (
     "import pathlib, signal, sys, time; signal.signal(signal.SIGTERM, lambda *_: sys.exit(0));"
     "pathlib.Path(sys.argv[1]).touch(); time.sleep(300)"
 )
@@ -35,12 +35,12 @@ WITH_ENGINE = (
 @pytest.fixture
 def supervisor(home: Home) -> Iterator[Supervisor]:
     prepare(home)
-    supervisor = Supervisor(home, Ports())
+    supervisor = Supervisor(home, ServerPorts())
     yield supervisor
     supervisor.shut_down()
 
 
-def processes_of(home: Home) -> dict[str, Process]:
+def processes_of(home: Home) -> dict[str, OsProcess]:
     url = f"unix://{home.supervisor_socket}"
     return {
         f"{variables['SUPERVISOR_PROCESS_NAME']}{' engine' if process.leads_session else ''}": process
@@ -57,13 +57,13 @@ def test_programs_run_until_they_are_stopped(supervisor: Supervisor) -> None:
     assert supervisor.states() == {"web": "RUNNING", "clock": "STOPPED"}
     supervisor.shut_down()
     assert not processes_of(supervisor.home)
-    assert not supervisor.answers()
+    assert not supervisor.responds()
 
 
 def test_program_runs_in_its_folder_and_reports_its_exit_status(supervisor: Supervisor) -> None:
     folder = supervisor.home.mailbox
     ready_file = folder / "listens"
-    graceful = [sys.executable, "-c", POLITE, str(ready_file)]
+    graceful = [sys.executable, "-c", EXITS_ON_SIGTERM, str(ready_file)]
     programs = [Program("web", SLEEP, 10, folder=folder), Program("clock", graceful, 20)]
     supervisor.launch(programs)
     supervisor.start(["web", "clock"])
@@ -128,8 +128,8 @@ def test_orphans_of_a_killed_supervisor_are_stopped_and_engines_are_not(supervis
 def test_an_earlier_demos_supervisor_is_found_and_stopped(supervisor: Supervisor) -> None:
     supervisor.launch([Program("web", SLEEP, 10)])
     supervisor.start(["web"])
-    later = Supervisor(supervisor.home, Ports())
-    assert later.answers()
+    later = Supervisor(supervisor.home, ServerPorts())
+    assert later.responds()
     later.shut_down()
     assert not processes_of(supervisor.home)
 
@@ -137,9 +137,9 @@ def test_an_earlier_demos_supervisor_is_found_and_stopped(supervisor: Supervisor
 def test_stale_socket_does_not_prevent_startup(supervisor: Supervisor) -> None:
     with socket.socket(socket.AF_UNIX) as stale:
         stale.bind(str(supervisor.home.supervisor_socket))
-    assert not supervisor.answers()
+    assert not supervisor.responds()
     supervisor.launch([Program("web", SLEEP, 10)])
-    assert supervisor.answers()
+    assert supervisor.responds()
 
 
 def test_the_configuration_survives_percent_signs_and_spaces(home: Home) -> None:
@@ -158,4 +158,4 @@ def test_port_in_use_is_reported_with_its_setting() -> None:
         taken.listen()
         port = taken.getsockname()[1]
         with pytest.raises(SetupError, match=rf"Port {port} of 127.0.0.1 is taken.*FLOWPLANE_WEB_PORT=\d+ make demo"):
-            require_free_ports(Ports(port, port + 1, port + 2))
+            require_free_ports(ServerPorts(port, port + 1, port + 2))

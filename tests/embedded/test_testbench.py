@@ -11,7 +11,7 @@ import pytest
 from embedded.errors import SetupError
 from embedded.home import Home, prepare
 from embedded.processes import processes_inside, runs_inside
-from embedded.scratch import sweep
+from embedded.scratch import delete_abandoned_folders
 from embedded.setup import CHECKOUT
 from embedded.testbench import reset
 from tests.embedded.conftest import wait_until
@@ -27,12 +27,12 @@ def test_bench_of_a_killed_owner_is_deleted_with_its_servers() -> None:
     with subprocess.Popen([sys.executable, "-c", OWNER], env=env, stdout=subprocess.PIPE, text=True) as owner:
         assert owner.stdout is not None
         folder = Path(owner.stdout.readline().strip())
-        sweep()
+        delete_abandoned_folders()
         assert processes_inside(folder), "the bench of a running owner was deleted"
         servers = processes_inside(folder)
         assert any(server.leads_session for server in servers), "the servers must outlive their owner"
         owner.send_signal(signal.SIGKILL)
-    sweep()
+    delete_abandoned_folders()
     # Every new bench runs this cleanup, so another test worker may be deleting the folder.
     wait_until(lambda: not folder.exists())
     assert not any(runs_inside(server, folder) for server in servers)

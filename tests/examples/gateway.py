@@ -12,7 +12,7 @@ from typing import Any
 import grpc
 from pyzeebe.proto import gateway_pb2
 
-TOLD_BY_CLIENTS = ("CompleteJob", "FailJob", "ThrowError", "PublishMessage")
+UNARY_METHODS = ("CompleteJob", "FailJob", "ThrowError", "PublishMessage")
 
 
 class BusyGateway:
@@ -23,29 +23,29 @@ class BusyGateway:
         self.variables = variables
         self.deadline_in_seconds = deadline_in_seconds
         self.refusals: dict[str, list[grpc.StatusCode]] = {}
-        self.asked: Counter[str] = Counter()
-        self.told: list[Any] = []
-        self.settled = asyncio.Event()
+        self.calls: Counter[str] = Counter()
+        self.accepted: list[Any] = []
+        self.finished = asyncio.Event()
 
     async def activate_jobs(self, request: Any, _: Any) -> AsyncIterator[Any]:
         """Deliver the job once. Later calls behave like an empty long poll."""
-        if request.type == self.job_type and not self.asked["ActivateJobs"]:
-            self.asked["ActivateJobs"] += 1
+        if request.type == self.job_type and not self.calls["ActivateJobs"]:
+            self.calls["ActivateJobs"] += 1
             yield gateway_pb2.ActivateJobsResponse(jobs=[self._job()])
         else:
             await asyncio.sleep(0.2)
 
-    async def hear(self, method: str, request: Any, context: grpc.aio.ServicerContext[Any, Any]) -> Any:
+    async def handle(self, method: str, request: Any, context: grpc.aio.ServicerContext[Any, Any]) -> Any:
         """Fail with the next scripted error, or accept the request if none is left."""
-        self.asked[method] += 1
+        self.calls[method] += 1
         refusals = self.refusals.get(method, [])
         if refusals:
             code = refusals.pop(0)
             if not refusals and code in {grpc.StatusCode.NOT_FOUND, grpc.StatusCode.ALREADY_EXISTS}:
-                self.settled.set()
+                self.finished.set()
             await context.abort(code, "not now")
-        self.told.append(request)
-        self.settled.set()
+        self.accepted.append(request)
+        self.finished.set()
         return getattr(gateway_pb2, f"{method}Response")()
 
     def _job(self) -> Any:
@@ -63,11 +63,11 @@ def make_handler(gateway: BusyGateway) -> "grpc.GenericRpcHandler[Any, Any]":
     """Return the part of the engine's protocol that the workers use."""
     methods = {
         method: grpc.unary_unary_rpc_method_handler(
-            partial(gateway.hear, method),
+            partial(gateway.handle, method),
             request_deserializer=getattr(gateway_pb2, f"{method}Request").FromString,
             response_serializer=getattr(gateway_pb2, f"{method}Response").SerializeToString,
         )
-        for method in TOLD_BY_CLIENTS
+        for method in UNARY_METHODS
     }
     methods["ActivateJobs"] = grpc.unary_stream_rpc_method_handler(
         gateway.activate_jobs,

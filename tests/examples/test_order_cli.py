@@ -10,10 +10,10 @@ import grpc
 import pytest
 from pyzeebe.errors import ZeebeError
 
-from examples.order_fulfilment.connection import check_settings, explain
+from examples.order_fulfilment.connection import check_settings, explain_error
 from examples.order_fulfilment.failures import SettingsInvalid
 from examples.order_fulfilment.ledger import Fact
-from examples.order_fulfilment.output import SENTENCES, to_sentence
+from examples.order_fulfilment.output import FACT_MESSAGES, format_event
 
 ROOT = Path(__file__).resolve().parents[2]
 SETTINGS = {
@@ -83,17 +83,17 @@ def test_complete_settings_are_accepted() -> None:
     ],
 )
 def test_engine_errors_say_what_to_check(code: grpc.StatusCode, details: str, expected: str) -> None:
-    message = explain(make_error(code, details), SETTINGS)
+    message = explain_error(make_error(code, details), SETTINGS)
 
     assert expected in message
     assert "secret" not in message.replace("ZEEBE_CLIENT_SECRET", "")
 
 
 def test_every_fact_has_a_message() -> None:
-    assert set(SENTENCES) == set(Fact)
+    assert set(FACT_MESSAGES) == set(Fact)
 
 
 def test_outcome_is_formatted_as_text() -> None:
     fields = {"order_id": "o-1", "outcome": "refused", "reason": "out of stock", "payment_attempts": 2, "seconds": 1.25}
 
-    assert to_sentence("outcome", fields) == "* o-1 refused (out of stock) after a retried payment, 1.2 s."
+    assert format_event("outcome", fields) == "* o-1 refused (out of stock) after a retried payment, 1.2 s."

@@ -17,7 +17,7 @@ from examples.order_fulfilment.orders import MIN_ORDERS, make_order, make_orders
 
 
 def test_order_round_trips_through_process_variables() -> None:
-    order = make_order("o-1", dispatch=Dispatch.BY_HAND)
+    order = make_order("o-1", dispatch=Dispatch.MANUAL)
 
     variables = order.to_variables()
 
@@ -68,10 +68,10 @@ def test_stock_check_compares_the_quantity(sku: str, quantity: int, expected: bo
 @pytest.mark.parametrize(
     ("dispatch", "is_reminded", "expected"),
     [
-        (Dispatch.AT_ONCE, False, True),
+        (Dispatch.IMMEDIATE, False, True),
         (Dispatch.WHEN_REMINDED, False, False),
         (Dispatch.WHEN_REMINDED, True, True),
-        (Dispatch.BY_HAND, True, False),
+        (Dispatch.MANUAL, True, False),
     ],
 )
 def test_dispatch_mode_decides_when_an_order_ships(dispatch: Dispatch, is_reminded: bool, expected: bool) -> None:

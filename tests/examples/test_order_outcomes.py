@@ -5,8 +5,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from examples.order_fulfilment.ledger import Entry, Fact
-from examples.order_fulfilment.outcomes import Ending, outcome_of, summarize
+from examples.order_fulfilment.ledger import Fact, LedgerEntry
+from examples.order_fulfilment.outcomes import FinalState, outcome_of, summarize
 
 FULFILLED = [
     Fact.PLACED,
@@ -19,9 +19,9 @@ FULFILLED = [
 REFUSED = [Fact.PLACED, Fact.PAYMENT_RETRIEVED, Fact.STOCK_REFUSED, Fact.PAYMENT_REFUNDED, Fact.CUSTOMER_NOTIFIED]
 
 
-def make_history(facts: Sequence[Fact]) -> list[Entry]:
+def make_history(facts: Sequence[Fact]) -> list[LedgerEntry]:
     started_at = datetime(2026, 1, 1, tzinfo=UTC)
-    return [Entry(n, "o-1", fact, {}, started_at + timedelta(seconds=n)) for n, fact in enumerate(facts)]
+    return [LedgerEntry(n, "o-1", fact, {}, started_at + timedelta(seconds=n)) for n, fact in enumerate(facts)]
 
 
 def test_order_is_fulfilled_after_shipment_invoice_and_notification() -> None:
@@ -29,7 +29,7 @@ def test_order_is_fulfilled_after_shipment_invoice_and_notification() -> None:
 
     assert outcome is not None
     assert (outcome.outcome, outcome.reason, outcome.payment_attempts, outcome.seconds) == (
-        Ending.FULFILLED,
+        FinalState.FULFILLED,
         None,
         1,
         5.0,
@@ -46,7 +46,7 @@ def test_refunded_order_is_refused_with_a_reason() -> None:
     outcome = outcome_of(make_history(REFUSED))
 
     assert outcome is not None
-    assert (outcome.outcome, outcome.reason) == (Ending.REFUSED, "out of stock")
+    assert (outcome.outcome, outcome.reason) == (FinalState.REFUSED, "out of stock")
 
 
 @pytest.mark.parametrize("facts", [FULFILLED, REFUSED])

@@ -13,7 +13,7 @@ from examples.order_fulfilment.workers import OUT_OF_STOCK, Services, build_work
 from tests.examples.gateway import BusyGateway, serving
 
 BUSY = grpc.StatusCode.RESOURCE_EXHAUSTED
-AWAY = grpc.StatusCode.UNAVAILABLE
+UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
 
 
 def make_gateway(job_type: str, order: Order, *, deadline_in_seconds: float = 30.0) -> BusyGateway:
@@ -28,7 +28,7 @@ def work_one_job(gateway: BusyGateway, folder: Path) -> None:
             async with serving(gateway) as channel:
                 worker = build_worker(channel, ledger)
                 work = asyncio.create_task(worker.work())
-                await asyncio.wait_for(gateway.settled.wait(), 20)
+                await asyncio.wait_for(gateway.finished.wait(), 20)
                 await asyncio.wait_for(worker.stop(), 10)
                 await work
 
@@ -43,23 +43,23 @@ def facts_of(order: Order, folder: Path) -> list[Fact]:
 def test_completion_is_retried_until_accepted(tmp_path: Path) -> None:
     order = make_order("o-1")
     gateway = make_gateway("retrieve-payment", order)
-    gateway.refusals["CompleteJob"] = [BUSY, AWAY, BUSY]
+    gateway.refusals["CompleteJob"] = [BUSY, UNAVAILABLE, BUSY]
 
     work_one_job(gateway, tmp_path)
 
-    assert gateway.asked["CompleteJob"] == 4
-    (request,) = gateway.told
+    assert gateway.calls["CompleteJob"] == 4
+    (request,) = gateway.accepted
     assert (request.jobKey, request.variables) == (7, '{"paymentId": "payment-o-1"}')
     assert facts_of(order, tmp_path) == [Fact.PAYMENT_RETRIEVED]
 
 
 def test_lost_completion_response_is_not_an_error(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     gateway = make_gateway("retrieve-payment", make_order("o-1"))
-    gateway.refusals["CompleteJob"] = [AWAY, grpc.StatusCode.NOT_FOUND]
+    gateway.refusals["CompleteJob"] = [UNAVAILABLE, grpc.StatusCode.NOT_FOUND]
 
     work_one_job(gateway, tmp_path)
 
-    assert gateway.asked["CompleteJob"] == 2
+    assert gateway.calls["CompleteJob"] == 2
     # The gateway runs in this process, and gRPC's server logs an error if a poll is cancelled before it starts.
     records = [record for record in caplog.records if not record.name.startswith("grpc.")]
     assert [record for record in records if record.levelname == "ERROR"] == []
@@ -72,7 +72,7 @@ def test_failed_payment_is_retried_with_backoff(tmp_path: Path) -> None:
 
     work_one_job(gateway, tmp_path)
 
-    (request,) = gateway.told
+    (request,) = gateway.accepted
     assert (request.retries, request.retryBackOff) == (4, 500)
     assert "did not respond in time" in request.errorMessage
     assert facts_of(order, tmp_path) == [Fact.PAYMENT_FAILED]
@@ -85,9 +85,9 @@ def test_missing_stock_throws_a_business_error(tmp_path: Path) -> None:
 
     work_one_job(gateway, tmp_path)
 
-    (request,) = gateway.told
+    (request,) = gateway.accepted
     assert request.errorCode == OUT_OF_STOCK
-    assert gateway.asked["FailJob"] == 0
+    assert gateway.calls["FailJob"] == 0
     assert facts_of(order, tmp_path) == [Fact.STOCK_REFUSED]
 
 
@@ -109,7 +109,7 @@ def test_a_job_that_times_out_meanwhile_is_left_to_the_next_worker(
 
     asyncio.run(asyncio.wait_for(scenario(), 20))
 
-    assert gateway.told == []
+    assert gateway.accepted == []
 
 
 def test_handlers_are_idempotent(tmp_path: Path) -> None:

@@ -10,7 +10,7 @@ from provisioning.models import (
     Announcement,
     Cluster,
 )
-from provisioning.services import installation
+from provisioning.services import stale_database
 from tenants import services as tenancy
 from tenants.models import (
     MailKind,
@@ -19,9 +19,9 @@ from tenants.models import (
 )
 from tests.conftest import WebClient
 from tests.factories import Person, make_invitation, make_user
-from tests.operator_site.pages import note_find
-from tests.provisioning.conftest import ask, region
-from tests.provisioning.pretend import PretendRegion
+from tests.operator_site.pages import make_orphan
+from tests.provisioning.conftest import cluster_request, region
+from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup
 
 __all__ = ["region"]
@@ -42,16 +42,16 @@ def site(operator: User) -> WebClient:
 
 
 @pytest.fixture
-def cluster(alice: Person, region: PretendRegion) -> Cluster:
+def cluster(alice: Person, region: FakeRegion) -> Cluster:
     """A cluster of the Acorn organization, plus a row for every other page of the site."""
-    cluster = services.create_cluster(actor=alice.actor, request=ask()).cluster
+    cluster = services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
     access.create_credential(actor=alice.actor, cluster_id=cluster.pk, name="worker")
     make_invitation(alice.organization)
     tenancy.ensure_signing_key()
     Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
     OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, address="a@example.com")
     make_backup(cluster)
-    note_find(alice)
+    make_orphan(alice)
     Announcement.objects.create(text="Hello")
-    installation.beat()
+    stale_database.advance_sequence()
     return cluster

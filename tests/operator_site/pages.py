@@ -8,26 +8,26 @@ from uuid import uuid4
 from django.db.models import Model
 from django.urls import reverse
 
-from provisioning.backends.base import Find
+from provisioning.backends.base import FoundCluster
 from provisioning.models import (
-    Leftover,
+    Orphan,
     Region,
 )
-from provisioning.services import leftovers
+from provisioning.services import orphans
 from tenants.admin.display import page_of
 from tests.conftest import WebClient
 from tests.factories import Person
 
 
-def note_find(alice: Person, **overrides: str) -> Leftover:
+def make_orphan(alice: Person, **overrides: str) -> Orphan:
     """Create an orphan whose manifest names the Acorn organization."""
     manifest = {
         "organization": str(alice.organization.pk), "name": "lost", "stage": "dev", "plan_type": "small",
         "channel": "stable", "release": "1.0.0", "partitions": "1", "data_epoch": "0", **overrides,
     }  # fmt: skip
-    found = Find(uuid4(), card=manifest, parts=("a running engine", "a folder of 3 MB"))
-    leftovers.note_finds(Region.objects.get(slug="pretend"), [found])
-    return Leftover.objects.get(cluster_id=found.cluster_id)
+    found = FoundCluster(uuid4(), manifest=manifest, parts=("a running engine", "a folder of 3 MB"))
+    orphans.record_found(Region.objects.get(slug="pretend"), [found])
+    return Orphan.objects.get(cluster_id=found.cluster_id)
 
 
 def page(client: WebClient, name: str, *args: Any) -> str:
@@ -36,7 +36,7 @@ def page(client: WebClient, name: str, *args: Any) -> str:
     return str(response.content.decode())
 
 
-def opened(client: WebClient, url: str) -> dict[str, Any]:
+def initial_form_data(client: WebClient, url: str) -> dict[str, Any]:
     """Return what a browser would submit for an unchanged form: its fields and their hidden initial values."""
     fields: dict[str, Any] = {}
     for bound in client.get(url).context["adminform"].form:
@@ -52,7 +52,7 @@ def add(client: WebClient, model: type[Model], **fields: Any) -> dict[str, list[
 
 def change(client: WebClient, row: Model, **fields: Any) -> dict[str, list[str]]:
     """Change some fields of a row, and return the form's errors."""
-    return _send(client, page_of(row), opened(client, page_of(row)) | fields)
+    return _send(client, page_of(row), initial_form_data(client, page_of(row)) | fields)
 
 
 def _send(client: WebClient, url: str, fields: dict[str, Any]) -> dict[str, list[str]]:

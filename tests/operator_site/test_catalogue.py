@@ -12,21 +12,21 @@ from billing.models import Plan
 from provisioning.catalogue import SIZE_RANGES
 from provisioning.models import (
     Channel,
-    PlanType,
     Region,
     Release,
+    Size,
 )
 from tenants.admin.display import page_of
 from tenants.models import (
     AuditEvent,
 )
-from tests.operator_site.pages import add, change, opened
+from tests.operator_site.pages import add, change, initial_form_data
 
 pytestmark = pytest.mark.django_db
 
 
 GOOD = {
-    PlanType: {
+    Size: {
         "slug": "new",
         "name": "New",
         "brokers": 1,
@@ -41,7 +41,7 @@ GOOD = {
     Plan: {"slug": "new", "name": "New", "max_clusters": 1, "max_members": 1, "max_credentials_per_cluster": 1},
 }
 BAD = {
-    PlanType: {
+    Size: {
         "brokers": [0, 3, ""],
         "partitions": [0, 2],
         "replication_factor": [0, 5],
@@ -91,7 +91,7 @@ def test_size_ranges_match_the_chart_schema():
 
 
 def test_invalid_older_row_can_be_renamed_or_hidden_but_must_be_fixed_to_become_available(site):
-    size = PlanType.objects.create(**GOOD[PlanType] | {"brokers": 3, "replication_factor": 5})
+    size = Size.objects.create(**GOOD[Size] | {"brokers": 3, "replication_factor": 5})
     region = Region.objects.create(**GOOD[Region] | {"domain": "https://a.example/"})
     former = Release.objects.create(version="8.5.8", upgrades_from=["8.4.0"])
     channel = Channel.objects.create(slug="old", name="Old", default_release=former)
@@ -104,12 +104,12 @@ def test_invalid_older_row_can_be_renamed_or_hidden_but_must_be_fixed_to_become_
 
     assert not change(site, size, brokers=1, replication_factor=1, is_offered="on")
     assert not change(site, region, domain="a.example", is_open="on")
-    assert (PlanType.objects.get(pk="new").brokers, Region.objects.get(pk="new").domain) == (1, "a.example")
+    assert (Size.objects.get(pk="new").nodes, Region.objects.get(pk="new").domain) == (1, "a.example")
 
 
 def test_a_row_in_use_keeps_its_layout_and_cannot_be_deleted(site, cluster):
-    assert "domain" not in opened(site, page_of(cluster.region))
-    assert "partitions" not in opened(site, page_of(cluster.plan_type))
+    assert "domain" not in initial_form_data(site, page_of(cluster.region))
+    assert "partitions" not in initial_form_data(site, page_of(cluster.plan_type))
     assert "memory_mib" in change(site, cluster.plan_type, memory_mib=1)
     for row in (cluster.region, cluster.plan_type, cluster.channel, *Release.objects.all(), *Plan.objects.all()):
         assert delete(site, row) == 403, row

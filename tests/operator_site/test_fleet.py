@@ -12,20 +12,20 @@ from django.test.utils import CaptureQueriesContext
 from django.urls import reverse
 
 from provisioning import selectors, services
+from provisioning.enums import PauseReason
 from provisioning.models import (
     Cluster,
     Region,
     Release,
 )
-from provisioning.states import Hold
 from tenants.admin.display import page_of
 from tenants.models import (
     AuditEvent,
 )
 from tests.factories import make_organization
 from tests.operator_site.pages import page
-from tests.provisioning.conftest import ask, make_clusters
-from tests.provisioning.helpers import fresh, made, turn, turn_until_rest
+from tests.provisioning.conftest import cluster_request, make_clusters
+from tests.provisioning.helpers import create_healthy, reconcile_now, reconcile_until_idle, reloaded
 
 pytestmark = pytest.mark.django_db
 
@@ -35,12 +35,15 @@ def sections(site):
 
 
 def test_idle_fleet_needs_no_attention(site, alice, region):
-    suspended, deleted = made(alice, ask(name="a")), made(alice, ask(name="b"))
+    suspended, deleted = (
+        create_healthy(alice, cluster_request(name="a")),
+        create_healthy(alice, cluster_request(name="b")),
+    )
     services.suspend_cluster(actor=alice.actor, cluster_id=suspended.pk)
     services.request_deletion(actor=alice.actor, cluster_id=deleted.pk, purge=False)
-    turn_until_rest(suspended)
-    turn(deleted, 4)
-    made(alice, ask())
+    reconcile_until_idle(suspended)
+    reconcile_now(deleted, 4)
+    create_healthy(alice, cluster_request())
 
     assert not sections(site)
     assert not site.get("/operator/provisioning/operation/?unfinished=yes&_facets=1").context["cl"].result_count
@@ -53,7 +56,7 @@ def test_idle_fleet_needs_no_attention(site, alice, region):
 def test_each_concern_counts_its_clusters_and_links_to_them(site, acorn, region):
     concerns = {
         "Unhealthy": {"was_healthy": True},
-        "Paused": {"hold": Hold.SET_BACK},
+        "Paused": {"hold": PauseReason.STALE_DATABASE},
         "Backup overdue": {"backup_every_hours": 1, "created_at": Now() - timedelta(hours=3)},
         "Behind their channel": {"channel": "next"},
         "On a former engine": {"release": Release.objects.create(version="8.5.8")},
@@ -62,7 +65,7 @@ def test_each_concern_counts_its_clusters_and_links_to_them(site, acorn, region)
     Cluster.objects.filter(pk=ahead.pk).update(release="1.0.1")
     for row, fields in zip(rows, concerns.values(), strict=True):
         Cluster.objects.filter(pk=row.pk).update(**fields)
-    Region.objects.filter(pk="pretend").update(max_clusters=6, maintenance_since=Now(), silent_since=Now())
+    Region.objects.filter(pk="pretend").update(max_clusters=6, maintenance_since=Now(), unreachable_since=Now())
 
     found = sections(site)
 
@@ -94,7 +97,7 @@ def test_query_count_does_not_grow_with_clusters(site, region):
         for _ in range(organizations):
             first, *_ = make_clusters(make_organization(), 3)
             first.operations.create(organization=first.organization, kind="resize", spec_generation=1, error_code="x")
-        Cluster.objects.update(was_healthy=True, hold=Hold.SET_BACK, channel="next")
+        Cluster.objects.update(was_healthy=True, pause_reason=PauseReason.STALE_DATABASE, channel="next")
         with CaptureQueriesContext(connection) as queries:
             page(site, "index")
             for name in ("provisioning_operation", "provisioning_cluster", "tenants_organization"):
@@ -121,13 +124,13 @@ def test_operator_retries_and_cancels_on_behalf_of_the_owner(site, operator, clu
     assert event.actor_label == operator.email
 
     assert "permanently deleted" in site.get(cancel).text
-    assert fresh(cluster).lifecycle == "running"
+    assert reloaded(cluster).lifecycle == "running"
     site.post(cancel)
     assert cluster.operations.get(kind="delete").actor_kind == "operator"
 
 
 def test_cluster_page_links_to_owner_and_related_rows(site, alice, cluster):
-    made(alice, ask(name="other"))
+    create_healthy(alice, cluster_request(name="other"))
     text = site.get(page_of(cluster)).text
     assert alice.user.email in text
     lists = re.findall(rf'href="([^"]+={cluster.pk})"', text)
@@ -135,10 +138,10 @@ def test_cluster_page_links_to_owner_and_related_rows(site, alice, cluster):
 
 
 def test_preview_shows_last_recorded_action_without_kubernetes_permissions(site, alice, region, settings, tmp_path):
-    cluster = made(alice, ask())
+    cluster = create_healthy(alice, cluster_request())
     services.suspend_cluster(actor=alice.actor, cluster_id=cluster.pk)
-    Cluster.objects.update(hold=Hold.SET_BACK)
-    turn(cluster)
+    Cluster.objects.update(pause_reason=PauseReason.STALE_DATABASE)
+    reconcile_now(cluster)
     settings.KUBECONFIG_DIR = tmp_path
     Region.objects.filter(pk="pretend").update(backend="kubernetes")
 
@@ -148,5 +151,5 @@ def test_preview_shows_last_recorded_action_without_kubernetes_permissions(site,
 
     services.resume_cluster(actor=alice.actor, cluster_id=cluster.pk)
     assert "no worker has observed" in page(site, "provisioning_cluster_preview", cluster.pk)
-    turn(cluster)
+    reconcile_now(cluster)
     assert "could not observe the cluster either" in page(site, "provisioning_cluster_preview", cluster.pk)

@@ -15,17 +15,17 @@ from django.test.utils import CaptureQueriesContext
 from django.urls import reverse
 
 from billing.models import Subscription
+from provisioning.enums import OrphanState, PauseReason
 from provisioning.models import (
     Channel,
     Cluster,
     Installation,
-    Leftover,
     Operation,
+    Orphan,
     Region,
     Release,
 )
-from provisioning.services import installation, leftovers
-from provisioning.states import Hold, LeftoverState
+from provisioning.services import orphans, stale_database
 from tenants.models import (
     AuditEvent,
     Credential,
@@ -37,8 +37,8 @@ from tenants.models import (
 )
 from tests.conftest import WebClient
 from tests.factories import Person
-from tests.operator_site.pages import note_find, opened, page
-from tests.provisioning.pretend import PretendRegion
+from tests.operator_site.pages import initial_form_data, make_orphan, page
+from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import put_on_former_engine
 
 pytestmark = pytest.mark.django_db
@@ -101,7 +101,7 @@ def test_clusters_can_be_filtered_by_condition(site: WebClient, cluster: Cluster
     assert 'fp-good">Not stalled' in page(site, "provisioning_cluster_change", cluster.pk)
 
 
-def test_preview_shows_steps_without_executing_them(site: WebClient, cluster: Cluster, region: PretendRegion) -> None:
+def test_preview_shows_steps_without_executing_them(site: WebClient, cluster: Cluster, region: FakeRegion) -> None:
     text = page(site, "provisioning_cluster_preview", cluster.pk)
     assert "Make the engine release ready" in text
     assert "Wait until the engine reports every partition healthy" in text
@@ -124,7 +124,7 @@ def test_reconcile_now_makes_the_cluster_due_and_is_audited(site: WebClient, ope
 
 def test_catalogue_change_is_audited_with_old_and_new_values(site: WebClient, operator: User, cluster: Cluster) -> None:
     url = reverse("admin:provisioning_region_change", args=["pretend"])
-    response = site.post(url, opened(site, url) | {"name": "Pretended", "max_clusters": 10, "is_open": ""})
+    response = site.post(url, initial_form_data(site, url) | {"name": "Pretended", "max_clusters": 10, "is_open": ""})
     assert response.status_code == 302, response.content.decode()
     assert Region.objects.get(slug="pretend").is_open is False
     event = AuditEvent.objects.get(action="operator.region.changed", target_id="pretend")
@@ -138,18 +138,18 @@ def test_saving_a_form_keeps_concurrent_changes(
 ) -> None:
     def update_concurrently(region: Region) -> None:
         """Update the row after the form has read it and before the form saves it."""
-        Region.objects.filter(pk="pretend").update(placed=8, silence="It is on fire.")
+        Region.objects.filter(pk="pretend").update(cluster_count=8, unreachable_reason="It is on fire.")
 
     monkeypatch.setattr(Region, "clean", update_concurrently)
     url = reverse("admin:provisioning_region_change", args=["pretend"])
     assert 'name="initial-is_open"' in page(site, "provisioning_region_change", "pretend")
-    form = opened(site, url)
+    form = initial_form_data(site, url)
     Region.objects.filter(pk="pretend").update(is_open=False, max_clusters=9)
     response = site.post(url, form | {"name": "Pretended"})
     assert response.status_code == 302, response.content.decode()
     region = Region.objects.get(pk="pretend")
     assert (region.name, region.is_open, region.max_clusters) == ("Pretended", False, 9)
-    assert (region.placed, region.silence) == (8, "It is on fire.")
+    assert (region.cluster_count, region.unreachable_reason) == (8, "It is on fire.")
     event = AuditEvent.objects.get(action="operator.region.changed", target_id="pretend")
     assert event.changes == {"name": ["Pretend", "Pretended"]}
 
@@ -157,7 +157,7 @@ def test_saving_a_form_keeps_concurrent_changes(
 def test_saving_a_form_keeps_concurrently_added_releases(site: WebClient, cluster: Cluster) -> None:
     channel = Channel.objects.get(slug="stable")
     url = reverse("admin:provisioning_channel_change", args=["stable"])
-    form = opened(site, url)
+    form = initial_form_data(site, url)
     fresh = Release.objects.exclude(channels=channel).first()
     assert fresh is not None
     channel.releases.add(fresh)
@@ -244,9 +244,9 @@ def test_a_mistyped_release_is_refused(site: WebClient) -> None:
     assert site.post(url, {"version": "1.0.7", "upgrades_from": "1.0.0, 1.0.1"}).status_code == 302
 
 
-def test_channel_releases_are_audited_by_version(site: WebClient, region: PretendRegion) -> None:
+def test_channel_releases_are_audited_by_version(site: WebClient, region: FakeRegion) -> None:
     url = reverse("admin:provisioning_channel_change", args=["stable"])
-    assert site.post(url, opened(site, url) | {"releases": ["1.0.0", "1.0.1"]}).status_code == 302
+    assert site.post(url, initial_form_data(site, url) | {"releases": ["1.0.0", "1.0.1"]}).status_code == 302
     event = AuditEvent.objects.get(action="operator.channel.changed", target_id="stable")
     assert event.changes == {"releases": [["1.0.0"], ["1.0.0", "1.0.1"]]}
 
@@ -286,7 +286,7 @@ def event_of(action: str) -> AuditEvent:
 def test_paused_cluster_is_shown_filtered_and_unpaused(site: WebClient, operator: User, cluster: Cluster) -> None:
     url = reverse("admin:provisioning_cluster_changelist")
     assert "Unpause cluster" not in page(site, "provisioning_cluster_change", cluster.pk)
-    Cluster.objects.filter(pk=cluster.pk).update(hold=Hold.SET_BACK, due_at=None)
+    Cluster.objects.filter(pk=cluster.pk).update(pause_reason=PauseReason.STALE_DATABASE, due_at=None)
     for query, is_found in (("any", True), ("set_back", True), ("unexplained", False)):
         assert (str(cluster.pk) in site.get(f"{url}?hold={query}").content.decode()) is is_found
     assert "Paused (stale database)" in page(site, "provisioning_cluster_change", cluster.pk)
@@ -294,7 +294,7 @@ def test_paused_cluster_is_shown_filtered_and_unpaused(site: WebClient, operator
     assert site.get(unpause).status_code == 405
     site.post(unpause)
     cluster.refresh_from_db()
-    assert (cluster.hold, cluster.due_at is not None) == ("", True)
+    assert (cluster.pause_reason, cluster.due_at is not None) == ("", True)
     event = event_of("operator.cluster.released")
     assert (event.actor_label, event.changes) == (operator.email, {"hold": ["set_back", ""]})
     assert "was not paused" in site.post(unpause, follow=True).content.decode()
@@ -302,10 +302,8 @@ def test_paused_cluster_is_shown_filtered_and_unpaused(site: WebClient, operator
     assert site.post(reverse("admin:provisioning_cluster_unpause", args=[uuid4()])).status_code == 404
 
 
-def test_orphan_is_adopted_after_a_preview(
-    site: WebClient, operator: User, alice: Person, region: PretendRegion
-) -> None:
-    entry = note_find(alice)
+def test_orphan_is_adopted_after_a_preview(site: WebClient, operator: User, alice: Person, region: FakeRegion) -> None:
+    entry = make_orphan(alice)
     text = page(site, "provisioning_leftover_change", entry.pk)
     assert "a running engine" in text
     assert "Adopting recreates this cluster record" in text
@@ -332,9 +330,9 @@ def test_orphan_is_adopted_after_a_preview(
     ],
 )
 def test_orphan_that_cannot_be_adopted_shows_the_reason(
-    site: WebClient, alice: Person, region: PretendRegion, manifest: dict[str, str], message: str
+    site: WebClient, alice: Person, region: FakeRegion, manifest: dict[str, str], message: str
 ) -> None:
-    entry = note_find(alice, **manifest)
+    entry = make_orphan(alice, **manifest)
     text = page(site, "provisioning_leftover_change", entry.pk)
     assert message in text
     assert "Adopt cluster" not in text
@@ -343,20 +341,20 @@ def test_orphan_that_cannot_be_adopted_shows_the_reason(
     assert not Cluster.objects.filter(pk=entry.cluster_id).exists()
 
 
-def test_operator_deletes_an_orphan(site: WebClient, operator: User, alice: Person, region: PretendRegion) -> None:
-    entry = note_find(alice)
+def test_operator_deletes_an_orphan(site: WebClient, operator: User, alice: Person, region: FakeRegion) -> None:
+    entry = make_orphan(alice)
     assert "This cannot be undone" in page(site, "provisioning_leftover_change", entry.pk)
     response = site.post(reverse("admin:provisioning_leftover_remove", args=[entry.pk]), follow=True)
     assert "as soon as the region allows" in response.content.decode()
     entry.refresh_from_db()
-    assert entry.state == LeftoverState.REMOVING
+    assert entry.state == OrphanState.REMOVING
     assert event_of("operator.leftover.removal_requested").actor_label == operator.email
     assert site.post(reverse("admin:provisioning_leftover_remove", args=[uuid4()])).status_code == 404
 
 
-def test_closed_orphans_are_hidden_by_default(site: WebClient, alice: Person, region: PretendRegion) -> None:
-    entry = note_find(alice)
-    leftovers.note_gone(entry)
+def test_closed_orphans_are_hidden_by_default(site: WebClient, alice: Person, region: FakeRegion) -> None:
+    entry = make_orphan(alice)
+    orphans.record_removed(entry)
     url = reverse("admin:provisioning_leftover_changelist")
     assert str(entry.cluster_id) not in site.get(url).content.decode()
     assert str(entry.cluster_id) in site.get(f"{url}?ended=yes").content.decode()
@@ -377,7 +375,7 @@ def test_stale_database_is_reported_and_acknowledged(site: WebClient, operator: 
         "created_at": "z",
         "revoked_at": "",
     }
-    installation.set_back({"beat": 99, "credentials": [lost]})
+    stale_database.mark_stale({"beat": 99, "credentials": [lost]})
     text = page(site, "provisioning_installation_change", row.pk)
     assert "Stale: a region" in text
     assert "lost-client" in text
@@ -385,13 +383,13 @@ def test_stale_database_is_reported_and_acknowledged(site: WebClient, operator: 
     assert site.get(acknowledge).status_code == 405
     site.post(acknowledge)
     row.refresh_from_db()
-    assert row.set_back_at is None
+    assert row.stale_since is None
     assert event_of("operator.installation.acknowledged").actor_label == operator.email
     cluster.refresh_from_db()
-    assert cluster.hold == Hold.SET_BACK, "a cluster that differs must stay paused"
+    assert cluster.pause_reason == PauseReason.STALE_DATABASE, "a cluster that differs must stay paused"
 
 
-def test_installation_page_works_before_its_row_exists(site: WebClient, region: PretendRegion) -> None:
+def test_installation_page_works_before_its_row_exists(site: WebClient, region: FakeRegion) -> None:
     page(site, "provisioning_installation_changelist")
     assert site.post(reverse("admin:provisioning_installation_acknowledge")).status_code == 404
 
@@ -399,7 +397,7 @@ def test_installation_page_works_before_its_row_exists(site: WebClient, region: 
 def test_backups_orphans_and_installation_are_read_only(site: WebClient, alice: Person, cluster: Cluster) -> None:
     for name, row in (
         ("backup", cluster.backups.get()),
-        ("leftover", Leftover.objects.latest("found_at")),
+        ("leftover", Orphan.objects.latest("found_at")),
         ("installation", Installation.objects.get()),
     ):
         assert site.post(reverse(f"admin:provisioning_{name}_change", args=[row.pk]), {"state": "x"}).status_code == 403
@@ -408,8 +406,8 @@ def test_backups_orphans_and_installation_are_read_only(site: WebClient, alice: 
 
 def test_missing_cluster_is_shown_without_actions(site: WebClient, cluster: Cluster) -> None:
     Cluster.objects.filter(pk=cluster.pk).update(was_healthy=True, created_at=Now() - timedelta(days=1))
-    leftovers.note_missing(cluster.region, [])
-    entry = Leftover.objects.get(cluster_id=cluster.pk)
+    orphans.record_missing(cluster.region, [])
+    entry = Orphan.objects.get(cluster_id=cluster.pk)
     assert f"Missing cluster {cluster.pk}" in page(site, "provisioning_leftover_changelist")
     shown = page(site, "provisioning_leftover_change", entry.pk)
     assert "none of its resources were found" in shown

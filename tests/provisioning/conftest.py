@@ -15,26 +15,26 @@ from django.db.models.functions import Now
 from pytest_django.plugin import DjangoDbBlocker
 
 from billing.models import Subscription
-from provisioning import executor, reconciler, wakeups
-from provisioning.absence import Absence
-from provisioning.models import Backup, Channel, Cluster, Operation, PlanType, Region
+from provisioning import executor, reconciler, workqueue
+from provisioning.models import Backup, Channel, Cluster, Operation, Region, Size
+from provisioning.outage import DatabaseOutage
 from provisioning.spec import ClusterRequest
 from tenants.models import Audience, Organization
 from tests.factories import Person, make_person
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.shared_region import SharedRegion
 
 
 @pytest.fixture(autouse=True)
-def database_is_there(monkeypatch: pytest.MonkeyPatch) -> None:
+def reset_outage(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keep another test's database outage from hiding a worker crash in this one."""
-    monkeypatch.setattr(reconciler, "_outage", Absence(reconciler.FORGIVING_SECONDS))
+    monkeypatch.setattr(reconciler, "_outage", DatabaseOutage(reconciler.OUTAGE_GRACE_SECONDS))
 
 
 @pytest.fixture
-def region(db: None) -> Iterator[PretendRegion]:
+def region(db: None) -> Iterator[FakeRegion]:
     """An in-memory region with the slug `pretend`."""
-    fake = PretendRegion()
+    fake = FakeRegion()
     executor.BACKENDS["pretend"] = lambda _slug: fake
     executor.backend_of.cache_clear()
     Region.objects.create(slug="pretend", name="Pretend", backend="pretend", domain="pretend.example")
@@ -44,9 +44,9 @@ def region(db: None) -> Iterator[PretendRegion]:
 
 
 @pytest.fixture
-def nothing_else(region: PretendRegion) -> Iterator[None]:
+def fake_local_region(region: FakeRegion) -> Iterator[None]:
     """Replace the local region, whose record holds sequence numbers from tests that were rolled back."""
-    local, other = executor.BACKENDS["local"], PretendRegion()
+    local, other = executor.BACKENDS["local"], FakeRegion()
     executor.BACKENDS["local"] = lambda _slug: other
     executor.backend_of.cache_clear()
     yield
@@ -58,21 +58,21 @@ def nothing_else(region: PretendRegion) -> Iterator[None]:
 def committed(django_db_setup: None, django_db_blocker: DjangoDbBlocker) -> Iterator[Person]:
     """A member of a committed organization. Its rows remain after the test, but none is due."""
     with django_db_blocker.unblock():
-        see_everything()
+        use_system_role()
         person = make_person()
         yield person
         Cluster.objects.filter(organization=person.organization).update(due_at=None)
         connection.close()
 
 
-def see_everything() -> None:
+def use_system_role() -> None:
     """Act as the system on this thread's connection, until it is closed."""
     with connection.cursor() as cursor:
         cursor.execute("SET ROLE flowplane_system")
 
 
 @pytest.fixture
-def slow_to_connect(monkeypatch: pytest.MonkeyPatch) -> None:
+def long_connect_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     """Allow for a hundred threads that connect at once, which takes far longer than a single connection."""
     monkeypatch.setitem(connection.settings_dict["OPTIONS"], "connect_timeout", 120)  # all threads share them
 
@@ -83,7 +83,7 @@ def shared(committed: Person, tmp_path: Path) -> Iterator[SharedRegion]:
     folder = tmp_path / f"shared-{uuid4().hex[:8]}"
     folder.mkdir()
     Cluster.objects.update(due_at=None)
-    forget_messages()
+    purge_queue()
     row = Region.objects.create(slug=folder.name, name="Shared", backend="shared", domain="shared.example")
     yield SharedRegion(folder)
     Backup.objects.filter(cluster__region=row).delete()
@@ -92,17 +92,17 @@ def shared(committed: Person, tmp_path: Path) -> Iterator[SharedRegion]:
     row.delete()
 
 
-def messages() -> int:
+def queue_length() -> int:
     """Return the number of messages waiting in the broker."""
     with current_app.connection_for_read() as connected:
         channel: Any = connected.default_channel  # the stubs lack the Redis-specific channel
         return int(channel.client.llen(current_app.conf.task_default_queue))
 
 
-def forget_messages() -> None:
+def purge_queue() -> None:
     """Drop all messages and clear the pending flag."""
     current_app.control.purge()
-    wakeups.hear()
+    workqueue.clear_pending()
 
 
 def put_on_plan(person: Person, slug: str) -> None:
@@ -114,7 +114,7 @@ def make_clusters(
     organization: Organization, number: int, *, region: str = "pretend", due_seconds_ago: float | None = 1.0
 ) -> list[Cluster]:
     """Create clusters without operations, the most overdue first. With `due_seconds_ago=None`, none is due."""
-    size, channel = PlanType.objects.get(slug="small"), Channel.objects.get(slug="stable")
+    size, channel = Size.objects.get(slug="small"), Channel.objects.get(slug="stable")
     audiences = Audience.objects.bulk_create(Audience(organization=organization) for _ in range(number))
     rows = [
         Cluster(
@@ -124,7 +124,7 @@ def make_clusters(
             name=f"cluster {audience.pk}",
             stage="dev",
             region_id=region,
-            plan_type=size,
+            size=size,
             channel=channel,
             release=channel.default_release,
             partitions=1,
@@ -135,7 +135,7 @@ def make_clusters(
     return Cluster.objects.bulk_create(rows)
 
 
-def ask(**overrides: Any) -> ClusterRequest:
+def cluster_request(**overrides: Any) -> ClusterRequest:
     """Return a request for a small cluster in the in-memory region."""
     fields = {
         "name": "orders",

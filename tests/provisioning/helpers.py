@@ -16,29 +16,29 @@ from django.db.models.functions import Now
 
 from common.errors import ControlPlaneError
 from provisioning import reconciler, selectors, services
-from provisioning.models import Backup, Cluster, Operation
-from provisioning.states import (
+from provisioning.enums import (
     OPEN_STATES,
     BackupState,
 )
+from provisioning.models import Backup, Cluster, Operation
 from tenants.actor import Actor, PrincipalKind
 from tests.factories import Person
-from tests.provisioning.conftest import see_everything
+from tests.provisioning.conftest import use_system_role
 
 OPERATOR = Actor(kind=PrincipalKind.OPERATOR, principal_id="op", label="operator@example.com")
 
 
-def turn(cluster: Cluster, times: int = 1) -> None:
+def reconcile_now(cluster: Cluster, times: int = 1) -> None:
     for _ in range(times):
         make_due(cluster)
-        reconciler.turn(cluster.pk)
+        reconciler.reconcile_once(cluster.pk)
 
 
-def turn_until_rest(cluster: Cluster, *, most: int = 30) -> None:
+def reconcile_until_idle(cluster: Cluster, *, limit: int = 30) -> None:
     """Reconcile as a worker would, skipping all delays, until no operation is in progress."""
-    for _ in range(most):
+    for _ in range(limit):
         make_due(cluster)
-        if not reconciler.turn(cluster.pk) and not cluster.operations.filter(state__in=OPEN_STATES).exists():
+        if not reconciler.reconcile_once(cluster.pk) and not cluster.operations.filter(state__in=OPEN_STATES).exists():
             return
 
 
@@ -47,32 +47,32 @@ def make_due(cluster: Cluster) -> None:
     Cluster.objects.filter(pk=cluster.pk).update(due_at=past, start_after=F("start_after") - timedelta(minutes=10))
 
 
-def latest(cluster: Cluster, person: Person) -> selectors.OperationView:
+def latest_operation(cluster: Cluster, person: Person) -> selectors.OperationDetail:
     row = Operation.objects.filter(cluster=cluster).latest("created_at")
     return selectors.operation(person.actor, row.pk)
 
 
-def made(person: Person, request: Any) -> Cluster:
+def create_healthy(person: Person, request: Any) -> Cluster:
     cluster = services.create_cluster(actor=person.actor, request=request).cluster
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
     cluster.refresh_from_db()
     assert cluster.was_healthy
     return cluster
 
 
-def backed_up(person: Person, cluster: Cluster) -> Backup:
+def create_backup(person: Person, cluster: Cluster) -> Backup:
     services.back_up_cluster(actor=person.actor, cluster_id=cluster.pk)
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
     return Backup.objects.filter(cluster=cluster, state=BackupState.COMPLETED).latest("number")
 
 
-def refusal(change: Callable[..., Any], **arguments: Any) -> ControlPlaneError:
+def expect_error(change: Callable[..., Any], **arguments: Any) -> ControlPlaneError:
     with pytest.raises(ControlPlaneError) as caught:
         change(**arguments)
     return caught.value
 
 
-def fresh(cluster: Cluster) -> Cluster:
+def reloaded(cluster: Cluster) -> Cluster:
     return Cluster.objects.get(pk=cluster.pk)
 
 
@@ -83,7 +83,7 @@ def race(changes: list[Callable[[], object]]) -> list[ControlPlaneError | None]:
 
     def run(change: Callable[[], object]) -> None:
         try:
-            see_everything()
+            use_system_role()
             gate.wait(timeout=120)
             change()
             results.append(None)

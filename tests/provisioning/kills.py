@@ -21,11 +21,11 @@ from django.db.models import F
 from django.db.models.functions import Now
 
 from provisioning import executor, planner, reconciler, services
+from provisioning.enums import OPEN_STATES
 from provisioning.models import Backup, Cluster, Operation
-from provisioning.services import TurnOutcome
-from provisioning.states import OPEN_STATES
+from provisioning.services import ReconcileResult
 from tests.factories import Person
-from tests.provisioning.dying import is_killed_in
+from tests.provisioning.forking import is_killed_during
 from tests.provisioning.shared_region import SharedRegion
 
 # A reconciliation's action; None if nothing is left to do.
@@ -34,10 +34,10 @@ Step = planner.Action | None
 
 def step_of(action: Step) -> Step:
     """Normalize an action. Which of several concurrently starting nodes still need a start depends on timing."""
-    return replace(action, nodes=()) if isinstance(action, planner.StartEngine) else action
+    return replace(action, node_ids=()) if isinstance(action, planner.StartEngine) else action
 
 
-class Point(StrEnum):
+class KillPoint(StrEnum):
     """The point in a reconciliation at which the worker is killed."""
 
     BEFORE_CALL = "before_call"
@@ -55,7 +55,7 @@ class Owner(Protocol):
     def create(self, **overrides: Any) -> Operation:
         """Request a new cluster."""
 
-    def backed_up(self, **overrides: Any) -> Backup:
+    def create_backup(self, **overrides: Any) -> Backup:
         """Create a cluster and return its only backup."""
 
     def healthy(self, **overrides: Any) -> Cluster:
@@ -64,49 +64,49 @@ class Owner(Protocol):
     def run(self, cluster: Cluster) -> Cluster:
         """Reconcile until nothing is left to do."""
 
-    def ask(self, service: Callable[..., Operation], cluster: Cluster, **arguments: Any) -> Operation:
+    def request_change(self, service: Callable[..., Operation], cluster: Cluster, **arguments: Any) -> Operation:
         """Request a change by calling a service."""
 
 
 def from_healthy(
     service: Callable[..., Operation], size: str = "small", **arguments: Any
 ) -> Callable[[Owner], Operation]:
-    return lambda owner: owner.ask(service, owner.healthy(plan_type=size), **arguments)
+    return lambda owner: owner.request_change(service, owner.healthy(plan_type=size), **arguments)
 
 
-def resumption(owner: Owner) -> Operation:
+def request_resume(owner: Owner) -> Operation:
     cluster = owner.healthy()
-    owner.ask(services.suspend_cluster, cluster)
-    return owner.ask(services.resume_cluster, owner.run(cluster))
+    owner.request_change(services.suspend_cluster, cluster)
+    return owner.request_change(services.resume_cluster, owner.run(cluster))
 
 
 def deletion_after_window(owner: Owner) -> Operation:
-    operation = owner.ask(services.request_deletion, owner.healthy())
+    operation = owner.request_change(services.request_deletion, owner.healthy())
     Cluster.objects.filter(pk=operation.cluster_id).update(delete_after=Now())
     return operation
 
 
-def shrinking(owner: Owner) -> Operation:
-    return owner.ask(services.resize_cluster, owner.healthy(plan_type="resilient-4"), plan_type="resilient")
+def request_scale_down(owner: Owner) -> Operation:
+    return owner.request_change(services.resize_cluster, owner.healthy(plan_type="resilient-4"), plan_type="resilient")
 
 
-def restoring(size: str) -> Callable[[Owner], Operation]:
+def restore_scenario(size: str) -> Callable[[Owner], Operation]:
     def start(owner: Owner) -> Operation:
-        backup = owner.backed_up(plan_type=size)
-        return owner.ask(services.restore_backup, backup.cluster, backup_id=backup.pk)
+        backup = owner.create_backup(plan_type=size)
+        return owner.request_change(services.restore_backup, backup.cluster, backup_id=backup.pk)
 
     return start
 
 
-def copying(owner: Owner) -> Operation:
-    return owner.create(name="copy", from_backup=owner.backed_up().pk)
+def request_clone(owner: Owner) -> Operation:
+    return owner.create(name="copy", from_backup=owner.create_backup().pk)
 
 
-def drilling(owner: Owner) -> Operation:
-    return services.drill_backup(actor=owner.person.actor, backup_id=owner.backed_up().pk)
+def request_drill(owner: Owner) -> Operation:
+    return services.drill_backup(actor=owner.person.actor, backup_id=owner.create_backup().pk)
 
 
-def facts_of(region: SharedRegion, cluster_id: UUID) -> dict[str, Any]:
+def region_state_of(region: SharedRegion, cluster_id: UUID) -> dict[str, Any]:
     """Return a cluster's state in the region, without the fields that depend on the number of attempts."""
     state = region.read()
     former = {"former": state.former_engines[cluster_id]} if cluster_id in state.former_engines else {}
@@ -114,49 +114,49 @@ def facts_of(region: SharedRegion, cluster_id: UUID) -> dict[str, Any]:
     if cluster is None:
         return former
     kept = {field.name: getattr(cluster, field.name) for field in fields(cluster) if field.name not in _HISTORY}
-    nodes = {node_id: (node.running, node.release, node.former) for node_id, node in cluster.brokers.items()}
+    nodes = {node_id: (node.running, node.release, node.previous) for node_id, node in cluster.nodes.items()}
     return {**kept, **former, "brokers": nodes, "endpoint": bool(cluster.endpoint), "restored": len(cluster.restored)}
 
 
 _HISTORY = ("starts", "last_exit", "backups", "card")
 
 
-NOTHING = services.TurnOutcome(None, None)
+NO_RESULT = services.ReconcileResult(None, None)
 
 
-def take_turn(cluster_id: UUID) -> services.TurnOutcome:
+def reconcile_next(cluster_id: UUID) -> services.ReconcileResult:
     """Reconcile the cluster once in this process, and return the result."""
-    results: list[services.TurnOutcome] = []
-    record = services.record_turn
+    results: list[services.ReconcileResult] = []
+    record = services.record_reconciliation
 
-    def capture(inputs: Any, result: services.TurnOutcome) -> None:
+    def capture(inputs: Any, result: services.ReconcileResult) -> None:
         results.append(result)
         record(inputs, result)
 
-    let_come(cluster_id)
-    with patch.object(services, "record_turn", capture):
-        reconciler.turn(cluster_id)
-    return results[0] if results else NOTHING
+    skip_delays(cluster_id)
+    with patch.object(services, "record_reconciliation", capture):
+        reconciler.reconcile_once(cluster_id)
+    return results[0] if results else NO_RESULT
 
 
-def let_come(cluster_id: UUID) -> None:
+def skip_delays(cluster_id: UUID) -> None:
     """Skip all delays before the next reconciliation, including a crashed worker's lease."""
     past = Now() - timedelta(seconds=1)
     rows = Cluster.objects.filter(pk=cluster_id, deleted_at=None)
     rows.update(due_at=past, lease_expires_at=None, start_after=F("start_after") - timedelta(minutes=10))
 
 
-def die_in_turn(cluster_id: UUID, point: Point) -> None:
+def reconcile_and_crash(cluster_id: UUID, point: KillPoint) -> None:
     """Reconcile once in a process that is killed at this point."""
-    assert turn_or_die(cluster_id, point), "the worker was not killed"
+    assert reconcile_or_crash(cluster_id, point), "the worker was not killed"
 
 
 @contextmanager
-def _kill_at(point_of: Callable[[Any], Point | None], report: Callable[[Any], object]) -> Iterator[None]:
+def _kill_at(point_of: Callable[[Any], KillPoint | None], report: Callable[[Any], object]) -> Iterator[None]:
     """Kill this process at the point that `point_of` returns for an action, after reporting the action."""
-    execute, record = executor.execute, services.record_turn
+    execute, record = executor.execute, services.record_reconciliation
 
-    def run_or_kill(action: Any, before: Point, after: Point, do: Callable[[], Any]) -> Any:
+    def run_or_kill(action: Any, before: KillPoint, after: KillPoint, do: Callable[[], Any]) -> Any:
         point = point_of(action)
         if point not in (before, after):
             return do()
@@ -167,12 +167,19 @@ def _kill_at(point_of: Callable[[Any], Point | None], report: Callable[[Any], ob
         return None
 
     def patched_execute(action: Any, *arguments: Any, **kwargs: Any) -> Any:
-        return run_or_kill(action, Point.BEFORE_CALL, Point.AFTER_CALL, lambda: execute(action, *arguments, **kwargs))
+        return run_or_kill(
+            action, KillPoint.BEFORE_CALL, KillPoint.AFTER_CALL, lambda: execute(action, *arguments, **kwargs)
+        )
 
-    def patched_record(inputs: Any, result: services.TurnOutcome) -> Any:
-        return run_or_kill(result.action, Point.BEFORE_RECORD, Point.AFTER_RECORD, lambda: record(inputs, result))
+    def patched_record(inputs: Any, result: services.ReconcileResult) -> Any:
+        return run_or_kill(
+            result.action, KillPoint.BEFORE_RECORD, KillPoint.AFTER_RECORD, lambda: record(inputs, result)
+        )
 
-    with patch.object(executor, "execute", patched_execute), patch.object(services, "record_turn", patched_record):
+    with (
+        patch.object(executor, "execute", patched_execute),
+        patch.object(services, "record_reconciliation", patched_record),
+    ):
         yield
 
 
@@ -182,7 +189,7 @@ def act_as_system() -> None:
         cursor.execute("SET ROLE flowplane_system")
 
 
-def turn_or_die(cluster_id: UUID, point: Point, action: type = object) -> bool:
+def reconcile_or_crash(cluster_id: UUID, point: KillPoint, action: type = object) -> bool:
     """Reconcile once in a process that is killed at `point` if the action has this type. Return whether it was.
 
     This is for regions whose timing decides the number of reconciliations.
@@ -190,7 +197,7 @@ def turn_or_die(cluster_id: UUID, point: Point, action: type = object) -> bool:
     return _is_killed(cluster_id, lambda planned: point if isinstance(planned, action) else None)
 
 
-def turn_among_deaths(cluster_id: UUID, points: Mapping[Step, Point]) -> list[Step]:
+def reconcile_with_kill_points(cluster_id: UUID, points: Mapping[Step, KillPoint]) -> list[Step]:
     """Reconcile once in a process that is killed if its step is in `points`. Return that step if it was killed."""
     reader, writer = os.pipe()
     try:
@@ -207,24 +214,24 @@ def turn_among_deaths(cluster_id: UUID, points: Mapping[Step, Point]) -> list[St
 
 
 def _is_killed(
-    cluster_id: UUID, point_of: Callable[[Any], Point | None], report: Callable[[Any], object] = lambda _: None
+    cluster_id: UUID, point_of: Callable[[Any], KillPoint | None], report: Callable[[Any], object] = lambda _: None
 ) -> bool:
     def reconcile() -> None:
         act_as_system()
         with _kill_at(point_of, report):
-            reconciler.turn(cluster_id)
+            reconciler.reconcile_once(cluster_id)
 
-    let_come(cluster_id)
+    skip_delays(cluster_id)
     connection.close()
     try:
-        return is_killed_in(reconcile)
+        return is_killed_during(reconcile)
     finally:
         act_as_system()
 
 
-def is_over(result: TurnOutcome, cluster: Cluster) -> bool:
+def is_finished(result: ReconcileResult, cluster: Cluster) -> bool:
     """Return whether nothing is left to do."""
-    return isinstance(result.action, planner.CloseCluster) or (result.action is None and not is_busy(cluster))
+    return isinstance(result.action, planner.FinishDeletion) or (result.action is None and not is_busy(cluster))
 
 
 def is_busy(cluster: Cluster) -> bool:

@@ -23,12 +23,12 @@ from functools import cache
 from typing import NamedTuple
 
 
-class Wish(IntEnum):
+class Desired(IntEnum):
     """The desired state: one engine, no engine, or a deleted cluster that is never reconciled again."""
 
-    RUN = 0
-    REST = 1
-    GONE = 2
+    RUNNING = 0
+    SUSPENDED = 1
+    DELETED = 2
 
 
 class Due(IntEnum):
@@ -52,7 +52,7 @@ class Stage(IntEnum):
     """A worker's position in a reconciliation. Between any two, it can crash, stall or interleave with others."""
 
     IDLE = 0
-    LOOKING = 1
+    POLLING = 1
     CLAIMED = 2
     OBSERVED = 3
     CHECKED = 4
@@ -66,16 +66,16 @@ class Worker(NamedTuple):
     stage: Stage = Stage.IDLE
     epoch: int = 0
     turn: int = 0
-    wish: Wish = Wish.RUN
+    wish: Desired = Desired.RUNNING
     is_current: bool = False
     saw_engine: bool = False
     was_refused: bool = False
     has_begun: bool = False
 
     @property
-    def is_content(self) -> bool:
+    def saw_desired_state(self) -> bool:
         """Whether its observation matches the desired state. For a deleted cluster, it then closes the row."""
-        return self.saw_engine == (self.wish is Wish.RUN)
+        return self.saw_engine == (self.wish is Desired.RUNNING)
 
 
 class State(NamedTuple):
@@ -84,7 +84,7 @@ class State(NamedTuple):
     due: Due = Due.NOW
     lease: Lease = Lease.FREE
     epoch: int = 1
-    wish: Wish = Wish.RUN
+    wish: Desired = Desired.RUNNING
     is_closed: bool = False
     is_done: bool = False
     engines: int = 0
@@ -113,7 +113,9 @@ class State(NamedTuple):
     @property
     def has_converged(self) -> bool:
         """Whether the engine is as desired, the operation is completed, and the watch has no event pending."""
-        is_as_desired = self.engines == int(self.wish is Wish.RUN) and self.is_closed == (self.wish is Wish.GONE)
+        is_as_desired = self.engines == int(self.wish is Desired.RUNNING) and self.is_closed == (
+            self.wish is Desired.DELETED
+        )
         return self.is_done and is_as_desired and not self.is_unseen_change
 
 
@@ -142,7 +144,7 @@ class Step(NamedTuple):
     after: State
 
 
-MOST_MESSAGES = 2
+MAX_MESSAGES = 2
 
 
 def steps(state: State, rules: Rules) -> Iterator[Step]:
@@ -162,7 +164,7 @@ def steps(state: State, rules: Rules) -> Iterator[Step]:
 
 def _environment_steps(state: State, rules: Rules) -> Iterator[Step]:
     if state.wishes_left and not state.is_closed:
-        for wish in Wish:
+        for wish in Desired:
             if wish is not state.wish:
                 yield Step("person", True, _accept(state, wish, rules))
     if state.deaths_left and state.engines:
@@ -173,11 +175,11 @@ def _environment_steps(state: State, rules: Rules) -> Iterator[Step]:
     if state.due is Due.LATER:
         yield Step("time", False, state._replace(due=Due.NOW))
     if state.lease is Lease.HELD:
-        is_stalled = any(w.stage > Stage.LOOKING and w.epoch == state.epoch for w in state.workers)
+        is_stalled = any(w.stage > Stage.POLLING and w.epoch == state.epoch for w in state.workers)
         yield Step("time", is_stalled, state._replace(lease=Lease.EXPIRED))
 
 
-def _accept(state: State, wish: Wish, rules: Rules) -> State:
+def _accept(state: State, wish: Desired, rules: Rules) -> State:
     workers = tuple(worker._replace(is_current=False) for worker in state.workers)
     changed = state._replace(
         wish=wish,
@@ -204,13 +206,13 @@ def _enqueue(state: State, rules: Rules) -> State:
 def _notify(state: State, rules: Rules) -> State:
     if state.is_ringing or not rules.has_broker:
         return state
-    return state._replace(is_ringing=True, messages=min(MOST_MESSAGES, state.messages + 1))
+    return state._replace(is_ringing=True, messages=min(MAX_MESSAGES, state.messages + 1))
 
 
 def _message_steps(state: State) -> Iterator[Step]:
     if state.messages:
         yield Step("broker", True, state._replace(messages=state.messages - 1))
-        if state.messages < MOST_MESSAGES:
+        if state.messages < MAX_MESSAGES:
             yield Step("broker", True, state._replace(messages=state.messages + 1))
     if state.is_ringing:
         yield Step("flag", True, state._replace(is_ringing=False))  # the flag may expire at any time
@@ -226,16 +228,16 @@ def _worker_steps(state: State, index: int, worker: Worker, rules: Rules) -> Ite
             if not rules.has_broker:
                 yield (
                     "clock" if state.is_claimable else "late message",
-                    _with_worker(state, index, Worker(Stage.LOOKING)),
+                    _with_worker(state, index, Worker(Stage.POLLING)),
                 )
                 return
             if state.messages:
                 flag = state.is_ringing and not rules.bell_falls_before_look
                 received = state._replace(messages=state.messages - 1, is_ringing=flag)
-                yield actor, _with_worker(received, index, Worker(Stage.LOOKING))
+                yield actor, _with_worker(received, index, Worker(Stage.POLLING))
             if state.is_claimable:
-                yield "clock", _with_worker(state, index, Worker(Stage.LOOKING))
-        case Stage.LOOKING:
+                yield "clock", _with_worker(state, index, Worker(Stage.POLLING))
+        case Stage.POLLING:
             yield actor, _claim(state, index, rules)
         case Stage.CLAIMED:
             observed = worker._replace(stage=Stage.OBSERVED, saw_engine=state.engines > 0)
@@ -266,7 +268,7 @@ def _claim(state: State, index: int, rules: Rules) -> State:
 
 def _plan(state: State, index: int, worker: Worker, rules: Rules) -> State:
     """Plan from the observation, then act. Acting is atomic unless the fence is checked outside the lock."""
-    if worker.is_content and not (worker.wish is Wish.GONE and rules.closing_raises_fence):
+    if worker.saw_desired_state and not (worker.wish is Desired.DELETED and rules.closing_raises_fence):
         return _with_worker(state, index, worker._replace(stage=Stage.ACTED))
     if not rules.has_fence or rules.checks_fence_under_lock:
         return _act(state, index, worker, rules)
@@ -283,7 +285,7 @@ def _act(state: State, index: int, worker: Worker, rules: Rules) -> State:
     if worker.turn < state.acted:
         state = state._replace(broken="an older claim acted after a newer one")
     engines = state.engines
-    if worker.wish is not Wish.RUN:
+    if worker.wish is not Desired.RUNNING:
         engines = 0
     elif not engines or not rules.looks_for_engine_under_lock:
         engines += 1
@@ -297,12 +299,12 @@ def _act(state: State, index: int, worker: Worker, rules: Rules) -> State:
         # A running watch sees every change, whatever caused it.
         is_unseen_change=state.is_unseen_change or engines != state.engines,
     )
-    return _with_worker(acted, index, worker._replace(stage=Stage.ACTED, has_begun=not worker.is_content))
+    return _with_worker(acted, index, worker._replace(stage=Stage.ACTED, has_begun=not worker.saw_desired_state))
 
 
 def _record(state: State, index: int, worker: Worker, rules: Rules) -> State:
     """Release the lease and poll again. A worker continues until nothing is due."""
-    polling = Worker(Stage.LOOKING)
+    polling = Worker(Stage.POLLING)
     if rules.record_checks_epoch and worker.epoch != state.epoch:
         return _with_worker(state, index, polling)
     if worker.turn < state.recorded or worker.epoch != state.epoch:
@@ -312,7 +314,7 @@ def _record(state: State, index: int, worker: Worker, rules: Rules) -> State:
     is_enqueued = rules.record_keeps_wake_ups and (
         state.is_due if rules.record_keeps_what_is_due else state.due is Due.NOW
     )
-    is_closed = is_finished and worker.wish is Wish.GONE
+    is_closed = is_finished and worker.wish is Desired.DELETED
     recorded = state._replace(
         due=Due.NEVER if is_closed else Due.NOW if is_enqueued else Due.NEVER if is_finished else Due.LATER,
         lease=Lease.FREE,
@@ -353,7 +355,7 @@ def _renumbered(workers: tuple[Worker, ...], epoch: int, fence: int, turns: int,
 
 
 @dataclass
-class Explored:
+class StateGraph:
     """All reachable states and their transitions.
 
     Attributes:
@@ -377,15 +379,15 @@ class Explored:
 
 
 def explore(
-    start: State, rules: Rules, *, allows: Callable[[Step], bool] = lambda _: True, is_patient: bool = True
-) -> Explored:
+    start: State, rules: Rules, *, allows: Callable[[Step], bool] = lambda _: True, is_exhaustive: bool = True
+) -> StateGraph:
     """Search breadth-first along the allowed steps. Unless `is_exhaustive`, stop at the first broken state."""
     start = _canonical(start, start.workers)
-    graph = Explored({}, {start: None})
+    graph = StateGraph({}, {start: None})
     # One object for each state, not for each step that leads there: less memory, and quicker to compare.
     known = {start: start}
     frontier = [start]
-    while frontier and (is_patient or not any(state.broken for state in frontier)):
+    while frontier and (is_exhaustive or not any(state.broken for state in frontier)):
         next_frontier: list[State] = []
         for state in frontier:
             graph.steps[state] = possible = []
@@ -399,7 +401,7 @@ def explore(
     return graph
 
 
-def cannot_converge(explored: Explored) -> list[State]:
+def cannot_converge(explored: StateGraph) -> list[State]:
     """Return the states from which no path leads to convergence."""
     before: dict[State, list[State]] = {}
     for state, after in explored.steps.items():
@@ -415,7 +417,7 @@ def cannot_converge(explored: Explored) -> list[State]:
     return [state for state in explored.steps if state not in reached and not state.broken]
 
 
-def may_never_converge(explored: Explored) -> State | None:
+def may_never_converge(explored: StateGraph) -> State | None:
     """Return a state from which a fair schedule without further faults loops or stops without converging.
 
     In a fair schedule, an actor that is always enabled eventually acts. A cycle can therefore repeat forever only if

@@ -7,17 +7,17 @@ from typing import Any
 from django.db.models.functions import Now
 
 from provisioning.conditions import to_json
-from provisioning.models import Backup, Cluster, Operation, Release
-from provisioning.states import (
+from provisioning.enums import (
     OPEN_STATES,
     BackupReason,
     BackupState,
     Condition,
+    ConditionStatus,
     ConditionType,
     OperationState,
     StepState,
-    Truth,
 )
+from provisioning.models import Backup, Cluster, Operation, Release
 
 _HEALTHY_CONDITIONS = (ConditionType.ACCEPTED, ConditionType.APPLIED, ConditionType.AVAILABLE, ConditionType.UP_TO_DATE)
 
@@ -25,7 +25,8 @@ _HEALTHY_CONDITIONS = (ConditionType.ACCEPTED, ConditionType.APPLIED, ConditionT
 def make_healthy(cluster: Cluster) -> Cluster:
     """Mark a cluster as converged and its open operation as completed."""
     conditions = [
-        Condition(kind, Truth.TRUE, "Well", observed_generation=cluster.spec_generation) for kind in _HEALTHY_CONDITIONS
+        Condition(kind, ConditionStatus.TRUE, "Well", observed_generation=cluster.spec_generation)
+        for kind in _HEALTHY_CONDITIONS
     ]
     Cluster.objects.filter(pk=cluster.pk).update(
         conditions=to_json(conditions), was_healthy=True, observed_generation=cluster.spec_generation
@@ -52,12 +53,12 @@ def make_backup(cluster: Cluster, /, **overrides: Any) -> Backup:
     fields: dict[str, Any] = {
         "organization_id": cluster.organization_id,
         "number": 1 + Backup.objects.filter(cluster=cluster).count(),
-        "reason": BackupReason.ASKED_FOR.value,
+        "reason": BackupReason.MANUAL.value,
         "state": BackupState.COMPLETED.value,
         "release_id": cluster.release_id,
-        "brokers": cluster.plan_type.brokers,
+        "brokers": cluster.size.nodes,
         "partitions": cluster.partitions,
-        "replication_factor": cluster.plan_type.replication_factor,
+        "replication_factor": cluster.size.replication_factor,
         "finished_at": Now(),
         **overrides,
     }

@@ -27,14 +27,14 @@ from uuid import UUID
 
 from provisioning.backends.base import ClusterBackend
 from provisioning.spec import DesiredCluster, ObservedCluster
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.fake_region import FakeRegion
 
 FOLDER_VARIABLE = "SHARED_REGION_FOLDER"
 CHECKOUT = Path(__file__).resolve().parents[2]
 
 
 @dataclass
-class Plan:
+class FaultPlan:
     """Faults for the processes that call the region.
 
     Attributes:
@@ -43,8 +43,8 @@ class Plan:
         slow_seconds: the duration of each observation.
     """
 
-    deadly: dict[UUID, int] = field(default_factory=dict)
-    is_deadly_once: bool = False
+    crash_signals: dict[UUID, int] = field(default_factory=dict)
+    crashes_once: bool = False
     slow_seconds: float = 0.0
 
 
@@ -55,12 +55,12 @@ class SharedRegion:
         self.folder = folder
 
     @contextmanager
-    def opened(self) -> Iterator[PretendRegion]:
+    def opened(self) -> Iterator[FakeRegion]:
         """Yield the region's state under an exclusive lock, and save it afterwards."""
         with (self.folder / "lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             file = self.folder / "region"
-            region = pickle.loads(file.read_bytes()) if file.exists() else PretendRegion()
+            region = pickle.loads(file.read_bytes()) if file.exists() else FakeRegion()
             try:
                 yield region
             finally:
@@ -69,29 +69,29 @@ class SharedRegion:
                 unfinished.rename(file)
 
     @property
-    def plan(self) -> Plan:
+    def plan(self) -> FaultPlan:
         """The injected faults."""
         file = self.folder / "plan"
-        plan: Plan = pickle.loads(file.read_bytes()) if file.exists() else Plan()
+        plan: FaultPlan = pickle.loads(file.read_bytes()) if file.exists() else FaultPlan()
         return plan
 
-    def expect(self, plan: Plan) -> None:
+    def inject_faults(self, plan: FaultPlan) -> None:
         """Set the faults for all processes."""
         (self.folder / "plan").write_bytes(pickle.dumps(plan))
 
-    def deaths(self) -> list[UUID]:
+    def crashes(self) -> list[UUID]:
         """Return the ids of the clusters that crashed a process, in order."""
         file = self.folder / "crashes"
         return [UUID(line) for line in file.read_text().split()] if file.exists() else []
 
-    def read(self) -> PretendRegion:
+    def read(self) -> FakeRegion:
         """Return the region's current state."""
         with self.opened() as region:
             return region
 
     def __getattr__(self, verb: str) -> Any:
         """Forward every other method to the stored region."""
-        if not callable(getattr(PretendRegion, verb, None)):
+        if not callable(getattr(FakeRegion, verb, None)):
             raise AttributeError(verb)
 
         def call(*arguments: Any, **kwargs: Any) -> Any:
@@ -123,22 +123,22 @@ class SharedRegion:
             time.sleep(0.2)
             yield from ()
 
-    def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
+    def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         self._crash_if_planned(desired.cluster_id)
         with self.opened() as region:
-            region.start(desired, nodes, epoch=epoch)
+            region.start(desired, nodes, fencing_token=fencing_token)
 
     def _crash_if_planned(self, cluster_id: UUID) -> None:
         plan = self.plan
-        number = plan.deadly.get(cluster_id)
-        if number is not None and not (plan.is_deadly_once and cluster_id in self.deaths()):
+        number = plan.crash_signals.get(cluster_id)
+        if number is not None and not (plan.crashes_once and cluster_id in self.crashes()):
             with (self.folder / "crashes").open("a") as file:
                 file.write(f"{cluster_id}\n")
             os.kill(os.getpid(), number)
             time.sleep(60)  # wait for the signal
 
 
-def spawn(what: str, folder: Path, *, log: Path) -> subprocess.Popen[bytes]:
+def spawn(program: str, folder: Path, *, log: Path) -> subprocess.Popen[bytes]:
     """Start a worker, clock or watch process with its production database role and the region in `folder`."""
     environment = {
         **os.environ,
@@ -147,7 +147,7 @@ def spawn(what: str, folder: Path, *, log: Path) -> subprocess.Popen[bytes]:
     }
     with log.open("ab") as output:
         return subprocess.Popen(
-            [sys.executable, "-m", "tests.provisioning.shared_region", what],
+            [sys.executable, "-m", "tests.provisioning.shared_region", program],
             cwd=CHECKOUT,
             env=environment,
             stdout=output,
@@ -155,7 +155,7 @@ def spawn(what: str, folder: Path, *, log: Path) -> subprocess.Popen[bytes]:
         )
 
 
-def end(process: subprocess.Popen[bytes]) -> None:
+def kill_process(process: subprocess.Popen[bytes]) -> None:
     """Kill a child process and reap it."""
     process.kill()
     process.wait(timeout=30)

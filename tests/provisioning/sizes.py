@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from dataclasses import asdict
 
-from provisioning.catalogue import PlanTypeEntry
-from provisioning.models import PlanType
+from provisioning.catalogue import SizeEntry
+from provisioning.models import Size
 
 LARGER_SIZES = (
-    PlanTypeEntry("medium", "Medium", 1, 3, 1, memory_mib=1024, disk_mib=2048),
-    PlanTypeEntry("resilient", "Resilient", 3, 3, 3, memory_mib=768, disk_mib=2048),
-    PlanTypeEntry("resilient-4", "Resilient, four brokers", 4, 3, 3, memory_mib=768, disk_mib=2048),
-    PlanTypeEntry("large", "Large", 3, 6, 3, memory_mib=1536, disk_mib=8192),
+    SizeEntry("medium", "Medium", 1, 3, 1, memory_mib=1024, disk_mib=2048),
+    SizeEntry("resilient", "Resilient", 3, 3, 3, memory_mib=768, disk_mib=2048),
+    SizeEntry("resilient-4", "Resilient, four brokers", 4, 3, 3, memory_mib=768, disk_mib=2048),
+    SizeEntry("large", "Large", 3, 6, 3, memory_mib=1536, disk_mib=8192),
 )
 
 
-def offer_larger_sizes() -> None:
+def add_larger_sizes() -> None:
     """Add these sizes to the catalogue."""
     for size in LARGER_SIZES:
-        PlanType.objects.get_or_create(slug=size.slug, defaults=asdict(size))
+        Size.objects.get_or_create(slug=size.slug, defaults=asdict(size))

@@ -11,13 +11,13 @@ from provisioning.spec import (
     DesiredRelease,
     DesiredSize,
     Lifecycle,
-    ObservedBroker,
     ObservedCluster,
+    ObservedNode,
     ReleaseState,
 )
 
 RELEASE = DesiredRelease("1.0.0")
-SIZE = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=1024)
+SIZE = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=1024)
 
 
 def desired(lifecycle: Lifecycle = Lifecycle.RUNNING, *, audience: str = "a/1", **overrides: Any) -> DesiredCluster:
@@ -26,7 +26,7 @@ def desired(lifecycle: Lifecycle = Lifecycle.RUNNING, *, audience: str = "a/1", 
 
 
 DIGEST = desired().digest
-WELL = ObservedBroker(0, running=True, digest=DIGEST, release="1.0.0", answers=True, healthy=True)
-HEALTHY = ObservedCluster(exists=True, brokers=(WELL,), available=True, release=ReleaseState.READY)
-STOPPED = ObservedCluster(exists=True, brokers=(ObservedBroker(0, digest=DIGEST),), release=ReleaseState.READY)
+HEALTHY_NODE = ObservedNode(0, running=True, digest=DIGEST, release="1.0.0", responds=True, healthy=True)
+HEALTHY = ObservedCluster(exists=True, nodes=(HEALTHY_NODE,), available=True, release=ReleaseState.READY)
+STOPPED = ObservedCluster(exists=True, nodes=(ObservedNode(0, digest=DIGEST),), release=ReleaseState.READY)
 NOTHING = ObservedCluster()

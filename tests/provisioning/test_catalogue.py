@@ -3,8 +3,8 @@ from __future__ import annotations
 import pytest
 from django.core.management import call_command
 
-from provisioning.catalogue import CHANNELS, PLAN_TYPES, RELEASES
-from provisioning.models import Channel, PlanType, Release
+from provisioning.catalogue import CHANNELS, RELEASES, SIZES
+from provisioning.models import Channel, Release, Size
 from provisioning.spec import is_managed
 from tests.provisioning.helpers import migrate_catalogue
 
@@ -24,43 +24,41 @@ def test_channels_and_upgrade_paths_name_releases_that_exist() -> None:
 
 
 def test_sizes_are_consistent() -> None:
-    for size in PLAN_TYPES:
+    for size in SIZES:
         assert size.heap_mib < size.memory_mib
-        assert size.replication_factor <= size.brokers
+        assert size.replication_factor <= size.nodes
         assert size.partitions >= 1
 
 
 @pytest.mark.django_db
-@pytest.mark.usefixtures("nothing_else")
+@pytest.mark.usefixtures("fake_local_region")
 def test_a_size_added_by_an_upgrade_starts_disabled() -> None:
-    was_offered = set(PlanType.objects.filter(is_offered=True).exclude(slug="single-4g").values_list("slug", flat=True))
-    PlanType.objects.filter(slug="single-4g").delete()
+    was_offered = set(Size.objects.filter(is_offered=True).exclude(slug="single-4g").values_list("slug", flat=True))
+    Size.objects.filter(slug="single-4g").delete()
     call_command("bootstrap")
-    assert not PlanType.objects.get(slug="single-4g").is_offered
-    assert set(PlanType.objects.filter(is_offered=True).values_list("slug", flat=True)) == was_offered
+    assert not Size.objects.get(slug="single-4g").is_offered
+    assert set(Size.objects.filter(is_offered=True).values_list("slug", flat=True)) == was_offered
 
 
 def offered_sizes() -> dict[str, tuple[str, int, int]]:
-    return {size.slug: (size.name, size.memory_mib, size.disk_mib) for size in PlanType.objects.filter(is_offered=True)}
+    return {size.slug: (size.name, size.memory_mib, size.disk_mib) for size in Size.objects.filter(is_offered=True)}
 
 
 @pytest.mark.django_db
 def test_a_migrated_catalogue_offers_the_sizes_of_a_new_installation() -> None:
-    PlanType.objects.filter(slug__in=("micro", "single-4g")).delete()
+    Size.objects.filter(slug__in=("micro", "single-4g")).delete()
     migrate_catalogue()
-    assert offered_sizes() == {size.slug: (size.name, size.memory_mib, size.disk_mib) for size in PLAN_TYPES}
+    assert offered_sizes() == {size.slug: (size.name, size.memory_mib, size.disk_mib) for size in SIZES}
 
 
 @pytest.mark.django_db
 def test_the_migration_keeps_what_operators_named_or_added() -> None:
     former = Release.objects.create(version="8.5.9")
     Channel.objects.create(slug="frozen", name="Frozen", default_release=former).releases.add(former)
-    PlanType.objects.filter(slug="micro").update(name="Our own", memory_mib=500)
-    PlanType.objects.filter(slug="medium").update(name="Gold")
-    PlanType.objects.filter(slug="small-plus").update(is_offered=False)
-    PlanType.objects.create(
-        slug="xl", name="XL", brokers=5, partitions=5, replication_factor=3, memory_mib=9, disk_mib=9
-    )
+    Size.objects.filter(slug="micro").update(name="Our own", memory_mib=500)
+    Size.objects.filter(slug="medium").update(name="Gold")
+    Size.objects.filter(slug="small-plus").update(is_offered=False)
+    Size.objects.create(slug="xl", name="XL", nodes=5, partitions=5, replication_factor=3, memory_mib=9, disk_mib=9)
 
     migrate_catalogue()
 
@@ -74,7 +72,7 @@ def test_the_migration_keeps_what_operators_named_or_added() -> None:
 
 
 @pytest.mark.django_db
-@pytest.mark.usefixtures("nothing_else")
+@pytest.mark.usefixtures("fake_local_region")
 def test_an_older_installation_gets_one_warning_about_unused_fields(caplog: pytest.LogCaptureFixture) -> None:
     call_command("bootstrap")
     assert "no effect" not in caplog.text

@@ -15,11 +15,8 @@ from django.db.models.functions import Now
 from django.utils import timezone
 
 from common.errors import NotFound, Temporary
-from provisioning import reconciler, selectors, services, verdicts, wakeups
-from provisioning.errors import NoCapacity, RegionUnreachable, ReleaseUnavailable
-from provisioning.models import Backup, Channel, Cluster, Leftover, Operation, Region, Release
-from provisioning.services import leftovers, schedules
-from provisioning.states import (
+from provisioning import reconciler, selectors, services, verdicts, workqueue
+from provisioning.enums import (
     BackupReason,
     BackupState,
     OperationKind,
@@ -28,51 +25,64 @@ from provisioning.states import (
     StepKind,
     StepState,
 )
+from provisioning.errors import NoCapacity, RegionUnreachable, ReleaseUnavailable
+from provisioning.models import Backup, Channel, Cluster, Operation, Orphan, Region, Release
+from provisioning.services import orphans, schedules
 from provisioning.verdicts import Verdict
 from tenants.paging import Page
 from tests.factories import Person
-from tests.provisioning.conftest import ask
-from tests.provisioning.helpers import backed_up, fresh, latest, made, make_due, refusal, turn_until_rest
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_region import FakeRegion
+from tests.provisioning.helpers import (
+    create_backup,
+    create_healthy,
+    expect_error,
+    latest_operation,
+    make_due,
+    reconcile_until_idle,
+    reloaded,
+)
 
 pytestmark = pytest.mark.django_db
 PAGE = Page(limit=50)
 
 
 @pytest.fixture
-def three(alice: Person, region: PretendRegion) -> Cluster:
+def three_nodes(alice: Person, region: FakeRegion) -> Cluster:
     """A healthy three-node cluster on 1.0.0, in a channel that also has 1.0.1."""
-    return made(alice, ask(name="three", plan_type="resilient", channel="next", release="1.0.0"))
+    return create_healthy(alice, cluster_request(name="three", plan_type="resilient", channel="next", release="1.0.0"))
 
 
 @pytest.fixture
-def healthy(alice: Person, region: PretendRegion) -> Cluster:
+def healthy(alice: Person, region: FakeRegion) -> Cluster:
     """A healthy single-node cluster on 1.0.0."""
-    return made(alice, ask(channel="next", release="1.0.0"))
+    return create_healthy(alice, cluster_request(channel="next", release="1.0.0"))
 
 
 # --- size -------------------------------------------------------------------------------------------------------------
 
 
-def test_scaling_up_starts_and_joins_the_new_node(alice: Person, three: Cluster, region: PretendRegion) -> None:
+def test_scaling_up_starts_and_joins_the_new_node(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
     region.calls.clear()
-    services.resize_cluster(actor=alice.actor, cluster_id=three.pk, plan_type="resilient-4")
-    turn_until_rest(three)
+    services.resize_cluster(actor=alice.actor, cluster_id=three_nodes.pk, size="resilient-4")
+    reconcile_until_idle(three_nodes)
     assert region.verbs() == ["start", "rescale", "rebalance"]
-    assert region.clusters[three.pk].members == (0, 1, 2, 3)
-    operation = latest(three, alice)
+    assert region.clusters[three_nodes.pk].members == (0, 1, 2, 3)
+    operation = latest_operation(three_nodes, alice)
     assert operation.state is OperationState.SUCCEEDED
     assert {step.state for step in operation.steps} == {StepState.DONE}
 
 
-def test_scaling_down_rescales_before_removing_the_node(alice: Person, three: Cluster, region: PretendRegion) -> None:
-    services.resize_cluster(actor=alice.actor, cluster_id=three.pk, plan_type="resilient-4")
-    turn_until_rest(three)
+def test_scaling_down_rescales_before_removing_the_node(
+    alice: Person, three_nodes: Cluster, region: FakeRegion
+) -> None:
+    services.resize_cluster(actor=alice.actor, cluster_id=three_nodes.pk, size="resilient-4")
+    reconcile_until_idle(three_nodes)
     region.calls.clear()
-    services.resize_cluster(actor=alice.actor, cluster_id=three.pk, plan_type="resilient")
-    turn_until_rest(three)
+    services.resize_cluster(actor=alice.actor, cluster_id=three_nodes.pk, size="resilient")
+    reconcile_until_idle(three_nodes)
     assert region.verbs() == ["rescale", "retire"]
-    assert sorted(region.clusters[three.pk].brokers) == [0, 1, 2]
+    assert sorted(region.clusters[three_nodes.pk].nodes) == [0, 1, 2]
 
 
 @pytest.mark.parametrize(
@@ -85,276 +95,277 @@ def test_scaling_down_rescales_before_removing_the_node(alice: Person, three: Cl
 )
 def test_incremental_removal_is_not_stuck_after_many_attempts(
     alice: Person,
-    region: PretendRegion,
+    region: FakeRegion,
     monkeypatch: pytest.MonkeyPatch,
     verb: str,
     change: Callable[..., Operation],
     arguments: dict[str, Any],
 ) -> None:
-    cluster = made(
-        alice, ask(plan_type="resilient-4" if verb == "retire" else "small", channel="next", release="1.0.0")
+    cluster = create_healthy(
+        alice,
+        cluster_request(plan_type="resilient-4" if verb == "retire" else "small", channel="next", release="1.0.0"),
     )
     monkeypatch.setattr(region, verb, lambda *_, **__: False)
     # Only the attempt count is under test. On a busy machine, the elapsed time alone could give a "slow" verdict.
     monkeypatch.setattr(verdicts, "PRIORS", dict.fromkeys(verdicts.PRIORS, verdicts.Pace(median=600.0, p95=600.0)))
     change(actor=alice.actor, cluster_id=cluster.pk, **arguments)
-    turn_until_rest(cluster)
-    operation = latest(cluster, alice)
+    reconcile_until_idle(cluster)
+    operation = latest_operation(cluster, alice)
     assert next(step for step in operation.steps if step.state is StepState.RUNNING).attempts > 3
     assert operation.verdict is Verdict.PROGRESSING
 
 
 @pytest.mark.parametrize(
     ("is_watched", "seconds"),
-    [(False, reconciler.REMOVE_AGAIN_SECONDS), (True, reconciler.REMOVE_WATCHED_AGAIN_SECONDS)],
+    [(False, reconciler.REMOVE_RETRY_SECONDS), (True, reconciler.REMOVE_WATCHED_RETRY_SECONDS)],
 )
 def test_slow_removal_is_polled_at_the_removal_interval(
     alice: Person,
     healthy: Cluster,
-    region: PretendRegion,
+    region: FakeRegion,
     monkeypatch: pytest.MonkeyPatch,
     *,
     is_watched: bool,
     seconds: float,
 ) -> None:
     monkeypatch.setattr(region, "delete", lambda *_, **__: False)
-    monkeypatch.setattr(wakeups, "is_watched", lambda slug: is_watched and slug == healthy.region_id)
+    monkeypatch.setattr(workqueue, "is_watched", lambda slug: is_watched and slug == healthy.region_id)
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
     for _ in range(2):
         make_due(healthy)
-        assert not reconciler.turn(healthy.pk)
-        assert latest(healthy, alice).waits_for == "What there is of the cluster is being removed."
-        row = fresh(healthy)
+        assert not reconciler.reconcile_once(healthy.pk)
+        assert latest_operation(healthy, alice).waits_for == "What there is of the cluster is being removed."
+        row = reloaded(healthy)
         assert row.due_at is not None
-        assert row.seen_at is not None
-        delay = (row.due_at - row.seen_at).total_seconds()
+        assert row.observed_at is not None
+        delay = (row.due_at - row.observed_at).total_seconds()
         assert seconds <= delay < seconds + 20
 
 
 def test_resize_to_different_partitions_is_rejected_with_a_message(
-    alice: Person, three: Cluster, healthy: Cluster
+    alice: Person, three_nodes: Cluster, healthy: Cluster
 ) -> None:
-    error = refusal(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, plan_type="medium")
+    error = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, plan_type="medium")
     assert error.code == "path_blocked"
     assert "1 node with 3 partitions" in error.message
     assert "partitions and replicas are fixed" in error.message
-    error = refusal(services.resize_cluster, actor=alice.actor, cluster_id=three.pk, plan_type="small")
+    error = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=three_nodes.pk, plan_type="small")
     assert "3 nodes with 3 partitions, 3 replicas of each" in error.message
-    assert fresh(three).plan_type_id == "resilient"
+    assert reloaded(three_nodes).size_id == "resilient"
 
 
-def test_resize_without_capacity_can_be_cancelled(alice: Person, three: Cluster, region: PretendRegion) -> None:
+def test_resize_without_capacity_can_be_cancelled(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
     region.faults["start"] = [NoCapacity("Memory is short.")] * 9
-    operation = services.resize_cluster(actor=alice.actor, cluster_id=three.pk, plan_type="resilient-4")
-    make_due(three)
-    reconciler.turn(three.pk)
+    operation = services.resize_cluster(actor=alice.actor, cluster_id=three_nodes.pk, size="resilient-4")
+    make_due(three_nodes)
+    reconciler.reconcile_once(three_nodes.pk)
     assert selectors.operation(alice.actor, operation.pk).can_cancel
     services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
     region.faults.clear()
-    turn_until_rest(three)
-    assert fresh(three).plan_type_id == "resilient"
-    assert selectors.cluster(alice.actor, three.pk).phase is Phase.HEALTHY
+    reconcile_until_idle(three_nodes)
+    assert reloaded(three_nodes).size_id == "resilient"
+    assert selectors.cluster(alice.actor, three_nodes.pk).phase is Phase.HEALTHY
 
 
 # --- rolling restarts -------------------------------------------------------------------------------------------------
 
 
-def test_revoking_access_restarts_nodes_one_at_a_time(alice: Person, three: Cluster, region: PretendRegion) -> None:
+def test_revoking_access_restarts_nodes_one_at_a_time(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
     region.calls.clear()
-    operation = services.revoke_access(actor=alice.actor, cluster_id=three.pk)
+    operation = services.revoke_access(actor=alice.actor, cluster_id=three_nodes.pk)
     for _ in range(20):
-        make_due(three)
-        reconciler.turn(three.pk)
-        nodes = region.clusters[three.pk].brokers.values()
+        make_due(three_nodes)
+        reconciler.reconcile_once(three_nodes.pk)
+        nodes = region.clusters[three_nodes.pk].nodes.values()
         assert sum(node.running for node in nodes) >= 2
-        assert selectors.cluster(alice.actor, three.pk).is_available
+        assert selectors.cluster(alice.actor, three_nodes.pk).is_available
     assert region.verbs() == ["stop", "start"] * 3 + ["rebalance"]
     operation.refresh_from_db()
     assert operation.state == OperationState.SUCCEEDED
 
 
-def test_only_the_crashed_node_is_restarted(alice: Person, three: Cluster, region: PretendRegion) -> None:
+def test_only_the_crashed_node_is_restarted(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
     region.calls.clear()
-    region.kill(three.pk, node=1)
-    make_due(three)
-    reconciler.turn(three.pk)
+    region.kill(three_nodes.pk, node=1)
+    make_due(three_nodes)
+    reconciler.reconcile_once(three_nodes.pk)
     assert region.verbs() == ["start"]
-    assert selectors.cluster(alice.actor, three.pk).is_available
+    assert selectors.cluster(alice.actor, three_nodes.pk).is_available
 
 
 # --- upgrade ----------------------------------------------------------------------------------------------------------
 
 
-def test_an_upgrade_takes_a_backup_first(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_an_upgrade_takes_a_backup_first(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     region.calls.clear()
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     kinds = [StepKind(step.kind) for step in operation.steps.all()]
     assert kinds[0] is StepKind.TAKE_BACKUP
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     assert region.verbs() == ["back_up", "stop", "start", "let_go"]
-    assert region.clusters[healthy.pk].brokers[0].release == "1.0.1"
-    row = fresh(healthy)
-    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("1.0.1", None, False)
+    assert region.clusters[healthy.pk].nodes[0].release == "1.0.1"
+    row = reloaded(healthy)
+    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.0.1", None, False)
     backup = Backup.objects.get(cluster=healthy)
     assert (backup.state, backup.reason, backup.release_id) == ("completed", "before_upgrade", "1.0.0")
-    assert latest(healthy, alice).state is OperationState.SUCCEEDED
+    assert latest_operation(healthy, alice).state is OperationState.SUCCEEDED
 
 
 def test_previous_release_serves_until_the_backup_is_complete(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     region.slow = True
     services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     for _ in range(3):
         make_due(healthy)
-        reconciler.turn(healthy.pk)
+        reconciler.reconcile_once(healthy.pk)
     region.kill(healthy.pk)
     make_due(healthy)
-    reconciler.turn(healthy.pk)
-    assert region.clusters[healthy.pk].brokers[0].release == "1.0.0", "it was upgraded before its backup was complete"
+    reconciler.reconcile_once(healthy.pk)
+    assert region.clusters[healthy.pk].nodes[0].release == "1.0.0", "it was upgraded before its backup was complete"
 
 
 @pytest.mark.parametrize("cluster_fixture", ["healthy", "three"])
 def test_upgrade_rolls_back_when_the_new_release_crashes(
-    alice: Person, region: PretendRegion, cluster_fixture: str, request: pytest.FixtureRequest
+    alice: Person, region: FakeRegion, cluster_fixture: str, request: pytest.FixtureRequest
 ) -> None:
     cluster: Cluster = request.getfixturevalue(cluster_fixture)
     region.crashing_release = "1.0.1"
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=cluster.pk, release="1.0.1")
     for _ in range(40):
         make_due(cluster)
-        reconciler.turn(cluster.pk)
+        reconciler.reconcile_once(cluster.pk)
     operation.refresh_from_db()
     assert (operation.state, operation.error_code) == (OperationState.FAILED, "upgrade_failed")
     assert "goes back to 1.0.0" in operation.error_message
-    row = fresh(cluster)
-    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("1.0.0", None, False)
+    row = reloaded(cluster)
+    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.0.0", None, False)
     assert selectors.cluster(alice.actor, cluster.pk).phase is Phase.HEALTHY
-    nodes = region.clusters[cluster.pk].brokers.values()
+    nodes = region.clusters[cluster.pk].nodes.values()
     assert {node.release for node in nodes} == {"1.0.0"}
-    assert not any(node.former for node in nodes)
+    assert not any(node.previous for node in nodes)
 
 
 def test_rolling_upgrade_that_fails_midway_keeps_serving_and_can_be_retried(
-    alice: Person, three: Cluster, region: PretendRegion
+    alice: Person, three_nodes: Cluster, region: FakeRegion
 ) -> None:
-    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=three.pk, release="1.0.1")
-    while region.clusters[three.pk].brokers[2].release != "1.0.1":
-        make_due(three)
-        reconciler.turn(three.pk)
-    make_due(three)
-    reconciler.turn(three.pk)
+    operation = services.upgrade_cluster(actor=alice.actor, cluster_id=three_nodes.pk, release="1.0.1")
+    while region.clusters[three_nodes.pk].nodes[2].release != "1.0.1":
+        make_due(three_nodes)
+        reconciler.reconcile_once(three_nodes.pk)
+    make_due(three_nodes)
+    reconciler.reconcile_once(three_nodes.pk)
     region.crashing_release = "1.0.1"
     for _ in range(12):
-        make_due(three)
-        reconciler.turn(three.pk)
+        make_due(three_nodes)
+        reconciler.reconcile_once(three_nodes.pk)
     operation.refresh_from_db()
     assert (operation.state, operation.error_code) == (OperationState.FAILED, "upgrade_failed")
     assert "no way back but the backup" in operation.error_message
-    view = selectors.cluster(alice.actor, three.pk)
+    view = selectors.cluster(alice.actor, three_nodes.pk)
     assert view.is_available
-    assert view.row.former_release_id == "1.0.0"
+    assert view.row.previous_release_id == "1.0.0"
     assert not selectors.operation(alice.actor, operation.pk).can_cancel
     region.crashing_release = ""
     services.retry_operation(actor=alice.actor, operation_id=operation.pk)
-    turn_until_rest(three)
+    reconcile_until_idle(three_nodes)
     operation.refresh_from_db()
     assert operation.state == OperationState.SUCCEEDED
-    assert {node.release for node in region.clusters[three.pk].brokers.values()} == {"1.0.1"}
-    assert fresh(three).former_release_id is None
+    assert {node.release for node in region.clusters[three_nodes.pk].nodes.values()} == {"1.0.1"}
+    assert reloaded(three_nodes).previous_release_id is None
 
 
-def test_failed_backup_aborts_the_upgrade(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_failed_backup_aborts_the_upgrade(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     region.calls.clear()
     region.failing.add("backup")
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     for _ in range(5):
         make_due(healthy)
-        reconciler.turn(healthy.pk)
+        reconciler.reconcile_once(healthy.pk)
     operation.refresh_from_db()
     assert (operation.state, operation.error_code) == (OperationState.FAILED, "backup_failed")
-    assert fresh(healthy).release_id == "1.0.0"
+    assert reloaded(healthy).release_id == "1.0.0"
     assert region.verbs() == ["back_up"]
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
-    assert Leftover.objects.filter(cluster_id=healthy.pk, kind="backup").count() == 1
+    assert Orphan.objects.filter(cluster_id=healthy.pk, kind="backup").count() == 1
 
 
 def test_upgrade_deadline_applies_even_if_the_start_was_not_recorded(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     """For example, the worker crashed right after the start, and the engine keeps running but never gets healthy."""
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1", without_backup=True)
-    region.after["start"] = [Temporary("The response was lost.")]
-    while region.after["start"]:
-        region.slow = not region.clusters[healthy.pk].brokers[0].running
+    region.faults_after["start"] = [Temporary("The response was lost.")]
+    while region.faults_after["start"]:
+        region.slow = not region.clusters[healthy.pk].nodes[0].running
         make_due(healthy)
-        reconciler.turn(healthy.pk)
-    assert fresh(healthy).trial_ends_at is None
+        reconciler.reconcile_once(healthy.pk)
+    assert reloaded(healthy).rollout_deadline is None
     make_due(healthy)
-    reconciler.turn(healthy.pk)
-    assert fresh(healthy).trial_ends_at is not None
-    Cluster.objects.filter(pk=healthy.pk).update(trial_ends_at=Now() - timedelta(seconds=1))
+    reconciler.reconcile_once(healthy.pk)
+    assert reloaded(healthy).rollout_deadline is not None
+    Cluster.objects.filter(pk=healthy.pk).update(rollout_deadline=Now() - timedelta(seconds=1))
     make_due(healthy)
-    reconciler.turn(healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
     region.slow = False
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     operation.refresh_from_db()
     assert operation.error_code == "upgrade_failed"
-    assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
+    assert region.clusters[healthy.pk].nodes[0].release == "1.0.0"
 
 
-def test_upgrade_rolls_back_after_its_deadline(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_upgrade_rolls_back_after_its_deadline(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     for _ in range(3):
         make_due(healthy)
-        reconciler.turn(healthy.pk)
+        reconciler.reconcile_once(healthy.pk)
     region.slow = True
     for _ in range(3):
         make_due(healthy)
-        reconciler.turn(healthy.pk)
-    assert fresh(healthy).trial_ends_at is not None
-    Cluster.objects.filter(pk=healthy.pk).update(trial_ends_at=Now() - timedelta(seconds=1))
-    region.clusters[healthy.pk].brokers[0].healthy = False
-    Region.objects.filter(pk="pretend").update(silent_since=Now())
+        reconciler.reconcile_once(healthy.pk)
+    assert reloaded(healthy).rollout_deadline is not None
+    Cluster.objects.filter(pk=healthy.pk).update(rollout_deadline=Now() - timedelta(seconds=1))
+    region.clusters[healthy.pk].nodes[0].healthy = False
+    Region.objects.filter(pk="pretend").update(unreachable_since=Now())
     make_due(healthy)
-    reconciler.turn(healthy.pk)
-    assert fresh(healthy).release_id == "1.0.1", "no rollback until the deadline is extended by the region's outage"
-    Region.objects.filter(pk="pretend").update(silent_since=None)
+    reconciler.reconcile_once(healthy.pk)
+    assert reloaded(healthy).release_id == "1.0.1", "no rollback until the deadline is extended by the region's outage"
+    Region.objects.filter(pk="pretend").update(unreachable_since=None)
     make_due(healthy)
-    reconciler.turn(healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
     region.slow = False
     region.finish()
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     operation.refresh_from_db()
     assert operation.error_code == "upgrade_failed"
-    assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
+    assert region.clusters[healthy.pk].nodes[0].release == "1.0.0"
 
 
-def test_upgrade_can_be_cancelled_until_it_is_healthy(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_upgrade_can_be_cancelled_until_it_is_healthy(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     region.slow = True
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     make_due(healthy)
-    reconciler.turn(healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
     services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
     region.slow = False
     region.finish()
-    turn_until_rest(healthy)
-    row = fresh(healthy)
-    assert (row.release_id, row.former_release_id, row.is_on_trial) == ("1.0.0", None, False)
-    assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
+    reconcile_until_idle(healthy)
+    row = reloaded(healthy)
+    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.0.0", None, False)
+    assert region.clusters[healthy.pk].nodes[0].release == "1.0.0"
     assert Backup.objects.get(cluster=healthy).state == BackupState.FAILED
 
 
 def test_unavailable_release_keeps_the_cluster_on_the_previous_one(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     region.faults["stop"] = [ReleaseUnavailable("It is not installed.")]
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     operation.refresh_from_db()
     assert operation.error_code == "release_unavailable"
-    assert fresh(healthy).release_id == "1.0.0"
-    turn_until_rest(healthy)
+    assert reloaded(healthy).release_id == "1.0.0"
+    reconcile_until_idle(healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
@@ -381,89 +392,87 @@ def test_unsupported_upgrade_paths_are_rejected(
             healthy.spec_generation,
         )
         return
-    error = refusal(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release=release)
+    error = expect_error(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release=release)
     assert error.code == code
     assert message in error.message
 
 
-def test_downgrade_is_rejected(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_downgrade_is_rejected(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
-    turn_until_rest(healthy)
-    error = refusal(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release="1.0.0")
+    reconcile_until_idle(healthy)
+    error = expect_error(services.upgrade_cluster, actor=alice.actor, cluster_id=healthy.pk, release="1.0.0")
     assert "cannot be downgraded" in error.message
 
 
-def test_engine_changes_are_rejected_during_an_upgrade(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_engine_changes_are_rejected_during_an_upgrade(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     for change in (services.suspend_cluster, services.revoke_access, services.back_up_cluster):
-        assert refusal(change, actor=alice.actor, cluster_id=healthy.pk).code == "change_under_way"
-    resize = refusal(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, plan_type="small")
+        assert expect_error(change, actor=alice.actor, cluster_id=healthy.pk).code == "change_under_way"
+    resize = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, plan_type="small")
     assert resize.code == "change_under_way"
     services.update_cluster(actor=alice.actor, cluster_id=healthy.pk, name="renamed")
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
-    turn_until_rest(healthy)
-    assert fresh(healthy).deleted_at is not None
+    reconcile_until_idle(healthy)
+    assert reloaded(healthy).deleted_at is not None
 
 
-def test_unhealthy_cluster_cannot_be_backed_up_or_upgraded(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
+def test_unhealthy_cluster_cannot_be_backed_up_or_upgraded(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     arguments = {"actor": alice.actor, "cluster_id": healthy.pk}
-    assert refusal(services.back_up_cluster, **arguments).code == "not_available"
-    assert refusal(services.upgrade_cluster, **arguments, release="1.0.1").code == "not_available"
+    assert expect_error(services.back_up_cluster, **arguments).code == "not_available"
+    assert expect_error(services.upgrade_cluster, **arguments, release="1.0.1").code == "not_available"
 
 
 # --- backups ----------------------------------------------------------------------------------------------------------
 
 
-def test_a_backup_is_an_operation_of_one_step(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    backup = backed_up(alice, healthy)
-    assert (backup.brokers, backup.partitions, backup.release_id) == (1, 1, "1.0.0")
+def test_a_backup_is_an_operation_of_one_step(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
+    backup = create_backup(alice, healthy)
+    assert (backup.nodes, backup.partitions, backup.release_id) == (1, 1, "1.0.0")
     assert backup.finished_at is not None
-    operation = latest(healthy, alice)
+    operation = latest_operation(healthy, alice)
     assert (operation.kind, operation.state) == (OperationKind.BACK_UP, OperationState.SUCCEEDED)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_failed_backup_is_retried_with_a_new_number(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_failed_backup_is_retried_with_a_new_number(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     region.failing.add("backup")
     operation = services.back_up_cluster(actor=alice.actor, cluster_id=healthy.pk)
     for _ in range(3):
         make_due(healthy)
-        reconciler.turn(healthy.pk)
+        reconciler.reconcile_once(healthy.pk)
     view = selectors.operation(alice.actor, operation.pk)
     assert (view.state, view.error_code, view.can_retry) == (OperationState.FAILED, "backup_failed", True)
     region.failing.clear()
     services.retry_operation(actor=alice.actor, operation_id=operation.pk)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     first, second = Backup.objects.filter(cluster=healthy).order_by("number")
     assert (first.state, second.state) == (BackupState.FAILED, BackupState.COMPLETED)
     assert second.number > first.number
 
 
-def test_cancelled_backup_is_cleaned_up_after_a_delay(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_cancelled_backup_is_cleaned_up_after_a_delay(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     region.slow = True
     operation = services.back_up_cluster(actor=alice.actor, cluster_id=healthy.pk)
     make_due(healthy)
-    reconciler.turn(healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
     ended = services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
     assert (ended.pk, ended.state) == (operation.pk, OperationState.CANCELLED)
-    entry = Leftover.objects.get(cluster_id=healthy.pk)
+    entry = Orphan.objects.get(cluster_id=healthy.pk)
     assert entry.reference == str(Backup.objects.get(cluster=healthy).number)
-    assert leftovers.claim_due(5, ttl=timedelta(minutes=1)) == [], "the engine may still be writing it"
+    assert orphans.claim_due(5, ttl=timedelta(minutes=1)) == [], "the engine may still be writing it"
 
 
-def test_retention_keeps_the_newest_scheduled_backups(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    manual = backed_up(alice, healthy)
+def test_retention_keeps_the_newest_scheduled_backups(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
+    manual = create_backup(alice, healthy)
     services.update_cluster(actor=alice.actor, cluster_id=healthy.pk, backup_every_hours=1, backups_kept=2)
     rows = Backup.objects.filter(cluster=healthy, reason=BackupReason.SCHEDULED).order_by("number")
     for number in range(4):
         Cluster.objects.filter(pk=healthy.pk).update(backup_due_at=Now())
         assert schedules.start_due_backups() == 1
         assert schedules.start_due_backups() == 0, "a scheduled backup ran twice"
-        turn_until_rest(healthy)
+        reconcile_until_idle(healthy)
         if number == 1:
             rows.filter(pk=rows.latest("number").pk).update(verified_at=Now())
     states = [row.state for row in rows]
@@ -473,21 +482,21 @@ def test_retention_keeps_the_newest_scheduled_backups(alice: Person, healthy: Cl
 
 
 def test_worker_clock_skew_does_not_affect_ordering(
-    alice: Person, healthy: Cluster, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
+    alice: Person, healthy: Cluster, region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     real_time, numbers = time.time, []
     for hours in (1, -1, 0):
         monkeypatch.setattr(time, "time", lambda hours=hours: real_time() + 3600 * hours)
         monkeypatch.setattr(timezone, "now", lambda hours=hours: datetime.now(UTC) + timedelta(hours=hours))
-        numbers.append(backed_up(alice, healthy).number)
+        numbers.append(create_backup(alice, healthy).number)
         services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
-        turn_until_rest(healthy)
+        reconcile_until_idle(healthy)
         services.resume_cluster(actor=alice.actor, cluster_id=healthy.pk)
-        turn_until_rest(healthy)
+        reconcile_until_idle(healthy)
         assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
     assert numbers == sorted(set(numbers)), "the engine requires increasing backup numbers"
     operation = services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
-    row = fresh(healthy)
+    row = reloaded(healthy)
     assert row.delete_after is not None
     assert (row.delete_after - operation.created_at).total_seconds() == pytest.approx(
         settings.UNDO_WINDOW_SECONDS, abs=5
@@ -498,70 +507,70 @@ def test_worker_clock_skew_does_not_affect_ordering(
     ("field", "value"), [("backup_every_hours", 1000), ("backups_kept", 0), ("drill_every_days", 999)]
 )
 def test_a_schedule_has_bounds(alice: Person, healthy: Cluster, field: str, value: int) -> None:
-    error = refusal(services.update_cluster, actor=alice.actor, cluster_id=healthy.pk, **{field: value})
+    error = expect_error(services.update_cluster, actor=alice.actor, cluster_id=healthy.pk, **{field: value})
     assert error.code == "invalid_spec"
     assert error.details["field"] == field
 
 
-def test_a_cluster_that_is_busy_is_backed_up_later(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_a_cluster_that_is_busy_is_backed_up_later(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     services.update_cluster(actor=alice.actor, cluster_id=healthy.pk, backup_every_hours=1)
     services.revoke_access(actor=alice.actor, cluster_id=healthy.pk)
     assert schedules.start_due_backups() == 0
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     assert schedules.start_due_backups() == 1
 
 
 # --- restore ----------------------------------------------------------------------------------------------------------
 
 
-def test_restore_replaces_the_clusters_data(alice: Person, three: Cluster, region: PretendRegion) -> None:
-    backup = backed_up(alice, three)
+def test_restore_replaces_the_clusters_data(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
+    backup = create_backup(alice, three_nodes)
     region.calls.clear()
-    services.restore_backup(actor=alice.actor, cluster_id=three.pk, backup_id=backup.pk)
-    turn_until_rest(three)
+    services.restore_backup(actor=alice.actor, cluster_id=three_nodes.pk, backup_id=backup.pk)
+    reconcile_until_idle(three_nodes)
     assert region.verbs()[:4] == ["restore", "stop", "start", "rebalance"]
-    row = fresh(three)
+    row = reloaded(three_nodes)
     assert row.data_source_id == backup.pk
-    assert {node.data_epoch for node in region.clusters[three.pk].brokers.values()} == {row.data_epoch}
-    assert not row.is_on_trial
-    assert latest(three, alice).state is OperationState.SUCCEEDED
+    assert {node.timeline for node in region.clusters[three_nodes.pk].nodes.values()} == {row.timeline}
+    assert not row.is_rolling_out
+    assert latest_operation(three_nodes, alice).state is OperationState.SUCCEEDED
 
 
-def test_failed_restore_leaves_the_cluster_unchanged(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    backup = backed_up(alice, healthy)
+def test_failed_restore_leaves_the_cluster_unchanged(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
+    backup = create_backup(alice, healthy)
     region.failing.add("restore")
     region.calls.clear()
     operation = services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
     for _ in range(5):
         make_due(healthy)
-        reconciler.turn(healthy.pk)
+        reconciler.reconcile_once(healthy.pk)
     operation.refresh_from_db()
     assert (operation.state, operation.error_code) == (OperationState.FAILED, "restore_failed")
     assert operation.error_message == "The backup cannot be read."
     assert region.verbs() == ["restore"]
-    row = fresh(healthy)
-    assert (row.data_epoch, row.data_source_id, row.is_on_trial) == (0, None, False)
+    row = reloaded(healthy)
+    assert (row.timeline, row.data_source_id, row.is_rolling_out) == (0, None, False)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
 def test_restore_rolls_back_when_the_engine_crashes_on_the_restored_data(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
-    backup = backed_up(alice, healthy)
+    backup = create_backup(alice, healthy)
     operation = services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
     for _ in range(3):
         make_due(healthy)
-        reconciler.turn(healthy.pk)
+        reconciler.reconcile_once(healthy.pk)
     region.crash_on_start = True
-    region.clusters[healthy.pk].brokers[0].running = False
+    region.clusters[healthy.pk].nodes[0].running = False
     for _ in range(12):
         make_due(healthy)
-        reconciler.turn(healthy.pk)
+        reconciler.reconcile_once(healthy.pk)
     operation.refresh_from_db()
     assert operation.error_code == "restore_failed"
     region.crash_on_start = False
-    turn_until_rest(healthy)
-    assert region.clusters[healthy.pk].brokers[0].data_epoch == 0
+    reconcile_until_idle(healthy)
+    assert region.clusters[healthy.pk].nodes[0].timeline == 0
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
@@ -571,57 +580,55 @@ def test_rollout_fails_when_the_region_keeps_restarting_the_engine(alice, health
 
     def crash_looping(desired):
         observed = observe(desired)
-        return (
-            replace(observed, available=False, failed_starts=3) if observed.broker(0).release == "1.0.1" else observed
-        )
+        return replace(observed, available=False, failed_starts=3) if observed.node(0).release == "1.0.1" else observed
 
     monkeypatch.setattr(region, "observe", crash_looping)
     for _ in range(12):
         make_due(healthy)
-        reconciler.turn(healthy.pk)
+        reconciler.reconcile_once(healthy.pk)
 
     operation.refresh_from_db()
     assert operation.error_code == "upgrade_failed"
     assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
 
 
-def test_clone_starts_from_another_clusters_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    backup = backed_up(alice, healthy)
+def test_clone_starts_from_another_clusters_backup(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
+    backup = create_backup(alice, healthy)
     region.calls.clear()
-    copy = made(alice, ask(name="copy", channel="next", from_backup=backup.pk))
+    copy = create_healthy(alice, cluster_request(name="copy", channel="next", from_backup=backup.pk))
     assert region.verbs() == ["restore", "start"]
-    assert (copy.data_epoch, copy.data_source_id, copy.release_id) == (1, backup.pk, "1.0.0")
-    assert not Leftover.objects.filter(cluster_id=copy.pk).exists()
+    assert (copy.timeline, copy.data_source_id, copy.release_id) == (1, backup.pk, "1.0.0")
+    assert not Orphan.objects.filter(cluster_id=copy.pk).exists()
 
 
-def test_clone_can_use_the_next_release(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    backup = backed_up(alice, healthy)
-    copy = made(alice, ask(name="copy", channel="next", release="1.0.1", from_backup=backup.pk))
+def test_clone_can_use_the_next_release(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
+    backup = create_backup(alice, healthy)
+    copy = create_healthy(alice, cluster_request(name="copy", channel="next", release="1.0.1", from_backup=backup.pk))
     assert copy.release_id == "1.0.1"
 
 
-def test_restore_requires_the_same_partition_count(alice: Person, healthy: Cluster, three: Cluster) -> None:
-    backup = backed_up(alice, healthy)
-    arguments = {"actor": alice.actor, "cluster_id": three.pk, "backup_id": backup.pk}
-    error = refusal(services.restore_backup, **arguments)
+def test_restore_requires_the_same_partition_count(alice: Person, healthy: Cluster, three_nodes: Cluster) -> None:
+    backup = create_backup(alice, healthy)
+    arguments = {"actor": alice.actor, "cluster_id": three_nodes.pk, "backup_id": backup.pk}
+    error = expect_error(services.restore_backup, **arguments)
     assert error.code == "backup_not_usable"
     assert "has 1 partition, but the size “resilient” has 3 partitions" in error.message
 
 
-def test_clone_can_have_more_nodes_and_replicas(alice: Person, region: PretendRegion) -> None:
-    backup = backed_up(alice, made(alice, ask(plan_type="medium")))
-    copy = made(alice, ask(name="copy", plan_type="resilient", from_backup=backup.pk))
-    assert sorted(region.clusters[copy.pk].brokers) == [0, 1, 2]
+def test_clone_can_have_more_nodes_and_replicas(alice: Person, region: FakeRegion) -> None:
+    backup = create_backup(alice, create_healthy(alice, cluster_request(plan_type="medium")))
+    copy = create_healthy(alice, cluster_request(name="copy", plan_type="resilient", from_backup=backup.pk))
+    assert sorted(region.clusters[copy.pk].nodes) == [0, 1, 2]
 
 
 def test_another_organizations_backup_is_not_found(
-    alice: Person, charlie: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, charlie: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
-    backup = backed_up(alice, healthy)
-    other = made(charlie, ask(name="other", channel="next", release="1.0.0"))
+    backup = create_backup(alice, healthy)
+    other = create_healthy(charlie, cluster_request(name="other", channel="next", release="1.0.0"))
     calls: list[tuple[Callable[..., Any], dict[str, Any]]] = [
         (services.restore_backup, {"cluster_id": other.pk, "backup_id": backup.pk}),
-        (services.create_cluster, {"request": ask(name="theft", channel="next", from_backup=backup.pk)}),
+        (services.create_cluster, {"request": cluster_request(name="theft", channel="next", from_backup=backup.pk)}),
         (services.drill_backup, {"backup_id": backup.pk}),
         (services.delete_backup, {"backup_id": backup.pk}),
         (services.restore_backup, {"cluster_id": other.pk, "backup_id": uuid4()}),
@@ -634,46 +641,49 @@ def test_another_organizations_backup_is_not_found(
 # --- restore tests ----------------------------------------------------------------------------------------------------
 
 
-def test_drill_verifies_the_backup_and_deletes_its_copy(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    backup = backed_up(alice, healthy)
+def test_drill_verifies_the_backup_and_deletes_its_copy(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
+    backup = create_backup(alice, healthy)
     operation = services.drill_backup(actor=alice.actor, backup_id=backup.pk)
     copy = operation.cluster
     assert copy.pk not in [view.row.pk for view in selectors.clusters_of(alice.actor, PAGE).items]
     for _ in range(3):
-        turn_until_rest(copy)
+        reconcile_until_idle(copy)
     backup.refresh_from_db()
     assert backup.verified_at is not None
     assert backup.recovery_seconds is not None
     assert backup.recovery_seconds > 0
     assert backup.loss_seconds is not None
-    assert fresh(copy).deleted_at is not None
+    assert reloaded(copy).deleted_at is not None
     assert copy.pk not in region.clusters
     assert backup.state == BackupState.COMPLETED
 
 
-def test_failed_drill_is_recorded_on_the_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    backup = backed_up(alice, healthy)
+def test_failed_drill_is_recorded_on_the_backup(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
+    backup = create_backup(alice, healthy)
     region.failing.add("restore")
     copy = services.drill_backup(actor=alice.actor, backup_id=backup.pk).cluster
     for _ in range(3):
-        turn_until_rest(copy)
+        reconcile_until_idle(copy)
     backup.refresh_from_db()
     assert backup.verified_at is None
     assert "The last restore test failed. The backup cannot be read." in backup.error_message
-    assert fresh(copy).deleted_at is not None
+    assert reloaded(copy).deleted_at is not None
 
 
-def test_drill_does_not_count_toward_the_plan_limit(alice: Person, healthy: Cluster, three: Cluster) -> None:
-    backup = backed_up(alice, healthy)
+def test_drill_does_not_count_toward_the_plan_limit(alice: Person, healthy: Cluster, three_nodes: Cluster) -> None:
+    backup = create_backup(alice, healthy)
     services.drill_backup(actor=alice.actor, backup_id=backup.pk)
-    error = refusal(services.drill_backup, actor=alice.actor, backup_id=backup.pk)
+    error = expect_error(services.drill_backup, actor=alice.actor, backup_id=backup.pk)
     assert error.code == "change_under_way"
-    assert refusal(services.create_cluster, actor=alice.actor, request=ask(name="third")).code == "entitlement_exceeded"
+    assert (
+        expect_error(services.create_cluster, actor=alice.actor, request=cluster_request(name="third")).code
+        == "entitlement_exceeded"
+    )
 
 
-def test_scheduled_drill_uses_the_newest_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    backed_up(alice, healthy)
-    newest = backed_up(alice, healthy)
+def test_scheduled_drill_uses_the_newest_backup(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
+    create_backup(alice, healthy)
+    newest = create_backup(alice, healthy)
     services.update_cluster(actor=alice.actor, cluster_id=healthy.pk, drill_every_days=1)
     assert schedules.start_due_drills() == 0
     Cluster.objects.filter(pk=healthy.pk).update(drill_due_at=Now())
@@ -681,7 +691,7 @@ def test_scheduled_drill_uses_the_newest_backup(alice: Person, healthy: Cluster,
     assert schedules.start_due_drills() == 0
     copy = Cluster.objects.get(drill_of=newest)
     Cluster.objects.filter(pk=copy.pk).update(created_at=Now() - timedelta(hours=2))
-    assert schedules.end_stale_drills() == 1
+    assert schedules.fail_timed_out_drills() == 1
     newest.refresh_from_db()
     assert "not healthy within an hour" in newest.error_message
 
@@ -690,51 +700,51 @@ def test_scheduled_drill_uses_the_newest_backup(alice: Person, healthy: Cluster,
 
 
 def test_backups_outlive_their_cluster_unless_it_is_purged(
-    alice: Person, healthy: Cluster, three: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, three_nodes: Cluster, region: FakeRegion
 ) -> None:
-    kept, purged = backed_up(alice, healthy), backed_up(alice, three)
+    kept, purged = create_backup(alice, healthy), create_backup(alice, three_nodes)
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
     Cluster.objects.filter(pk=healthy.pk).update(delete_after=Now())
-    services.request_deletion(actor=alice.actor, cluster_id=three.pk, purge=True)
-    for cluster in (healthy, three):
-        turn_until_rest(cluster)
-        assert fresh(cluster).deleted_at is not None
+    services.request_deletion(actor=alice.actor, cluster_id=three_nodes.pk, purge=True)
+    for cluster in (healthy, three_nodes):
+        reconcile_until_idle(cluster)
+        assert reloaded(cluster).deleted_at is not None
     kept.refresh_from_db()
     purged.refresh_from_db()
     assert (kept.state, purged.state) == (BackupState.COMPLETED, BackupState.REMOVING)
     names = [f"Backup {backup.number} of {backup.created_at:%Y-%m-%d %H:%M} UTC" for backup in (kept, purged)]
-    assert receipt_of(healthy) == {"removed": ["Broker 0"], "kept": [names[0]]}
-    assert receipt_of(three) == {"removed": ["Broker 0", "Broker 1", "Broker 2", names[1]], "kept": []}
+    assert deletion_report_of(healthy) == {"removed": ["Broker 0"], "kept": [names[0]]}
+    assert deletion_report_of(three_nodes) == {"removed": ["Broker 0", "Broker 1", "Broker 2", names[1]], "kept": []}
 
 
-def receipt_of(cluster: Cluster) -> object:
-    return cluster.operations.get(kind=OperationKind.DELETE).receipt
+def deletion_report_of(cluster: Cluster) -> object:
+    return cluster.operations.get(kind=OperationKind.DELETE).deletion_report
 
 
 def test_deletion_report_is_written_once_before_the_removal(
-    alice: Person, three: Cluster, region: PretendRegion
+    alice: Person, three_nodes: Cluster, region: FakeRegion
 ) -> None:
-    services.request_deletion(actor=alice.actor, cluster_id=three.pk, purge=True)
-    region.after["delete"] = [RegionUnreachable("The region is unreachable.")]
-    make_due(three)
-    reconciler.turn(three.pk)
-    assert three.pk not in region.clusters, "the removal succeeded, but the worker got no response"
-    assert fresh(three).deleted_at is None
+    services.request_deletion(actor=alice.actor, cluster_id=three_nodes.pk, purge=True)
+    region.faults_after["delete"] = [RegionUnreachable("The region is unreachable.")]
+    make_due(three_nodes)
+    reconciler.reconcile_once(three_nodes.pk)
+    assert three_nodes.pk not in region.clusters, "the removal succeeded, but the worker got no response"
+    assert reloaded(three_nodes).deleted_at is None
     full_report = {"removed": ["Broker 0", "Broker 1", "Broker 2"], "kept": []}
-    assert receipt_of(three) == full_report
-    turn_until_rest(three)
-    assert fresh(three).deleted_at is not None
-    assert receipt_of(three) == full_report
+    assert deletion_report_of(three_nodes) == full_report
+    reconcile_until_idle(three_nodes)
+    assert reloaded(three_nodes).deleted_at is not None
+    assert deletion_report_of(three_nodes) == full_report
 
 
 def test_nothing_is_removed_until_the_deletion_report_is_written(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
     region.faults["belongings"] = [RegionUnreachable("The region is unreachable.")]
     make_due(healthy)
-    reconciler.turn(healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
     assert healthy.pk in region.clusters
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     assert healthy.pk not in region.clusters
-    assert receipt_of(healthy) == {"removed": ["Broker 0"], "kept": []}
+    assert deletion_report_of(healthy) == {"removed": ["Broker 0"], "kept": []}

@@ -11,34 +11,34 @@ from django.db.models import F
 from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
-from provisioning import reconciler, selectors, services, statements, wakeups
+from provisioning import reconciler, selectors, services, sql, workqueue
+from provisioning.enums import ConditionStatus, ConditionType, OperationKind, OperationState
 from provisioning.models import Cluster, Operation
 from provisioning.spec import Lifecycle
-from provisioning.states import ConditionType, OperationKind, OperationState, Truth
 from provisioning.verdicts import Verdict
 from tenants.models import Organization
 from tests.factories import Person, make_organization
-from tests.provisioning.conftest import ask, make_clusters
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.conftest import cluster_request, make_clusters
+from tests.provisioning.fake_region import FakeRegion
 
 pytestmark = pytest.mark.django_db
 
 TTL = timedelta(seconds=20)
-PATIENCE_SECONDS = 60.0
+TIMEOUT_SECONDS = 60.0
 
 
 @pytest.fixture(autouse=True)
-def only_ours(region: PretendRegion) -> None:
+def nothing_else_due(region: FakeRegion) -> None:
     """Keep this test from claiming rows that other tests committed."""
     Cluster.objects.update(due_at=None)
 
 
 @pytest.fixture
 def cluster(alice: Person) -> Cluster:
-    return services.create_cluster(actor=alice.actor, request=ask()).cluster
+    return services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
 
 
-def in_lane(shard: int) -> Organization:
+def organization_in_shard(shard: int) -> Organization:
     return make_organization(id=UUID(bytes=uuid4().bytes[:15] + bytes([shard])))
 
 
@@ -48,17 +48,17 @@ def claimed_by(number: int) -> list[UUID]:
     return [row.organization_id for row in rows if row is not None]
 
 
-def let_the_worker_die(cluster: Cluster) -> None:
+def crash_worker(cluster: Cluster) -> None:
     """Simulate a worker that takes the lease and crashes, so that the lease expires."""
     make_due(cluster)
     claimed = Cluster.objects.claim(cluster.pk, ttl=TTL)
     assert claimed is not None
-    if claimed.deaths:
-        assert Cluster.objects.begin_alone(claimed, ttl=TTL)
-    end_the_lease(cluster)
+    if claimed.worker_crashes:
+        assert Cluster.objects.begin_isolated(claimed, ttl=TTL)
+    expire_lease(cluster)
 
 
-def end_the_lease(cluster: Cluster) -> None:
+def expire_lease(cluster: Cluster) -> None:
     past = Now() - timedelta(seconds=1)
     Cluster.objects.filter(pk=cluster.pk).update(due_at=past, lease_expires_at=past)
 
@@ -92,7 +92,7 @@ def test_an_organizations_own_rows_come_oldest_first(acorn: Organization) -> Non
 
 
 def test_two_long_backlogs_do_not_hide_a_row_between_them() -> None:
-    older, between, newer = (in_lane(shard) for shard in (1, 2, 3))
+    older, between, newer = (organization_in_shard(shard) for shard in (1, 2, 3))
     make_clusters(older, 300, due_seconds_ago=9)
     make_clusters(between, 1, due_seconds_ago=5)
     make_clusters(newer, 300, due_seconds_ago=1)
@@ -100,7 +100,7 @@ def test_two_long_backlogs_do_not_hide_a_row_between_them() -> None:
 
 
 def test_a_new_row_in_the_shard_of_a_backlog_is_claimed() -> None:
-    busy, newcomer = in_lane(7), in_lane(7)
+    busy, newcomer = organization_in_shard(7), organization_in_shard(7)
     make_clusters(busy, 300, due_seconds_ago=9)
     claimed_by(5)
     make_clusters(newcomer, 1, due_seconds_ago=0)
@@ -109,7 +109,7 @@ def test_a_new_row_in_the_shard_of_a_backlog_is_claimed() -> None:
 
 @pytest.mark.parametrize("shard", [7, 8], ids=["same shard", "other shard"])
 def test_a_backlog_of_a_thousand_does_not_delay_another_organization(shard: int) -> None:
-    busy, newcomer = in_lane(7), in_lane(shard)
+    busy, newcomer = organization_in_shard(7), organization_in_shard(shard)
     make_clusters(busy, 1000, due_seconds_ago=9)
     assert claimed_by(5) == [busy.pk] * 5
     make_clusters(newcomer, 2, due_seconds_ago=0)
@@ -120,7 +120,7 @@ def test_the_index_and_the_statement_use_the_same_shard_expression() -> None:
     with connection.cursor() as cursor:
         cursor.execute("SELECT indexdef FROM pg_indexes WHERE indexname = 'cluster_lane'")
         (definition,) = cursor.fetchone() or ("",)
-    assert "".join(statements.LANE.split()).strip("()") in "".join(definition.split())
+    assert "".join(sql.SHARD.split()).strip("()") in "".join(definition.split())
 
 
 @pytest.mark.parametrize("by_id", [True, False])
@@ -145,10 +145,10 @@ def test_a_claim_loads_all_inputs_in_one_query(cluster: Cluster) -> None:
     with CaptureQueriesContext(connection) as queries:
         claimed = Cluster.objects.claim(ttl=TTL)
         assert claimed is not None
-        inputs = selectors.subject_of(claimed)
+        inputs = selectors.build_reconcile_input(claimed)
         assert inputs.row.region.backend == "pretend"
     assert len(queries) == 1
-    loaded = selectors.turn_subject(cluster.pk)
+    loaded = selectors.load_reconcile_input(cluster.pk)
     assert inputs.desired == loaded.desired
     assert inputs.open_operation_id == loaded.open_operation_id == Operation.objects.get(cluster=cluster).pk
     assert inputs.open_operation_kind is loaded.open_operation_kind is OperationKind.CREATE
@@ -162,200 +162,200 @@ def test_releasing_a_lease_writes_only_changed_columns(cluster: Cluster) -> None
     assert claimed is not None
     Cluster.objects.filter(pk=cluster.pk).update(endpoint_rest="as it was")
     with CaptureQueriesContext(connection) as queries:
-        assert Cluster.objects.give_back(claimed, due_in_seconds=5, failures=3)
+        assert Cluster.objects.release_lease(claimed, due_in_seconds=5, failures=3)
     assert len(queries) == 1
     row = Cluster.objects.get(pk=cluster.pk)
     assert (row.failures, row.endpoint_rest, row.lease_expires_at) == (3, "as it was", None)
-    assert not Cluster.objects.give_back(claimed.__class__(pk=claimed.pk, lease_epoch=0), due_in_seconds=5)
+    assert not Cluster.objects.release_lease(claimed.__class__(pk=claimed.pk, lease_epoch=0), due_in_seconds=5)
 
 
 def test_processing_continues_until_nothing_is_due(acorn: Organization, birch: Organization) -> None:
     rows = [*make_clusters(acorn, 5), *make_clusters(birch, 3)]
-    assert reconciler.serve(seconds=PATIENCE_SECONDS) is False
-    assert Cluster.objects.filter(pk__in=[row.pk for row in rows], seen_at=None).count() == 0
+    assert reconciler.process_due(seconds=TIMEOUT_SECONDS) is False
+    assert Cluster.objects.filter(pk__in=[row.pk for row in rows], observed_at=None).count() == 0
 
 
 def test_processing_stops_after_its_time_slice(acorn: Organization) -> None:
     make_clusters(acorn, 3)
-    assert reconciler.serve(seconds=0) is True
+    assert reconciler.process_due(seconds=0) is True
     assert Cluster.objects.due().count() == 2
 
 
-def test_processing_does_not_wait_for_actions(cluster: Cluster, acorn: Organization, region: PretendRegion) -> None:
+def test_processing_does_not_wait_for_actions(cluster: Cluster, acorn: Organization, region: FakeRegion) -> None:
     region.slow = True
     others = make_clusters(acorn, 3)
-    reconciler.serve(seconds=PATIENCE_SECONDS)
+    reconciler.process_due(seconds=TIMEOUT_SECONDS)
     assert region.verbs() == ["prepare"], "each cluster was due once, and none was waited for"
     row = Cluster.objects.get(pk=cluster.pk)
     assert row.due_at is not None
     assert row.claimed_at is not None
     assert (row.due_at - row.claimed_at).total_seconds() < 60, "due sooner than an idle cluster"
-    assert Cluster.objects.filter(pk__in=[other.pk for other in others], seen_at=None).count() == 0
+    assert Cluster.objects.filter(pk__in=[other.pk for other in others], observed_at=None).count() == 0
 
 
 def test_a_malformed_row_is_released_and_does_not_block_others(cluster: Cluster, birch: Organization) -> None:
     Cluster.objects.filter(pk=cluster.pk).update(lifecycle="unheard of")
     other = make_clusters(birch, 1)[0]
-    reconciler.serve(seconds=PATIENCE_SECONDS)
+    reconciler.process_due(seconds=TIMEOUT_SECONDS)
     row = Cluster.objects.get(pk=cluster.pk)
-    assert (row.seen_at, row.lease_expires_at, row.deaths) == (None, None, 0)
+    assert (row.observed_at, row.lease_expires_at, row.worker_crashes) == (None, None, 0)
     assert row.due_at is not None
     assert row.claimed_at is not None
     assert (row.due_at - row.claimed_at).total_seconds() > 200
-    assert Cluster.objects.get(pk=other.pk).seen_at is not None
+    assert Cluster.objects.get(pk=other.pk).observed_at is not None
 
 
-def test_three_crashes_in_a_row_quarantine_the_cluster(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
-    for _ in range(statements.MAX_DEATHS):
-        let_the_worker_die(cluster)
+def test_three_crashes_in_a_row_quarantine_the_cluster(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
+    for _ in range(sql.MAX_WORKER_CRASHES):
+        crash_worker(cluster)
     region.faults["observe"] = [AssertionError("a quarantined cluster was observed")]
-    assert reconciler.turn(cluster.pk) is False
+    assert reconciler.reconcile_once(cluster.pk) is False
     row = Cluster.objects.get(pk=cluster.pk)
     operation = selectors.operation(alice.actor, Operation.objects.get(cluster=cluster).pk)
-    assert (row.deaths, row.due_at, row.lease_expires_at) == (3, None, None)
+    assert (row.worker_crashes, row.due_at, row.lease_expires_at) == (3, None, None)
     assert (operation.state, operation.error_code) == (OperationState.FAILED, "worker_keeps_dying")
     assert "3 times in a row" in operation.error_message
     assert operation.verdict is Verdict.NEEDS_US
     assert operation.can_retry
     view = selectors.cluster(alice.actor, cluster.pk)
     conditions = {condition.type: (condition.status, condition.reason) for condition in view.conditions}
-    assert conditions[ConditionType.STALLED] == (Truth.TRUE, "WorkerKeepsDying")
-    assert conditions[ConditionType.AVAILABLE] == (Truth.UNKNOWN, "WorkerKeepsDying")
+    assert conditions[ConditionType.STALLED] == (ConditionStatus.TRUE, "WorkerKeepsDying")
+    assert conditions[ConditionType.AVAILABLE] == (ConditionStatus.UNKNOWN, "WorkerKeepsDying")
 
 
-def test_crashes_while_waiting_for_isolation_are_not_counted(cluster: Cluster, region: PretendRegion) -> None:
-    for _ in range(2 * statements.MAX_DEATHS):
+def test_crashes_while_waiting_for_isolation_are_not_counted(cluster: Cluster, region: FakeRegion) -> None:
+    for _ in range(2 * sql.MAX_WORKER_CRASHES):
         make_due(cluster)
         assert Cluster.objects.claim(cluster.pk, ttl=TTL) is not None
-        end_the_lease(cluster)
-    assert reconciler.turn(cluster.pk) is True
+        expire_lease(cluster)
+    assert reconciler.reconcile_once(cluster.pk) is True
     assert region.verbs() == ["prepare"]
 
 
-def test_an_enqueue_during_an_isolated_reconciliation_is_not_lost(cluster: Cluster, region: PretendRegion) -> None:
-    let_the_worker_die(cluster)
+def test_an_enqueue_during_an_isolated_reconciliation_is_not_lost(cluster: Cluster, region: FakeRegion) -> None:
+    crash_worker(cluster)
     claimed = Cluster.objects.claim(cluster.pk, ttl=TTL)
     assert claimed is not None
-    wakeups.wake(cluster.pk)
-    assert Cluster.objects.begin_alone(claimed, ttl=TTL)
-    assert Cluster.objects.give_back(claimed, due_in_seconds=300)
+    workqueue.enqueue(cluster.pk)
+    assert Cluster.objects.begin_isolated(claimed, ttl=TTL)
+    assert Cluster.objects.release_lease(claimed, due_in_seconds=300)
     assert Cluster.objects.due().filter(pk=cluster.pk).exists()
 
 
 def test_an_enqueue_after_the_lease_expired_is_not_lost(cluster: Cluster) -> None:
     claimed = Cluster.objects.claim(cluster.pk, ttl=TTL)
     assert claimed is not None
-    end_the_lease(cluster)
-    wakeups.wake(cluster.pk)
-    assert Cluster.objects.give_back(claimed, due_in_seconds=300), "no other worker has claimed it"
+    expire_lease(cluster)
+    workqueue.enqueue(cluster.pk)
+    assert Cluster.objects.release_lease(claimed, due_in_seconds=300), "no other worker has claimed it"
     assert Cluster.objects.due().filter(pk=cluster.pk).exists()
 
 
-def test_a_superseded_claim_does_not_start_in_isolation(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
-    let_the_worker_die(cluster)
+def test_a_superseded_claim_does_not_start_in_isolation(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
+    crash_worker(cluster)
     claimed = Cluster.objects.claim(cluster.pk, ttl=TTL)
     assert claimed is not None
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk, purge=True)
-    assert not Cluster.objects.begin_alone(claimed, ttl=TTL)
-    assert Cluster.objects.get(pk=cluster.pk).deaths == 0
+    assert not Cluster.objects.begin_isolated(claimed, ttl=TTL)
+    assert Cluster.objects.get(pk=cluster.pk).worker_crashes == 0
 
 
-def test_a_finished_reconciliation_resets_the_crash_count(cluster: Cluster, region: PretendRegion) -> None:
-    for _ in range(statements.MAX_DEATHS - 1):
-        let_the_worker_die(cluster)
-    assert reconciler.turn(cluster.pk) is True
-    assert Cluster.objects.get(pk=cluster.pk).deaths == 0
-    let_the_worker_die(cluster)
+def test_a_finished_reconciliation_resets_the_crash_count(cluster: Cluster, region: FakeRegion) -> None:
+    for _ in range(sql.MAX_WORKER_CRASHES - 1):
+        crash_worker(cluster)
+    assert reconciler.reconcile_once(cluster.pk) is True
+    assert Cluster.objects.get(pk=cluster.pk).worker_crashes == 0
+    crash_worker(cluster)
     make_due(cluster)
     claimed = Cluster.objects.claim(cluster.pk, ttl=TTL)
     assert claimed is not None
-    assert claimed.deaths == 1
+    assert claimed.worker_crashes == 1
 
 
 def test_a_lease_that_expired_during_an_outage_is_not_a_crash(
-    cluster: Cluster, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The database repeatedly fails during a reconciliation, and returns after the lease has expired."""
-    for _ in range(statements.MAX_DEATHS + 1):
+    for _ in range(sql.MAX_WORKER_CRASHES + 1):
         make_due(cluster)
-        assert Cluster.objects.claim(cluster.pk, ttl=TTL, is_forgiven=True) is not None
-        end_the_lease(cluster)
-        assert Cluster.objects.get(pk=cluster.pk).deaths == 0
-    with pytest.raises(OperationalError), reconciler.noting_absence():
+        assert Cluster.objects.claim(cluster.pk, ttl=TTL, is_after_outage=True) is not None
+        expire_lease(cluster)
+        assert Cluster.objects.get(pk=cluster.pk).worker_crashes == 0
+    with pytest.raises(OperationalError), reconciler.tracking_outage():
         raise OperationalError("too many connections")
-    monkeypatch.setattr(statements, "BEGIN_ALONE", "invalid SQL, which fails if the cluster is isolated")
-    assert reconciler.turn(cluster.pk) is True
+    monkeypatch.setattr(sql, "BEGIN_ISOLATED", "invalid SQL, which fails if the cluster is isolated")
+    assert reconciler.reconcile_once(cluster.pk) is True
     assert region.verbs() == ["prepare"]
 
 
 def test_a_crash_during_an_outage_counts_only_if_it_recurs(cluster: Cluster) -> None:
-    for _ in range(statements.MAX_DEATHS):
-        let_the_worker_die(cluster)
-    claimed = Cluster.objects.claim(cluster.pk, ttl=TTL, is_forgiven=True)
+    for _ in range(sql.MAX_WORKER_CRASHES):
+        crash_worker(cluster)
+    claimed = Cluster.objects.claim(cluster.pk, ttl=TTL, is_after_outage=True)
     assert claimed is not None
-    assert claimed.deaths == statements.MAX_DEATHS - 1
+    assert claimed.worker_crashes == sql.MAX_WORKER_CRASHES - 1
 
 
-def park(cluster: Cluster) -> None:
-    for _ in range(statements.MAX_DEATHS):
-        let_the_worker_die(cluster)
-    reconciler.turn(cluster.pk)
+def quarantine(cluster: Cluster) -> None:
+    for _ in range(sql.MAX_WORKER_CRASHES):
+        crash_worker(cluster)
+    reconciler.reconcile_once(cluster.pk)
 
 
-def test_a_retry_resets_the_crash_count(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
-    park(cluster)
+def test_a_retry_resets_the_crash_count(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
+    quarantine(cluster)
     services.retry_operation(actor=alice.actor, operation_id=Operation.objects.get(cluster=cluster).pk)
-    assert reconciler.turn(cluster.pk) is True
+    assert reconciler.reconcile_once(cluster.pk) is True
     assert region.verbs() == ["prepare"]
-    assert Cluster.objects.get(pk=cluster.pk).deaths == 0
+    assert Cluster.objects.get(pk=cluster.pk).worker_crashes == 0
 
 
-def test_a_new_change_resets_the_crash_count(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
-    park(cluster)
+def test_a_new_change_resets_the_crash_count(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
+    quarantine(cluster)
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk, purge=True)
-    reconciler.serve(seconds=PATIENCE_SECONDS)
+    reconciler.process_due(seconds=TIMEOUT_SECONDS)
     assert Cluster.objects.get(pk=cluster.pk).deleted_at is not None
 
 
-def test_a_rename_does_not_lift_the_quarantine(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
-    park(cluster)
+def test_a_rename_does_not_lift_the_quarantine(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
+    quarantine(cluster)
     services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name="other")
-    let_the_worker_die(cluster)
-    reconciler.turn(cluster.pk)
+    crash_worker(cluster)
+    reconciler.reconcile_once(cluster.pk)
     assert Cluster.objects.get(pk=cluster.pk).due_at is None
     assert region.calls == []
 
 
 def test_a_quarantined_cluster_is_only_enqueued_manually(cluster: Cluster) -> None:
-    park(cluster)
-    wakeups.wake(cluster.pk)
+    quarantine(cluster)
+    workqueue.enqueue(cluster.pk)
     assert Cluster.objects.get(pk=cluster.pk).due_at is None
-    wakeups.wake(cluster.pk, is_by_hand=True)
+    workqueue.enqueue(cluster.pk, is_manual=True)
     row = Cluster.objects.get(pk=cluster.pk)
     assert row.due_at is not None
-    assert row.deaths == 0
+    assert row.worker_crashes == 0
 
 
 def test_quarantine_without_an_operation_is_retried_in_an_hour(
-    alice: Person, cluster: Cluster, region: PretendRegion
+    alice: Person, cluster: Cluster, region: FakeRegion
 ) -> None:
     for _ in range(6):
         make_due(cluster)
-        reconciler.turn(cluster.pk)
+        reconciler.reconcile_once(cluster.pk)
     assert Operation.objects.get(cluster=cluster).state == OperationState.SUCCEEDED
-    park(cluster)
+    quarantine(cluster)
     row = Cluster.objects.get(pk=cluster.pk)
     assert row.due_at is not None
     assert row.claimed_at is not None
     assert (row.due_at - row.claimed_at).total_seconds() == pytest.approx(3600, abs=5)
     region.kill(cluster.pk)
-    let_the_worker_die(cluster)
-    assert reconciler.turn(cluster.pk) is False, "one more crash is enough"
+    crash_worker(cluster)
+    assert reconciler.reconcile_once(cluster.pk) is False, "one more crash is enough"
     assert region.starts == 1
     make_due(cluster)
     Cluster.objects.filter(pk=cluster.pk).update(start_after=None)
-    assert reconciler.turn(cluster.pk) is True
-    assert Cluster.objects.get(pk=cluster.pk).deaths == 0
+    assert reconciler.reconcile_once(cluster.pk) is True
+    assert Cluster.objects.get(pk=cluster.pk).worker_crashes == 0
     assert region.starts == 2
 
 
@@ -369,7 +369,7 @@ def test_old_code_can_insert_a_row_and_hold_its_lease(cluster: Cluster) -> None:
         assert len(cursor.fetchall()) == 2
     end = Now() + TTL
     Cluster.objects.due().filter(pk=cluster.pk).update(
-        lease_epoch=F("lease_epoch") + 1, lease_expires_at=end, due_at=end
+        fencing_token=F("fencing_token") + 1, lease_expires_at=end, due_at=end
     )
     assert Cluster.objects.claim(cluster.pk, ttl=TTL) is None
     Cluster.objects.filter(pk=cluster.pk).update(due_at=Now(), lease_expires_at=None)

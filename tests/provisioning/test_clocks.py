@@ -14,19 +14,19 @@ import pytest
 from django.db import connection, transaction
 from django.db.models.functions import Now
 
-from embedded.doors import wait_for
-from provisioning import executor, services, sweeper
+from embedded.http_client import wait_for
+from provisioning import executor, periodic, services
 from provisioning.backends.base import ClusterBackend
+from provisioning.enums import OPEN_STATES, OperationKind, OperationState
 from provisioning.models import Cluster, Operation
 from provisioning.spec import Lifecycle
-from provisioning.states import OPEN_STATES, OperationKind, OperationState
 from tests.factories import Person
 from tests.provisioning import shared_region
-from tests.provisioning.conftest import ask, make_clusters, put_on_plan
-from tests.provisioning.kills import take_turn
-from tests.provisioning.shared_region import Plan, SharedRegion
+from tests.provisioning.conftest import cluster_request, make_clusters, put_on_plan
+from tests.provisioning.kills import reconcile_next
+from tests.provisioning.shared_region import FaultPlan, SharedRegion
 
-PATIENCE_SECONDS = 120.0
+TIMEOUT_SECONDS = 120.0
 
 
 @pytest.fixture
@@ -35,7 +35,7 @@ def clocks(shared: SharedRegion, tmp_path: Path) -> Iterator[list[subprocess.Pop
     running = [shared_region.spawn("clock", shared.folder, log=tmp_path / "clocks.log") for _ in range(3)]
     yield running
     for process in running:
-        shared_region.end(process)
+        shared_region.kill_process(process)
 
 
 def test_the_backlog_of_a_one_hour_outage_is_processed_once(
@@ -44,12 +44,12 @@ def test_the_backlog_of_a_one_hour_outage_is_processed_once(
     rows = make_clusters(committed.organization, 40, region=shared.folder.name, due_seconds_ago=None)
     clusters = Cluster.objects.filter(pk__in=[row.pk for row in rows])
     clusters.update(lifecycle=Lifecycle.SUSPENDED, due_at=Now() - timedelta(hours=1))
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while clusters.filter(seen_at=None).exists():
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while clusters.filter(observed_at=None).exists():
         assert time.monotonic() < deadline
         time.sleep(0.1)
     time.sleep(2 * 1.0)  # two more ticks of each
-    assert set(clusters.values_list("lease_epoch", "deaths")) == {(1, 0)}
+    assert set(clusters.values_list("fencing_token", "worker_crashes")) == {(1, 0)}
 
 
 def test_a_crash_during_a_tick_loses_and_duplicates_nothing(
@@ -57,20 +57,24 @@ def test_a_crash_during_a_tick_loses_and_duplicates_nothing(
 ) -> None:
     put_on_plan(committed, "team")
     operations = [
-        services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name, name=f"cluster {number}"))
+        services.create_cluster(
+            actor=committed.actor, request=cluster_request(region=shared.folder.name, name=f"cluster {number}")
+        )
         for number in range(6)
     ]
-    shared.expect(Plan(deadly={operations[3].cluster_id: int(signal.SIGKILL)}, is_deadly_once=True, slow_seconds=0.05))
+    shared.inject_faults(
+        FaultPlan(crash_signals={operations[3].cluster_id: int(signal.SIGKILL)}, crashes_once=True, slow_seconds=0.05)
+    )
     clusters = Cluster.objects.filter(organization=committed.organization)
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while Operation.objects.filter(cluster__in=clusters, state__in=OPEN_STATES).exists():
         assert time.monotonic() < deadline
-        if shared.deaths():
-            clusters.filter(pk=operations[3].cluster_id, deaths=0).update(lease_expires_at=Now(), due_at=Now())
+        if shared.crashes():
+            clusters.filter(pk=operations[3].cluster_id, worker_crashes=0).update(lease_expires_at=Now(), due_at=Now())
         # There is no worker, and the clock processes only take over clusters that are long overdue.
-        clusters.filter(due_at__lte=Now()).update(due_at=Now() - timedelta(seconds=sweeper.TAKE_OVER_SECONDS + 1))
+        clusters.filter(due_at__lte=Now()).update(due_at=Now() - timedelta(seconds=periodic.TAKE_OVER_SECONDS + 1))
         time.sleep(0.1)
-    assert shared.deaths() == [operations[3].cluster_id]
+    assert shared.crashes() == [operations[3].cluster_id]
     # The other processes may have finished the work before the killed one exited.
     wait_for(lambda: sum(clock.poll() is not None for clock in clocks) or None, seconds=30, what="A clock's exit")
     assert sum(clock.poll() is not None for clock in clocks) == 1
@@ -86,25 +90,29 @@ def test_only_one_of_three_clocks_starts_a_due_backup(
 ) -> None:
     """All three block on the same row: each has found it due, and none has claimed it."""
     monkeypatch.setitem(executor.BACKENDS, "shared", lambda _slug: cast(ClusterBackend, shared))
-    cluster = services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name)).cluster
+    cluster = services.create_cluster(actor=committed.actor, request=cluster_request(region=shared.folder.name)).cluster
     while Operation.objects.filter(cluster=cluster, state__in=OPEN_STATES).exists():
-        take_turn(cluster.pk)
+        reconcile_next(cluster.pk)
     services.update_cluster(actor=committed.actor, cluster_id=cluster.pk, backup_every_hours=24)
     row = Cluster.objects.filter(pk=cluster.pk)
     row.update(backup_due_at=Now() - timedelta(hours=1), due_at=None)
     with transaction.atomic():
         row.select_for_update(of=("self",)).get()
         clocks = request.getfixturevalue("clocks")
-        wait_for(lambda: held_up() == len(clocks) or None, seconds=PATIENCE_SECONDS, what="All clocks at the row")
+        wait_for(
+            lambda: count_blocked_sessions() == len(clocks) or None,
+            seconds=TIMEOUT_SECONDS,
+            what="All clocks at the row",
+        )
     for clock in clocks:
         clock.terminate()
     # A clock process finishes its current task before it exits.
-    assert [clock.wait(timeout=PATIENCE_SECONDS) for clock in clocks] == [0, 0, 0]
+    assert [clock.wait(timeout=TIMEOUT_SECONDS) for clock in clocks] == [0, 0, 0]
     assert Operation.objects.filter(cluster=cluster, kind=OperationKind.BACK_UP).count() == 1
     assert row.filter(backup_due_at__gt=Now() + timedelta(hours=23)).exists(), "the next backup is due tomorrow"
 
 
-def held_up() -> int:
+def count_blocked_sessions() -> int:
     """Return the number of sessions that are waiting for a lock."""
     with connection.cursor() as cursor:
         cursor.execute("SELECT count(DISTINCT pid) FROM pg_locks WHERE NOT granted")

@@ -5,52 +5,59 @@ from __future__ import annotations
 import pytest
 
 from provisioning import reconciler, selectors, services
+from provisioning.enums import ConditionType, OperationState, Phase
 from provisioning.models import Cluster
-from provisioning.states import ConditionType, OperationState, Phase
 from provisioning.verdicts import Verdict
 from tests.factories import Person
-from tests.provisioning.conftest import ask
-from tests.provisioning.helpers import backed_up, fresh, latest, made, make_due, turn_until_rest
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_region import FakeRegion
+from tests.provisioning.helpers import (
+    create_backup,
+    create_healthy,
+    latest_operation,
+    make_due,
+    reconcile_until_idle,
+    reloaded,
+)
 
 pytestmark = pytest.mark.django_db
 
 # Most damaged engines keep running without becoming healthy. Some exit.
-ENDS = pytest.mark.parametrize("exits", [False, True], ids=["keeps running", "exits"])
+EXITS = pytest.mark.parametrize("exits", [False, True], ids=["keeps running", "exits"])
 
 
 @pytest.fixture
-def healthy(alice: Person, region: PretendRegion) -> Cluster:
-    return made(alice, ask(channel="next", release="1.0.0"))
+def healthy(alice: Person, region: FakeRegion) -> Cluster:
+    return create_healthy(alice, cluster_request(channel="next", release="1.0.0"))
 
 
-def take_turns(cluster: Cluster, number: int = 8) -> None:
+def reconcile_repeatedly(cluster: Cluster, number: int = 8) -> None:
     for _ in range(number):
         make_due(cluster)
-        reconciler.turn(cluster.pk)
+        reconciler.reconcile_once(cluster.pk)
 
 
-def suspended(person: Person, cluster: Cluster) -> None:
+def suspend(person: Person, cluster: Cluster) -> None:
     services.suspend_cluster(actor=person.actor, cluster_id=cluster.pk)
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
 
 
-def resume(person: Person, cluster: Cluster) -> selectors.OperationView:
+def resume(person: Person, cluster: Cluster) -> selectors.OperationDetail:
     services.resume_cluster(actor=person.actor, cluster_id=cluster.pk)
-    take_turns(cluster)
-    return latest(cluster, person)
+    reconcile_repeatedly(cluster)
+    return latest_operation(cluster, person)
 
 
-def said_of(person: Person, cluster: Cluster) -> dict[ConditionType, str]:
+def condition_messages(person: Person, cluster: Cluster) -> dict[ConditionType, str]:
     return {condition.type: condition.message for condition in selectors.cluster(person.actor, cluster.pk).conditions}
 
 
-@ENDS
+@EXITS
 def test_a_damaged_engine_is_started_once_and_a_restore_fixes_it(
-    alice: Person, healthy: Cluster, region: PretendRegion, exits: bool
+    alice: Person, healthy: Cluster, region: FakeRegion, exits: bool
 ) -> None:
-    backup = backed_up(alice, healthy)
-    suspended(alice, healthy)
+    backup = create_backup(alice, healthy)
+    suspend(alice, healthy)
     region.damaged, region.crash_on_start = 0, exits
     starts = region.starts
     operation = resume(alice, healthy)
@@ -59,81 +66,81 @@ def test_a_damaged_engine_is_started_once_and_a_restore_fixes_it(
     assert operation.verdict is Verdict.NEEDS_US
     assert operation.error_message.startswith("Files are damaged.")
     assert "Restore a backup" in operation.error_message
-    messages = said_of(alice, healthy)
+    messages = condition_messages(alice, healthy)
     assert messages[ConditionType.AVAILABLE] == messages[ConditionType.STALLED] == operation.error_message
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.UNHEALTHY
     assert region.starts == starts + 1
 
     region.crash_on_start = False
     services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
-    turn_until_rest(healthy)
-    assert latest(healthy, alice).state is OperationState.SUCCEEDED
+    reconcile_until_idle(healthy)
+    assert latest_operation(healthy, alice).state is OperationState.SUCCEEDED
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
 def test_a_retry_starts_the_engine_after_its_files_are_repaired(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
-    suspended(alice, healthy)
+    suspend(alice, healthy)
     region.damaged, region.crash_on_start = 0, True
     failed = resume(alice, healthy)
     region.damaged, region.crash_on_start = None, False
-    take_turns(healthy)
+    reconcile_repeatedly(healthy)
     assert not region.is_running(healthy.pk)
 
     services.retry_operation(actor=alice.actor, operation_id=failed.id)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-@ENDS
+@EXITS
 def test_damage_after_an_automatic_restart_causes_no_restart_loop(
-    alice: Person, healthy: Cluster, region: PretendRegion, exits: bool
+    alice: Person, healthy: Cluster, region: FakeRegion, exits: bool
 ) -> None:
     region.kill(healthy.pk)
     region.damaged, region.crash_on_start = 0, exits
     starts = region.starts
-    take_turns(healthy)
+    reconcile_repeatedly(healthy)
     assert region.starts == starts + 1
-    assert said_of(alice, healthy)[ConditionType.AVAILABLE].startswith("Files are damaged.")
+    assert condition_messages(alice, healthy)[ConditionType.AVAILABLE].startswith("Files are damaged.")
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.UNHEALTHY
 
-    suspended(alice, healthy)
+    suspend(alice, healthy)
     region.damaged, region.crash_on_start = None, False
     resume(alice, healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-@ENDS
+@EXITS
 def test_a_restore_of_unreadable_data_is_rolled_back_immediately(
-    alice: Person, healthy: Cluster, region: PretendRegion, exits: bool
+    alice: Person, healthy: Cluster, region: FakeRegion, exits: bool
 ) -> None:
-    backup = backed_up(alice, healthy)
+    backup = create_backup(alice, healthy)
     services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
-    region.damaged, region.crash_on_start = fresh(healthy).data_epoch, exits
-    take_turns(healthy, 4)  # fetch, stop, start, and no further start
-    operation = latest(healthy, alice)
+    region.damaged, region.crash_on_start = reloaded(healthy).timeline, exits
+    reconcile_repeatedly(healthy, 4)  # fetch, stop, start, and no further start
+    operation = latest_operation(healthy, alice)
     assert operation.error_code == "restore_failed"
     assert operation.error_message == "Files are damaged. The cluster is rolled back to its previous data."
     region.crash_on_start = False
-    turn_until_rest(healthy)
-    assert region.clusters[healthy.pk].brokers[0].data_epoch == 0
+    reconcile_until_idle(healthy)
+    assert region.clusters[healthy.pk].nodes[0].timeline == 0
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_a_missing_cluster_starts_only_from_a_backup(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
-    backup = backed_up(alice, healthy)
+def test_a_missing_cluster_starts_only_from_a_backup(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
+    backup = create_backup(alice, healthy)
     del region.clusters[healthy.pk]
-    take_turns(healthy, 2)
-    assert "restore a backup into this cluster" in said_of(alice, healthy)[ConditionType.AVAILABLE]
+    reconcile_repeatedly(healthy, 2)
+    assert "restore a backup into this cluster" in condition_messages(alice, healthy)[ConditionType.AVAILABLE]
 
     restore = services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
-    assert not selectors.turn_subject(healthy.pk).desired.requires_data
+    assert not selectors.load_reconcile_input(healthy.pk).desired.requires_data
     services.cancel_operation(actor=alice.actor, operation_id=restore.pk)
-    take_turns(healthy, 2)
+    reconcile_repeatedly(healthy, 2)
     assert not region.starts
 
     services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
-    assert selectors.turn_subject(healthy.pk).desired.requires_data
+    assert selectors.load_reconcile_input(healthy.pk).desired.requires_data

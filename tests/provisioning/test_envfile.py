@@ -26,7 +26,7 @@ ACCESS = Access(
     endpoint=Endpoint("engine.example:26500", "https://engine.example:26501"),
     token_url="https://api.example/oauth/token",
     authority="",
-    local_paths=NAMES.below("/home"),
+    local_paths=NAMES.in_folder("/home"),
     downloads=NAMES,
     download_url="https://api.example/api/v1/trust",
     client_id="fpc_1",
@@ -102,7 +102,7 @@ def test_a_file_without_a_bundle_warns_and_leaves_java_alone():
 
 
 def test_containers_get_plain_values_with_the_paths_of_their_mount():
-    expected = variables(ACCESS, NAMES.below("/etc/flowplane-trust"))
+    expected = variables(ACCESS, NAMES.in_folder("/etc/flowplane-trust"))
     assert dict(line.split("=", 1) for line in settings_in(render("docker"))) == expected
     assert yaml.safe_load(render("kubernetes"))["stringData"] == expected
 

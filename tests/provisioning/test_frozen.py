@@ -14,12 +14,12 @@ from django.db.models.functions import Now
 from config import problems
 from provisioning import executor, reconciler, services
 from provisioning.backends.base import ClusterBackend
+from provisioning.enums import OPEN_STATES, OperationState
 from provisioning.models import Cluster
-from provisioning.services import turns
+from provisioning.services import reconcile_results
 from provisioning.services.operations import open_operation
-from provisioning.states import OPEN_STATES, OperationState
 from tests.factories import Person
-from tests.provisioning.conftest import ask
+from tests.provisioning.conftest import cluster_request
 from tests.provisioning.shared_region import SharedRegion
 
 
@@ -63,35 +63,35 @@ def test_a_frozen_creation_locks_its_region_only_until_the_timeout(
         assert other.execute(region, [shared.folder.name]).fetchone() is not None
         return open_operation(*arguments, **kwargs)
 
-    monkeypatch.setattr("provisioning.services.wishes.open_operation", freeze_while_others_wait)
+    monkeypatch.setattr("provisioning.services.clusters.open_operation", freeze_while_others_wait)
     with pytest.raises(InternalError) as caught:
-        services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name))
-    assert problems.problem_of(caught.value) == problems.DATABASE_AWAY
-    monkeypatch.setattr("provisioning.services.wishes.open_operation", open_operation)
+        services.create_cluster(actor=committed.actor, request=cluster_request(region=shared.folder.name))
+    assert problems.problem_of(caught.value) == problems.DATABASE_UNAVAILABLE
+    monkeypatch.setattr("provisioning.services.clusters.open_operation", open_operation)
     assert not Cluster.objects.filter(organization=committed.organization).exists()
-    services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name))
+    services.create_cluster(actor=committed.actor, request=cluster_request(region=shared.folder.name))
 
 
 def test_a_frozen_reconciliation_is_not_a_worker_crash(
     committed: Person, shared: SharedRegion, other: psycopg.Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    operation = services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name))
+    operation = services.create_cluster(actor=committed.actor, request=cluster_request(region=shared.folder.name))
     cluster = operation.cluster
     monkeypatch.setitem(executor.BACKENDS, "shared", lambda _slug: cast(ClusterBackend, shared))
-    write_backup = turns._write_backup
+    write_backup = reconcile_results._write_backup
 
     def freeze_before(*arguments: Any) -> None:
         freeze(other)
         write_backup(*arguments)
 
-    monkeypatch.setattr(turns, "_write_backup", freeze_before)
+    monkeypatch.setattr(reconcile_results, "_write_backup", freeze_before)
     with pytest.raises(InternalError):
-        reconciler.serve()
-    monkeypatch.setattr(turns, "_write_backup", write_backup)
+        reconciler.process_due()
+    monkeypatch.setattr(reconcile_results, "_write_backup", write_backup)
     cluster.refresh_from_db()
-    assert (cluster.lease_expires_at, cluster.deaths, cluster.failures) == (None, 0, 1)
+    assert (cluster.lease_expires_at, cluster.worker_crashes, cluster.failures) == (None, 0, 1)
     while operation.state in OPEN_STATES:
         Cluster.objects.filter(pk=cluster.pk).update(due_at=Now())
-        reconciler.serve()
+        reconciler.process_due()
         operation.refresh_from_db()
     assert operation.state == OperationState.SUCCEEDED

@@ -21,45 +21,45 @@ from provisioning import executor, planner, services
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.former import FormerEngine
-from provisioning.models import Backup, Cluster, Leftover, Operation, Region
+from provisioning.enums import OperationState
+from provisioning.models import Backup, Cluster, Operation, Orphan, Region
 from provisioning.planner import Wait
-from provisioning.services import TurnOutcome
-from provisioning.states import OperationState
+from provisioning.services import ReconcileResult
 from tenants.models import AuditEvent
 from tests.factories import Person, make_person
-from tests.provisioning.conftest import ask
+from tests.provisioning.conftest import cluster_request
 from tests.provisioning.kills import (
-    Point,
+    KillPoint,
     act_as_system,
-    copying,
     deletion_after_window,
-    die_in_turn,
-    drilling,
-    facts_of,
     from_healthy,
-    is_over,
-    restoring,
-    resumption,
-    shrinking,
-    take_turn,
+    is_finished,
+    reconcile_and_crash,
+    reconcile_next,
+    region_state_of,
+    request_clone,
+    request_drill,
+    request_resume,
+    request_scale_down,
+    restore_scenario,
 )
 from tests.provisioning.rows import put_on_former_engine
 from tests.provisioning.shared_region import SharedRegion
 
-MOST_TURNS = 60
+MAX_RECONCILIATIONS = 60
 # Enough for an action to fail, for the rollback, and to see that nothing else follows.
-FAILING_TURNS = 10
+EXTRA_RECONCILIATIONS = 10
 
 
 @dataclass
-class Stage:
+class Harness:
     """A person with committed rows and a region in a file."""
 
     person: Person
     region: SharedRegion
 
     def create(self, **overrides: Any) -> Operation:
-        request = ask(region="killing", channel="next", release="1.0.0", **overrides)
+        request = cluster_request(region="killing", channel="next", release="1.0.0", **overrides)
         return services.create_cluster(actor=self.person.actor, request=request)
 
     def healthy(self, **overrides: Any) -> Cluster:
@@ -67,21 +67,21 @@ class Stage:
 
     def run(self, cluster: Cluster) -> Cluster:
         """Reconcile until nothing is left to do."""
-        for _ in range(MOST_TURNS):
-            if is_over(take_turn(cluster.pk), cluster):
+        for _ in range(MAX_RECONCILIATIONS):
+            if is_finished(reconcile_next(cluster.pk), cluster):
                 break
         else:
             pytest.fail("the cluster did not converge")
         cluster.refresh_from_db()
         return cluster
 
-    def backed_up(self, **overrides: Any) -> Backup:
+    def create_backup(self, **overrides: Any) -> Backup:
         cluster = self.healthy(**overrides)
         services.back_up_cluster(actor=self.person.actor, cluster_id=cluster.pk)
         self.run(cluster)
         return Backup.objects.get(cluster=cluster)
 
-    def ask(self, service: Callable[..., Operation], cluster: Cluster, **arguments: Any) -> Operation:
+    def request_change(self, service: Callable[..., Operation], cluster: Cluster, **arguments: Any) -> Operation:
         return service(actor=self.person.actor, cluster_id=cluster.pk, **arguments)
 
 
@@ -90,41 +90,43 @@ class Scenario:
     """A lifecycle to disrupt. `start` sets up the initial state and requests the change."""
 
     name: str
-    wish: Callable[[Stage], Operation]
+    start: Callable[[Harness], Operation]
 
 
-def undeletion(harness: Stage) -> Operation:
+def undo_deletion(harness: Harness) -> Operation:
     cluster = harness.healthy()
-    harness.ask(services.request_deletion, cluster)
-    take_turn(cluster.pk)
-    return harness.ask(services.restore_cluster, cluster)
+    harness.request_change(services.request_deletion, cluster)
+    reconcile_next(cluster.pk)
+    return harness.request_change(services.undo_deletion, cluster)
 
 
-def going_back(harness: Stage) -> Operation:
+def request_failing_upgrade(harness: Harness) -> Operation:
     cluster = harness.healthy()
     with harness.region.opened() as region:
         region.crashing_release = "1.0.1"
-    return harness.ask(services.upgrade_cluster, cluster, release="1.0.1")
+    return harness.request_change(services.upgrade_cluster, cluster, release="1.0.1")
 
 
-def calling_off(harness: Stage) -> Operation:
-    operation = harness.ask(services.upgrade_cluster, harness.healthy(), release="1.0.1", without_backup=True)
+def cancel_upgrade(harness: Harness) -> Operation:
+    operation = harness.request_change(
+        services.upgrade_cluster, harness.healthy(), release="1.0.1", without_backup=True
+    )
     for _ in range(2):
-        take_turn(operation.cluster_id)
+        reconcile_next(operation.cluster_id)
     return services.cancel_operation(actor=harness.person.actor, operation_id=operation.pk)
 
 
-def from_former(service: Callable[..., Operation], *, is_stopped: bool = False) -> Callable[[Stage], Operation]:
-    def start(harness: Stage) -> Operation:
+def from_former(service: Callable[..., Operation], *, is_stopped: bool = False) -> Callable[[Harness], Operation]:
+    def start(harness: Harness) -> Operation:
         cluster = put_on_former_engine(harness.healthy())
         with harness.region.opened() as region:
             del region.clusters[cluster.pk]
             region.former_engines[cluster.pk] = FormerEngine(True, ("Volume data-broker-0",))
         harness.run(cluster)
         if is_stopped:
-            harness.ask(services.stop_former_engine, cluster)
+            harness.request_change(services.stop_former_engine, cluster)
             harness.run(cluster)
-        return harness.ask(service, cluster)
+        return harness.request_change(service, cluster)
 
     return start
 
@@ -133,24 +135,24 @@ SCENARIOS = [
     Scenario("create", lambda harness: harness.create()),
     Scenario("create three nodes", lambda harness: harness.create(plan_type="resilient")),
     Scenario("suspend", from_healthy(services.suspend_cluster)),
-    Scenario("resume", resumption),
+    Scenario("resume", request_resume),
     Scenario("revoke access", from_healthy(services.revoke_access)),
     Scenario("revoke access node by node", from_healthy(services.revoke_access, "resilient")),
     Scenario("add a node", from_healthy(services.resize_cluster, "resilient", plan_type="resilient-4")),
-    Scenario("remove a node", shrinking),
+    Scenario("remove a node", request_scale_down),
     Scenario("more memory", from_healthy(services.resize_cluster, plan_type="small-plus")),
     Scenario("upgrade", from_healthy(services.upgrade_cluster, release="1.0.1")),
     Scenario("upgrade three nodes", from_healthy(services.upgrade_cluster, "resilient", release="1.0.1")),
-    Scenario("rolled-back upgrade", going_back),
-    Scenario("cancelled upgrade", calling_off),
+    Scenario("rolled-back upgrade", request_failing_upgrade),
+    Scenario("cancelled upgrade", cancel_upgrade),
     Scenario("back up", from_healthy(services.back_up_cluster)),
-    Scenario("restore a backup", restoring("small")),
-    Scenario("restore a backup of three nodes", restoring("resilient")),
-    Scenario("clone", copying),
-    Scenario("drill", drilling),
+    Scenario("restore a backup", restore_scenario("small")),
+    Scenario("restore a backup of three nodes", restore_scenario("resilient")),
+    Scenario("clone", request_clone),
+    Scenario("drill", request_drill),
     Scenario("delete", deletion_after_window),
     Scenario("delete at once", from_healthy(services.request_deletion, purge=True)),
-    Scenario("undelete", undeletion),
+    Scenario("undelete", undo_deletion),
     Scenario("stop a former engine", from_former(services.stop_former_engine)),
     Scenario("start on the new engine", from_former(services.start_on_new_engine)),
     Scenario("delete a former engine's data", from_former(services.delete_former_data, is_stopped=True)),
@@ -158,7 +160,9 @@ SCENARIOS = [
 
 
 @pytest.fixture
-def stage(django_db_setup: None, django_db_blocker: DjangoDbBlocker, tmp_path: Path) -> Iterator[Callable[[], Stage]]:
+def make_harness(
+    django_db_setup: None, django_db_blocker: DjangoDbBlocker, tmp_path: Path
+) -> Iterator[Callable[[], Harness]]:
     """A factory for harnesses with committed rows. Nothing is due after the test."""
     people: list[Person] = []
     with django_db_blocker.unblock():
@@ -167,19 +171,19 @@ def stage(django_db_setup: None, django_db_blocker: DjangoDbBlocker, tmp_path: P
             slug="killing", defaults={"name": "Killing", "backend": "killing", "domain": "k.example", "is_open": True}
         )
 
-        def make() -> Stage:
+        def make() -> Harness:
             people.append(make_person())
             folder = tmp_path / f"region-{len(people)}"
             folder.mkdir()
             region = SharedRegion(folder)
             executor.BACKENDS["killing"] = lambda _slug: cast(ClusterBackend, region)
             executor.backend_of.cache_clear()
-            return Stage(people[-1], region)
+            return Harness(people[-1], region)
 
         yield make
         owned = [person.organization.pk for person in people]
         Cluster.objects.filter(organization__in=owned).update(due_at=None)
-        Leftover.objects.filter(organization__in=owned).update(due_at=None)
+        Orphan.objects.filter(organization__in=owned).update(due_at=None)
         Backup.objects.filter(organization__in=owned, state="removing").update(state="removed")
         Region.objects.filter(slug="killing").update(is_open=False)
         executor.BACKENDS.pop("killing", None)  # absent if the test created no harness
@@ -188,7 +192,7 @@ def stage(django_db_setup: None, django_db_blocker: DjangoDbBlocker, tmp_path: P
 
 
 @dataclass(frozen=True)
-class End:
+class FinalState:
     """Everything observable about the outcome of a change."""
 
     in_region: dict[str, Any]
@@ -197,15 +201,15 @@ class End:
     audit: tuple[str, ...]
 
 
-def end_of(harness: Stage, cluster: Cluster) -> End:
+def final_state_of(harness: Harness, cluster: Cluster) -> FinalState:
     cluster.refresh_from_db()
     rows = Operation.objects.for_organization(harness.person.organization.pk).order_by("created_at")
     events = AuditEvent.objects.for_organization(harness.person.organization.pk).order_by("at")
-    return End(
-        in_region=facts_of(harness.region, cluster.pk),
+    return FinalState(
+        in_region=region_state_of(harness.region, cluster.pk),
         cluster=(
-            cluster.lifecycle, cluster.deleted_at is not None, cluster.release_id, cluster.former_release_id,
-            cluster.plan_type_id, cluster.is_on_trial, cluster.observed_generation >= cluster.spec_generation,
+            cluster.lifecycle, cluster.deleted_at is not None, cluster.release_id, cluster.previous_release_id,
+            cluster.size_id, cluster.is_rolling_out, cluster.observed_generation >= cluster.spec_generation,
         ),
         operations=tuple((row.kind, row.state, row.error_code) for row in rows),
         audit=tuple(event.action for event in events),
@@ -213,81 +217,87 @@ def end_of(harness: Stage, cluster: Cluster) -> End:
 
 
 @dataclass(frozen=True)
-class Way:
+class Baseline:
     """A scenario's reconciliation results and final state when there are no faults."""
 
-    turns: list[TurnOutcome]
-    end: End
+    results: list[ReconcileResult]
+    final_state: FinalState
 
     @property
     def actions(self) -> set[type]:
         """The types of the executed actions."""
         return {
-            type(result.action) for result in self.turns if result.executed or result.action == planner.CloseCluster()
+            type(result.action)
+            for result in self.results
+            if result.executed or result.action == planner.FinishDeletion()
         }
 
 
-WAYS: dict[str, Way] = {}
+BASELINES: dict[str, Baseline] = {}
 
 
-def undisturbed(stage: Callable[[], Stage], scenario: Scenario) -> Way:
+def run_baseline(stage: Callable[[], Harness], scenario: Scenario) -> Baseline:
     """Run the scenario without faults, once for all tests in this module."""
-    if scenario.name not in WAYS:
+    if scenario.name not in BASELINES:
         harness = stage()
-        cluster = scenario.wish(harness).cluster
-        results: list[TurnOutcome] = []
-        while not results or not is_over(results[-1], cluster):
-            results.append(take_turn(cluster.pk))
-            assert len(results) < MOST_TURNS
-        WAYS[scenario.name] = Way(results, end_of(harness, cluster))
-    return WAYS[scenario.name]
+        cluster = scenario.start(harness).cluster
+        results: list[ReconcileResult] = []
+        while not results or not is_finished(results[-1], cluster):
+            results.append(reconcile_next(cluster.pk))
+            assert len(results) < MAX_RECONCILIATIONS
+        BASELINES[scenario.name] = Baseline(results, final_state_of(harness, cluster))
+    return BASELINES[scenario.name]
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.name)
 def test_a_worker_crash_at_any_point_does_not_change_the_outcome(
-    stage: Callable[[], Stage], scenario: Scenario, request: pytest.FixtureRequest
+    make_harness: Callable[[], Harness], scenario: Scenario, request: pytest.FixtureRequest
 ) -> None:
-    baseline = undisturbed(stage, scenario)
-    for index, point in kills(
-        baseline.turns, SCENARIOS.index(scenario), everywhere=request.config.getoption("every_kill")
+    baseline = run_baseline(make_harness, scenario)
+    for index, point in kill_points(
+        baseline.results, SCENARIOS.index(scenario), everywhere=request.config.getoption("every_kill")
     ):
-        harness = stage()
-        cluster = scenario.wish(harness).cluster
+        harness = make_harness()
+        cluster = scenario.start(harness).cluster
         for _ in range(index):
-            take_turn(cluster.pk)
-        die_in_turn(cluster.pk, point)
+            reconcile_next(cluster.pk)
+        reconcile_and_crash(cluster.pk, point)
         harness.run(cluster)
-        assert end_of(harness, cluster) == baseline.end, f"killed {point} of {baseline.turns[index].action}"
+        assert final_state_of(harness, cluster) == baseline.final_state, (
+            f"killed {point} of {baseline.results[index].action}"
+        )
 
 
-def kills(results: list[TurnOutcome], number: int, *, everywhere: bool) -> Iterator[tuple[int, Point]]:
+def kill_points(results: list[ReconcileResult], number: int, *, everywhere: bool) -> Iterator[tuple[int, KillPoint]]:
     """Yield kill points for every reconciliation: all of them, or one that varies by scenario."""
     for index, result in enumerate(results):
         # A reconciliation that does not call the region can only be killed around recording its result.
-        points = list(Point) if result.executed and result.action else [Point.BEFORE_RECORD, Point.AFTER_RECORD]
+        points = (
+            list(KillPoint) if result.executed and result.action else [KillPoint.BEFORE_RECORD, KillPoint.AFTER_RECORD]
+        )
         for point in points if everywhere else [points[(index + number) % len(points)]]:
             yield index, point
 
 
-def test_the_scenarios_cover_every_planner_action(stage: Callable[[], Stage]) -> None:
-    done = set().union(*(undisturbed(stage, scenario).actions for scenario in SCENARIOS))
+def test_the_scenarios_cover_every_planner_action(make_harness: Callable[[], Harness]) -> None:
+    done = set().union(*(run_baseline(make_harness, scenario).actions for scenario in SCENARIOS))
     assert set(get_args(planner.Action)) - {Wait} <= done
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.name)
-def test_every_action_is_idempotent(stage: Callable[[], Stage], scenario: Scenario) -> None:
-    expected = undisturbed(stage, scenario).end
+def test_every_action_is_idempotent(make_harness: Callable[[], Harness], scenario: Scenario) -> None:
+    expected = run_baseline(make_harness, scenario).final_state
     execute = executor.execute
 
-    def twice(*arguments: Any, **kwargs: Any) -> executor.Effect:
+    def twice(*arguments: Any, **kwargs: Any) -> executor.ActionResult:
         execute(*arguments, **kwargs)
         return execute(*arguments, **kwargs)
 
-    harness = stage()
-    cluster = scenario.wish(harness).cluster
+    harness = make_harness()
+    cluster = scenario.start(harness).cluster
     with patch.object(executor, "execute", twice):
         harness.run(cluster)
-    assert end_of(harness, cluster) == expected
+    assert final_state_of(harness, cluster) == expected
 
 
 VERBS = {
@@ -297,9 +307,9 @@ VERBS = {
     planner.StartEngine: "start",
     planner.StopEngine: "stop",
     planner.Rescale: "rescale",
-    planner.RetireBrokers: "retire",
+    planner.RetireNodes: "retire",
     planner.Rebalance: "rebalance",
-    planner.LetGo: "let_go",
+    planner.DiscardPrevious: "let_go",
     planner.RemoveCluster: "delete",
     planner.StopFormerEngine: "stop_former",
     planner.DeleteFormerData: "delete_former",
@@ -307,7 +317,7 @@ VERBS = {
 
 
 # Failures that are rolled back automatically, not retried: in a reversible upgrade or restore, or in a restore test.
-TAKEN_BACK = {
+ROLLED_BACK = {
     "upgrade": {"back_up", "stop", "start", "let_go"},
     "upgrade three nodes": {"back_up", "stop", "start"},
     "rolled-back upgrade": {"back_up", "stop", "start"},
@@ -319,52 +329,54 @@ TAKEN_BACK = {
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.name)
 def test_a_permanent_failure_is_reported_and_then_retried_or_rolled_back(
-    stage: Callable[[], Stage], scenario: Scenario, request: pytest.FixtureRequest
+    make_harness: Callable[[], Harness], scenario: Scenario, request: pytest.FixtureRequest
 ) -> None:
-    assert set(VERBS) == set(get_args(planner.Action)) - {planner.Wait, planner.CloseCluster}
-    baseline = undisturbed(stage, scenario)
-    rolled_back = TAKEN_BACK.get(scenario.name, set())
-    verbs = {VERBS[type(result.action)] for result in baseline.turns if type(result.action) in VERBS}
+    assert set(VERBS) == set(get_args(planner.Action)) - {planner.Wait, planner.FinishDeletion}
+    baseline = run_baseline(make_harness, scenario)
+    rolled_back = ROLLED_BACK.get(scenario.name, set())
+    verbs = {VERBS[type(result.action)] for result in baseline.results if type(result.action) in VERBS}
     assert rolled_back <= verbs
-    limit = MOST_TURNS if request.config.getoption("every_kill") else len(baseline.turns) + FAILING_TURNS
+    limit = (
+        MAX_RECONCILIATIONS if request.config.getoption("every_kill") else len(baseline.results) + EXTRA_RECONCILIATIONS
+    )
     for verb in sorted(verbs):
-        harness = stage()
-        operation = scenario.wish(harness)
+        harness = make_harness()
+        operation = scenario.start(harness)
         cluster = operation.cluster
         with harness.region.opened() as region:
             region.faults[verb] = [Permanent("It cannot be done.") for _ in range(99)]
         for _ in range(limit):
-            take_turn(cluster.pk)
+            reconcile_next(cluster.pk)
         # A restore test is finished before its copy is deleted, which is a separate operation.
         failed = Operation.objects.filter(cluster=cluster).latest("created_at") if verb == "delete" else operation
-        assert told_of(failed) == (OperationState.FAILED, "stalled", "It cannot be done."), verb
+        assert status_of(failed) == (OperationState.FAILED, "stalled", "It cannot be done."), verb
         with harness.region.opened() as region:
             region.faults.clear()
         assert read.can_retry(failed) == (verb not in rolled_back), verb
         if verb not in rolled_back:
             services.retry_operation(actor=harness.person.actor, operation_id=failed.pk)
         harness.run(cluster)
-        state, _, _ = told_of(failed)
+        state, _, _ = status_of(failed)
         if verb not in rolled_back:
             assert state == OperationState.SUCCEEDED, verb
-            assert facts_of(harness.region, cluster.pk) == baseline.end.in_region, verb
+            assert region_state_of(harness.region, cluster.pk) == baseline.final_state.in_region, verb
         else:
             assert state == OperationState.FAILED, verb
-            assert_as_before(harness, cluster)
-        assert not cluster.is_on_trial
+            assert_rolled_back(harness, cluster)
+        assert not cluster.is_rolling_out
 
 
-def told_of(operation: Operation) -> tuple[str, str, str]:
+def status_of(operation: Operation) -> tuple[str, str, str]:
     """Return the operation's state and error, as users see them."""
     operation.refresh_from_db()
     return operation.state, operation.error_code, operation.error_message
 
 
-def assert_as_before(harness: Stage, cluster: Cluster) -> None:
+def assert_rolled_back(harness: Harness, cluster: Cluster) -> None:
     """Assert that the cluster runs its previous release, or that a restore test's copy is deleted."""
-    state = facts_of(harness.region, cluster.pk)
+    state = region_state_of(harness.region, cluster.pk)
     if cluster.drill_of_id is not None:
         assert (state, cluster.deleted_at is not None) == ({}, True)
         return
-    assert (cluster.release_id, cluster.former_release_id) == ("1.0.0", None)
+    assert (cluster.release_id, cluster.previous_release_id) == ("1.0.0", None)
     assert set(state["brokers"].values()) == {(True, "1.0.0", None)}

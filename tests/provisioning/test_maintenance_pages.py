@@ -9,13 +9,13 @@ from tenants.actor import SYSTEM
 from tests.console.test_changes import text_of
 from tests.console.test_pages import Browser, page
 from tests.factories import Person
-from tests.provisioning.conftest import ask
-from tests.provisioning.pretend import PretendRegion
-from tests.provisioning.test_regions import work
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_region import FakeRegion
+from tests.provisioning.test_regions import reconcile_repeatedly
 
 
-def test_each_page_shows_one_notice_and_no_error(browser: Browser, alice: Person, region: PretendRegion) -> None:
-    session, cluster = browser(alice), services.create_cluster(actor=alice.actor, request=ask()).cluster
+def test_each_page_shows_one_notice_and_no_error(browser: Browser, alice: Person, region: FakeRegion) -> None:
+    session, cluster = browser(alice), services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
 
     def assert_notice_only(*urls: str) -> None:
         for url in urls:
@@ -24,11 +24,11 @@ def test_each_page_shows_one_notice_and_no_error(browser: Browser, alice: Person
             assert "hue-bad" not in text, url
             assert "/retry" not in text, url
 
-    work(cluster)
-    regions.begin_maintenance(actor=SYSTEM, slug="pretend")
+    reconcile_repeatedly(cluster)
+    regions.start_maintenance(actor=SYSTEM, slug="pretend")
     region.faults["observe"] = [RegionUnreachable("No response.")]
-    work(cluster, times=1)
+    reconcile_repeatedly(cluster, times=1)
     assert_notice_only(page("clusters"), page("cluster", cluster.pk), page("cluster_backups", cluster.pk))
     deletion = services.request_deletion(actor=alice.actor, cluster_id=cluster.pk)
-    work(cluster, times=2)
+    reconcile_repeatedly(cluster, times=2)
     assert_notice_only(page("cluster", cluster.pk), page("operation", deletion.pk))

@@ -17,15 +17,15 @@ from celery import current_app
 from django.db import connection
 from django.db.models import QuerySet
 
-from provisioning import services, wakeups
+from provisioning import services, workqueue
+from provisioning.enums import OPEN_STATES, OperationState, StepKind
 from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.states import OPEN_STATES, OperationState, StepKind
 from tests.factories import Person
 from tests.provisioning import shared_region
-from tests.provisioning.conftest import ask, messages, put_on_plan
+from tests.provisioning.conftest import cluster_request, put_on_plan, queue_length
 from tests.provisioning.shared_region import SharedRegion
 
-PATIENCE_SECONDS = 90.0
+TIMEOUT_SECONDS = 90.0
 
 
 @pytest.fixture
@@ -36,15 +36,15 @@ def worker(shared: SharedRegion, tmp_path: Path) -> Iterator[Callable[[], None]]
 
     def start() -> None:
         running.append(shared_region.spawn("worker", shared.folder, log=log))
-        until(lambda: " ready." in log.read_text())
+        wait_until(lambda: " ready." in log.read_text())
 
     yield start
     for process in running:
-        shared_region.end(process)
+        shared_region.kill_process(process)
 
 
-def until(predicate: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
+def wait_until(predicate: Callable[[], object]) -> None:
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while not predicate():
         assert time.monotonic() < deadline
         time.sleep(0.05)
@@ -55,19 +55,19 @@ def open_operations(person: Person) -> QuerySet[Operation]:
 
 
 def create(person: Person, shared: SharedRegion, *names: str) -> list[Cluster]:
-    requests = [ask(region=shared.folder.name, name=name) for name in names]
+    requests = [cluster_request(region=shared.folder.name, name=name) for name in names]
     return [services.create_cluster(actor=person.actor, request=request).cluster for request in requests]
 
 
 @dataclass
-class Late:
+class LateMessages:
     """The ids of messages that arrive an hour late."""
 
     kept: set[str] = field(default_factory=set)
     expired: set[str] = field(default_factory=set)
 
 
-def deliver(cluster_ids: list[UUID], rng: random.Random) -> Late:
+def deliver(cluster_ids: list[UUID], rng: random.Random) -> LateMessages:
     """Send each message two to five times, shuffled: fresh ones, ones from older code, and ones an hour late.
 
     The worker drops late messages that have an expiry, and processes the others.
@@ -75,23 +75,23 @@ def deliver(cluster_ids: list[UUID], rng: random.Random) -> Late:
     an_hour_ago = datetime.now(UTC) - timedelta(hours=1)
     kinds: list[dict[str, Any]] = [
         {},
-        {"expires": wakeups.RING_EXPIRES_SECONDS},
-        {"eta": an_hour_ago, "expires": an_hour_ago + timedelta(seconds=wakeups.RING_EXPIRES_SECONDS)},
+        {"expires": workqueue.MESSAGE_TTL_SECONDS},
+        {"eta": an_hour_ago, "expires": an_hour_ago + timedelta(seconds=workqueue.MESSAGE_TTL_SECONDS)},
         {"eta": an_hour_ago},
     ]
     waiting = [cluster_id for cluster_id in cluster_ids for _ in range(rng.randint(2, 5))]
     rng.shuffle(waiting)
-    late = Late()
+    late = LateMessages()
     # Send each kind at least once.
     for index, cluster_id in enumerate(waiting):
         kind = kinds[index] if index < len(kinds) else rng.choice(kinds)
-        message = current_app.send_task(wakeups.RECONCILE, args=[str(cluster_id)], **kind)
+        message = current_app.send_task(workqueue.RECONCILE, args=[str(cluster_id)], **kind)
         if "eta" in kind:
             (late.expired if "expires" in kind else late.kept).add(str(message.id))
     return late
 
 
-def served(log: Path) -> set[str]:
+def processed_ids(log: Path) -> set[str]:
     """Return the ids of the messages that the worker has finished."""
     return set(re.findall(r"Task \S+\[([0-9a-f-]{36})\] succeeded", log.read_text()))
 
@@ -106,10 +106,10 @@ def test_duplicated_reordered_and_late_messages_take_effect_once(
     clusters = [row.pk for row in create(committed, shared, "a", "b", "c", "d")]
     before = deliver(clusters, rng)
     worker()
-    until(lambda: not open_operations(committed).exists())
+    wait_until(lambda: not open_operations(committed).exists())
     after = deliver(clusters, rng)
-    until(lambda: not messages() and before.kept | after.kept <= served(log))
-    assert not (before.expired | after.expired) & served(log)
+    wait_until(lambda: not queue_length() and before.kept | after.kept <= processed_ids(log))
+    assert not (before.expired | after.expired) & processed_ids(log)
     with shared.opened() as region:
         assert region.starts == len(clusters)
         assert region.verbs().count("start") == len(clusters)
@@ -124,7 +124,7 @@ def test_an_operation_completes_without_a_clock_process(
 ) -> None:
     worker()
     create(committed, shared, "orders")
-    until(lambda: not open_operations(committed).exists())
+    wait_until(lambda: not open_operations(committed).exists())
     with shared.opened() as region:
         assert region.verbs() == ["prepare", "start"]
 
@@ -135,9 +135,9 @@ def test_a_message_may_name_an_unknown_cluster(
     create(committed, shared, "orders")
     current_app.control.purge()
     # No expiry, because the worker may take longer than that to start.
-    current_app.send_task(wakeups.RECONCILE, args=[str(uuid4())])
+    current_app.send_task(workqueue.RECONCILE, args=[str(uuid4())])
     worker()
-    until(lambda: not open_operations(committed).exists())
+    wait_until(lambda: not open_operations(committed).exists())
 
 
 def test_a_worker_recovers_from_broken_connections(
@@ -145,7 +145,7 @@ def test_a_worker_recovers_from_broken_connections(
 ) -> None:
     worker()
     (cluster,) = create(committed, shared, "orders")
-    until(lambda: not open_operations(committed).exists())
+    wait_until(lambda: not open_operations(committed).exists())
     with connection.cursor() as cursor:
         # The timeout makes the call wait until each session has closed.
         cursor.execute(
@@ -153,7 +153,7 @@ def test_a_worker_recovers_from_broken_connections(
         )
         assert cursor.fetchone() != (0,), "the worker keeps its connections between messages"
     services.suspend_cluster(actor=committed.actor, cluster_id=cluster.pk)
-    until(lambda: not open_operations(committed).exists())
+    wait_until(lambda: not open_operations(committed).exists())
 
 
 @dataclass
@@ -170,9 +170,9 @@ def test_a_pickle_is_rejected_unread_and_the_next_message_is_processed(
     committed: Person, shared: SharedRegion, worker: Callable[[], None], tmp_path: Path
 ) -> None:
     log, bomb = tmp_path / "worker.log", Bomb(tmp_path / "opened")
-    current_app.send_task(wakeups.RECONCILE, args=[bomb], serializer="pickle")
+    current_app.send_task(workqueue.RECONCILE, args=[bomb], serializer="pickle")
     worker()
     create(committed, shared, "orders")
-    until(lambda: not open_operations(committed).exists())
+    wait_until(lambda: not open_operations(committed).exists())
     assert "Refusing to deserialize" in log.read_text()
     assert not bomb.file.exists()

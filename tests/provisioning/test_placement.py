@@ -10,14 +10,21 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from provisioning.placement import LABEL, Place, choose, exclusion, refusal, why_none
+from provisioning.placement import (
+    LABEL,
+    RegionCapacity,
+    choose_region,
+    exclusion_reason,
+    explain_no_region,
+    refusal_reason,
+)
 
 NOON = datetime(2026, 11, 28, 12, 0, tzinfo=UTC)
 GERMANY = frozenset({"country=de"})
 
-PLACES = st.lists(
+REGIONS = st.lists(
     st.builds(
-        Place,
+        RegionCapacity,
         slug=st.text("abc", min_size=1, max_size=3),
         labels=st.frozensets(st.sampled_from(["country=de", "class=gold"])),
         is_open=st.booleans(),
@@ -46,43 +53,45 @@ PLACES = st.lists(
     ],
 )
 def test_each_exclusion_has_its_message(change: dict[str, Any], refused: str, excluded: str) -> None:
-    region = replace(Place("frankfurt", GERMANY, max_clusters=10), **change)
-    for expected, actual in ((refused, refusal(region, GERMANY)), (excluded, exclusion(region, GERMANY))):
+    region = replace(RegionCapacity("frankfurt", GERMANY, max_clusters=10), **change)
+    for expected, actual in ((refused, refusal_reason(region, GERMANY)), (excluded, exclusion_reason(region, GERMANY))):
         assert expected in actual
         assert bool(expected) is bool(actual)
 
 
 def test_the_least_utilized_region_wins_and_the_slug_breaks_ties() -> None:
-    small = Place("small", placed=1, max_clusters=2)
-    large = Place("large", placed=100, max_clusters=400)
-    other = Place("other", placed=1, max_clusters=4)
-    unlimited = Place("machine", placed=0)
-    assert choose([small, unlimited, other, large]) == large
-    assert choose([other, small, unlimited]) == other
-    assert choose([unlimited]) == unlimited
-    assert choose([replace(unlimited, slug="b"), replace(unlimited, slug="a", placed=1)]) == replace(
+    small = RegionCapacity("small", cluster_count=1, max_clusters=2)
+    large = RegionCapacity("large", cluster_count=100, max_clusters=400)
+    other = RegionCapacity("other", cluster_count=1, max_clusters=4)
+    unlimited = RegionCapacity("machine", cluster_count=0)
+    assert choose_region([small, unlimited, other, large]) == large
+    assert choose_region([other, small, unlimited]) == other
+    assert choose_region([unlimited]) == unlimited
+    assert choose_region([replace(unlimited, slug="b"), replace(unlimited, slug="a", cluster_count=1)]) == replace(
         unlimited, slug="b"
     )
 
 
 def test_the_no_region_message_gives_each_regions_reason() -> None:
-    regions = [Place("b", is_open=False), Place("a", GERMANY, placed=2, max_clusters=2)]
-    assert why_none(regions, GERMANY) == (
+    regions = [RegionCapacity("b", is_open=False), RegionCapacity("a", GERMANY, cluster_count=2, max_clusters=2)]
+    assert explain_no_region(regions, GERMANY) == (
         "No region can accept this cluster. a: it is full; b: it is not labelled country=de."
     )
-    assert why_none([]) == "There is no region yet."
+    assert explain_no_region([]) == "There is no region yet."
 
 
-@given(PLACES, st.frozensets(st.sampled_from(["country=de", "class=gold"])))
-def test_the_chosen_region_is_eligible_and_independent_of_order(regions: list[Place], labels: frozenset[str]) -> None:
-    chosen = choose(regions, labels)
-    assert chosen == choose(reversed(regions), labels)
+@given(REGIONS, st.frozensets(st.sampled_from(["country=de", "class=gold"])))
+def test_the_chosen_region_is_eligible_and_independent_of_order(
+    regions: list[RegionCapacity], labels: frozenset[str]
+) -> None:
+    chosen = choose_region(regions, labels)
+    assert chosen == choose_region(reversed(regions), labels)
     if chosen is None:
-        assert all(exclusion(region, labels) for region in regions)
+        assert all(exclusion_reason(region, labels) for region in regions)
     else:
         assert chosen.has_room
         assert labels <= chosen.labels
-        assert not exclusion(chosen, labels)
+        assert not exclusion_reason(chosen, labels)
 
 
 @pytest.mark.parametrize(

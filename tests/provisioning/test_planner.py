@@ -10,23 +10,24 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from provisioning.enums import StepKind
 from provisioning.planner import (
     Action,
-    CloseCluster,
-    LetGo,
+    DiscardPrevious,
+    FinishDeletion,
     PrepareRelease,
     Rebalance,
     RemoveCluster,
     Rescale,
     RestoreData,
-    RetireBrokers,
+    RetireNodes,
     StartEngine,
     StopEngine,
     TakeBackup,
     Wait,
-    foresee,
     is_steady,
-    plan,
+    next_action,
+    simulate,
 )
 from provisioning.spec import (
     STOP_GRACE_SECONDS,
@@ -36,18 +37,17 @@ from provisioning.spec import (
     DesiredRelease,
     DesiredSize,
     Lifecycle,
-    ObservedBroker,
     ObservedCluster,
+    ObservedNode,
     ReleaseState,
-    Work,
+    TaskState,
 )
-from provisioning.states import StepKind
-from tests.provisioning.snapshots import DIGEST, HEALTHY, NOTHING, RELEASE, SIZE, STOPPED, WELL, desired
+from tests.provisioning.snapshots import DIGEST, HEALTHY, HEALTHY_NODE, NOTHING, RELEASE, SIZE, STOPPED, desired
 
 NEXT = DesiredRelease("1.0.1")
 ROLLING = replace(NEXT, rolls_from=("1.0.0",))
-THREE = DesiredSize(brokers=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=1024)
-FOUR = replace(THREE, brokers=4)
+THREE = DesiredSize(nodes=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=1024)
+FOUR = replace(THREE, nodes=4)
 BACKUP = BackupRef(UUID(int=2), 7)
 
 
@@ -59,24 +59,24 @@ DIGEST_OF_THREE = of_three().digest
 NODES = (0, 1, 2)
 
 
-def seen(*observed_nodes: ObservedBroker, **overrides: Any) -> ObservedCluster:
+def observed_cluster(*observed_nodes: ObservedNode, **overrides: Any) -> ObservedCluster:
     """Return an available cluster with the given nodes, or with three healthy ones."""
-    all_nodes = observed_nodes or tuple(well(node_id) for node_id in NODES)
+    all_nodes = observed_nodes or tuple(up(node_id) for node_id in NODES)
     fields = {"exists": True, "available": True, "members": NODES, "release": ReleaseState.READY, **overrides}
-    return ObservedCluster(brokers=all_nodes, **fields)
+    return ObservedCluster(nodes=all_nodes, **fields)
 
 
-def well(node_id: int, **overrides: Any) -> ObservedBroker:
-    return replace(WELL, node=node_id, digest=DIGEST_OF_THREE, **overrides)
+def up(node_id: int, **overrides: Any) -> ObservedNode:
+    return replace(HEALTHY_NODE, node_id=node_id, digest=DIGEST_OF_THREE, **overrides)
 
 
-def down(node_id: int, **overrides: Any) -> ObservedBroker:
-    return ObservedBroker(node_id, digest=DIGEST_OF_THREE, release="1.0.0", **overrides)
+def down(node_id: int, **overrides: Any) -> ObservedNode:
+    return ObservedNode(node_id, digest=DIGEST_OF_THREE, release="1.0.0", **overrides)
 
 
-def one(**overrides: Any) -> ObservedCluster:
+def single_node(**overrides: Any) -> ObservedCluster:
     """Return the healthy single-node cluster, with overrides for its node."""
-    return replace(HEALTHY, brokers=(replace(WELL, **overrides),))
+    return replace(HEALTHY, nodes=(replace(HEALTHY_NODE, **overrides),))
 
 
 # --- one node ---------------------------------------------------------------------------------------------------------
@@ -92,13 +92,13 @@ def one(**overrides: Any) -> ObservedCluster:
         (STOPPED, StartEngine((0,))),
         (replace(HEALTHY, available=False), Wait(StepKind.AWAIT_HEALTHY)),
         (HEALTHY, None),
-        (one(digest="old"), StopEngine((0,))),
-        (one(stopping=True, stopping_seconds=1), Wait(StepKind.STOP_ENGINE)),
-        (one(stopping=True, stopping_seconds=STOP_GRACE_SECONDS), StopEngine((0,))),
+        (single_node(digest="old"), StopEngine((0,))),
+        (single_node(stopping=True, stopping_seconds=1), Wait(StepKind.STOP_ENGINE)),
+        (single_node(stopping=True, stopping_seconds=STOP_GRACE_SECONDS), StopEngine((0,))),
     ],
 )
 def test_next_action_for_a_running_cluster(observed: ObservedCluster, expected: Action | None) -> None:
-    assert plan(desired(), observed) == expected
+    assert next_action(desired(), observed) == expected
 
 
 @pytest.mark.parametrize(
@@ -107,31 +107,31 @@ def test_next_action_for_a_running_cluster(observed: ObservedCluster, expected: 
         (NOTHING, None),
         (STOPPED, None),
         (HEALTHY, StopEngine((0,))),
-        (one(digest="old"), StopEngine((0,))),
-        (replace(STOPPED, entrance=True), StopEngine(())),
-        (replace(STOPPED, entrance=False), None),
+        (single_node(digest="old"), StopEngine((0,))),
+        (replace(STOPPED, proxy=True), StopEngine(())),
+        (replace(STOPPED, proxy=False), None),
     ],
 )
 def test_a_suspended_cluster_is_only_stopped(observed: ObservedCluster, expected: Action | None) -> None:
-    assert plan(desired(Lifecycle.SUSPENDED), observed) == expected
+    assert next_action(desired(Lifecycle.SUSPENDED), observed) == expected
 
 
 @pytest.mark.parametrize(
-    ("observed", "expected"), [(NOTHING, CloseCluster()), (STOPPED, RemoveCluster()), (HEALTHY, RemoveCluster())]
+    ("observed", "expected"), [(NOTHING, FinishDeletion()), (STOPPED, RemoveCluster()), (HEALTHY, RemoveCluster())]
 )
 def test_a_deleted_cluster_is_removed_until_nothing_is_left(observed: ObservedCluster, expected: Action) -> None:
-    assert plan(desired(Lifecycle.DELETED), observed) == expected
+    assert next_action(desired(Lifecycle.DELETED), observed) == expected
 
 
 def test_an_outdated_engine_serves_until_its_replacement_can_start() -> None:
-    serving = replace(one(digest="old"), release=ReleaseState.ABSENT)
-    assert plan(desired(), serving) == PrepareRelease()
-    assert plan(desired(), replace(serving, release=ReleaseState.PREPARING)) == Wait(StepKind.PREPARE_RELEASE)
-    assert plan(desired(), replace(serving, release=ReleaseState.READY)) == StopEngine((0,))
+    serving = replace(single_node(digest="old"), release=ReleaseState.ABSENT)
+    assert next_action(desired(), serving) == PrepareRelease()
+    assert next_action(desired(), replace(serving, release=ReleaseState.PREPARING)) == Wait(StepKind.PREPARE_RELEASE)
+    assert next_action(desired(), replace(serving, release=ReleaseState.READY)) == StopEngine((0,))
 
 
 def test_a_healthy_engine_is_left_alone_when_its_release_folder_is_gone() -> None:
-    assert plan(desired(), replace(HEALTHY, release=ReleaseState.ABSENT)) is None
+    assert next_action(desired(), replace(HEALTHY, release=ReleaseState.ABSENT)) is None
 
 
 # --- several nodes ----------------------------------------------------------------------------------------------------
@@ -141,91 +141,105 @@ def test_a_healthy_engine_is_left_alone_when_its_release_folder_is_gone() -> Non
     ("observed", "expected"),
     [
         (replace(NOTHING, release=ReleaseState.READY), StartEngine(NODES)),
-        (seen(), None),
-        (seen(entrance=True), None),
-        (seen(entrance=False), StartEngine(())),
-        (seen(well(0), down(1), well(2)), StartEngine((1,))),
-        (seen(well(0), well(1, healthy=False), well(2)), Wait(StepKind.AWAIT_HEALTHY)),
-        (seen(available=False), Wait(StepKind.AWAIT_HEALTHY)),
-        (seen(is_balanced=False), Rebalance()),
+        (observed_cluster(), None),
+        (observed_cluster(entrance=True), None),
+        (observed_cluster(entrance=False), StartEngine(())),
+        (observed_cluster(up(0), down(1), up(2)), StartEngine((1,))),
+        (observed_cluster(up(0), up(1, healthy=False), up(2)), Wait(StepKind.AWAIT_HEALTHY)),
+        (observed_cluster(available=False), Wait(StepKind.AWAIT_HEALTHY)),
+        (observed_cluster(is_balanced=False), Rebalance()),
     ],
 )
 def test_next_action_for_three_nodes(observed: ObservedCluster, expected: Action | None) -> None:
-    assert plan(of_three(), observed) == expected
+    assert next_action(of_three(), observed) == expected
 
 
 def test_nodes_restart_one_at_a_time_and_only_while_the_others_are_healthy() -> None:
     target = of_three(audience="a/2")
-    ahead = well(2, release="1.0.0")
-    assert plan(target, seen()) == StopEngine((2,), StepKind.ROLL_BROKERS)
-    stopping = seen(well(0), well(1), well(2, stopping=True, healthy=False))
-    assert plan(target, stopping) == Wait(StepKind.ROLL_BROKERS)
-    assert plan(target, seen(well(0), well(1), down(2))) == StartEngine((2,), StepKind.ROLL_BROKERS)
+    ahead = up(2, release="1.0.0")
+    assert next_action(target, observed_cluster()) == StopEngine((2,), StepKind.ROLLING_RESTART)
+    stopping = observed_cluster(up(0), up(1), up(2, stopping=True, healthy=False))
+    assert next_action(target, stopping) == Wait(StepKind.ROLLING_RESTART)
+    assert next_action(target, observed_cluster(up(0), up(1), down(2))) == StartEngine((2,), StepKind.ROLLING_RESTART)
     updated = replace(ahead, digest=target.digest)
-    booting = seen(well(0), well(1), replace(updated, healthy=False))
-    assert plan(target, booting) == Wait(StepKind.ROLL_BROKERS)
-    assert plan(target, seen(well(0), well(1), updated)) == StopEngine((1,), StepKind.ROLL_BROKERS)
-    lost = seen(well(0), down(1), updated)
-    assert plan(target, lost) == StartEngine((1,), StepKind.ROLL_BROKERS), "a second node was stopped"
+    booting = observed_cluster(up(0), up(1), replace(updated, healthy=False))
+    assert next_action(target, booting) == Wait(StepKind.ROLLING_RESTART)
+    assert next_action(target, observed_cluster(up(0), up(1), updated)) == StopEngine((1,), StepKind.ROLLING_RESTART)
+    lost = observed_cluster(up(0), down(1), updated)
+    assert next_action(target, lost) == StartEngine((1,), StepKind.ROLLING_RESTART), "a second node was stopped"
 
 
 def test_an_incompatible_release_restarts_all_nodes_at_once() -> None:
-    assert plan(of_three(release=NEXT), seen()) == StopEngine(NODES)
-    assert plan(of_three(release=ROLLING), seen()) == StopEngine((2,), StepKind.ROLL_BROKERS)
-    half = seen(well(0, stopping=True), down(1), down(2))
-    assert plan(of_three(release=NEXT), half) == Wait(StepKind.STOP_ENGINE), "a new node started next to an old one"
+    assert next_action(of_three(release=NEXT), observed_cluster()) == StopEngine(NODES)
+    assert next_action(of_three(release=ROLLING), observed_cluster()) == StopEngine((2,), StepKind.ROLLING_RESTART)
+    half = observed_cluster(up(0, stopping=True), down(1), down(2))
+    assert next_action(of_three(release=NEXT), half) == Wait(StepKind.STOP_ENGINE), (
+        "a new node started next to an old one"
+    )
 
 
 def test_a_rollback_stops_only_the_upgraded_node() -> None:
     """Stopping all nodes would cause downtime, and mix rollback data with writes acknowledged since."""
-    upgraded = replace(well(2), digest="later", release="1.0.1", healthy=False)
-    assert plan(of_three(), seen(well(0), well(1), upgraded)) == StopEngine((2,), StepKind.ROLL_BROKERS)
+    upgraded = replace(up(2), digest="later", release="1.0.1", healthy=False)
+    assert next_action(of_three(), observed_cluster(up(0), up(1), upgraded)) == StopEngine(
+        (2,), StepKind.ROLLING_RESTART
+    )
     stopping = replace(upgraded, stopping=True)
-    assert plan(of_three(), seen(well(0), well(1), stopping)) == Wait(StepKind.ROLL_BROKERS)
-    flapping = seen(well(0), well(1, healthy=False), stopping)
-    assert plan(of_three(), flapping) == Wait(StepKind.ROLL_BROKERS), "one failed health check stopped all nodes"
-    stopped = replace(upgraded, running=False, answers=False)
-    assert plan(of_three(), seen(well(0), well(1), stopped)) == StartEngine((2,), StepKind.ROLL_BROKERS)
-    joining = well(3, healthy=False)
-    assert plan(of_three(size=FOUR), seen(well(0), well(1), upgraded, joining)) == StopEngine(
-        (2,), StepKind.ROLL_BROKERS
+    assert next_action(of_three(), observed_cluster(up(0), up(1), stopping)) == Wait(StepKind.ROLLING_RESTART)
+    flapping = observed_cluster(up(0), up(1, healthy=False), stopping)
+    assert next_action(of_three(), flapping) == Wait(StepKind.ROLLING_RESTART), (
+        "one failed health check stopped all nodes"
+    )
+    stopped = replace(upgraded, running=False, responds=False)
+    assert next_action(of_three(), observed_cluster(up(0), up(1), stopped)) == StartEngine(
+        (2,), StepKind.ROLLING_RESTART
+    )
+    joining = up(3, healthy=False)
+    assert next_action(of_three(size=FOUR), observed_cluster(up(0), up(1), upgraded, joining)) == StopEngine(
+        (2,), StepKind.ROLLING_RESTART
     )
 
 
 @pytest.mark.parametrize(
     "others",
     [
-        (well(0), well(1, healthy=False)),
-        (well(0), down(1)),
-        (well(0), replace(well(1), stopping=True)),
-        (well(0), replace(well(1), digest="old")),
-        (well(0), replace(well(1), digest="later", release="1.0.1")),
+        (up(0), up(1, healthy=False)),
+        (up(0), down(1)),
+        (up(0), replace(up(1), stopping=True)),
+        (up(0), replace(up(1), digest="old")),
+        (up(0), replace(up(1), digest="later", release="1.0.1")),
     ],
 )
 def test_all_nodes_stop_if_many_are_incompatible_or_the_others_are_unhealthy(
-    others: tuple[ObservedBroker, ...],
+    others: tuple[ObservedNode, ...],
 ) -> None:
-    upgraded = replace(well(2), digest="later", release="1.0.1")
-    running = tuple(node.node for node in (*others, upgraded) if node.running)
-    assert plan(of_three(), seen(*others, upgraded)) == StopEngine(running)
+    upgraded = replace(up(2), digest="later", release="1.0.1")
+    running = tuple(node.node_id for node in (*others, upgraded) if node.running)
+    assert next_action(of_three(), observed_cluster(*others, upgraded)) == StopEngine(running)
 
 
 def test_an_unhealthy_node_is_replaced_first_and_alone() -> None:
     """Otherwise it would block the rolling restart, even if the change would fix it."""
     target = of_three(audience="a/2")
-    updated = replace(well(2), digest=target.digest)
-    unhealthy = well(0, healthy=False)
-    assert plan(target, seen(unhealthy, well(1), well(2))) == StopEngine((0,), StepKind.ROLL_BROKERS)
-    assert plan(target, seen(unhealthy, well(1), well(2), available=False)) == StopEngine((0,), StepKind.ROLL_BROKERS)
-    assert plan(target, seen(unhealthy, well(1), updated)) == StopEngine((0,), StepKind.ROLL_BROKERS)
-    assert plan(of_three(release=ROLLING), seen(unhealthy, well(1), well(2))) == StopEngine((0,), StepKind.ROLL_BROKERS)
-    two = seen(unhealthy, well(1, healthy=False), well(2))
-    assert plan(target, two) == Wait(StepKind.ROLL_BROKERS), "a second node was stopped"
-    current = seen(well(0), well(1), replace(updated, healthy=False))
-    assert plan(target, current) == Wait(StepKind.ROLL_BROKERS), "a serving node was stopped"
-    assert plan(target, seen(available=False)) == Wait(StepKind.ROLL_BROKERS)
-    joining = seen(well(0), well(1), well(2), well(3, healthy=False))
-    assert plan(replace(target, size=FOUR), joining) == StopEngine((3,), StepKind.ROLL_BROKERS)
+    updated = replace(up(2), digest=target.digest)
+    unhealthy = up(0, healthy=False)
+    assert next_action(target, observed_cluster(unhealthy, up(1), up(2))) == StopEngine((0,), StepKind.ROLLING_RESTART)
+    assert next_action(target, observed_cluster(unhealthy, up(1), up(2), available=False)) == StopEngine(
+        (0,), StepKind.ROLLING_RESTART
+    )
+    assert next_action(target, observed_cluster(unhealthy, up(1), updated)) == StopEngine(
+        (0,), StepKind.ROLLING_RESTART
+    )
+    assert next_action(of_three(release=ROLLING), observed_cluster(unhealthy, up(1), up(2))) == StopEngine(
+        (0,), StepKind.ROLLING_RESTART
+    )
+    two = observed_cluster(unhealthy, up(1, healthy=False), up(2))
+    assert next_action(target, two) == Wait(StepKind.ROLLING_RESTART), "a second node was stopped"
+    current = observed_cluster(up(0), up(1), replace(updated, healthy=False))
+    assert next_action(target, current) == Wait(StepKind.ROLLING_RESTART), "a serving node was stopped"
+    assert next_action(target, observed_cluster(available=False)) == Wait(StepKind.ROLLING_RESTART)
+    joining = observed_cluster(up(0), up(1), up(2), up(3, healthy=False))
+    assert next_action(replace(target, size=FOUR), joining) == StopEngine((3,), StepKind.ROLLING_RESTART)
 
 
 LATER = of_three(release=ROLLING)
@@ -234,53 +248,59 @@ LATER = of_three(release=ROLLING)
 @pytest.mark.parametrize(
     ("target", "observed"),
     [
-        (LATER, seen(entrance=False, release=ReleaseState.PREPARING)),
-        (LATER, seen(entrance=False)),
-        (of_three(release=NEXT), seen(entrance=False)),
-        (of_three(), seen(well(0), down(1), well(2), entrance=False)),
-        (of_three(), seen(well(0), down(1), well(2), entrance=False, release=ReleaseState.ABSENT)),
-        (of_three(), seen(well(0), well(1), well(2, stopping=True), entrance=False)),
-        (of_three(data=DesiredData(5, BACKUP)), seen(entrance=False, data=Work.RUNNING)),
+        (LATER, observed_cluster(entrance=False, release=ReleaseState.PREPARING)),
+        (LATER, observed_cluster(entrance=False)),
+        (of_three(release=NEXT), observed_cluster(entrance=False)),
+        (of_three(), observed_cluster(up(0), down(1), up(2), entrance=False)),
+        (of_three(), observed_cluster(up(0), down(1), up(2), entrance=False, release=ReleaseState.ABSENT)),
+        (of_three(), observed_cluster(up(0), up(1), up(2, stopping=True), entrance=False)),
+        (of_three(data=DesiredData(5, BACKUP)), observed_cluster(entrance=False, data=TaskState.RUNNING)),
     ],
 )
 def test_a_missing_proxy_is_restarted_before_any_other_action(
     target: DesiredCluster, observed: ObservedCluster
 ) -> None:
-    assert plan(target, observed) == StartEngine((), StepKind.START_ENGINE)
-    assert plan(target, replace(observed, entrance=True)) != StartEngine((), StepKind.START_ENGINE)
+    assert next_action(target, observed) == StartEngine((), StepKind.START_ENGINE)
+    assert next_action(target, replace(observed, proxy=True)) != StartEngine((), StepKind.START_ENGINE)
 
 
 def test_the_proxy_is_not_started_while_all_nodes_are_stopping() -> None:
-    stopping = seen(*(well(node_id, stopping=True) for node_id in NODES), entrance=False)
-    assert plan(of_three(release=NEXT), stopping) == Wait(StepKind.STOP_ENGINE)
+    stopping = observed_cluster(*(up(node_id, stopping=True) for node_id in NODES), entrance=False)
+    assert next_action(of_three(release=NEXT), stopping) == Wait(StepKind.STOP_ENGINE)
 
 
 def test_a_new_node_starts_before_it_joins() -> None:
     target = of_three(size=FOUR)
-    assert plan(target, seen()) == StartEngine((3,))
-    joined = [well(node_id) for node_id in NODES]
-    assert plan(target, seen(*joined, well(3, answers=False, healthy=False))) == Wait(StepKind.AWAIT_HEALTHY)
-    assert plan(target, seen(*joined, well(3, healthy=False))) == Rescale()
-    assert plan(target, seen(*joined, well(3, healthy=False), is_rescaling=True)) == Wait(StepKind.RESCALE)
-    assert plan(target, seen(*joined, well(3), members=(0, 1, 2, 3))) is None
+    assert next_action(target, observed_cluster()) == StartEngine((3,))
+    joined = [up(node_id) for node_id in NODES]
+    assert next_action(target, observed_cluster(*joined, up(3, answers=False, healthy=False))) == Wait(
+        StepKind.AWAIT_HEALTHY
+    )
+    assert next_action(target, observed_cluster(*joined, up(3, healthy=False))) == Rescale()
+    assert next_action(target, observed_cluster(*joined, up(3, healthy=False), is_rescaling=True)) == Wait(
+        StepKind.RESCALE
+    )
+    assert next_action(target, observed_cluster(*joined, up(3), members=(0, 1, 2, 3))) is None
 
 
 def test_a_node_is_retired_only_after_it_has_left_the_membership() -> None:
-    all_nodes = [well(node_id) for node_id in range(4)]
-    assert plan(of_three(), seen(*all_nodes, members=(0, 1, 2, 3))) == Rescale()
-    dead = seen(*all_nodes[:3], down(3), members=(0, 1, 2, 3))
-    assert plan(of_three(), dead) == StartEngine((3,)), "its partitions must be handed over"
-    assert plan(of_three(), seen(*all_nodes)) == RetireBrokers((3,))
-    assert plan(of_three(), seen(*all_nodes[:3], down(3))) == RetireBrokers((3,))
+    all_nodes = [up(node_id) for node_id in range(4)]
+    assert next_action(of_three(), observed_cluster(*all_nodes, members=(0, 1, 2, 3))) == Rescale()
+    dead = observed_cluster(*all_nodes[:3], down(3), members=(0, 1, 2, 3))
+    assert next_action(of_three(), dead) == StartEngine((3,)), "its partitions must be handed over"
+    assert next_action(of_three(), observed_cluster(*all_nodes)) == RetireNodes((3,))
+    assert next_action(of_three(), observed_cluster(*all_nodes[:3], down(3))) == RetireNodes((3,))
 
 
 def test_no_node_is_retired_without_a_membership_report() -> None:
-    all_nodes = [well(node_id) for node_id in range(4)]
-    assert plan(of_three(), seen(*all_nodes, members=())) == Wait(StepKind.AWAIT_HEALTHY)
-    assert plan(of_three(), seen(*all_nodes[:3], down(3), members=())) == Wait(StepKind.AWAIT_HEALTHY)
+    all_nodes = [up(node_id) for node_id in range(4)]
+    assert next_action(of_three(), observed_cluster(*all_nodes, members=())) == Wait(StepKind.AWAIT_HEALTHY)
+    assert next_action(of_three(), observed_cluster(*all_nodes[:3], down(3), members=())) == Wait(
+        StepKind.AWAIT_HEALTHY
+    )
     # A single node's membership is not observed. The backend checks it before deleting anything.
-    left = replace(HEALTHY, brokers=(WELL, ObservedBroker(1)))
-    assert plan(desired(), left) == RetireBrokers((1,))
+    left = replace(HEALTHY, nodes=(HEALTHY_NODE, ObservedNode(1)))
+    assert next_action(desired(), left) == RetireNodes((1,))
 
 
 # --- data -------------------------------------------------------------------------------------------------------------
@@ -290,39 +310,39 @@ RESTORED = of_three(data=DesiredData(5, BACKUP))
 
 def stale(**overrides: Any) -> ObservedCluster:
     """Return three nodes that still run on the data from before a restore."""
-    return seen(*(well(node_id, has_wished_data=False) for node_id in NODES), **overrides)
+    return observed_cluster(*(up(node_id, has_wished_data=False) for node_id in NODES), **overrides)
 
 
 def test_previous_data_is_served_until_the_restored_data_is_ready() -> None:
-    assert plan(RESTORED, stale(data=Work.ABSENT)) == RestoreData()
-    assert plan(RESTORED, stale(data=Work.RUNNING)) == Wait(StepKind.RESTORE_DATA)
-    assert plan(RESTORED, stale(data=Work.FAILED)) == RestoreData()
-    assert plan(RESTORED, stale(data=Work.ABSENT, release=ReleaseState.ABSENT)) == PrepareRelease()
-    assert plan(RESTORED, stale()) == StopEngine(NODES)
-    stopped = seen(*(down(node_id, has_wished_data=False) for node_id in NODES), available=False)
-    assert plan(RESTORED, stopped) == StartEngine(NODES, StepKind.START_ENGINE)
+    assert next_action(RESTORED, stale(data=TaskState.ABSENT)) == RestoreData()
+    assert next_action(RESTORED, stale(data=TaskState.RUNNING)) == Wait(StepKind.RESTORE_DATA)
+    assert next_action(RESTORED, stale(data=TaskState.FAILED)) == RestoreData()
+    assert next_action(RESTORED, stale(data=TaskState.ABSENT, release=ReleaseState.ABSENT)) == PrepareRelease()
+    assert next_action(RESTORED, stale()) == StopEngine(NODES)
+    stopped = observed_cluster(*(down(node_id, has_wished_data=False) for node_id in NODES), available=False)
+    assert next_action(RESTORED, stopped) == StartEngine(NODES, StepKind.START_ENGINE)
 
 
 def test_nodes_on_different_timelines_never_run_together() -> None:
-    mixed = seen(well(0), well(1, has_wished_data=False), down(2))
-    action = plan(RESTORED, mixed)
+    mixed = observed_cluster(up(0), up(1, has_wished_data=False), down(2))
+    action = next_action(RESTORED, mixed)
     assert isinstance(action, StopEngine)
-    assert 1 in action.nodes
+    assert 1 in action.node_ids
 
 
 def test_rollback_data_is_discarded_once_the_cluster_is_healthy() -> None:
-    assert plan(of_three(), seen(keeps_former=True)) == LetGo()
-    assert plan(of_three(), seen(keeps_former=True, available=False)) == Wait(StepKind.AWAIT_HEALTHY)
+    assert next_action(of_three(), observed_cluster(keeps_former=True)) == DiscardPrevious()
+    assert next_action(of_three(), observed_cluster(keeps_former=True, available=False)) == Wait(StepKind.AWAIT_HEALTHY)
 
 
 def test_a_backup_is_taken_by_a_healthy_engine() -> None:
     target = of_three(backup=BACKUP)
-    assert plan(target, seen()) == TakeBackup()
-    assert plan(target, seen(backup=Work.RUNNING)) == Wait(StepKind.TAKE_BACKUP)
-    assert plan(target, seen(backup=Work.FAILED)) == TakeBackup()
-    assert plan(target, seen(backup=Work.DONE)) is None
-    assert plan(target, seen(available=False)) == Wait(StepKind.AWAIT_HEALTHY)
-    assert plan(target, seen(well(0), down(1), well(2))) == StartEngine((1,))
+    assert next_action(target, observed_cluster()) == TakeBackup()
+    assert next_action(target, observed_cluster(backup=TaskState.RUNNING)) == Wait(StepKind.TAKE_BACKUP)
+    assert next_action(target, observed_cluster(backup=TaskState.FAILED)) == TakeBackup()
+    assert next_action(target, observed_cluster(backup=TaskState.DONE)) is None
+    assert next_action(target, observed_cluster(available=False)) == Wait(StepKind.AWAIT_HEALTHY)
+    assert next_action(target, observed_cluster(up(0), down(1), up(2))) == StartEngine((1,))
 
 
 # --- simulation -------------------------------------------------------------------------------------------------------
@@ -338,39 +358,43 @@ REPLACED = (StepKind.STOP_ENGINE, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
         (of_three(), NOTHING, NEW),
         (desired(), STOPPED, (StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)),
         (desired(audience="a/2"), HEALTHY, REPLACED),
-        (of_three(audience="a/2"), seen(), (StepKind.ROLL_BROKERS, StepKind.AWAIT_HEALTHY)),
+        (of_three(audience="a/2"), observed_cluster(), (StepKind.ROLLING_RESTART, StepKind.AWAIT_HEALTHY)),
         (desired(Lifecycle.SUSPENDED), HEALTHY, (StepKind.STOP_ENGINE,)),
-        (desired(Lifecycle.DELETED), HEALTHY, (StepKind.REMOVE, StepKind.CLOSE)),
+        (desired(Lifecycle.DELETED), HEALTHY, (StepKind.REMOVE, StepKind.FINISH_DELETION)),
         (desired(), HEALTHY, ()),
-        (of_three(size=FOUR), seen(), (StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY, StepKind.RESCALE)),
+        (of_three(size=FOUR), observed_cluster(), (StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY, StepKind.RESCALE)),
         (
             of_three(),
-            seen(*(well(node) for node in range(4)), members=(0, 1, 2, 3)),
-            (StepKind.RESCALE, StepKind.RETIRE_BROKERS),
+            observed_cluster(*(up(node) for node in range(4)), members=(0, 1, 2, 3)),
+            (StepKind.RESCALE, StepKind.RETIRE_NODES),
         ),
-        (desired(release=NEXT), HEALTHY, (*REPLACED, StepKind.LET_GO)),
-        (of_three(release=NEXT), seen(), (*REPLACED, StepKind.LET_GO)),
-        (of_three(release=ROLLING), seen(), (StepKind.ROLL_BROKERS, StepKind.AWAIT_HEALTHY, StepKind.LET_GO)),
-        (of_three(backup=BACKUP), seen(), (StepKind.TAKE_BACKUP,)),
-        (RESTORED, stale(data=Work.ABSENT), (StepKind.RESTORE_DATA, *REPLACED, StepKind.LET_GO)),
+        (desired(release=NEXT), HEALTHY, (*REPLACED, StepKind.DISCARD_PREVIOUS)),
+        (of_three(release=NEXT), observed_cluster(), (*REPLACED, StepKind.DISCARD_PREVIOUS)),
+        (
+            of_three(release=ROLLING),
+            observed_cluster(),
+            (StepKind.ROLLING_RESTART, StepKind.AWAIT_HEALTHY, StepKind.DISCARD_PREVIOUS),
+        ),
+        (of_three(backup=BACKUP), observed_cluster(), (StepKind.TAKE_BACKUP,)),
+        (RESTORED, stale(data=TaskState.ABSENT), (StepKind.RESTORE_DATA, *REPLACED, StepKind.DISCARD_PREVIOUS)),
     ],
 )
 def test_simulation_returns_the_expected_steps(
     target: DesiredCluster, observed: ObservedCluster, steps: tuple[StepKind, ...]
 ) -> None:
-    assert foresee(target, observed) == steps
+    assert simulate(target, observed) == steps
 
 
 def test_simulation_terminates_with_an_unknown_node_digest() -> None:
-    unknown = seen(replace(well(0), digest="", healthy=False), well(1, healthy=False), well(2), available=False)
-    assert foresee(of_three(), unknown) == (StepKind.ROLL_BROKERS, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
+    unknown = observed_cluster(replace(up(0), digest="", healthy=False), up(1, healthy=False), up(2), available=False)
+    assert simulate(of_three(), unknown) == (StepKind.ROLLING_RESTART, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
 
 
 def test_simulation_terminates_while_a_replaced_node_is_stopping() -> None:
-    upgraded = replace(well(2, stopping=True), digest="later", release="1.0.1")
-    replaced = seen(well(0), well(1), well(2, stopping=True, healthy=False))
-    assert foresee(of_three(audience="a/2"), replaced) == (StepKind.ROLL_BROKERS, StepKind.AWAIT_HEALTHY)
-    assert StepKind.STOP_ENGINE not in foresee(of_three(), seen(well(0), well(1), upgraded))
+    upgraded = replace(up(2, stopping=True), digest="later", release="1.0.1")
+    replaced = observed_cluster(up(0), up(1), up(2, stopping=True, healthy=False))
+    assert simulate(of_three(audience="a/2"), replaced) == (StepKind.ROLLING_RESTART, StepKind.AWAIT_HEALTHY)
+    assert StepKind.STOP_ENGINE not in simulate(of_three(), observed_cluster(up(0), up(1), upgraded))
 
 
 def test_the_digest_matches_that_of_running_engines() -> None:
@@ -382,7 +406,7 @@ def test_the_digest_matches_that_of_running_engines() -> None:
 # --- properties -------------------------------------------------------------------------------------------------------
 
 MAX_NODES = 4
-WISHES = st.builds(
+DESIRED_STATES = st.builds(
     desired,
     st.sampled_from(Lifecycle),
     size=st.sampled_from([SIZE, THREE, FOUR]),
@@ -395,9 +419,9 @@ WISHES = st.builds(
 @st.composite
 def worlds(draw: st.DrawFn) -> tuple[DesiredCluster, ObservedCluster]:
     """Draw a desired state and an arbitrary observed state, reachable or not."""
-    target = draw(WISHES)
+    target = draw(DESIRED_STATES)
     any_node = st.builds(
-        ObservedBroker,
+        ObservedNode,
         node=st.just(0),
         running=st.booleans(),
         stopping=st.booleans(),
@@ -409,19 +433,19 @@ def worlds(draw: st.DrawFn) -> tuple[DesiredCluster, ObservedCluster]:
         has_wished_data=st.booleans(),
     )
     node_ids = draw(st.sets(st.integers(0, MAX_NODES - 1)))
-    nodes = tuple(replace(draw(any_node), node=node_id) for node_id in sorted(node_ids))
+    nodes = tuple(replace(draw(any_node), node_id=node_id) for node_id in sorted(node_ids))
     observed = st.builds(
         ObservedCluster,
         exists=st.just(bool(node_ids)),
         brokers=st.just(nodes),
         entrance=st.sampled_from([None, True, False]),
         available=st.booleans(),
-        members=st.sampled_from([(), *{tuple(sorted(node_ids)), tuple(target.nodes)}]),
+        members=st.sampled_from([(), *{tuple(sorted(node_ids)), tuple(target.node_ids)}]),
         is_rescaling=st.booleans(),
         is_balanced=st.booleans(),
         release=st.sampled_from(ReleaseState),
-        data=st.sampled_from(Work),
-        backup=st.sampled_from(Work),
+        data=st.sampled_from(TaskState),
+        backup=st.sampled_from(TaskState),
         keeps_former=st.booleans(),
     )
     return target, draw(observed)
@@ -429,54 +453,54 @@ def worlds(draw: st.DrawFn) -> tuple[DesiredCluster, ObservedCluster]:
 
 def world_after(action: Action, target: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
     """Return the state after an action succeeds or a wait ends. Written independently of `planner.simulate`."""
-    nodes = {node.node: node for node in observed.brokers}
+    nodes = {node.node_id: node for node in observed.nodes}
     match action:
         case StartEngine(node_ids):
             nodes |= {
-                node_id: ObservedBroker(node_id, running=True, digest=target.digest, release=target.release.version)
+                node_id: ObservedNode(node_id, running=True, digest=target.digest, release=target.release.version)
                 for node_id in node_ids
             }
-            entrance = None if observed.entrance is None else True
-            return with_brokers(observed, nodes, exists=True, entrance=entrance, available=False)
+            entrance = None if observed.proxy is None else True
+            return with_nodes(observed, nodes, exists=True, entrance=entrance, available=False)
         case StopEngine(node_ids):
             nodes |= {node_id: replace(nodes[node_id], running=False, stopping=False) for node_id in node_ids}
-            entrance = observed.entrance and any(node.running for node in nodes.values())
-            return with_brokers(observed, nodes, available=False, entrance=entrance)
-        case RetireBrokers(node_ids):
-            return with_brokers(observed, {node_id: node for node_id, node in nodes.items() if node_id not in node_ids})
+            entrance = observed.proxy and any(node.running for node in nodes.values())
+            return with_nodes(observed, nodes, available=False, entrance=entrance)
+        case RetireNodes(node_ids):
+            return with_nodes(observed, {node_id: node for node_id, node in nodes.items() if node_id not in node_ids})
         case Rescale() | Wait(StepKind.RESCALE):
-            return replace(observed, members=tuple(target.nodes), is_rescaling=False)
+            return replace(observed, members=tuple(target.node_ids), is_rescaling=False)
         case RemoveCluster():
             return ObservedCluster(release=observed.release)
         case _:
-            return world_in_time(action.step, observed, nodes)
+            return world_after_waiting(action.step, observed, nodes)
 
 
-def world_in_time(step: StepKind, observed: ObservedCluster, by_id: dict[int, ObservedBroker]) -> ObservedCluster:
+def world_after_waiting(step: StepKind, observed: ObservedCluster, by_id: dict[int, ObservedNode]) -> ObservedCluster:
     match step:
         case StepKind.PREPARE_RELEASE:
             return replace(observed, release=ReleaseState.READY)
         case StepKind.RESTORE_DATA:
-            return replace(observed, data=Work.DONE)
+            return replace(observed, data=TaskState.DONE)
         case StepKind.TAKE_BACKUP:
-            return replace(observed, backup=Work.DONE)
+            return replace(observed, backup=TaskState.DONE)
         case StepKind.REBALANCE:
             return replace(observed, is_balanced=True)
-        case StepKind.LET_GO:
-            return replace(observed, keeps_former=False)
+        case StepKind.DISCARD_PREVIOUS:
+            return replace(observed, keeps_previous=False)
         case _:
             settled = {
                 node_id: replace(
-                    node, running=node.running and not node.stopping, stopping=False, answers=True, healthy=True
+                    node, running=node.running and not node.stopping, stopping=False, responds=True, healthy=True
                 )
                 for node_id, node in by_id.items()
             }
             running = tuple(node_id for node_id, node in settled.items() if node.running)
-            return with_brokers(observed, settled, available=bool(running), members=observed.members or running)
+            return with_nodes(observed, settled, available=bool(running), members=observed.members or running)
 
 
-def with_brokers(observed: ObservedCluster, by_id: dict[int, ObservedBroker], **overrides: Any) -> ObservedCluster:
-    return replace(observed, brokers=tuple(by_id[node_id] for node_id in sorted(by_id)), **overrides)
+def with_nodes(observed: ObservedCluster, by_id: dict[int, ObservedNode], **overrides: Any) -> ObservedCluster:
+    return replace(observed, nodes=tuple(by_id[node_id] for node_id in sorted(by_id)), **overrides)
 
 
 @given(worlds())
@@ -485,8 +509,8 @@ def test_the_planner_converges_from_any_observed_state(
 ) -> None:
     target, observed = world
     for _ in range(40):
-        action = plan(target, observed)
-        if action is None or isinstance(action, CloseCluster):
+        action = next_action(target, observed)
+        if action is None or isinstance(action, FinishDeletion):
             break
         observed = world_after(action, target, observed)
     else:
@@ -494,11 +518,11 @@ def test_the_planner_converges_from_any_observed_state(
     match target.lifecycle:
         case Lifecycle.RUNNING:
             assert is_steady(target, observed)
-            assert {node.node for node in observed.brokers} == set(target.nodes)
-            assert all(node.running and node.digest == target.digest for node in observed.brokers)
-            assert all(node.has_wished_data for node in observed.brokers)
-            assert observed.data is Work.DONE
-            assert not observed.keeps_former
+            assert {node.node_id for node in observed.nodes} == set(target.node_ids)
+            assert all(node.running and node.digest == target.digest for node in observed.nodes)
+            assert all(node.has_desired_data for node in observed.nodes)
+            assert observed.data is TaskState.DONE
+            assert not observed.keeps_previous
         case Lifecycle.SUSPENDED:
             assert not observed.running
         case Lifecycle.DELETED:
@@ -507,60 +531,60 @@ def test_the_planner_converges_from_any_observed_state(
 
 @given(worlds())
 def test_simulation_terminates(world: tuple[DesiredCluster, ObservedCluster]) -> None:
-    steps = foresee(*world)
+    steps = simulate(*world)
     assert len(steps) < 30
 
 
 @given(worlds())
 def test_an_engine_is_never_started_beside_a_running_one(world: tuple[DesiredCluster, ObservedCluster]) -> None:
     target, observed = world
-    if isinstance(action := plan(target, observed), StartEngine):
+    if isinstance(action := next_action(target, observed), StartEngine):
         assert target.lifecycle is Lifecycle.RUNNING
-        if not action.nodes:
-            assert observed.entrance is False
-            assert any(node.running and not node.stopping for node in observed.brokers)
+        if not action.node_ids:
+            assert observed.proxy is False
+            assert any(node.running and not node.stopping for node in observed.nodes)
             return
-        assert not any(observed.broker(node_id).running for node_id in action.nodes)
+        assert not any(observed.node(node_id).running for node_id in action.node_ids)
         assert observed.release is ReleaseState.READY
-        assert observed.data is Work.DONE
+        assert observed.data is TaskState.DONE
         assert not any(
-            node.running and not node.has_wished_data for node in observed.brokers if node.node in target.nodes
+            node.running and not node.has_desired_data for node in observed.nodes if node.node_id in target.node_ids
         )
 
 
 @given(worlds())
 def test_a_rolling_restart_stops_one_node_at_a_time(world: tuple[DesiredCluster, ObservedCluster]) -> None:
     target, observed = world
-    action = plan(target, observed)
-    if isinstance(action, StopEngine) and action.step is StepKind.ROLL_BROKERS:
-        fresh = [node_id for node_id in action.nodes if not observed.broker(node_id).stopping]
+    action = next_action(target, observed)
+    if isinstance(action, StopEngine) and action.step is StepKind.ROLLING_RESTART:
+        fresh = [node_id for node_id in action.node_ids if not observed.node(node_id).stopping]
         assert len(fresh) <= 1
         if fresh:
-            members = set(observed.members or target.nodes)
-            others = [observed.broker(node_id) for node_id in members - {*action.nodes}]
+            members = set(observed.members or target.node_ids)
+            others = [observed.node(node_id) for node_id in members - {*action.node_ids}]
             assert all(node.running and node.healthy and not node.stopping for node in others)
             assert (
                 is_steady(target, observed)
-                or not observed.broker(fresh[0]).healthy
-                or is_alien(target, observed, fresh)
+                or not observed.node(fresh[0]).healthy
+                or is_incompatible(target, observed, fresh)
             )
             assert target.size.replication_factor > 1
 
 
-def is_alien(target: DesiredCluster, observed: ObservedCluster, node_ids: list[int]) -> bool:
+def is_incompatible(target: DesiredCluster, observed: ObservedCluster, node_ids: list[int]) -> bool:
     """Return whether these nodes run a release that cannot run next to the desired one."""
     compatible = {target.release.version, *target.release.rolls_from}
-    return all(observed.broker(node_id).release not in compatible for node_id in node_ids)
+    return all(observed.node(node_id).release not in compatible for node_id in node_ids)
 
 
 @given(worlds())
 def test_data_is_deleted_only_when_the_desired_state_requires_it(world: tuple[DesiredCluster, ObservedCluster]) -> None:
     target, observed = world
-    action = plan(target, observed)
+    action = next_action(target, observed)
     if isinstance(action, RemoveCluster):
         assert target.lifecycle is Lifecycle.DELETED
-    if isinstance(action, RetireBrokers):
-        assert not set(action.nodes) & {*target.nodes, *observed.members}
-        assert observed.members or target.size.brokers == 1
-    if isinstance(action, LetGo):
+    if isinstance(action, RetireNodes):
+        assert not set(action.node_ids) & {*target.node_ids, *observed.members}
+        assert observed.members or target.size.nodes == 1
+    if isinstance(action, DiscardPrevious):
         assert is_steady(target, observed)

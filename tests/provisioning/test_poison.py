@@ -14,17 +14,17 @@ import pytest
 from django.db import OperationalError, connection
 from django.db.models.functions import Now
 
-from provisioning import executor, reconciler, services, wakeups
+from provisioning import executor, reconciler, services, workqueue
 from provisioning.backends.base import ClusterBackend
+from provisioning.enums import OPEN_STATES, OperationState
 from provisioning.models import Cluster, Operation
-from provisioning.statements import MAX_DEATHS
-from provisioning.states import OPEN_STATES, OperationState
+from provisioning.sql import MAX_WORKER_CRASHES
 from tests.factories import Person
 from tests.provisioning import shared_region
-from tests.provisioning.conftest import ask, put_on_plan
-from tests.provisioning.shared_region import Plan, SharedRegion
+from tests.provisioning.conftest import cluster_request, put_on_plan
+from tests.provisioning.shared_region import FaultPlan, SharedRegion
 
-PATIENCE_SECONDS = 120.0
+TIMEOUT_SECONDS = 120.0
 
 
 @pytest.fixture
@@ -39,23 +39,23 @@ class Workers:
     def __init__(self, folder: Path, log: Path) -> None:
         self._folder, self._log = folder, log
         self._process: subprocess.Popen[bytes] | None = None
-        self.ends: list[int] = []
+        self.exit_codes: list[int] = []
         self.deadline = 0.0
 
-    def keep(self) -> None:
+    def ensure_running(self) -> None:
         """Start a worker if none is running. Expire a crashed worker's leases instead of waiting twenty seconds."""
         if self._process is not None and (status := self._process.poll()) is not None:
-            self.ends.append(status)
+            self.exit_codes.append(status)
             self._process = None
             Cluster.objects.filter(lease_expires_at__gt=Now()).update(due_at=Now(), lease_expires_at=Now())
         if self._process is None:
             self._process = shared_region.spawn("worker", self._folder, log=self._log)
-            self.deadline = time.monotonic() + PATIENCE_SECONDS
+            self.deadline = time.monotonic() + TIMEOUT_SECONDS
 
-    def end(self) -> None:
+    def stop(self) -> None:
         """Kill the current worker."""
         if self._process is not None:
-            shared_region.end(self._process)
+            shared_region.kill_process(self._process)
 
 
 @pytest.fixture
@@ -63,32 +63,32 @@ def workers(shared: SharedRegion, log: Path) -> Iterator[Workers]:
     """A worker supervisor."""
     supervisor = Workers(shared.folder, log)
     yield supervisor
-    supervisor.end()
+    supervisor.stop()
 
 
-@pytest.mark.timeout((MAX_DEATHS + 1) * PATIENCE_SECONDS + 60)
+@pytest.mark.timeout((MAX_WORKER_CRASHES + 1) * TIMEOUT_SECONDS + 60)
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSEGV])
 def test_a_cluster_is_quarantined_after_crashing_three_workers(
     committed: Person, shared: SharedRegion, workers: Workers, log: Path, number: signal.Signals
 ) -> None:
     put_on_plan(committed, "team")
     poison, *others = (
-        services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name, name=name))
+        services.create_cluster(actor=committed.actor, request=cluster_request(region=shared.folder.name, name=name))
         for name in ("poison", "first", "second", "third", "fourth")
     )
-    shared.expect(Plan(deadly={poison.cluster_id: int(number)}, slow_seconds=0.3))
+    shared.inject_faults(FaultPlan(crash_signals={poison.cluster_id: int(number)}, slow_seconds=0.3))
     while Operation.objects.filter(cluster__organization=committed.organization, finished_at=None).exists():
-        workers.keep()
+        workers.ensure_running()
         assert time.monotonic() < workers.deadline, (
             log.read_text()[-3000:],
             list(Cluster.objects.exclude(due_at=None).values()),
         )
-        wakeups.send(poison.cluster_id)  # as the clock would
+        workqueue.notify(poison.cluster_id)  # as the clock would
         time.sleep(0.2)
     poison.refresh_from_db()
     assert (poison.state, poison.error_code) == (OperationState.FAILED, "worker_keeps_dying")
-    assert shared.deaths() == [poison.cluster_id] * 3
-    assert workers.ends == [-number] * 3
+    assert shared.crashes() == [poison.cluster_id] * 3
+    assert workers.exit_codes == [-number] * 3
     for other in others:
         other.refresh_from_db()
         assert (other.state, other.error_code) == (OperationState.SUCCEEDED, "")
@@ -100,7 +100,7 @@ def test_a_failure_to_record_the_result_is_not_a_worker_crash(
     committed: Person, shared: SharedRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A lock timeout on the operation's row simulates a deadlock or a full disk."""
-    operation = services.create_cluster(actor=committed.actor, request=ask(region=shared.folder.name))
+    operation = services.create_cluster(actor=committed.actor, request=cluster_request(region=shared.folder.name))
     cluster = operation.cluster
     monkeypatch.setitem(executor.BACKENDS, "shared", lambda _slug: cast(ClusterBackend, shared))
     with connection.cursor() as cursor:
@@ -108,14 +108,14 @@ def test_a_failure_to_record_the_result_is_not_a_worker_crash(
         with psycopg.connect(**connection.get_connection_params()) as other:
             other.execute("SET ROLE flowplane_system")
             other.execute("SELECT FROM provisioning_operation WHERE id = %s FOR UPDATE", [operation.pk])
-            for failures in range(1, MAX_DEATHS + 2):
+            for failures in range(1, MAX_WORKER_CRASHES + 2):
                 Cluster.objects.filter(pk=cluster.pk).update(due_at=Now())
                 with pytest.raises(OperationalError):
-                    reconciler.serve()
+                    reconciler.process_due()
                 cluster.refresh_from_db()
-                assert (cluster.lease_expires_at, cluster.deaths, cluster.failures) == (None, 0, failures)
+                assert (cluster.lease_expires_at, cluster.worker_crashes, cluster.failures) == (None, 0, failures)
     while operation.state in OPEN_STATES:
         Cluster.objects.filter(pk=cluster.pk).update(due_at=Now())
-        reconciler.serve()
+        reconciler.process_due()
         operation.refresh_from_db()
     assert operation.state == OperationState.SUCCEEDED

@@ -8,9 +8,9 @@ from dataclasses import replace
 import pytest
 
 from tests.provisioning.protocol import (
-    Explored,
     Rules,
     State,
+    StateGraph,
     Step,
     Worker,
     cannot_converge,
@@ -22,8 +22,8 @@ RULES = Rules()
 THREE = (Worker(),) * 3
 
 # A change was just accepted and its notification sent. From here on, no message is lost and no clock process helps.
-DOORBELL = Rules(has_broker=True)
-RUNG = State(messages=1, is_ringing=True)
+WITH_BROKER = Rules(has_broker=True)
+NOTIFIED = State(messages=1, is_ringing=True)
 
 
 @pytest.fixture(autouse=True)
@@ -34,12 +34,12 @@ def without_garbage_collection():
     gc.enable()
 
 
-def goes_well(step: Step) -> bool:
+def is_normal_operation(step: Step) -> bool:
     """Allow new changes and engine crashes. Exclude lost messages, worker crashes and the clock process."""
     return step.actor != "clock" and (not step.is_fault or step.actor in ("person", "engine"))
 
 
-def require_sound(explored: Explored) -> None:
+def require_sound(explored: StateGraph) -> None:
     """Assert that no invariant is violated, and that every state converges under every fair schedule."""
     broken = explored.broken()
     assert broken is None, explored.path_to(broken)
@@ -59,9 +59,9 @@ def test_three_workers_and_a_newer_change() -> None:
     assert len(explored.steps) == 154_381
 
 
-@pytest.mark.parametrize(("start", "states"), [(RUNG, 3_879), (RUNG._replace(workers=THREE), 6_506)])
+@pytest.mark.parametrize(("start", "states"), [(NOTIFIED, 3_879), (NOTIFIED._replace(workers=THREE), 6_506)])
 def test_messages_alone_suffice_when_none_is_lost(start: State, states: int) -> None:
-    explored = explore(start, DOORBELL, allows=goes_well)
+    explored = explore(start, WITH_BROKER, allows=is_normal_operation)
     require_sound(explored)
     assert len(explored.steps) == states
 
@@ -78,7 +78,7 @@ def test_messages_alone_suffice_when_none_is_lost(start: State, states: int) -> 
     ],
 )
 def test_a_faulty_protocol_violates_an_invariant(rule: str, violation: str) -> None:
-    broken = explore(State(), replace(RULES, **{rule: False}), is_patient=False).broken()
+    broken = explore(State(), replace(RULES, **{rule: False}), is_exhaustive=False).broken()
     assert broken is not None
     assert broken.broken == violation
 
@@ -91,5 +91,5 @@ def test_a_protocol_that_loses_due_times_cannot_converge(rule: str) -> None:
 
 
 def test_clearing_the_pending_flag_after_polling_loses_a_notification() -> None:
-    explored = explore(RUNG, replace(DOORBELL, bell_falls_before_look=False), allows=goes_well)
+    explored = explore(NOTIFIED, replace(WITH_BROKER, bell_falls_before_look=False), allows=is_normal_operation)
     assert cannot_converge(explored)

@@ -11,25 +11,25 @@ import pytest
 from billing.errors import LimitReached
 from billing.plans import FREE
 from provisioning import services
-from provisioning.errors import NoPlace
+from provisioning.enums import OPEN_STATES
+from provisioning.errors import NoRegionAvailable
 from provisioning.models import Cluster, Operation, Region
-from provisioning.states import OPEN_STATES
 from tests.factories import Person, make_person
-from tests.provisioning.conftest import ask, put_on_plan
+from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.helpers import race
 from tests.provisioning.shared_region import SharedRegion
 
-pytestmark = pytest.mark.usefixtures("slow_to_connect")
+pytestmark = pytest.mark.usefixtures("long_connect_timeout")
 
-AT_ONCE = 100
+CONCURRENCY = 100
 
 
 def test_concurrent_creations_get_exactly_what_the_plan_allows(committed: Person) -> None:
     def create(number: int) -> Callable[[], object]:
-        request = ask(region="local", name=f"cluster {number}")
+        request = cluster_request(region="local", name=f"cluster {number}")
         return lambda: services.create_cluster(actor=committed.actor, request=request)
 
-    results = race([create(number) for number in range(AT_ONCE)])
+    results = race([create(number) for number in range(CONCURRENCY)])
     assert sum(result is None for result in results) == FREE.max_clusters
     assert {type(result) for result in results if result} == {LimitReached}
     assert Cluster.objects.filter(organization=committed.organization).count() == FREE.max_clusters
@@ -46,14 +46,14 @@ def test_concurrent_creations_fill_two_regions_exactly(committed: Person, shared
     try:
 
         def create(number: int) -> Callable[[], object]:
-            request = ask(region=("", shared.folder.name)[number % 2], name=f"cluster {number}")
+            request = cluster_request(region=("", shared.folder.name)[number % 2], name=f"cluster {number}")
             return lambda: services.create_cluster(actor=people[number % 10].actor, request=request)
 
-        results = race([create(number) for number in range(AT_ONCE)])
+        results = race([create(number) for number in range(CONCURRENCY)])
         assert sum(result is None for result in results) == 30 + 15
-        assert {type(result) for result in results if result} == {NoPlace}
+        assert {type(result) for result in results if result} == {NoRegionAvailable}
         for region in Region.objects.filter(max_clusters__gt=0):
-            assert region.placed == region.max_clusters == region.clusters.count()
+            assert region.cluster_count == region.max_clusters == region.clusters.count()
     finally:
         Region.objects.filter(pk="local").update(is_open=True)
         Operation.objects.filter(cluster__region=other).delete()
@@ -62,7 +62,7 @@ def test_concurrent_creations_fill_two_regions_exactly(committed: Person, shared
 
 
 def test_one_of_many_changes_to_the_same_generation_wins(committed: Person) -> None:
-    cluster = services.create_cluster(actor=committed.actor, request=ask(region="local")).cluster
+    cluster = services.create_cluster(actor=committed.actor, request=cluster_request(region="local")).cluster
 
     def rename(number: int) -> Callable[[], object]:
         return lambda: services.update_cluster(
@@ -76,7 +76,7 @@ def test_one_of_many_changes_to_the_same_generation_wins(committed: Person) -> N
 
 def test_cancelling_during_other_changes_never_deadlocks(committed: Person) -> None:
     actor = committed.actor
-    cluster = services.create_cluster(actor=actor, request=ask(region="local")).cluster
+    cluster = services.create_cluster(actor=actor, request=cluster_request(region="local")).cluster
     for _ in range(10):
         latest = services.suspend_cluster(actor=actor, cluster_id=cluster.pk)
         calls = [services.resume_cluster, services.suspend_cluster, services.revoke_access]
@@ -89,7 +89,8 @@ def test_cancelling_during_other_changes_never_deadlocks(committed: Person) -> N
 
 def test_only_one_concurrent_rename_to_the_same_name_succeeds(committed: Person) -> None:
     operations = [
-        services.create_cluster(actor=committed.actor, request=ask(region="local", name=n)) for n in ("a", "b")
+        services.create_cluster(actor=committed.actor, request=cluster_request(region="local", name=n))
+        for n in ("a", "b")
     ]
     for number in range(5):
         results = race(
@@ -108,7 +109,7 @@ def test_only_one_concurrent_rename_to_the_same_name_succeeds(committed: Person)
 
 
 def test_a_claim_never_reads_half_of_a_change(committed: Person) -> None:
-    cluster = services.create_cluster(actor=committed.actor, request=ask(region="local")).cluster
+    cluster = services.create_cluster(actor=committed.actor, request=cluster_request(region="local")).cluster
     read: list[tuple[int, int]] = []
 
     def revoke() -> None:
@@ -119,7 +120,7 @@ def test_a_claim_never_reads_half_of_a_change(committed: Person) -> None:
         for _ in range(500):
             row = Cluster.objects.claim(cluster.pk, ttl=timedelta(milliseconds=1))
             if row is not None:
-                read.append((row.spec_generation, row.audience.epoch))
+                read.append((row.spec_generation, row.audience.token_version))
 
     assert race([revoke, revoke, claim, claim, claim, claim]) == [None] * 6
     assert read, "nothing was claimed in between"

@@ -12,53 +12,53 @@ from django.db import connection
 from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
-from provisioning import planner, reconciler, selectors, services, wakeups
+from provisioning import planner, reconciler, selectors, services, workqueue
+from provisioning.enums import ConditionType, OperationKind, OperationState, Phase, StepKind, StepState
 from provisioning.errors import Fenced, NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Cluster, Operation
-from provisioning.spec import ObservedBroker, ObservedCluster, ReleaseState
-from provisioning.states import ConditionType, OperationKind, OperationState, Phase, StepKind, StepState
+from provisioning.spec import ObservedCluster, ObservedNode, ReleaseState
 from provisioning.verdicts import PRIORS, Pace, Verdict
 from tests.factories import Person
-from tests.provisioning.conftest import ask
-from tests.provisioning.helpers import latest, make_due, turn_until_rest
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_region import FakeRegion
+from tests.provisioning.helpers import latest_operation, make_due, reconcile_until_idle
 
 pytestmark = pytest.mark.django_db
 
 
 @pytest.fixture
-def cluster(alice: Person, region: PretendRegion) -> Cluster:
-    return services.create_cluster(actor=alice.actor, request=ask()).cluster
+def cluster(alice: Person, region: FakeRegion) -> Cluster:
+    return services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
 
 
 @pytest.fixture
 def healthy(cluster: Cluster) -> Cluster:
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
     cluster.refresh_from_db()
     assert cluster.was_healthy
     return cluster
 
 
-def test_a_new_cluster_becomes_healthy(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
-    turn_until_rest(cluster)
+def test_a_new_cluster_becomes_healthy(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
+    reconcile_until_idle(cluster)
     view = selectors.cluster(alice.actor, cluster.pk)
     assert view.phase is Phase.HEALTHY
     assert view.row.observed_generation == view.row.spec_generation == 1
     assert view.row.endpoint_grpc == f"{cluster.pk}.pretend.example:26500"
     assert region.verbs() == ["prepare", "start"]
-    operation = latest(cluster, alice)
+    operation = latest_operation(cluster, alice)
     assert operation.state is OperationState.SUCCEEDED
     assert operation.percent == 100
     assert [step.state for step in operation.steps] == [StepState.DONE] * 3
 
 
-def test_the_current_step_shows_what_it_waits_for(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_the_current_step_shows_what_it_waits_for(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
     region.slow = True
     region.release_detail = "200 MB are being fetched"
-    reconciler.turn(cluster.pk)
+    reconciler.reconcile_once(cluster.pk)
     make_due(cluster)
-    reconciler.turn(cluster.pk)
-    operation = latest(cluster, alice)
+    reconciler.reconcile_once(cluster.pk)
+    operation = latest_operation(cluster, alice)
     assert operation.waits_for == "200 MB are being fetched"
     assert [step.state for step in operation.steps] == [StepState.RUNNING, StepState.PENDING, StepState.PENDING]
     assert operation.verdict is Verdict.PROGRESSING
@@ -66,106 +66,108 @@ def test_the_current_step_shows_what_it_waits_for(alice: Person, cluster: Cluste
 
 
 def test_a_skipped_step_does_not_count_as_progress(
-    alice: Person, cluster: Cluster, region: PretendRegion, monkeypatch
+    alice: Person, cluster: Cluster, region: FakeRegion, monkeypatch
 ) -> None:
     # Long enough that the time which this test takes does not count.
     monkeypatch.setitem(PRIORS, StepKind.AWAIT_HEALTHY, Pace(median=30.0, p95=60.0))
     region.slow, region.release = True, ReleaseState.READY
-    reconciler.turn(cluster.pk)
-    operation = latest(cluster, alice)
+    reconciler.reconcile_once(cluster.pk)
+    operation = latest_operation(cluster, alice)
     assert [step.state for step in operation.steps] == [StepState.SKIPPED, StepState.DONE, StepState.RUNNING]
     assert operation.percent < 50
 
 
-def test_a_converged_cluster_costs_two_statements_and_no_action(healthy: Cluster, region: PretendRegion) -> None:
+def test_a_converged_cluster_costs_two_statements_and_no_action(healthy: Cluster, region: FakeRegion) -> None:
     region.calls.clear()
     make_due(healthy)
     with CaptureQueriesContext(connection) as queries:
-        assert reconciler.turn(healthy.pk) is False
+        assert reconciler.reconcile_once(healthy.pk) is False
     assert len(queries) == 2, [query["sql"] for query in queries]
     assert region.calls == []
 
 
-def test_a_cluster_that_is_not_due_costs_one_statement(healthy: Cluster, region: PretendRegion) -> None:
+def test_a_cluster_that_is_not_due_costs_one_statement(healthy: Cluster, region: FakeRegion) -> None:
     with CaptureQueriesContext(connection) as queries:
-        assert reconciler.turn(healthy.pk) is False
+        assert reconciler.reconcile_once(healthy.pk) is False
     assert len(queries) == 1
 
 
-def test_a_leased_cluster_cannot_be_claimed_again(cluster: Cluster, region: PretendRegion) -> None:
+def test_a_leased_cluster_cannot_be_claimed_again(cluster: Cluster, region: FakeRegion) -> None:
     assert Cluster.objects.claim(cluster.pk, ttl=timedelta(seconds=20))
     make_due(cluster)
     assert not Cluster.objects.claim(cluster.pk, ttl=timedelta(seconds=20))
 
 
-def test_a_superseded_worker_can_neither_act_nor_record(cluster: Cluster, region: PretendRegion) -> None:
+def test_a_superseded_worker_can_neither_act_nor_record(cluster: Cluster, region: FakeRegion) -> None:
     assert Cluster.objects.claim(cluster.pk, ttl=timedelta(seconds=20))
-    superseded = selectors.turn_subject(cluster.pk)
+    superseded = selectors.load_reconcile_input(cluster.pk)
     Cluster.objects.filter(pk=cluster.pk).update(lease_expires_at=Now() - timedelta(seconds=1))
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
     before = Cluster.objects.filter(pk=cluster.pk).values().get()
     with pytest.raises(Fenced):
-        region.start(superseded.desired, [0], epoch=superseded.row.lease_epoch)
+        region.start(superseded.desired, [0], fencing_token=superseded.row.fencing_token)
     with pytest.raises(Fenced):
-        services.record_turn(superseded, services.TurnOutcome(None, None, error_code="late", error_message="late"))
+        services.record_reconciliation(
+            superseded, services.ReconcileResult(None, None, error_code="late", error_message="late")
+        )
     assert Cluster.objects.filter(pk=cluster.pk).values().get() == before
     assert region.starts == 1
 
 
-def test_a_crashed_reconciliation_is_retried_when_its_lease_expires(cluster: Cluster, region: PretendRegion) -> None:
+def test_a_crashed_reconciliation_is_retried_when_its_lease_expires(cluster: Cluster, region: FakeRegion) -> None:
     assert Cluster.objects.claim(cluster.pk, ttl=timedelta(seconds=20))
     row = Cluster.objects.get(pk=cluster.pk)
     assert row.due_at == row.lease_expires_at
     past = Now() - timedelta(seconds=1)
     Cluster.objects.filter(pk=cluster.pk).update(due_at=past, lease_expires_at=past)
     assert [pk for pk, _ in selectors.due_clusters(10)] == [cluster.pk]
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
     assert region.starts == 1
 
 
 def test_a_change_supersedes_the_reconciliation_in_progress(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     make_due(healthy)
     assert Cluster.objects.claim(healthy.pk, ttl=timedelta(seconds=20))
-    inputs = selectors.turn_subject(healthy.pk)
+    inputs = selectors.load_reconcile_input(healthy.pk)
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
     with pytest.raises(Fenced):
-        services.record_turn(inputs, services.TurnOutcome(None, None, due_in_seconds=300))
+        services.record_reconciliation(inputs, services.ReconcileResult(None, None, due_in_seconds=300))
     assert healthy.pk in [pk for pk, _ in selectors.due_clusters(10)]
 
 
-def test_an_enqueue_during_a_reconciliation_is_not_lost(healthy: Cluster, region: PretendRegion) -> None:
+def test_an_enqueue_during_a_reconciliation_is_not_lost(healthy: Cluster, region: FakeRegion) -> None:
     make_due(healthy)
     assert Cluster.objects.claim(healthy.pk, ttl=timedelta(seconds=20))
-    inputs = selectors.turn_subject(healthy.pk)
-    wakeups.wake(healthy.pk)
-    services.record_turn(inputs, services.TurnOutcome(ObservedCluster(), None, due_in_seconds=300))
+    inputs = selectors.load_reconcile_input(healthy.pk)
+    workqueue.enqueue(healthy.pk)
+    services.record_reconciliation(inputs, services.ReconcileResult(ObservedCluster(), None, due_in_seconds=300))
     assert healthy.pk in [pk for pk, _ in selectors.due_clusters(10)]
 
 
 def test_missing_capacity_needs_the_owner_only_if_they_can_free_some(
-    alice: Person, cluster: Cluster, region: PretendRegion
+    alice: Person, cluster: Cluster, region: FakeRegion
 ) -> None:
     def verdict() -> Verdict | None:
         region.faults["start"] = [NoCapacity("Memory: 640 MiB are needed and 100 MiB are free.", resource="memory")]
         make_due(cluster)
-        reconciler.turn(cluster.pk)
-        return latest(cluster, alice).verdict
+        reconciler.reconcile_once(cluster.pk)
+        return latest_operation(cluster, alice).verdict
 
     region.release = ReleaseState.READY
     assert verdict() is Verdict.NEEDS_US
-    services.create_cluster(actor=alice.actor, request=ask(name="other"))
+    services.create_cluster(actor=alice.actor, request=cluster_request(name="other"))
     assert verdict() is Verdict.NEEDS_YOU
 
 
-def test_a_rename_does_not_clear_a_stall(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_a_rename_does_not_clear_a_stall(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
     region.faults["prepare"] = [ReleaseUnavailable("It is not installed.")]
-    reconciler.turn(cluster.pk)
+    reconciler.reconcile_once(cluster.pk)
     region.calls.clear()
     services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name="renamed")
     make_due(cluster)
-    reconciler.turn(cluster.pk)
+    reconciler.reconcile_once(cluster.pk)
     assert region.calls == []
     failed = Operation.objects.get(cluster=cluster, kind=OperationKind.CREATE)
     assert failed.state == OperationState.FAILED
@@ -173,60 +175,60 @@ def test_a_rename_does_not_clear_a_stall(alice: Person, cluster: Cluster, region
 
 @pytest.mark.parametrize("verb", ["observe", "prepare", "start"])
 def test_a_temporary_failure_is_shown_and_retried(
-    alice: Person, cluster: Cluster, region: PretendRegion, verb: str
+    alice: Person, cluster: Cluster, region: FakeRegion, verb: str
 ) -> None:
     region.faults[verb] = [NoCapacity("Memory: 640 MiB are needed and 100 MiB are free.", resource="memory")]
     statuses: list[tuple[Verdict | None, str]] = []
     for _ in range(3):
         make_due(cluster)
-        reconciler.turn(cluster.pk)
-        view = latest(cluster, alice)
+        reconciler.reconcile_once(cluster.pk)
+        view = latest_operation(cluster, alice)
         statuses.append((view.verdict, view.waits_for))
     assert (Verdict.NEEDS_US, "Memory: 640 MiB are needed and 100 MiB are free.") in statuses
-    turn_until_rest(cluster)
-    assert latest(cluster, alice).state is OperationState.SUCCEEDED
+    reconcile_until_idle(cluster)
+    assert latest_operation(cluster, alice).state is OperationState.SUCCEEDED
     assert region.starts == 1
 
 
-def test_backoff_does_not_overflow_after_days_of_failures(cluster: Cluster, region: PretendRegion) -> None:
+def test_backoff_does_not_overflow_after_days_of_failures(cluster: Cluster, region: FakeRegion) -> None:
     Cluster.objects.filter(pk=cluster.pk).update(failures=2000)
     region.faults["observe"] = [RegionUnreachable("The region is not responding.")]
-    assert reconciler.turn(cluster.pk) is False
+    assert reconciler.reconcile_once(cluster.pk) is False
     row = Cluster.objects.get(pk=cluster.pk)
     assert row.failures == 2001
     assert row.due_at is not None
-    assert row.seen_at is not None
+    assert row.observed_at is not None
     longest = reconciler.MAX_BACKOFF_SECONDS
-    assert longest <= (row.due_at - row.seen_at).total_seconds() < 2 * longest
+    assert longest <= (row.due_at - row.observed_at).total_seconds() < 2 * longest
 
 
 @pytest.mark.parametrize("verb", ["prepare", "start"])
-def test_a_lost_response_does_not_repeat_the_action(cluster: Cluster, region: PretendRegion, verb: str) -> None:
-    region.after[verb] = [RegionUnreachable("The region is not responding.")]
-    turn_until_rest(cluster)
+def test_a_lost_response_does_not_repeat_the_action(cluster: Cluster, region: FakeRegion, verb: str) -> None:
+    region.faults_after[verb] = [RegionUnreachable("The region is not responding.")]
+    reconcile_until_idle(cluster)
     assert region.starts == 1
     assert Cluster.objects.get(pk=cluster.pk).was_healthy
 
 
 def test_an_unreachable_region_does_not_make_a_cluster_look_absent(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     region.calls.clear()
     region.faults["observe"] = [RegionUnreachable("The region is not responding.")]
     make_due(healthy)
-    reconciler.turn(healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
     assert region.calls == []
     view = selectors.cluster(alice.actor, healthy.pk)
     available = next(c for c in view.conditions if c.type is ConditionType.AVAILABLE)
     assert (available.status, available.reason) == ("Unknown", "RegionUnreachable")
 
 
-def test_a_damaged_archive_stalls_until_a_retry(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_a_damaged_archive_stalls_until_a_retry(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
     region.release, region.release_detail = ReleaseState.FAILED, "The archive is damaged."
-    reconciler.turn(cluster.pk)
+    reconciler.reconcile_once(cluster.pk)
     region.release = ReleaseState.FAILED
-    turn_until_rest(cluster)
-    failed = latest(cluster, alice)
+    reconcile_until_idle(cluster)
+    failed = latest_operation(cluster, alice)
     assert (failed.state, failed.error_code) == (OperationState.FAILED, "release_unavailable")
     assert failed.error_message == "The archive is damaged."
     assert failed.verdict is Verdict.NEEDS_US
@@ -234,19 +236,19 @@ def test_a_damaged_archive_stalls_until_a_retry(alice: Person, cluster: Cluster,
     assert Cluster.objects.get(pk=cluster.pk).due_at is None
     region.calls.clear()
     Cluster.objects.filter(pk=cluster.pk).update(due_at=Now())
-    reconciler.turn(cluster.pk)
+    reconciler.reconcile_once(cluster.pk)
     assert region.calls == []
     services.retry_operation(actor=alice.actor, operation_id=failed.id)
-    turn_until_rest(cluster)
-    assert latest(cluster, alice).state is OperationState.SUCCEEDED
+    reconcile_until_idle(cluster)
+    assert latest_operation(cluster, alice).state is OperationState.SUCCEEDED
 
 
 def test_a_superseded_failure_cannot_be_retried_or_cancelled(
-    alice: Person, cluster: Cluster, region: PretendRegion
+    alice: Person, cluster: Cluster, region: FakeRegion
 ) -> None:
     region.faults["prepare"] = [ReleaseUnavailable("It is not installed.")]
-    reconciler.turn(cluster.pk)
-    failed = latest(cluster, alice)
+    reconciler.reconcile_once(cluster.pk)
+    failed = latest_operation(cluster, alice)
     assert (failed.can_retry, failed.can_cancel) == (True, True)
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk, purge=True)
     replaced = selectors.operation(alice.actor, failed.id)
@@ -254,35 +256,35 @@ def test_a_superseded_failure_cannot_be_retried_or_cancelled(
 
 
 def test_a_missing_release_is_prepared_again_in_its_own_step(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     services.resume_cluster(actor=alice.actor, cluster_id=healthy.pk)
     for _ in range(4):
         region.release, region.release_detail = ReleaseState.FAILED, "The archive is damaged."
         make_due(healthy)
-        reconciler.turn(healthy.pk)
-    failed = latest(healthy, alice)
+        reconciler.reconcile_once(healthy.pk)
+    failed = latest_operation(healthy, alice)
     assert (failed.state, failed.error_code) == (OperationState.FAILED, "release_unavailable")
     assert next(iter(failed.steps)).kind is StepKind.PREPARE_RELEASE
     region.release = ReleaseState.ABSENT
     services.retry_operation(actor=alice.actor, operation_id=failed.id)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
 @pytest.mark.parametrize(("age_seconds", "at_most"), [(0.0, 30), (1.5, 400)])
 def test_an_unwatched_engine_is_polled_often(
-    healthy: Cluster, region: PretendRegion, age_seconds: float, at_most: float
+    healthy: Cluster, region: FakeRegion, age_seconds: float, at_most: float
 ) -> None:
     region.age_seconds = age_seconds
     make_due(healthy)
-    reconciler.turn(healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
     row = Cluster.objects.get(pk=healthy.pk)
     assert row.due_at is not None
-    assert row.seen_at is not None
-    assert (row.due_at - row.seen_at).total_seconds() < at_most
+    assert row.observed_at is not None
+    assert (row.due_at - row.observed_at).total_seconds() < at_most
 
 
 @pytest.mark.parametrize(
@@ -292,110 +294,104 @@ def test_an_unwatched_engine_is_polled_often(
 def test_the_resync_request_rate_does_not_grow_with_the_cluster_count(
     clusters: int, is_watched: bool, seconds: float
 ) -> None:
-    observed = ObservedCluster(exists=True, brokers=(ObservedBroker(0, running=True),), look_requests=14)
+    observed = ObservedCluster(exists=True, nodes=(ObservedNode(0, running=True),), observe_requests=14)
     assert reconciler.resync_seconds(clusters, observed, is_watched=is_watched) == seconds
 
 
-def test_a_crashed_engine_is_restarted(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_a_crashed_engine_is_restarted(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     region.kill(healthy.pk)
     make_due(healthy)
-    reconciler.turn(healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
     assert region.starts == 2
     make_due(healthy)
-    reconciler.turn(healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_a_missing_cluster_is_not_replaced_by_an_empty_one(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
+def test_a_missing_cluster_is_not_replaced_by_an_empty_one(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     kept, call_count = region.clusters.pop(healthy.pk), len(region.calls)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     assert len(region.calls) == call_count
     healthy.refresh_from_db()
     assert "No empty engine is started" in str(healthy.conditions)
     region.clusters[healthy.pk] = kept
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_a_missing_cluster_is_not_recreated_from_an_old_restore(healthy: Cluster, region: PretendRegion) -> None:
-    Cluster.objects.filter(pk=healthy.pk).update(data_epoch=1)
+def test_a_missing_cluster_is_not_recreated_from_an_old_restore(healthy: Cluster, region: FakeRegion) -> None:
+    Cluster.objects.filter(pk=healthy.pk).update(timeline=1)
     del region.clusters[healthy.pk]
     call_count = len(region.calls)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     healthy.refresh_from_db()
     assert len(region.calls) == call_count
     assert "This cluster and its data are missing" in str(healthy.conditions)
 
 
-def test_a_crashed_engine_recovers_once_the_cause_is_fixed(
-    alice: Person, healthy: Cluster, region: PretendRegion
-) -> None:
+def test_a_crashed_engine_recovers_once_the_cause_is_fixed(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     region.kill(healthy.pk)
     region.faults["start"] = [ReleaseUnavailable("It is not installed.")]
     make_due(healthy)
-    reconciler.turn(healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
     assert Cluster.objects.get(pk=healthy.pk).due_at is not None
     for _ in range(2):
         make_due(healthy)
-        reconciler.turn(healthy.pk)
+        reconciler.reconcile_once(healthy.pk)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
 
 
-def test_an_unavailable_release_is_not_fetched_in_a_hot_loop(healthy: Cluster, region: PretendRegion) -> None:
+def test_an_unavailable_release_is_not_fetched_in_a_hot_loop(healthy: Cluster, region: FakeRegion) -> None:
     region.kill(healthy.pk)
     region.calls.clear()
     for _ in range(10):
         region.release, region.release_detail = ReleaseState.FAILED, "The archive is damaged."
         make_due(healthy)
-        reconciler.turn(healthy.pk)
+        reconciler.reconcile_once(healthy.pk)
     row = Cluster.objects.get(pk=healthy.pk)
     assert len(region.calls) == 5, "only every second reconciliation retries, and those are minutes apart"
     assert row.due_at is not None
-    assert row.seen_at is not None
+    assert row.observed_at is not None
 
 
-def test_a_crash_looping_engine_is_restarted_with_backoff(
-    alice: Person, cluster: Cluster, region: PretendRegion
-) -> None:
+def test_a_crash_looping_engine_is_restarted_with_backoff(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
     region.release, region.crash_on_start = ReleaseState.READY, True
     past = Now() - timedelta(seconds=1)
     waits = []
     for _ in range(4):
         Cluster.objects.filter(pk=cluster.pk).update(start_after=past, due_at=past)
-        reconciler.turn(cluster.pk)
+        reconciler.reconcile_once(cluster.pk)
         row = Cluster.objects.get(pk=cluster.pk)
         assert row.start_after is not None
-        assert row.seen_at is not None
+        assert row.observed_at is not None
         # This reconciliation set both times, a moment apart.
-        waits.append(math.ceil((row.start_after - row.seen_at).total_seconds()))
+        waits.append(math.ceil((row.start_after - row.observed_at).total_seconds()))
     assert region.starts == 4
     assert waits == [2, 4, 8, 16]
     for _ in range(6):
         Cluster.objects.filter(pk=cluster.pk).update(due_at=past)
-        reconciler.turn(cluster.pk)
+        reconciler.reconcile_once(cluster.pk)
     assert region.starts == 4
     Cluster.objects.filter(pk=cluster.pk).update(due_at=past)
-    reconciler.turn(cluster.pk)
-    view = latest(cluster, alice)
+    reconciler.reconcile_once(cluster.pk)
+    view = latest_operation(cluster, alice)
     assert view.error_code == "engine_keeps_ending"
     assert "The engine exited right after it started." in view.waits_for
     assert view.verdict is Verdict.NEEDS_US
 
 
 def test_an_unexpected_error_backs_off_and_leaks_no_details(
-    alice: Person, cluster: Cluster, region: PretendRegion
+    alice: Person, cluster: Cluster, region: FakeRegion
 ) -> None:
     region.faults["observe"] = [RuntimeError("secret detail")]
-    reconciler.turn(cluster.pk)
+    reconciler.reconcile_once(cluster.pk)
     row = Cluster.objects.get(pk=cluster.pk)
-    view = latest(cluster, alice)
+    view = latest_operation(cluster, alice)
     assert view.error_code == "internal"
     assert "secret detail" not in view.waits_for
     assert row.due_at is not None
-    assert row.seen_at is not None
-    assert (row.due_at - row.seen_at).total_seconds() > 200
+    assert row.observed_at is not None
+    assert (row.due_at - row.observed_at).total_seconds() > 200
 
 
 @pytest.mark.parametrize(
@@ -406,82 +402,82 @@ def test_an_unexpected_error_backs_off_and_leaks_no_details(
     ],
 )
 def test_changes_of_a_healthy_cluster(
-    alice: Person, healthy: Cluster, region: PretendRegion, change: Callable[..., Any], phase: Phase, verbs: list[str]
+    alice: Person, healthy: Cluster, region: FakeRegion, change: Callable[..., Any], phase: Phase, verbs: list[str]
 ) -> None:
     region.calls.clear()
     change(actor=alice.actor, cluster_id=healthy.pk)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is phase
     assert region.verbs() == verbs
-    operation = latest(healthy, alice)
+    operation = latest_operation(healthy, alice)
     assert operation.state is OperationState.SUCCEEDED
     assert {step.state for step in operation.steps} == {StepState.DONE}
 
 
 def test_an_operation_without_steps_stays_open_until_convergence(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     region.slow = True
     services.revoke_access(actor=alice.actor, cluster_id=healthy.pk)
-    reconciler.turn(healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
     operation = services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
     faults: list[list[Exception]] = [[], [RegionUnreachable("The region is not responding.")]]
     for fault in faults:
         region.faults["observe"] = fault
         make_due(healthy)
-        reconciler.turn(healthy.pk)
+        reconciler.reconcile_once(healthy.pk)
         operation.refresh_from_db()
         assert region.is_running(healthy.pk)
         assert operation.state == OperationState.RUNNING
     region.finish()
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     operation.refresh_from_db()
     assert operation.state == OperationState.SUCCEEDED
 
 
-def test_a_rename_does_not_supersede_the_open_operation(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_a_rename_does_not_supersede_the_open_operation(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
     creation = Operation.objects.get(cluster=cluster)
     renaming = services.update_cluster(actor=alice.actor, cluster_id=cluster.pk, name="other")
     assert renaming.state == OperationState.SUCCEEDED
     for _ in range(3):
         region.release, region.release_detail = ReleaseState.FAILED, "The archive is damaged."
         make_due(cluster)
-        reconciler.turn(cluster.pk)
+        reconciler.reconcile_once(cluster.pk)
     assert selectors.operation(alice.actor, creation.pk).can_retry
     services.retry_operation(actor=alice.actor, operation_id=creation.pk)
     region.release = ReleaseState.ABSENT
     for _ in range(5):
         make_due(cluster)
-        reconciler.turn(cluster.pk)
+        reconciler.reconcile_once(cluster.pk)
     creation.refresh_from_db()
     assert creation.state == OperationState.SUCCEEDED
 
 
-def test_suspend_and_resume_keep_the_cluster(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_suspend_and_resume_keep_the_cluster(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     services.resume_cluster(actor=alice.actor, cluster_id=healthy.pk)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
     assert "delete" not in region.verbs()
 
 
 def test_a_deletion_waits_for_its_undo_window_and_then_deletes_everything(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
     for _ in range(4):
         make_due(healthy)
-        reconciler.turn(healthy.pk)
+        reconciler.reconcile_once(healthy.pk)
     view = selectors.cluster(alice.actor, healthy.pk)
     assert view.phase is Phase.DELETION_SCHEDULED
-    operation = latest(healthy, alice)
+    operation = latest_operation(healthy, alice)
     assert operation.state is OperationState.RUNNING
     assert operation.verdict is Verdict.PROGRESSING
     assert "undo window" in operation.waits_for
     assert healthy.pk in region.clusters
     Cluster.objects.filter(pk=healthy.pk).update(delete_after=Now())
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     assert healthy.pk not in region.clusters
     row = Cluster.objects.get(pk=healthy.pk)
     assert row.deleted_at is not None
@@ -491,46 +487,46 @@ def test_a_deletion_waits_for_its_undo_window_and_then_deletes_everything(
 
 
 def test_an_enqueue_while_a_deletion_finishes_leaves_nothing_due(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
-    reconciler.turn(healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
     make_due(healthy)
     assert Cluster.objects.claim(healthy.pk, ttl=timedelta(seconds=20))
-    inputs = selectors.turn_subject(healthy.pk)
-    wakeups.wake(healthy.pk)  # the watch reports the engine's exit at this moment
-    services.record_turn(inputs, services.TurnOutcome(ObservedCluster(), planner.CloseCluster()))
+    inputs = selectors.load_reconcile_input(healthy.pk)
+    workqueue.enqueue(healthy.pk)  # the watch reports the engine's exit at this moment
+    services.record_reconciliation(inputs, services.ReconcileResult(ObservedCluster(), planner.FinishDeletion()))
     assert Cluster.objects.get(pk=healthy.pk).due_at is None, "readiness would count it as overdue for ever"
 
 
-def test_a_deletion_can_be_undone_inside_its_window(alice: Person, healthy: Cluster, region: PretendRegion) -> None:
+def test_a_deletion_can_be_undone_inside_its_window(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
-    turn_until_rest(healthy, most=4)
-    services.restore_cluster(actor=alice.actor, cluster_id=healthy.pk)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy, limit=4)
+    services.undo_deletion(actor=alice.actor, cluster_id=healthy.pk)
+    reconcile_until_idle(healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.HEALTHY
     assert "delete" not in region.verbs()
 
 
 def test_undoing_the_deletion_of_a_suspended_cluster_keeps_it_suspended(
-    alice: Person, healthy: Cluster, region: PretendRegion
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy)
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk)
-    turn_until_rest(healthy, most=3)
-    services.restore_cluster(actor=alice.actor, cluster_id=healthy.pk)
-    turn_until_rest(healthy)
+    reconcile_until_idle(healthy, limit=3)
+    services.undo_deletion(actor=alice.actor, cluster_id=healthy.pk)
+    reconcile_until_idle(healthy)
     assert selectors.cluster(alice.actor, healthy.pk).phase is Phase.SUSPENDED
     assert "start" not in region.verbs()[2:]
 
 
-def test_delete_while_creating_leaves_nothing(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_delete_while_creating_leaves_nothing(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
     region.slow = True
-    reconciler.turn(cluster.pk)
+    reconciler.reconcile_once(cluster.pk)
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk, purge=True)
     region.finish()
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
     assert region.clusters == {}
     created = Operation.objects.get(cluster=cluster, kind=OperationKind.CREATE)
     assert (created.state, created.error_code) == (OperationState.CANCELLED, "superseded")
@@ -538,30 +534,30 @@ def test_delete_while_creating_leaves_nothing(alice: Person, cluster: Cluster, r
 
 
 def test_a_superseded_worker_cannot_start_an_engine_for_a_deleted_cluster(
-    alice: Person, cluster: Cluster, region: PretendRegion
+    alice: Person, cluster: Cluster, region: FakeRegion
 ) -> None:
     region.release = ReleaseState.READY
     superseded = Cluster.objects.claim(cluster.pk, ttl=timedelta(seconds=20))
     assert superseded is not None
-    inputs = selectors.subject_of(superseded)
+    inputs = selectors.build_reconcile_input(superseded)
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk, purge=True)
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
     assert Cluster.objects.get(pk=cluster.pk).deleted_at is not None
     with pytest.raises(Fenced):
-        region.start(inputs.desired, [0], epoch=superseded.lease_epoch)
+        region.start(inputs.desired, [0], fencing_token=superseded.fencing_token)
     assert region.clusters == {}
 
 
-def test_cancelling_a_creation_leaves_nothing(alice: Person, cluster: Cluster, region: PretendRegion) -> None:
-    reconciler.turn(cluster.pk)
-    undoing = services.cancel_operation(actor=alice.actor, operation_id=latest(cluster, alice).id)
+def test_cancelling_a_creation_leaves_nothing(alice: Person, cluster: Cluster, region: FakeRegion) -> None:
+    reconciler.reconcile_once(cluster.pk)
+    undoing = services.cancel_operation(actor=alice.actor, operation_id=latest_operation(cluster, alice).id)
     assert undoing.kind == OperationKind.DELETE
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
     assert region.clusters == {}
 
 
-def test_a_preview_executes_nothing(cluster: Cluster, region: PretendRegion) -> None:
-    inputs, observed, action = reconciler.show_plan(cluster.pk)
+def test_a_preview_executes_nothing(cluster: Cluster, region: FakeRegion) -> None:
+    inputs, observed, action = reconciler.preview_action(cluster.pk)
     assert inputs.row.pk == cluster.pk
     assert not observed.exists
     assert action is not None

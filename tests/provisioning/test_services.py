@@ -11,6 +11,7 @@ from billing.errors import LimitReached
 from billing.plans import FREE
 from common.errors import ControlPlaneError, NotFound, NotPermitted
 from provisioning import selectors, services
+from provisioning.enums import OperationKind, StepKind
 from provisioning.errors import (
     AlreadyDeleting,
     DeletionProtected,
@@ -19,21 +20,20 @@ from provisioning.errors import (
     NotRetryable,
     StaleGeneration,
 )
-from provisioning.models import Cluster, Operation, OperationStep, PlanType, Region
-from provisioning.states import OperationKind, StepKind
+from provisioning.models import Cluster, Operation, OperationStep, Region, Size
 from tenants.errors import InvalidName, NameTaken
 from tenants.models import Audience, AuditEvent
 from tenants.roles import Role
 from tests.factories import Person, make_person
-from tests.provisioning.conftest import ask
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_region import FakeRegion
 
 pytestmark = pytest.mark.django_db
 
 
 @pytest.fixture
-def cluster(alice: Person, region: PretendRegion) -> Cluster:
-    return services.create_cluster(actor=alice.actor, request=ask()).cluster
+def cluster(alice: Person, region: FakeRegion) -> Cluster:
+    return services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
 
 
 def rows_of(person: Person) -> list[int]:
@@ -42,8 +42,8 @@ def rows_of(person: Person) -> list[int]:
     return [model.objects.filter(organization=person.organization).count() for model in models]
 
 
-def test_accepted_change_has_an_operation_steps_and_an_audit_event(alice: Person, region: PretendRegion) -> None:
-    operation = services.create_cluster(actor=alice.actor, request=ask())
+def test_accepted_change_has_an_operation_steps_and_an_audit_event(alice: Person, region: FakeRegion) -> None:
+    operation = services.create_cluster(actor=alice.actor, request=cluster_request())
     kinds = list(operation.steps.values_list("kind", flat=True))
     assert kinds == [StepKind.PREPARE_RELEASE, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY]
     event = AuditEvent.objects.get(target_id=str(operation.cluster_id))
@@ -73,51 +73,52 @@ def test_accepted_change_has_an_operation_steps_and_an_audit_event(alice: Person
 )
 def test_invalid_request_is_rejected_and_writes_nothing(
     alice: Person,
-    region: PretendRegion,
+    region: FakeRegion,
     overrides: dict[str, str],
     error: type[ControlPlaneError],
     field: str | None,
 ) -> None:
     before = rows_of(alice)
     with pytest.raises(error) as caught:
-        services.create_cluster(actor=alice.actor, request=ask(**overrides))
+        services.create_cluster(actor=alice.actor, request=cluster_request(**overrides))
     assert caught.value.details.get("field") == field
     assert caught.value.message.endswith(".")
     assert rows_of(alice) == before
 
 
-def test_error_lists_the_available_sizes(alice: Person, region: PretendRegion) -> None:
+def test_error_lists_the_available_sizes(alice: Person, region: FakeRegion) -> None:
     with pytest.raises(InvalidSpec, match=r"Unknown size “huge”\. Available: .*small"):
-        services.create_cluster(actor=alice.actor, request=ask(plan_type="huge"))
+        services.create_cluster(actor=alice.actor, request=cluster_request(plan_type="huge"))
 
 
-def test_closed_region_and_unavailable_size_are_rejected(alice: Person, region: PretendRegion) -> None:
-    PlanType.objects.filter(slug="medium").update(is_offered=False)
+def test_closed_region_and_unavailable_size_are_rejected(alice: Person, region: FakeRegion) -> None:
+    Size.objects.filter(slug="medium").update(is_offered=False)
     with pytest.raises(InvalidSpec):
-        services.create_cluster(actor=alice.actor, request=ask(plan_type="medium"))
+        services.create_cluster(actor=alice.actor, request=cluster_request(plan_type="medium"))
     Region.objects.filter(slug="pretend").update(is_open=False)
     with pytest.raises(InvalidSpec):
-        services.create_cluster(actor=alice.actor, request=ask())
+        services.create_cluster(actor=alice.actor, request=cluster_request())
 
 
-def test_plan_limits_clusters_and_deletion_frees_the_quota_immediately(alice: Person, region: PretendRegion) -> None:
+def test_plan_limits_clusters_and_deletion_frees_the_quota_immediately(alice: Person, region: FakeRegion) -> None:
     operations = [
-        services.create_cluster(actor=alice.actor, request=ask(name=f"c{n}")) for n in range(FREE.max_clusters)
+        services.create_cluster(actor=alice.actor, request=cluster_request(name=f"c{n}"))
+        for n in range(FREE.max_clusters)
     ]
     with pytest.raises(LimitReached) as caught:
-        services.create_cluster(actor=alice.actor, request=ask(name="one more"))
+        services.create_cluster(actor=alice.actor, request=cluster_request(name="one more"))
     assert caught.value.details == {"limit": FREE.max_clusters, "used": FREE.max_clusters}
     services.request_deletion(actor=alice.actor, cluster_id=operations[0].cluster_id)
-    services.create_cluster(actor=alice.actor, request=ask(name="one more"))
+    services.create_cluster(actor=alice.actor, request=cluster_request(name="one more"))
     with pytest.raises(LimitReached):
-        services.restore_cluster(actor=alice.actor, cluster_id=operations[0].cluster_id)
+        services.undo_deletion(actor=alice.actor, cluster_id=operations[0].cluster_id)
 
 
 def test_requesting_deletion_frees_the_name(alice: Person, cluster: Cluster) -> None:
     with pytest.raises(NameTaken, match="already"):
-        services.create_cluster(actor=alice.actor, request=ask())
+        services.create_cluster(actor=alice.actor, request=cluster_request())
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk)
-    services.create_cluster(actor=alice.actor, request=ask())
+    services.create_cluster(actor=alice.actor, request=cluster_request())
 
 
 @pytest.mark.parametrize(
@@ -128,7 +129,7 @@ def test_requesting_deletion_frees_the_name(alice: Person, cluster: Cluster) -> 
         services.resume_cluster,
         services.revoke_access,
         services.request_deletion,
-        services.restore_cluster,
+        services.undo_deletion,
     ],
 )
 def test_another_organizations_cluster_is_not_found(
@@ -183,13 +184,13 @@ def test_only_undo_is_accepted_during_a_deletion(alice: Person, cluster: Cluster
     for change in (services.suspend_cluster, services.request_deletion, services.revoke_access):
         with pytest.raises(AlreadyDeleting):
             change(actor=alice.actor, cluster_id=cluster.pk)
-    services.restore_cluster(actor=alice.actor, cluster_id=cluster.pk)
+    services.undo_deletion(actor=alice.actor, cluster_id=cluster.pk)
 
 
 def test_a_purge_cannot_be_undone(alice: Person, cluster: Cluster) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk, purge=True)
     with pytest.raises(AlreadyDeleting):
-        services.restore_cluster(actor=alice.actor, cluster_id=cluster.pk)
+        services.undo_deletion(actor=alice.actor, cluster_id=cluster.pk)
 
 
 @pytest.mark.parametrize(
@@ -213,15 +214,15 @@ def test_dry_run_returns_a_preview_and_writes_nothing(
     assert Cluster.objects.filter(pk=cluster.pk).values().get() == row
 
 
-def test_dry_run_of_a_creation_lists_its_steps(alice: Person, region: PretendRegion) -> None:
+def test_dry_run_of_a_creation_lists_its_steps(alice: Person, region: FakeRegion) -> None:
     before = rows_of(alice)
-    preview = services.preview(services.create_cluster, actor=alice.actor, request=ask())
+    preview = services.preview(services.create_cluster, actor=alice.actor, request=cluster_request())
     assert preview.steps == [StepKind.PREPARE_RELEASE, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY]
     assert preview.expected_seconds > 0
     assert not preview.interrupts_engine
     assert rows_of(alice) == before
     with pytest.raises(InvalidSpec):
-        services.preview(services.create_cluster, actor=alice.actor, request=ask(region="mars"))
+        services.preview(services.create_cluster, actor=alice.actor, request=cluster_request(region="mars"))
 
 
 def test_retry_and_cancel_are_rejected_when_not_applicable(alice: Person, cluster: Cluster) -> None:

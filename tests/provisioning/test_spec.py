@@ -2,7 +2,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from provisioning.catalogue import PLAN_TYPES
+from provisioning.catalogue import SIZES
 from provisioning.spec import Gateway, Lifecycle
 from tests.provisioning.snapshots import RELEASE, SIZE, desired
 
@@ -29,7 +29,7 @@ def test_running_nodes_keep_their_digest() -> None:
     """A different digest would restart every engine."""
     sizes = {
         size.slug: replace(SIZE, memory_mib=size.memory_mib, heap_mib=size.heap_mib, disk_mib=size.disk_mib)
-        for size in PLAN_TYPES
+        for size in SIZES
     }
     base = replace(desired(), audience="a/1", host_name="a.example")
     assert replace(base, size=sizes["small"]).digest == "620a5261c365140f"

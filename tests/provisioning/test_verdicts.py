@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from provisioning.states import OperationState, StepKind
+from provisioning.enums import OperationState, StepKind
 from provisioning.verdicts import MIN_HISTORY, PRIORS, STUCK_FACTOR, Pace, Verdict, judge, pace_of, percent_done
 
 PACE = Pace(median=4.0, p95=10.0)

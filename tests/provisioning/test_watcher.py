@@ -14,19 +14,17 @@ from django.db import InterfaceError, OperationalError
 from django.db.models.functions import Now
 
 from common.errors import Permanent
-from provisioning import services, wakeups, watcher
+from provisioning import services, watcher, workqueue
 from provisioning.models import Cluster, Region
 from tests.factories import Person
-from tests.provisioning.conftest import ask
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_region import FakeRegion
 
-pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("nothing_else")]
+pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("fake_local_region")]
 
 
-def test_a_refused_watch_does_not_stop_the_other_watches(
-    region: PretendRegion, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(watcher, "REFUSED_AGAIN_SECONDS", 0.01)
+def test_a_refused_watch_does_not_stop_the_other_watches(region: FakeRegion, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(watcher, "REFUSED_RETRY_SECONDS", 0.01)
     has_recovered, may_stop = threading.Event(), threading.Event()
     errors = [Permanent("Permission denied.")] * 3
 
@@ -45,7 +43,7 @@ def test_a_refused_watch_does_not_stop_the_other_watches(
     assert stopped.wait(60), "a watch that stops for any other reason stops the process"
 
 
-def test_the_process_exits_when_a_watch_stops(region: PretendRegion, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_process_exits_when_a_watch_stops(region: FakeRegion, monkeypatch: pytest.MonkeyPatch) -> None:
     """The supervisor restarts it. A stopped watch would silently serve stale data."""
     monkeypatch.setattr(region, "changes", lambda _report_age: iter(()))
     # Closing connections would abort this test's transaction, and the signal handlers belong to pytest.
@@ -57,26 +55,26 @@ def test_the_process_exits_when_a_watch_stops(region: PretendRegion, monkeypatch
 
 
 def test_idle_clusters_are_polled_sooner_when_their_watch_is_lost(
-    alice: Person, region: PretendRegion, monkeypatch: pytest.MonkeyPatch
+    alice: Person, region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cluster = services.create_cluster(actor=alice.actor, request=ask()).cluster
+    cluster = services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
 
     def changes(report_age: Callable[[float], None]) -> Iterator[UUID]:
         for age_seconds in (math.inf, 30.0):
             Cluster.objects.filter(pk=cluster.pk).update(due_at=Now() + timedelta(hours=1))
             report_age(age_seconds)
-            assert wakeups.is_watched("pretend") is (age_seconds == 30)
+            assert workqueue.is_watched("pretend") is (age_seconds == 30)
             assert Cluster.objects.filter(pk=cluster.pk, due_at__gt=Now() + timedelta(minutes=59)).exists()
-        assert 30 <= (wakeups.watch_age_seconds("pretend") or 0) < 60
+        assert 30 <= (workqueue.watch_age_seconds("pretend") or 0) < 60
         report_age(math.inf)
         yield from ()
 
     monkeypatch.setattr(region, "changes", changes)
     # Closing connections would abort this test's transaction.
     monkeypatch.setattr(watcher, "close_old_connections", lambda: None)
-    wakeups.forget_watch("pretend")
+    workqueue.clear_watch("pretend")
     watcher.watch_region(Region.objects.get(pk="pretend"))
-    assert not wakeups.is_watched("pretend")
+    assert not workqueue.is_watched("pretend")
     assert Cluster.objects.filter(pk=cluster.pk, due_at__lte=Now() + timedelta(minutes=6)).exists()
 
 
@@ -89,8 +87,8 @@ def test_a_query_is_retried_during_an_outage_which_is_logged_once(caplog: pytest
             raise errors.pop()
         return "here"
 
-    assert watcher.insist(query, pause=pauses.append) == "here"
-    assert pauses == [watcher.AWAY_AGAIN_SECONDS] * 6
+    assert watcher.retry_during_outage(query, pause=pauses.append) == "here"
+    assert pauses == [watcher.OUTAGE_RETRY_SECONDS] * 6
     assert [record.getMessage() for record in caplog.records] == ["database unavailable; the watch is waiting for it"]
 
 
@@ -99,4 +97,4 @@ def test_other_errors_are_not_retried() -> None:
         raise ValueError("broken")
 
     with pytest.raises(ValueError, match="broken"):
-        watcher.insist(query, pause=lambda _seconds: pytest.fail("the error was retried"))
+        watcher.retry_during_outage(query, pause=lambda _seconds: pytest.fail("the error was retried"))

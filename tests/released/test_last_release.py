@@ -17,12 +17,12 @@ from django.contrib.auth.hashers import make_password
 from config import archive
 from embedded import backups, demo, keyring
 from embedded.database import superuser_address
-from embedded.doors import Visitor, wait_for
+from embedded.http_client import UserClient, wait_for
 from embedded.journey import Journey
-from embedded.machine import Machine, database_up, furnish, running
+from embedded.machine import Machine, database_up, prepare_machine, running
 from embedded.scratch import engine_ports, free_ports, reserve_ports, temporary_home
 from embedded.terminal import Terminal
-from provisioning.catalogue import PLAN_TYPES
+from provisioning.catalogue import SIZES
 from tests.e2e.stack import Customer, Stack
 from tests.former_engine import FormerCluster, former_cluster
 from tests.released import key
@@ -49,13 +49,13 @@ def machine(identity: Path) -> Iterator[Machine]:
         patch.setenv("FLOWPLANE_ENGINE_PORTS", engine_ports())
         ports = free_ports()
         backups.restore(home, ports, ARCHIVE, identity)
-        yield furnish(home, ports)
+        yield prepare_machine(home, ports)
 
 
 @pytest.fixture(scope="module")
 def old(machine: Machine) -> Iterator[FormerCluster]:
     """Run three nodes of the former engine and their proxy before Flowplane starts."""
-    with former_cluster(machine.home.region / "local", ORDERS, reserve_ports()[0], brokers=3) as cluster:
+    with former_cluster(machine.home.region / "local", ORDERS, reserve_ports()[0], nodes=3) as cluster:
         yield cluster
 
 
@@ -100,13 +100,13 @@ def ada(stack: Stack) -> Customer:
 def test_backup_restores_all_rows_and_gets_the_current_catalogue(
     restored_rows: dict[str, int], ada: Customer, identity: Path
 ) -> None:
-    with archive.opened(ARCHIVE, archive.identities_from(identity)) as source:
+    with archive.open_archive(ARCHIVE, archive.read_private_keys(identity)) as source:
         expected = dict(source.manifest.rows)
         list(source.dump())
     assert [table for table in expected if restored_rows[table] < expected[table]] == []
 
     catalogue = ada.api("GET", "/catalogue")
-    assert [size["slug"] for size in catalogue["plan_types"]] == [size.slug for size in PLAN_TYPES]
+    assert [size["slug"] for size in catalogue["plan_types"]] == [size.slug for size in SIZES]
     releases = {
         channel["slug"]: [release["version"] for release in channel["releases"]] for channel in catalogue["channels"]
     }
@@ -122,15 +122,15 @@ def test_pending_deletions_are_not_executed(stack: Stack) -> None:
 
 
 def test_demo_signs_in_although_its_default_address_is_taken(stack: Stack) -> None:
-    terminal, visitor = Terminal(), Visitor(stack.public_url)
-    Journey(stack.home, terminal, visitor, demo.choose_login(stack.home, terminal)).enter()
+    terminal, visitor = Terminal(), UserClient(stack.public_url)
+    Journey(stack.home, terminal, visitor, demo.choose_login(stack.home, terminal)).ensure_signed_in()
     assert visitor.is_signed_in
 
 
 def test_demo_creates_a_second_cluster_and_reports_the_old_one(
     stack: Stack, ada: Customer, old: FormerCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    Journey(stack.home, Terminal(), ada, ADA).get_cluster()
+    Journey(stack.home, Terminal(), ada, ADA).ensure_cluster()
     assert "“orders” is on the former engine 8.5.8 and stays as it is" in " ".join(capsys.readouterr().out.split())
     assert ada.api("GET", "/clusters")["items"][0]["name"] == "orders 2"
     assert old.is_untouched()
@@ -139,17 +139,17 @@ def test_demo_creates_a_second_cluster_and_reports_the_old_one(
 def test_existing_env_file_works_on_the_new_engine(stack: Stack, ada: Customer, old: FormerCluster) -> None:
     address, files = f"/clusters/{ORDERS}", old.files()
     wait_for(lambda: ada.api("GET", address)["former_engine"]["is_running"], seconds=120, what="A worker's check")
-    env_file, before = ada.credential(ORDERS), ada.api("GET", address)
+    env_file, before = ada.create_credential(ORDERS), ada.api("GET", address)
     history = ada.api("GET", f"{address}/operations")["items"]
     assert ada.request("POST", f"{address}/start-on-new-engine").json()["code"] == "invalid_spec"
     assert old.is_untouched()
 
     move = ada.api("POST", f"{address}/start-on-new-engine", {"plan_type": "small"})
-    old.wait_until_asked_to_stop()
-    old.end()
-    assert ada.finished(move)["state"] == "succeeded"
+    old.wait_for_sigterm()
+    old.stop()
+    assert ada.wait_for_operation(move)["state"] == "succeeded"
 
-    after = ada.until(ORDERS, "healthy")
+    after = ada.wait_for_phase(ORDERS, "healthy")
     assert (after["name"], after["endpoint"], after["release"]) == (before["name"], before["endpoint"], "1.0.0")
     assert [item["id"] for item in ada.api("GET", f"{address}/operations")["items"][1:]] == [
         item["id"] for item in history
@@ -159,10 +159,10 @@ def test_existing_env_file_works_on_the_new_engine(stack: Stack, ada: Customer, 
     assert f"Folder {old.folder}<" in ada.page(address)
     assert old.files() == files
 
-    assert ada.finished(ada.api("POST", f"{address}/delete-former-data"))["state"] == "succeeded"
+    assert ada.wait_for_operation(ada.api("POST", f"{address}/delete-former-data"))["state"] == "succeeded"
     assert not old.folder.exists()
     shipped = stack.run_example(env_file, "ship")
     assert shipped.returncode == 0, shipped.stdout + shipped.stderr
 
-    assert ada.finished(ada.api("DELETE", f"{address}?purge=true"))["state"] == "succeeded"
+    assert ada.wait_for_operation(ada.api("DELETE", f"{address}?purge=true"))["state"] == "succeeded"
     assert not list(old.folder.parent.glob(f"{ORDERS}*"))

@@ -15,7 +15,7 @@ from django.utils import timezone
 from config import celery_app
 from tenants import mail, services
 from tenants.auth import AccountAdapter
-from tenants.clock import database_now
+from tenants.db_time import database_now
 from tenants.models import MailKind, OutgoingMail
 from tests.factories import make_invitation, make_organization, make_user
 
@@ -45,10 +45,10 @@ def test_duplicate_tasks_send_a_mail_once() -> None:
 
 def test_polling_sends_a_mail_whose_task_was_lost() -> None:
     row = queue()
-    assert services.sweep_mail() == 0, "the task queued on commit gets the first attempt"
+    assert services.send_overdue_mail() == 0, "the task queued on commit gets the first attempt"
     make_overdue(row)
-    assert services.sweep_mail() == 1
-    assert services.sweep_mail() == 0
+    assert services.send_overdue_mail() == 1
+    assert services.send_overdue_mail() == 0
 
 
 def test_failed_mail_is_retried_with_backoff_until_the_attempt_limit(settings: Any) -> None:
@@ -77,7 +77,7 @@ def test_failed_mail_is_sent_when_the_server_recovers(settings: Any) -> None:
     mail.deliver(row.pk)
     settings.EMAIL_BACKEND = working_backend
     make_overdue(row)
-    assert services.sweep_mail() == 1
+    assert services.send_overdue_mail() == 1
 
 
 def test_polling_stops_at_the_first_server_failure(settings: Any) -> None:
@@ -85,7 +85,7 @@ def test_polling_stops_at_the_first_server_failure(settings: Any) -> None:
         setattr(settings, name, value)
     for _ in range(3):
         make_overdue(queue())
-    assert services.sweep_mail() == 0
+    assert services.send_overdue_mail() == 0
     assert sorted(OutgoingMail.objects.values_list("attempts", flat=True)) == [0, 0, 1]
 
 

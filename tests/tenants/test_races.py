@@ -17,7 +17,7 @@ from tenants.models import Invitation, MailKind, Membership, OutgoingMail
 from tests.conftest import set_role
 from tests.factories import Person, make_audience, make_credential, make_invitation, make_person
 
-AT_ONCE = 20
+CONCURRENCY = 20
 
 
 @pytest.fixture
@@ -50,8 +50,8 @@ def outcomes(action: Callable[[], Any]) -> list[str]:
             connection.close()
         return "done"
 
-    with ThreadPoolExecutor(AT_ONCE) as pool:
-        return sorted(pool.map(call, range(AT_ONCE)))
+    with ThreadPoolExecutor(CONCURRENCY) as pool:
+        return sorted(pool.map(call, range(CONCURRENCY)))
 
 
 def test_invitations_stay_within_the_member_limit(owner: Person) -> None:
@@ -88,7 +88,7 @@ def test_no_third_secret_is_created(owner: Person) -> None:
 
 
 def test_only_one_ownership_transfer_succeeds(owner: Person) -> None:
-    candidates = iter([committed(lambda: make_person(owner.organization)) for _ in range(AT_ONCE)])
+    candidates = iter([committed(lambda: make_person(owner.organization)) for _ in range(CONCURRENCY)])
     results = outcomes(
         lambda: services.transfer_ownership(actor=owner.actor, membership_id=next(candidates).membership.pk)
     )
@@ -116,7 +116,7 @@ def test_concurrent_revoke_and_accept_never_deadlock(owner: Person) -> None:
             else:
                 services.revoke_invitation(actor=owner.actor, invitation_id=invitation.pk)
 
-        numbers = iter(range(AT_ONCE))
+        numbers = iter(range(CONCURRENCY))
 
         def call_next(numbers: Iterator[int] = numbers) -> None:
             accept_or_revoke(next(numbers))

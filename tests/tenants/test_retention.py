@@ -51,6 +51,6 @@ def test_clock_process_runs_retention_on_its_first_tick(monkeypatch: pytest.Monk
 
     with monkeypatch.context() as patch:
         patch.setattr(signal, "signal", handlers.__setitem__)
-        patch.setattr(clock, "_attempt", attempt)
+        patch.setattr(clock, "_run_task", attempt)
         clock.Command().handle()
     assert attempted[-1] is retention.delete_expired

@@ -62,7 +62,7 @@ def tables_with_organization() -> list[str]:
         return [name for (name,) in cursor.fetchall()]
 
 
-def rows_seen(table: str, organization_column: str = "organization_id") -> set[str]:
+def visible_organizations(table: str, organization_column: str = "organization_id") -> set[str]:
     """Return the organization ids of the rows that are visible to the current role and scope."""
     with connection.cursor() as cursor:
         cursor.execute(f"SELECT DISTINCT {organization_column}::text FROM {table}")
@@ -104,8 +104,10 @@ def test_no_role_bypasses_row_level_security() -> None:
 
 @pytest.mark.usefixtures("birch_rows", "as_web")
 def test_no_rows_are_visible_without_a_scope(alice: Person) -> None:
-    assert {table: rows_seen(table) for table in tables_with_organization() if rows_seen(table)} == {}
-    assert rows_seen("tenants_organization", "id") == set()
+    assert {
+        table: visible_organizations(table) for table in tables_with_organization() if visible_organizations(table)
+    } == {}
+    assert visible_organizations("tenants_organization", "id") == set()
 
 
 @pytest.mark.usefixtures("birch_rows", "as_web")
@@ -113,9 +115,9 @@ def test_a_scope_shows_its_own_organization_only(alice: Person) -> None:
     scope(organization_id=alice.organization.pk, user_id=alice.user.pk)
     own = {str(alice.organization.pk)}
     for table in tables_with_organization():
-        assert rows_seen(table) <= own, table
-    assert rows_seen("tenants_organization", "id") == own
-    assert rows_seen("tenants_membership") == own
+        assert visible_organizations(table) <= own, table
+    assert visible_organizations("tenants_organization", "id") == own
+    assert visible_organizations("tenants_membership") == own
 
 
 @pytest.mark.usefixtures("as_web")
@@ -271,7 +273,7 @@ def test_services_work_as_the_web_process_within_a_scope(alice: Person) -> None:
         new = services.create_credential(actor=actor, name="worker", audience_id=audience.pk, limit=3)
         services.add_secret(actor=actor, credential_id=new.credential.pk)
         services.revoke_credential(actor=actor, credential_id=new.credential.pk)
-        services.advance_audience(audience.pk)
+        services.increment_token_version(audience.pk)
         services.close_audience(audience.pk)
         assert not AuditEvent.objects.filter(organization=created).exists(), "the scope is Acorn's again"
         assert Credential.objects.filter(pk=new.credential.pk).exists()

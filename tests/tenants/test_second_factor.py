@@ -41,7 +41,7 @@ def enter_password(user: User) -> Client:
     return client
 
 
-def post_at_once(clients: list[Client], path: str, fields: dict[str, str]) -> list[Any]:
+def post_concurrently(clients: list[Client], path: str, fields: dict[str, str]) -> list[Any]:
     def post(client: Client) -> Any:
         try:
             return client.post(path, fields)
@@ -85,14 +85,14 @@ def test_expired_limit_is_ignored_before_it_is_deleted() -> None:
 def test_a_code_signs_in_once_across_connections(user: User) -> None:
     totp.TOTP.activate(user, secret := totp.generate_totp_secret())
     clients = [enter_password(user) for _ in range(3)]
-    responses = post_at_once(clients, "/accounts/2fa/authenticate/", code_of(secret))
+    responses = post_concurrently(clients, "/accounts/2fa/authenticate/", code_of(secret))
     assert sorted(response.status_code for response in responses) == [200, 200, 302]
     assert CacheEntry.objects.filter(cache_key__contains="totp.used").count() == 1
 
 
 def test_wrong_passwords_are_counted_exactly_across_connections(user: User) -> None:
     clients = [Client(REMOTE_ADDR=f"192.0.2.{number}") for number in range(8)]
-    responses = post_at_once(clients, "/accounts/login/", {"login": user.email, "password": "wrong"})
+    responses = post_concurrently(clients, "/accounts/login/", {"login": user.email, "password": "wrong"})
     assert sum(b"not correct" in response.content for response in responses) == 5
     assert sum(b"Too many" in response.content for response in responses) == 3
     assert CacheEntry.objects.filter(cache_key__contains="login_failed").exists()

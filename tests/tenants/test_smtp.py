@@ -116,6 +116,6 @@ def test_deferred_mail_is_retried_and_does_not_block_others(replies: Replies) ->
     replies["RCPT"] = "451 4.7.1 Greylisted"
     make_overdue(deferred := queue())
     make_overdue(queue())
-    assert services.sweep_mail() == 1
+    assert services.send_overdue_mail() == 1
     make_overdue(deferred)
-    assert services.sweep_mail() == 1
+    assert services.send_overdue_mail() == 1

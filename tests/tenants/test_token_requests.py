@@ -13,7 +13,7 @@ BOTH = "clusters:read members:read"
 
 
 @pytest.fixture
-def ask(client, alice):
+def request_token(client, alice):
     tokens.ensure_signing_key()
     own = make_credential(alice, scopes=BOTH.split())
 
@@ -31,9 +31,9 @@ def limited(settings, monkeypatch):
     caches["requests"].clear()
 
 
-def test_a_token_has_the_scopes_that_were_requested(ask, anonymous):
+def test_a_token_has_the_scopes_that_were_requested(request_token, anonymous):
     for scope, granted in {"": BOTH, " clusters:read  clusters:read": "clusters:read"}.items():
-        body = ask(scope=scope).json()
+        body = request_token(scope=scope).json()
         anonymous.credentials(HTTP_AUTHORIZATION=f"Bearer {body['access_token']}")
         assert body["scope"] == granted == " ".join(anonymous.get("/api/v1/me").json()["permissions"])
     assert "token lacks the scope “members:read”" in anonymous.get("/api/v1/members").json()["detail"]
@@ -41,39 +41,39 @@ def test_a_token_has_the_scopes_that_were_requested(ask, anonymous):
     assert "no API credential can have" in invited.json()["detail"]
 
 
-def test_default_scopes_of_client_libraries_are_ignored(ask, anonymous):
+def test_default_scopes_of_client_libraries_are_ignored(request_token, anonymous):
     defaults = ("openid profile", "x/.default", "zeebe", "Zeebe,Tasklist,Operate", "Console", "*")
     for scope, granted in (dict.fromkeys(defaults, BOTH) | {"openid clusters:read": "clusters:read"}).items():
-        body = BackendApplicationClient("id").parse_request_body_response(ask(scope=scope).text, scope)
+        body = BackendApplicationClient("id").parse_request_body_response(request_token(scope=scope).text, scope)
         anonymous.credentials(HTTP_AUTHORIZATION=f"Bearer {body['access_token']}")
         assert anonymous.get("/api/v1/me").json()["permissions"] == granted.split()
 
 
-def test_a_scope_that_cannot_be_honoured_is_refused(ask, alice):
+def test_a_scope_that_cannot_be_honoured_is_refused(request_token, alice):
     for scope in ("clusters:write", "cluster:read", "clusters:read,members:read"):
-        assert ask(scope=scope).json()["error"] == "invalid_scope"
-    assert ask(query="?scope=clusters:read").json()["error"] == "invalid_request"
+        assert request_token(scope=scope).json()["error"] == "invalid_scope"
+    assert request_token(query="?scope=clusters:read").json()["error"] == "invalid_request"
     worker = make_credential(alice, audience_id=make_audience(alice.organization).pk)
-    assert ask(worker, scope="clusters:read").json()["error"] == "invalid_scope"
-    assert ask(worker, scope="Zeebe,Operate").json().keys() == {"access_token", "token_type", "expires_in"}
+    assert request_token(worker, scope="clusters:read").json()["error"] == "invalid_scope"
+    assert request_token(worker, scope="Zeebe,Operate").json().keys() == {"access_token", "token_type", "expires_in"}
 
 
-def test_tokens_are_rate_limited_per_secret(ask, alice, limited, monkeypatch):
-    responses = [ask(address=f"192.0.2.{number}") for number in range(4)]
+def test_tokens_are_rate_limited_per_secret(request_token, alice, limited, monkeypatch):
+    responses = [request_token(address=f"192.0.2.{number}") for number in range(4)]
     assert [response.status_code for response in responses] == [200, 200, 200, 429]
     assert (responses[-1]["Retry-After"], responses[-1].json()["error"]) == ("45", "too_many_requests")
-    assert ask(make_credential(alice)).status_code == 200
+    assert request_token(make_credential(alice)).status_code == 200
     monkeypatch.setattr(throttling, "monotonic", lambda: 60.5)
-    assert ask().status_code == 200
+    assert request_token().status_code == 200
 
 
-def test_failure_limit_does_not_block_valid_requests(ask, limited):
-    assert [ask(client_secret="wrong").status_code for _ in range(4)] == [401, 401, 429, 429]
-    assert ask(client_secret="wrong", address="192.0.2.2").status_code == 401
-    assert ask().status_code == 200
+def test_failure_limit_does_not_block_valid_requests(request_token, limited):
+    assert [request_token(client_secret="wrong").status_code for _ in range(4)] == [401, 401, 429, 429]
+    assert request_token(client_secret="wrong", address="192.0.2.2").status_code == 401
+    assert request_token().status_code == 200
 
 
-def test_copy_and_paste_mistakes_get_a_hint(ask):
+def test_copy_and_paste_mistakes_get_a_hint(request_token):
     hints = {
         "x\r": "line break",
         "x ": "white space",
@@ -83,14 +83,14 @@ def test_copy_and_paste_mistakes_get_a_hint(ask):
     }
     for name, status in (("client_id", 401), ("client_secret", 401), ("audience", 400)):
         for value, hint in hints.items():
-            response = ask(**{name: value})
+            response = request_token(**{name: value})
             assert response.status_code == status
             assert response.json()["error_description"].startswith(name)
             assert hint in response.json()["error_description"]
 
 
-def test_missing_credentials_are_an_invalid_client(ask):
-    for response in (ask(client_id=""), ask(client_secret="")):
+def test_missing_credentials_are_an_invalid_client(request_token):
+    for response in (request_token(client_id=""), request_token(client_secret="")):
         assert (response.status_code, response.json()["error"]) == (401, "invalid_client")
 
 

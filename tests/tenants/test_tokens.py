@@ -56,7 +56,7 @@ def grant(new: NewSecret, **overrides: str) -> dict[str, str]:
     }
 
 
-def ask(client: WebClient, fields: dict[str, str], **headers: str) -> Any:
+def request_token(client: WebClient, fields: dict[str, str], **headers: str) -> Any:
     return client.post("/oauth/token", urlencode(fields), content_type=FORM, headers=headers)
 
 
@@ -72,7 +72,7 @@ def basic(client_id: str, secret: str) -> str:
 def test_form_request_returns_a_cluster_token(
     client: WebClient, worker: NewSecret, audience: Audience, settings: Any
 ) -> None:
-    response = ask(client, grant(worker, audience=str(audience.pk)))
+    response = request_token(client, grant(worker, audience=str(audience.pk)))
     assert response.status_code == 200
     assert response["Cache-Control"] == "no-store"
     body = response.json()
@@ -88,19 +88,19 @@ def test_form_request_returns_a_cluster_token(
 def test_json_and_basic_auth_are_accepted(client: WebClient, worker: NewSecret) -> None:
     assert client.post("/oauth/token", grant(worker), content_type="application/json").status_code == 200
     header = basic(worker.credential.client_id, worker.secret)
-    response = ask(client, {"grant_type": "client_credentials"}, Authorization=header)
+    response = request_token(client, {"grant_type": "client_credentials"}, Authorization=header)
     assert response.status_code == 200
 
 
 def test_every_token_differs(client: WebClient, worker: NewSecret) -> None:
-    assert len({ask(client, grant(worker)).json()["access_token"] for _ in range(3)}) == 3
+    assert len({request_token(client, grant(worker)).json()["access_token"] for _ in range(3)}) == 3
 
 
 def test_requested_audience_stays_the_same_after_access_is_revoked(
     client: WebClient, worker: NewSecret, audience: Audience
 ) -> None:
-    services.advance_audience(audience.pk)
-    response = ask(client, grant(worker, audience=str(audience.pk)))
+    services.increment_token_version(audience.pk)
+    response = request_token(client, grant(worker, audience=str(audience.pk)))
     assert claims_of(response.json()["access_token"])["aud"] == [f"{audience.pk}/2"]
 
 
@@ -152,7 +152,7 @@ def test_all_client_failures_get_the_same_response(client: WebClient, alice: Per
         refuse_revoked,
         refuse_revoked_secret,
     ):
-        response = ask(client, bad_grant(make_credential(alice, audience_id=audience.pk)))
+        response = request_token(client, bad_grant(make_credential(alice, audience_id=audience.pk)))
         assert response.status_code == 401, bad_grant
         assert response["WWW-Authenticate"] == 'Basic realm="Flowplane"'
         bodies.append(response.content)
@@ -165,13 +165,13 @@ def test_another_clusters_audience_is_refused(
 ) -> None:
     others = (str(make_audience(charlie.organization).pk), str(uuid4()), settings.API_AUDIENCE, "zeebe.camunda.io")
     for other in others:
-        response = ask(client, grant(worker, audience=other))
+        response = request_token(client, grant(worker, audience=other))
         assert (response.status_code, response.json()["error"]) == (400, "invalid_target")
 
 
 def test_deleted_cluster_issues_no_tokens(client: WebClient, worker: NewSecret, audience: Audience) -> None:
     services.close_audience(audience.pk)
-    response = ask(client, grant(worker))
+    response = request_token(client, grant(worker))
     assert (response.status_code, response.json()["error"]) == (400, "invalid_target")
 
 
@@ -185,7 +185,7 @@ def test_deleted_cluster_issues_no_tokens(client: WebClient, worker: NewSecret, 
 def test_wrong_grant_type_gets_the_rfc_error_code(
     client: WebClient, worker: NewSecret, change: dict[str, str], error: str
 ) -> None:
-    response = ask(client, grant(worker, **change))
+    response = request_token(client, grant(worker, **change))
     assert (response.status_code, response.json()["error"]) == (400, error)
     assert response.json()["error_description"]
 
@@ -200,7 +200,7 @@ def test_a_body_that_is_not_a_json_object_is_refused(client: WebClient, body: by
     "header", ["Basic", "Basic !!!", "Basic " + base64.b64encode(b"no-colon").decode(), "Basic /w=="]
 )
 def test_a_broken_basic_header_is_refused(client: WebClient, header: str) -> None:
-    response = ask(client, {"grant_type": "client_credentials"}, Authorization=header)
+    response = request_token(client, {"grant_type": "client_credentials"}, Authorization=header)
     assert (response.status_code, response.json()["error"]) == (400, "invalid_request")
 
 
@@ -221,14 +221,14 @@ def test_the_token_endpoint_takes_posts_only(client: WebClient) -> None:
 
 
 def test_last_use_is_recorded_at_most_once_a_minute(client: WebClient, worker: NewSecret) -> None:
-    ask(client, grant(worker))
+    request_token(client, grant(worker))
     first = Credential.objects.get(pk=worker.credential.pk)
     assert first.last_used_address == "127.0.0.1"
     assert first.last_used_at is not None
-    ask(client, grant(worker))
+    request_token(client, grant(worker))
     assert Credential.objects.get(pk=worker.credential.pk).last_used_at == first.last_used_at
     Credential.objects.filter(pk=worker.credential.pk).update(last_used_at=first.last_used_at - timedelta(minutes=2))
-    ask(client, grant(worker))
+    request_token(client, grant(worker))
     last_used = Credential.objects.get(pk=worker.credential.pk).last_used_at
     assert last_used is not None
     assert last_used >= first.last_used_at
@@ -239,9 +239,9 @@ def test_last_use_is_recorded_at_most_once_a_minute(client: WebClient, worker: N
 
 def test_both_secrets_work_during_a_rotation(client: WebClient, alice: Person, worker: NewSecret) -> None:
     second = services.add_secret(actor=alice.actor, credential_id=worker.credential.pk)
-    assert [ask(client, grant(secret)).status_code for secret in (worker, second)] == [200, 200]
+    assert [request_token(client, grant(secret)).status_code for secret in (worker, second)] == [200, 200]
     services.revoke_secret(actor=alice.actor, credential_id=worker.credential.pk, secret_id=worker.secret_row.pk)
-    assert [ask(client, grant(secret)).status_code for secret in (worker, second)] == [401, 200]
+    assert [request_token(client, grant(secret)).status_code for secret in (worker, second)] == [401, 200]
 
 
 # --- REST API tokens ----------- --------------------------------------------------------------------------------------
@@ -275,7 +275,7 @@ def test_revoking_a_secret_invalidates_its_tokens(alice: Person, bearer: Any) ->
 
 
 def test_engine_token_is_rejected_by_the_api(client: WebClient, worker: NewSecret) -> None:
-    token = ask(client, grant(worker)).json()["access_token"]
+    token = request_token(client, grant(worker)).json()["access_token"]
     with pytest.raises(InvalidToken, match="for something else"):
         tokens.verify_api_token(token)
 
@@ -286,7 +286,7 @@ def forged(claims: dict[str, Any], header: dict[str, Any], key: RSAKey) -> str:
 
 def test_a_token_does_not_outlive_its_credential(client: WebClient, worker: NewSecret) -> None:
     Credential.objects.filter(pk=worker.credential.pk).update(expires_at=timezone.now() + timedelta(minutes=5))
-    response = ask(client, grant(worker)).json()
+    response = request_token(client, grant(worker)).json()
     assert 290 <= response["expires_in"] <= 300
     claims = json.loads(base64.urlsafe_b64decode(response["access_token"].split(".")[1] + "=="))
     assert claims["exp"] - claims["iat"] == response["expires_in"]
@@ -423,7 +423,7 @@ def test_host_clock_skew_creates_no_extra_key(monkeypatch: pytest.MonkeyPatch) -
 def test_rotation_without_a_key_creates_an_active_one(client: WebClient, worker: NewSecret) -> None:
     SigningKey.objects.all().delete()
     tokens.rotate_signing_key()
-    assert ask(client, grant(worker)).status_code == 200
+    assert request_token(client, grant(worker)).status_code == 200
 
 
 def test_oldest_key_signs_if_the_database_clock_is_before_all_keys(client: WebClient, worker: NewSecret) -> None:
@@ -463,20 +463,20 @@ def test_withdrawal_unpublishes_old_keys_and_activates_the_new_one(client: WebCl
     call_command("rotate_signing_key", withdraw=True, stdout=StringIO())
     (only,) = tokens.public_jwks()["keys"]
     assert only not in old
-    token = ask(client, grant(worker)).json()["access_token"]
+    token = request_token(client, grant(worker)).json()["access_token"]
     assert json.loads(base64.urlsafe_b64decode(token.partition(".")[0] + "=="))["kid"] == only["kid"]
     assert AuditEvent.objects.get(action="signing_key.rotated").changes["withdraw"] == [None, True]
 
 
 def test_missing_signing_key_returns_503(client: WebClient, worker: NewSecret) -> None:
     SigningKey.objects.all().delete()
-    response = ask(client, grant(worker))
+    response = request_token(client, grant(worker))
     assert (response.status_code, response.json()["error"]) == (503, "temporarily_unavailable")
     assert int(response["Retry-After"]) > 0
 
 
 def signer_of(client: WebClient, worker: NewSecret) -> str:
-    token = ask(client, grant(worker)).json()["access_token"]
+    token = request_token(client, grant(worker)).json()["access_token"]
     header = token.split(".")[0]
     return str(json.loads(base64.urlsafe_b64decode(header + "=="))["kid"])
 

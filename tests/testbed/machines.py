@@ -17,7 +17,9 @@ from testbed.bed import CONTROL_GROUPS, KERNEL_SETTINGS, PRIVATE_FOLDERS
 
 NAMESPACES = ("--net", "--mount", "--pid")
 # Reaps orphaned processes, as PID 1 must, and prints a line when it is ready.
-FIRST = "import signal\nsignal.signal(signal.SIGCHLD, signal.SIG_IGN)\nprint(flush=True)\nwhile True: signal.pause()"
+INIT_PROGRAM = (
+    "import signal\nsignal.signal(signal.SIGCHLD, signal.SIG_IGN)\nprint(flush=True)\nwhile True: signal.pause()"
+)
 COMMANDS = (
     "from embedded.processes import processes\nprint(*sorted(str(item.command) for item in processes()), sep='\\n')"
 )
@@ -71,7 +73,7 @@ class Machine:
 @contextmanager
 def machine() -> Iterator[Machine]:
     """Yield an empty machine, and kill all its processes on exit."""
-    command = ["unshare", *NAMESPACES, "--fork", "--mount-proc", "--kill-child", sys.executable, "-c", FIRST]
+    command = ["unshare", *NAMESPACES, "--fork", "--mount-proc", "--kill-child", sys.executable, "-c", INIT_PROGRAM]
     with subprocess.Popen(command, stdout=subprocess.PIPE, cwd=Path(__file__).parents[2]) as unshare:
         try:
             assert unshare.stdout

@@ -86,7 +86,7 @@ spec:
   ingress: [{from: [{podSelector: {matchLabels: {known: "yes"}}}]}]
 """
 
-ONLY_NAMES_OUT = """
+ONLY_DNS_EGRESS = """
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: client}

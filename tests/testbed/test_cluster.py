@@ -9,9 +9,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.kubernetes import Kubernetes, Namespace, Refused, eventually
+from tests.kubernetes import KubectlError, Kubernetes, Namespace, eventually
 from tests.testbed import objects
-from tests.testbed.test_closed_network import ELSEWHERE, way_to
+from tests.testbed.test_closed_network import OUTSIDE_ADDRESSES, route_to
 
 pytestmark = pytest.mark.kubernetes
 NAME = "testbed-site"
@@ -72,9 +72,9 @@ def test_pods_have_no_route_to_the_outside(site: Namespace) -> None:
     links = json.loads(site.in_pod("client", "ip", "-json", "link", "show", "up"))
     (peer,) = (link["link_index"] for link in links if link.get("ifname", "lo") != "lo")
     from_pod = ("from", client, "iif", socket.if_indextoname(peer))
-    assert way_to(server, *from_pod).returncode == 0
-    for address in ELSEWHERE:
-        assert "Network is unreachable" in way_to(address, *from_pod).stderr, address
+    assert route_to(server, *from_pod).returncode == 0
+    for address in OUTSIDE_ADDRESSES:
+        assert "Network is unreachable" in route_to(address, *from_pod).stderr, address
 
 
 def test_a_volume_is_kept_when_its_pod_is_replaced(site: Namespace) -> None:
@@ -87,7 +87,7 @@ def test_a_volume_is_kept_when_its_pod_is_replaced(site: Namespace) -> None:
 
 
 def test_a_restricted_namespace_refuses_a_privileged_pod(site: Namespace) -> None:
-    with pytest.raises(Refused, match="violates PodSecurity"):
+    with pytest.raises(KubectlError, match="violates PodSecurity"):
         site.kubectl("apply", "-f", "-", objects=objects.PRIVILEGED)
 
 
@@ -127,7 +127,7 @@ def test_ingress_policy_allows_only_listed_peers(site: Namespace) -> None:
 
 def test_egress_policy_allows_only_listed_destinations(site: Namespace) -> None:
     reach = (*FETCH, "http://web-1.web:8080/")
-    site.kubectl("apply", "-f", "-", objects=objects.ONLY_NAMES_OUT)
+    site.kubectl("apply", "-f", "-", objects=objects.ONLY_DNS_EGRESS)
     try:
         assert eventually(lambda: not site.can("client", *reach)), "egress was not blocked"
         assert site.can("client", "getent", "hosts", "site"), "DNS was blocked"

@@ -16,7 +16,7 @@ PROGRAM = "from tests.kubernetes import marked_cluster\nprint(marked_cluster().k
 CHOOSE = (sys.executable, "-c", PROGRAM)
 
 
-class Inside:
+class NestedTestbed:
     """A separate testbed, whose marker the tests may delete."""
 
     def __init__(self, home: Path) -> None:
@@ -31,19 +31,19 @@ class Inside:
 
 
 @pytest.fixture(scope="module")
-def inside(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Inside]:
-    testbed = Inside(tmp_path_factory.mktemp("marker") / "bed")
+def inside(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NestedTestbed]:
+    testbed = NestedTestbed(tmp_path_factory.mktemp("marker") / "bed")
     up = testbed.testbed("up", "control")
     assert up.returncode == 0, up.stderr
     yield testbed
     testbed.testbed("down")
 
 
-def test_marked_cluster_is_used(inside: Inside) -> None:
+def test_marked_cluster_is_used(inside: NestedTestbed) -> None:
     assert inside.run(*CHOOSE).stdout.strip().endswith("admin.kubeconfig")
 
 
-def test_kubeconfig_from_the_shell_is_ignored(inside: Inside) -> None:
+def test_kubeconfig_from_the_shell_is_ignored(inside: NestedTestbed) -> None:
     """Setting KUBECONFIG does not give tests permission to use a cluster, even one with the marker."""
     as_in_a_shell = ("env", "--unset", VARIABLE)
     assert inside.run(*as_in_a_shell, "kubectl", "get", "--raw", "/readyz").stdout == "ok"
@@ -52,7 +52,7 @@ def test_kubeconfig_from_the_shell_is_ignored(inside: Inside) -> None:
     assert "There is no Kubernetes for this test: run `make test-kubernetes`" in refused.stderr
 
 
-def test_unmarked_cluster_is_rejected(inside: Inside) -> None:
+def test_unmarked_cluster_is_rejected(inside: NestedTestbed) -> None:
     """Must run last: it deletes the marker."""
     inside.run("kubectl", "-n", "kube-system", "delete", "configmap", "flowplane-testbed")
     refused = inside.run(*CHOOSE)

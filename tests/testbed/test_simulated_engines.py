@@ -10,9 +10,9 @@ from dataclasses import dataclass
 
 import pytest
 
-from provisioning.backends.engine.door import Answer, Limits
+from provisioning.backends.engine.client import NodeResponse, RequestTimeouts
 from provisioning.backends.engine.node import Node, NodeStatus
-from tests.kubernetes import Kubernetes, Namespace, Refused, eventually
+from tests.kubernetes import KubectlError, Kubernetes, Namespace, eventually
 from tests.testbed import objects
 
 pytestmark = [pytest.mark.kubernetes]
@@ -21,15 +21,15 @@ PROXY = f"/api/v1/namespaces/{NAME}/pods/simulated:9600/proxy"
 
 
 @dataclass(frozen=True)
-class KubectlDoor:
+class KubectlClient:
     """A `NodeClient` that reaches the simulated pod through the API server, as the backend does."""
 
     cluster: Kubernetes
 
-    def ask(self, method: str, path: str, *, limits: Limits) -> Answer | None:
+    def request(self, method: str, path: str, *, timeouts: RequestTimeouts) -> NodeResponse | None:
         try:
-            return Answer(200, self.cluster.kubectl("get", "--raw", f"{PROXY}/{path}").encode())
-        except Refused:
+            return NodeResponse(200, self.cluster.kubectl("get", "--raw", f"{PROXY}/{path}").encode())
+        except KubectlError:
             return None
 
 
@@ -45,12 +45,12 @@ def pod(kubernetes: Kubernetes) -> Iterator[Namespace]:
 
 
 def test_simulated_pod_reports_a_healthy_engine(pod: Namespace) -> None:
-    report = Node(KubectlDoor(pod.cluster)).report()
+    report = Node(KubectlClient(pod.cluster)).report()
     assert (report.status, report.keeps_previous) == (NodeStatus.SERVING, False)
 
 
 def test_unknown_paths_are_rejected(pod: Namespace) -> None:
-    with pytest.raises(Refused, match="the server could not find"):
+    with pytest.raises(KubectlError, match="the server could not find"):
         pod.cluster.kubectl("get", "--raw", f"{PROXY}/backup")
 
 

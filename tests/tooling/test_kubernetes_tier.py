@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from embedded.setup import CHECKOUT
-from tests.kubernetes_tier import COVERED, SMOKE, WHOLE, covered_files, run_tier
+from tests.kubernetes_tier import COVERED, FULL, SMOKE, covered_files, run_tier
 
 MARKER = "kubernetes"
 FILES = {
@@ -45,18 +45,18 @@ def selected(root, *, status=0, meanwhile="true", if_changed=True):
 
 
 def test_after_a_green_run_any_clone_runs_the_smoke_test_until_a_run_fails(root):
-    assert selected(root) == WHOLE
+    assert selected(root) == FULL
     assert selected(shutil.copytree(root, root.with_name("clone"))) == SMOKE
     assert selected(root, status=1) == SMOKE
-    assert selected(root, status=1, if_changed=False) == WHOLE
-    assert selected(root) == WHOLE
+    assert selected(root, status=1, if_changed=False) == FULL
+    assert selected(root) == FULL
 
 
 @pytest.mark.parametrize("name", [*FILES, "charts/new.yaml", "tests/pods/conftest.py"])
 def test_a_change_to_a_listed_or_imported_file_runs_them_all(root, name):
     selected(root)
     append(root / name)
-    assert selected(root) == WHOLE
+    assert selected(root) == FULL
 
 
 @pytest.mark.parametrize("name", ["README.md", "tests/test_other.py", "tools/other.py", "testbed/__pycache__/a.pyc"])
@@ -71,7 +71,7 @@ def test_partial_run_or_other_cluster_is_not_recorded(root, monkeypatch, variabl
     monkeypatch.setenv(variable, "something")
     selected(root)
     monkeypatch.delenv(variable)
-    assert selected(root) == WHOLE
+    assert selected(root) == FULL
 
 
 def test_run_with_a_concurrent_edit_is_not_recorded(root):

@@ -7,8 +7,8 @@ from typing import Any
 
 from django.core.management.base import BaseCommand, CommandParser
 
-from config.backup import back_up, put_on_record
-from config.management.refusals import said_in_a_sentence
+from config.backup import back_up, record_backup
+from config.management.errors import as_command_error
 
 
 class Command(BaseCommand):
@@ -28,8 +28,8 @@ class Command(BaseCommand):
 
     def handle(self, *args: Any, to: Path, recipient: list[str], **options: Any) -> None:
         """Write and verify the backup, record it in the audit trail, and print a summary."""
-        with said_in_a_sentence("The backup failed, and no partial file remains."):
+        with as_command_error("The backup failed, and no partial file remains."):
             manifest, size_bytes = back_up(to.absolute(), recipient)
-        with said_in_a_sentence(f"{to} is complete, but is missing from the audit trail and so from /metrics."):
-            put_on_record(manifest, size_bytes)
+        with as_command_error(f"{to} is complete, but is missing from the audit trail and so from /metrics."):
+            record_backup(manifest, size_bytes)
         self.stdout.write(f"{to}: {manifest}; {size_bytes / 1e6:.1f} MB, read back and verified.")

@@ -7,11 +7,11 @@ from typing import Any
 
 from django.core.management.base import BaseCommand, CommandParser
 
-from config.management.refusals import said_in_a_sentence
-from config.restore import Outcome, rehearse, restore
+from config.management.errors import as_command_error
+from config.restore import RestoreResult, rehearse, restore
 
 # Explains the effect of `provisioning.services.stale_database.mark_stale` to the operator.
-AFTERWARDS = (
+STALE_DATABASE_NOTICE = (
     "The database is marked as stale. Until an operator acknowledges this, nothing is deleted in any region. "
     "Clusters that differ from their desired state stay paused until each is reviewed. See “Installations” at "
     "/operator/."
@@ -41,12 +41,12 @@ class Command(BaseCommand):
         consequence = (
             "The restore stopped early. The database is intact. Its audit trail shows whether it is the restored one."
         )
-        with said_in_a_sentence(consequence):
+        with as_command_error(consequence):
             result = rehearse(source, identity) if options["rehearse"] else restore(source, identity, force=force)
         self.stdout.write("\n".join(_format_result(result, rehearsed=options["rehearse"])))
 
 
-def _format_result(result: Outcome, *, rehearsed: bool) -> list[str]:
+def _format_result(result: RestoreResult, *, rehearsed: bool) -> list[str]:
     summary = "Restore test passed and cleaned up" if rehearsed else "Restored"
     lines = [f"{summary} in {result.seconds:.1f} s: {result.manifest}."]
     if result.replaced:
@@ -55,5 +55,5 @@ def _format_result(result: Outcome, *, rehearsed: bool) -> list[str]:
             f"{result.replaced}"
         )
     if not rehearsed:
-        lines.append(AFTERWARDS)
+        lines.append(STALE_DATABASE_NOTICE)
     return [*lines, *result.notes]

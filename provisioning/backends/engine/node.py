@@ -10,14 +10,14 @@ from enum import StrEnum
 from http import HTTPStatus
 
 from common.errors import Permanent, Temporary
-from provisioning.backends.engine.door import Door, Limits
-from provisioning.spec import BackupRef, DesiredData, Work
+from provisioning.backends.engine.client import NodeClient, RequestTimeouts
+from provisioning.spec import BackupRef, DesiredData, TaskState
 
 # A node responds within milliseconds, even under load.
-LIMITS = Limits(connect=1.0, read=2.0)
+TIMEOUTS = RequestTimeouts(connect=1.0, read=2.0)
 
 DAMAGED_EXIT = 6
-DAMAGE = "The engine cannot read its data: files on the region's disk are damaged or missing."
+DAMAGE_MESSAGE = "The engine cannot read its data: files on the region's disk are damaged or missing."
 # Exit status -> (the code at the end of the node's last log line, the cause).
 EXITS = {
     2: ("invalid_setting", "its certificate, the region's token keys or another setting cannot be used"),
@@ -63,11 +63,11 @@ class NodeStatus(StrEnum):
     MEMORY_LOW = "memory_low"
     MEMORY_FULL = "memory_full"
     LOG_SERVER_FAILED = "log_server_failed"
-    NO_ANSWER = "no_answer"
+    NO_RESPONSE = "no_answer"
     UNKNOWN = "unknown"
 
     @property
-    def sentence(self) -> str:
+    def message(self) -> str:
         """Why the node is unhealthy, or "" if it is healthy."""
         return _STATUS_MESSAGES[self]
 
@@ -90,13 +90,13 @@ _STATUS_MESSAGES = {
         "larger size."
     ),
     NodeStatus.LOG_SERVER_FAILED: "The engine cannot write its log, so it rejects commands. It keeps retrying.",
-    NodeStatus.NO_ANSWER: "The engine's process is running but is not responding yet.",
+    NodeStatus.NO_RESPONSE: "The engine's process is running but is not responding yet.",
     NodeStatus.UNKNOWN: "The engine reports a problem that this release of Flowplane does not know.",
 }
 
 
 @dataclass(frozen=True, slots=True)
-class Report:
+class NodeReport:
     """A node's status, and whether it keeps rollback data from a restore or an upgrade."""
 
     status: NodeStatus
@@ -110,30 +110,30 @@ class Node:
     Commands raise `Temporary` if the node is not ready, and `Permanent` if it does not support them.
     """
 
-    door: Door
+    client: NodeClient
 
     def status(self) -> NodeStatus:
         return self.report().status
 
-    def report(self) -> Report:
+    def report(self) -> NodeReport:
         """Return the node's status and whether it keeps rollback data."""
-        response = self.door.ask("GET", "status", limits=LIMITS)
+        response = self.client.request("GET", "status", timeouts=TIMEOUTS)
         if response is None:
-            return Report(NodeStatus.NO_ANSWER)
+            return NodeReport(NodeStatus.NO_RESPONSE)
         try:
             body = response.content
-            return Report(NodeStatus(body["reason"] or body["state"]), body.get("keeps_previous") is True)
+            return NodeReport(NodeStatus(body["reason"] or body["state"]), body.get("keeps_previous") is True)
         except (ValueError, LookupError, TypeError):
-            return Report(NodeStatus.UNKNOWN)
+            return NodeReport(NodeStatus.UNKNOWN)
 
     def back_up(self, backup: BackupRef) -> None:
         """Start a backup. A backup interrupted by a restart is retaken under the same number."""
         self._command(f"backup?number={backup.number}")
 
-    def backup_state(self, backup: BackupRef) -> tuple[Work, str]:
+    def backup_state(self, backup: BackupRef) -> tuple[TaskState, str]:
         """Return a backup's state and a message."""
         return self._progress(f"backup?number={backup.number}", "The engine is writing the backup.") or (
-            Work.ABSENT,
+            TaskState.ABSENT,
             "",
         )
 
@@ -141,12 +141,12 @@ class Node:
         """Start fetching a backup while the node keeps serving its current data."""
         self._command(_restore_path(data))
 
-    def restore_state(self, data: DesiredData, *, is_serving: bool = False) -> tuple[Work, str]:
+    def restore_state(self, data: DesiredData, *, is_serving: bool = False) -> tuple[TaskState, str]:
         """Return a restore's state and a message. DONE means that the node can be restarted on this data.
 
         A node that neither responds nor serves can also be restarted: it fetches the data at startup.
         """
-        fallback = (Work.RUNNING, "The engine is slow to respond.") if is_serving else (Work.DONE, "")
+        fallback = (TaskState.RUNNING, "The engine is slow to respond.") if is_serving else (TaskState.DONE, "")
         return self._progress(_restore_path(data), "The engine is fetching the backup.") or fallback
 
     def delete_previous(self) -> None:
@@ -154,25 +154,25 @@ class Node:
         self._command("previous/delete")
 
     def _command(self, path: str) -> None:
-        response = self.door.ask("POST", path, limits=LIMITS)
+        response = self.client.request("POST", path, timeouts=TIMEOUTS)
         if response is not None and response.status == HTTPStatus.NOT_FOUND:
             raise Permanent(f"This engine was started before backups were supported. {_RESTART_HINT}")
         if response is None or response.status != HTTPStatus.OK:
             raise Temporary("The engine is not responding or is not ready.")
 
-    def _progress(self, path: str, running_message: str) -> tuple[Work, str] | None:
-        response = self.door.ask("GET", path, limits=LIMITS)
+    def _progress(self, path: str, running_message: str) -> tuple[TaskState, str] | None:
+        response = self.client.request("GET", path, timeouts=TIMEOUTS)
         if response is None:
             return None
         try:
-            state = Work(response.content["state"])
+            state = TaskState(response.content["state"])
             failure = _TRANSFER_FAILURES.get(response.content["reason"], _OTHER_FAILURE)
         except (ValueError, LookupError, TypeError):
-            return Work.ABSENT, ""
+            return TaskState.ABSENT, ""
         if response.content["reason"] == "number_taken":
             # Numbers are never reused, so this same backup completed before the request was repeated.
-            return Work.DONE, ""
-        return state, {Work.RUNNING: running_message, Work.FAILED: failure}.get(state, "")
+            return TaskState.DONE, ""
+        return state, {TaskState.RUNNING: running_message, TaskState.FAILED: failure}.get(state, "")
 
 
 def restore_from(data: DesiredData) -> str:
@@ -191,4 +191,4 @@ def explain_failed_restore(status: int) -> str:
 
 
 def _restore_path(data: DesiredData) -> str:
-    return f"restore?epoch={data.epoch}&from={restore_from(data)}"
+    return f"restore?epoch={data.timeline}&from={restore_from(data)}"

@@ -30,12 +30,12 @@ if TYPE_CHECKING:
 
 TIMEOUT = urllib3.Timeout(connect=2.0, read=10.0)
 # A request to a hanging store must not outlast the 20 s reconcile lease.
-TURN_TIMEOUT = urllib3.Timeout(connect=1.0, read=4.0)
+RECONCILE_TIMEOUT = urllib3.Timeout(connect=1.0, read=4.0)
 # Keeps each backend call short.
 MAX_REMOVALS = 500
 # For servers that do not use the S3 error format.
-STATUS = re.compile(r"Response code: (\d+)")
-NOT_THERE = frozenset({"NoSuchBucket", "NoSuchKey"})
+STATUS_PATTERN = re.compile(r"Response code: (\d+)")
+NOT_FOUND_CODES = frozenset({"NoSuchBucket", "NoSuchKey"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,14 +59,14 @@ class BackupStore:
         object.__setattr__(self, "endpoint", urlsplit(self.endpoint)._replace(path="").geturl())
 
 
-class Store:
+class StoreClient:
     """A client for one S3 bucket. Every method raises `Temporary` if the store fails."""
 
     def __init__(self, settings: BackupStore, timeout: urllib3.Timeout = TIMEOUT) -> None:
         self._settings = settings
         self._timeout = timeout
 
-    def provide_bucket(self) -> None:
+    def ensure_bucket(self) -> None:
         """Create the bucket if it is missing. Takes one request, or two the first time."""
         with _translate_errors():
             if not self._client.bucket_exists(self._settings.bucket):
@@ -142,14 +142,14 @@ def _explain(error: Exception) -> str:
             "TLS with the backup store failed. Check FLOWPLANE_BACKUP_S3_ENDPOINT, and that SSL_CERT_FILE or the "
             "system trusts the store's certificate authority."
         )
-    status = match[1] if (match := STATUS.search(str(error))) else ""
+    status = match[1] if (match := STATUS_PATTERN.search(str(error))) else ""
     if isinstance(error, S3Error):
         status = str(error.response.status)
     if isinstance(error, ServerError):
         status = str(error.status_code)
     if status.startswith("5") or status in ("408", "429"):
         return f"The backup store is overloaded or failing (HTTP {status}). Flowplane will retry."
-    if status == "404" or (isinstance(error, S3Error) and error.code in NOT_THERE):
+    if status == "404" or (isinstance(error, S3Error) and error.code in NOT_FOUND_CODES):
         return "The backup store has no such bucket. Check FLOWPLANE_BACKUP_S3_BUCKET, or create the bucket."
     if status.startswith("4") or isinstance(error, S3Error):
         return (

@@ -63,19 +63,21 @@ def load_authority(certificate_file: Path, key_file: Path) -> Authority:
     return Authority(certificate, key)  # type: ignore[arg-type]
 
 
-def provide_certificate(found: KeyPair, authority: Authority, names: list[str]) -> KeyPair:
+def ensure_key_pair(current: KeyPair, authority: Authority, names: list[str]) -> KeyPair:
     """Return the current pair if it is reusable, otherwise a new one. The engine loads it at startup."""
-    if is_good(found, authority, names):
-        return found
+    if is_reusable(current, authority, names):
+        return current
     now = datetime.now(UTC)
     # Generating an RSA key takes 56 ms of CPU, a third of the cost of creating a cluster. An EC key is almost free.
     key = ec.generate_private_key(ec.SECP256R1())
-    chain = (issue(key, names, authority, now), authority.certificate)
+    chain = (issue_certificate(key, names, authority, now), authority.certificate)
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     return KeyPair(b"".join(part.public_bytes(Encoding.PEM) for part in chain), pem)
 
 
-def issue(key: ec.EllipticCurvePrivateKey, names: list[str], authority: Authority, now: datetime) -> x509.Certificate:
+def issue_certificate(
+    key: ec.EllipticCurvePrivateKey, names: list[str], authority: Authority, now: datetime
+) -> x509.Certificate:
     """Return a server certificate for `names` and the loopback address."""
     expires = min(now + LIFETIME, authority.certificate.not_valid_after_utc)
     issuer_id = x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key())
@@ -100,11 +102,11 @@ def _alternative_names(names: list[str]) -> list[x509.GeneralName]:
     return [*(x509.DNSName(name) for name in names), loopback]
 
 
-def is_good(found: KeyPair, authority: Authority, names: list[str]) -> bool:
+def is_reusable(pair: KeyPair, authority: Authority, names: list[str]) -> bool:
     """Return whether the certificate matches the key, the authority and the names, and is not due for renewal."""
     try:
-        certificate = x509.load_pem_x509_certificate(found.chain)
-        key = load_pem_private_key(found.key, password=None)
+        certificate = x509.load_pem_x509_certificate(pair.chain)
+        key = load_pem_private_key(pair.key, password=None)
         certificate.verify_directly_issued_by(authority.certificate)
         actual_names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound):

@@ -20,23 +20,31 @@ from urllib.parse import urlencode
 import urllib3
 from urllib3.exceptions import HTTPError, ProtocolError, ReadTimeoutError
 
-from provisioning.backends.engine.door import Answer, Limits
-from provisioning.backends.kubernetes.budget import Gate
-from provisioning.backends.kubernetes.connection import Connection
-from provisioning.backends.kubernetes.errors import TOO_MANY, UNAUTHORIZED, Changed, Expired, Missing, pause_in, refusal
+from provisioning.backends.engine.client import NodeResponse, RequestTimeouts
+from provisioning.backends.kubernetes.connection import ApiConnection
+from provisioning.backends.kubernetes.errors import (
+    TOO_MANY_REQUESTS,
+    UNAUTHORIZED,
+    ObjectChanged,
+    ObjectMissing,
+    VersionExpired,
+    error_from_response,
+    parse_retry_after,
+)
 from provisioning.backends.kubernetes.kinds import Kind, Object, name_in
 from provisioning.backends.kubernetes.names import MANAGER
+from provisioning.backends.kubernetes.throttle import Throttle
 from provisioning.errors import RegionUnreachable
 
 TIMEOUT = urllib3.Timeout(connect=2.0, read=8.0)
 # Objects per page of a list. A metadata-only object takes one or two kilobytes.
-PAGE = 500
-METADATA_PAGE = 2000
+PAGE_SIZE = 500
+METADATA_PAGE_SIZE = 2000
 # Bookmarks are optional, but the server always closes a watch at its timeout. If neither happens, the watch has hung.
 WATCH_SECONDS = 60
-SILENCE_SECONDS = 75.0
+WATCH_IDLE_SECONDS = 75.0
 # The API server returns these if a pod is unreachable or does not exist.
-UNREACHED = frozenset({404, 500, 502, 503, 504})
+POD_UNREACHABLE_STATUSES = frozenset({404, 500, 502, 503, 504})
 METADATA_ONLY = "application/json;as=PartialObjectMetadata{list};g=meta.k8s.io;v=v1"
 
 
@@ -49,12 +57,12 @@ class Listing:
 
 
 @dataclass(frozen=True, slots=True)
-class Request:
+class ApiRequest:
     """A request to the API server. `subject` names its object in error messages."""
 
     method: str
     path: str
-    what: str
+    subject: str
     query: Mapping[str, str]
     body: Any = None
     content_type: str = "application/json"
@@ -68,11 +76,11 @@ _UID_MISMATCH = re.compile("UID in (the )?precondition")
 class Api:
     """A thread-safe client for one region's API server, shared by the whole process."""
 
-    def __init__(self, connect: Callable[[], Connection], throttle: Gate) -> None:
+    def __init__(self, connect: Callable[[], ApiConnection], throttle: Throttle) -> None:
         self._connect = connect
         self._throttle = throttle
         self._lock = threading.Lock()
-        self._connection: Connection | None = None
+        self._connection: ApiConnection | None = None
         self._clock_skew_seconds = 0.0
         self.requests = 0
 
@@ -84,8 +92,8 @@ class Api:
     def get(self, kind: Kind, namespace: str, name: str) -> Object | None:
         """Return an object, or None if it does not exist."""
         try:
-            return self._request_json(Request("GET", kind.path(namespace, name), f"{kind.name} {name}", {}))
-        except Missing:
+            return self._request_json(ApiRequest("GET", kind.path(namespace, name), f"{kind.name} {name}", {}))
+        except ObjectMissing:
             return None
 
     def find(
@@ -93,12 +101,12 @@ class Api:
     ) -> Listing:
         """List the objects of a kind, in one namespace or in all namespaces."""
         items: list[Object] = []
-        page_size = METADATA_PAGE if is_metadata_only else PAGE
+        page_size = METADATA_PAGE_SIZE if is_metadata_only else PAGE_SIZE
         query = {"limit": str(page_size), "labelSelector": selector, "fieldSelector": fields}
         accept = METADATA_ONLY.format(list="List") if is_metadata_only else "application/json"
         while True:
             page = self._request_json(
-                Request("GET", kind.path(namespace), f"list of {kind.plural}", query, accept=accept)
+                ApiRequest("GET", kind.path(namespace), f"list of {kind.plural}", query, accept=accept)
             )
             items += page.get("items") or ()
             metadata = page.get("metadata") or {}
@@ -109,7 +117,7 @@ class Api:
     def create(self, kind: Kind, namespace: str, obj: Object) -> Object:
         """Create an object. Raise `ObjectChanged` if it already exists."""
         subject = f"{kind.name} {name_in(obj)}"
-        return self._request_json(Request("POST", kind.path(namespace), subject, {"fieldManager": MANAGER}, obj))
+        return self._request_json(ApiRequest("POST", kind.path(namespace), subject, {"fieldManager": MANAGER}, obj))
 
     def apply(self, kind: Kind, namespace: str, obj: Object) -> Object:
         """Apply an object server-side, taking over conflicting fields and keeping all others.
@@ -119,7 +127,7 @@ class Api:
         name = name_in(obj)
         query = {"fieldManager": MANAGER, "force": "true"}
         return self._request_json(
-            Request(
+            ApiRequest(
                 "PATCH",
                 kind.path(namespace, name),
                 f"{kind.name} {name}",
@@ -134,7 +142,7 @@ class Api:
         path, subject = kind.path(namespace, name), f"{kind.name} {name}"
         query = {"fieldManager": MANAGER}
         return self._request_json(
-            Request("PATCH", path, subject, query, change, content_type="application/merge-patch+json")
+            ApiRequest("PATCH", path, subject, query, change, content_type="application/merge-patch+json")
         )
 
     def edit(self, kind: Kind, namespace: str, name: str, operations: Sequence[Mapping[str, Any]]) -> Object:
@@ -142,16 +150,16 @@ class Api:
         path, subject = kind.path(namespace, name), f"{kind.name} {name}"
         query = {"fieldManager": MANAGER}
         return self._request_json(
-            Request("PATCH", path, subject, query, operations, content_type="application/json-patch+json")
+            ApiRequest("PATCH", path, subject, query, operations, content_type="application/json-patch+json")
         )
 
     def replace(self, kind: Kind, namespace: str, obj: Object) -> Object:
         """Replace an object, dropping other managers' fields. Raise `ObjectChanged` if its version is outdated."""
         path, subject = kind.path(namespace, name_in(obj)), f"{kind.name} {name_in(obj)}"
-        return self._request_json(Request("PUT", path, subject, {"fieldManager": MANAGER}, obj))
+        return self._request_json(ApiRequest("PUT", path, subject, {"fieldManager": MANAGER}, obj))
 
     def delete(
-        self, kind: Kind, namespace: str, name: str, *, uid: str, version: str = "", in_order: bool = False
+        self, kind: Kind, namespace: str, name: str, *, uid: str, version: str = "", foreground: bool = False
     ) -> None:
         """Start deleting the object with this UID. Succeed if it is already gone or has been replaced.
 
@@ -162,15 +170,15 @@ class Api:
         Raises:
             ObjectChanged: the object no longer has `version`.
         """
-        policy = "Foreground" if in_order else "Background"
+        policy = "Foreground" if foreground else "Background"
         type_meta = {"kind": "DeleteOptions", "apiVersion": "v1"}
         preconditions = {"uid": uid, **({"resourceVersion": version} if version else {})}
         body = {**type_meta, "preconditions": preconditions, "propagationPolicy": policy}
         try:
-            self._request_json(Request("DELETE", kind.path(namespace, name), f"{kind.name} {name}", {}, body))
-        except Missing:
+            self._request_json(ApiRequest("DELETE", kind.path(namespace, name), f"{kind.name} {name}", {}, body))
+        except ObjectMissing:
             return
-        except Changed as error:
+        except ObjectChanged as error:
             # The server checks the UID first and reports which precondition failed.
             if version and not _UID_MISMATCH.search(error.internal):
                 raise
@@ -190,9 +198,9 @@ class Api:
             "timeoutSeconds": str(WATCH_SECONDS),
         }
         accept = METADATA_ONLY.format(list="")
-        request = Request("GET", kind.path(), f"watch of {kind.plural}", query, accept=accept)
+        request = ApiRequest("GET", kind.path(), f"watch of {kind.plural}", query, accept=accept)
         self._throttle.take_token()
-        timeout = urllib3.Timeout(connect=2.0, read=SILENCE_SECONDS)
+        timeout = urllib3.Timeout(connect=2.0, read=WATCH_IDLE_SECONDS)
         try:
             response = self._send_authenticated(request, timeout, is_stream=True)
         except ReadTimeoutError as error:
@@ -206,25 +214,27 @@ class Api:
             except (HTTPError, ValueError) as error:
                 raise RegionUnreachable("The region's watch stopped responding.", internal=repr(error)[:300]) from error
 
-    def ask_pod(self, namespace: str, pod: str, port: int, method: str, path: str, timeouts: Limits) -> Answer | None:
+    def request_pod(
+        self, namespace: str, pod: str, port: int, method: str, path: str, timeouts: RequestTimeouts
+    ) -> NodeResponse | None:
         """Send a request to a pod through the API server's proxy. Return None if the pod does not respond."""
         proxy_path = f"/api/v1/namespaces/{namespace}/pods/{pod}:{port}/proxy/{path}"
-        request = Request(method, proxy_path, "pod proxy", {})
+        request = ApiRequest(method, proxy_path, "pod proxy", {})
         timeout = urllib3.Timeout(connect=timeouts.connect, read=timeouts.read)
-        with self._throttle.passing():
+        with self._throttle.request_slot():
             try:
                 response = self._send_authenticated(request, timeout)
             except ReadTimeoutError:
                 # The engine timed out, not the region, so the circuit breaker does not count it.
                 return None
         if response.status >= 400 and _is_from_api_server(response):
-            if response.status in UNREACHED:
+            if response.status in POD_UNREACHABLE_STATUSES:
                 return None
             self._raise_for_status(response, request)
-        return Answer(response.status, response.data)
+        return NodeResponse(response.status, response.data)
 
-    def _request_json(self, request: Request) -> Object:
-        with self._throttle.passing():
+    def _request_json(self, request: ApiRequest) -> Object:
+        with self._throttle.request_slot():
             response = self._request(request)
         if response.status >= 400:
             self._raise_for_status(response, request)
@@ -234,14 +244,14 @@ class Api:
         except (ValueError, TypeError) as error:
             raise RegionUnreachable("The region's response cannot be parsed.", internal=repr(error)[:300]) from error
 
-    def _request(self, request: Request) -> urllib3.BaseHTTPResponse:
+    def _request(self, request: ApiRequest) -> urllib3.BaseHTTPResponse:
         try:
             return self._send_authenticated(request, TIMEOUT)
         except ReadTimeoutError as error:
             raise self._unreachable(error) from error
 
     def _send_authenticated(
-        self, request: Request, timeout: urllib3.Timeout, *, is_stream: bool = False
+        self, request: ApiRequest, timeout: urllib3.Timeout, *, is_stream: bool = False
     ) -> urllib3.BaseHTTPResponse:
         """Send a request. If the credentials are rejected, reload them and retry once.
 
@@ -256,7 +266,7 @@ class Api:
         return response
 
     def _send(
-        self, request: Request, connection: Connection, timeout: urllib3.Timeout, *, is_stream: bool = False
+        self, request: ApiRequest, connection: ApiConnection, timeout: urllib3.Timeout, *, is_stream: bool = False
     ) -> urllib3.BaseHTTPResponse:
         query = urlencode({name: value for name, value in request.query.items() if value})
         url = f"{connection.host}{request.path}{'?' if query else ''}{query}"
@@ -286,26 +296,26 @@ class Api:
             except HTTPError as error:
                 raise self._unreachable(error) from error
             else:
-                self._throttle.note_answer()
+                self._throttle.record_response()
                 return response
         raise AssertionError
 
     def _unreachable(self, error: HTTPError) -> RegionUnreachable:
-        self._throttle.note_silence()
+        self._throttle.record_failure()
         return RegionUnreachable("The region is not responding.", internal=repr(error)[:300])
 
-    def _raise_for_status(self, response: urllib3.BaseHTTPResponse, request: Request) -> None:
-        if response.status == TOO_MANY or (response.status >= 500 and "Retry-After" in response.headers):
-            self._throttle.note_pause(pause_in(response.headers))
-        raise refusal(response.status, response.data, response.headers, request.what)
+    def _raise_for_status(self, response: urllib3.BaseHTTPResponse, request: ApiRequest) -> None:
+        if response.status == TOO_MANY_REQUESTS or (response.status >= 500 and "Retry-After" in response.headers):
+            self._throttle.pause(parse_retry_after(response.headers))
+        raise error_from_response(response.status, response.data, response.headers, request.subject)
 
-    def _get_connection(self) -> Connection:
+    def _get_connection(self) -> ApiConnection:
         with self._lock:
             if self._connection is None:
                 self._connection = self._connect()
             return self._connection
 
-    def _discard_connection(self, refused: Connection) -> None:
+    def _discard_connection(self, refused: ApiConnection) -> None:
         """Drop a connection whose credentials were rejected, unless another thread already has."""
         with self._lock:
             if self._connection is refused:
@@ -330,7 +340,7 @@ def _to_event(event: Mapping[str, Any]) -> tuple[str, Object]:
     kind, obj = str(event["type"]), event["object"]
     if kind == "ERROR":
         if obj.get("code") == 410:
-            raise Expired("The region's change history has expired.", internal=str(obj)[:300])
+            raise VersionExpired("The region's change history has expired.", internal=str(obj)[:300])
         raise RegionUnreachable("The region's watch failed.", internal=str(obj)[:300])
     return kind, obj
 

@@ -8,25 +8,24 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from common.errors import Permanent, Temporary
-from provisioning.backends.engine.tls import Authority, KeyPair, provide_certificate
+from provisioning.backends.engine.tls import Authority, KeyPair, ensure_key_pair
 from provisioning.backends.kubernetes import system
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.charts import Identity
-from provisioning.backends.kubernetes.drift import Key, differs, key_of, where_it_differs
-from provisioning.backends.kubernetes.errors import Changed, Missing, explaining_unserved
-from provisioning.backends.kubernetes.fence import ATTEMPTS, Ground, require_workload
-from provisioning.backends.kubernetes.holdings import Holdings
+from provisioning.backends.kubernetes.charts import ClusterSecrets
+from provisioning.backends.kubernetes.drift import Key, diff_object, diff_value, key_of
+from provisioning.backends.kubernetes.errors import ObjectChanged, ObjectMissing, explaining_unserved
+from provisioning.backends.kubernetes.fence import ATTEMPTS, FencedNamespace, require_held
 from provisioning.backends.kubernetes.kinds import (
-    RULES,
+    POLICY_KINDS,
     SECRET,
     STATEFUL_SET,
     Kind,
     Object,
+    annotations_in,
     kind_of,
     labels,
     meta,
     name_in,
-    notes_in,
 )
 from provisioning.backends.kubernetes.names import (
     ENGINE,
@@ -39,6 +38,7 @@ from provisioning.backends.kubernetes.names import (
     namespace_of,
     selector_of,
 )
+from provisioning.backends.kubernetes.workload import Workload
 from provisioning.spec import DesiredCluster
 
 logger = logging.getLogger(__name__)
@@ -49,25 +49,25 @@ def names_in_certificate(desired: DesiredCluster) -> list[str]:
     return [desired.host_name, f"gateway.{namespace_of(desired.cluster_id)}.svc"]
 
 
-def provide_identity(api: Api, fenced: Ground, desired: DesiredCluster, authority: Authority) -> Identity:
+def ensure_secrets(api: Api, fenced: FencedNamespace, desired: DesiredCluster, authority: Authority) -> ClusterSecrets:
     """Return the cluster's certificate, reissued if needed, and the region's token keys. At most two requests."""
     secret = None if fenced.is_new else api.get(SECRET, fenced.namespace, TLS)
-    pair = provide_certificate(pair_in(secret), authority, names_in_certificate(desired))
-    return Identity(pair, system.read_keys(api))
+    pair = ensure_key_pair(key_pair_in(secret), authority, names_in_certificate(desired))
+    return ClusterSecrets(pair, system.read_keys(api))
 
 
-def pair_in(secret: Object | None) -> KeyPair:
+def key_pair_in(secret: Object | None) -> KeyPair:
     """Return the key pair in a Secret, or an empty pair if it has none."""
     data = (secret or {}).get("data") or {}
     return KeyPair(_decode(data.get("tls.crt")), _decode(data.get("tls.key")))
 
 
-def finish(rendered: Iterable[Object], workload: Holdings, *, starts: int) -> tuple[Object, ...]:
+def finalize(rendered: Iterable[Object], workload: Workload, *, starts: int) -> tuple[Object, ...]:
     """Add what the chart cannot know to rendered objects, such as the start count and the token keys' digest."""
     return tuple(_finalize_object(obj, workload, starts) for obj in rendered)
 
 
-def lay_down(api: Api, fenced: Ground, finalized: Iterable[Object]) -> None:
+def apply_objects(api: Api, fenced: FencedNamespace, finalized: Iterable[Object]) -> None:
     """Apply objects in order, with one request each. Existing policy objects are only written if they differ.
 
     Server-side apply keeps list entries that other managers added (a port, a variable, a container). Flowplane treats a
@@ -77,15 +77,15 @@ def lay_down(api: Api, fenced: Ground, finalized: Iterable[Object]) -> None:
     policies = {} if fenced.is_new else _list_policies(api, fenced, finalized)
     for obj in finalized:
         if obj["kind"] == STATEFUL_SET.name:
-            put(api, fenced, obj)
+            apply_stateful_set(api, fenced, obj)
         elif (live := policies.get(key_of(obj))) is not None:
-            if where_it_differs(obj, live):
+            if diff_object(obj, live):
                 _replace_policy(api, fenced, obj, live)
         else:
             _apply_object(api, fenced, obj)
 
 
-def _apply_object(api: Api, fenced: Ground, desired: Object) -> None:
+def _apply_object(api: Api, fenced: FencedNamespace, desired: Object) -> None:
     """Apply an object and overwrite lists that other managers extended. Their map entries are kept.
 
     Raises:
@@ -97,21 +97,21 @@ def _apply_object(api: Api, fenced: Ground, desired: Object) -> None:
     if "spec" in content:
         # A StatefulSet's claim templates are immutable.
         content["spec"] = {name: part for name, part in content["spec"].items() if name != "volumeClaimTemplates"}
-    if differs(content, applied):
+    if diff_value(content, applied):
         change = {"metadata": {"resourceVersion": meta(applied).get("resourceVersion")}, **content}
         api.merge(kind_of(desired), fenced.namespace, name_in(desired), change)
 
 
-def _list_policies(api: Api, fenced: Ground, finalized: Iterable[Object]) -> dict[Key, Object]:
+def _list_policies(api: Api, fenced: FencedNamespace, finalized: Iterable[Object]) -> dict[Key, Object]:
     """Return all existing policy objects, with one request per kind.
 
     The owner does not matter: Flowplane takes over any object that has the name of a rendered one.
     """
-    kinds = {kind_of(obj) for obj in finalized if obj["kind"] in RULES}
+    kinds = {kind_of(obj) for obj in finalized if obj["kind"] in POLICY_KINDS}
     return {key_of(obj, kind.name): obj for kind in kinds for obj in api.find(kind, fenced.namespace).items}
 
 
-def _replace_policy(api: Api, fenced: Ground, desired: Object, live: Object | None) -> None:
+def _replace_policy(api: Api, fenced: FencedNamespace, desired: Object, live: Object | None) -> None:
     """Replace a live policy object with the desired one, keeping third-party labels and annotations.
 
     Raises:
@@ -128,23 +128,23 @@ def _replace_policy(api: Api, fenced: Ground, desired: Object, live: Object | No
             metadata[name] = {**(metadata.get(name) or {}), **(desired_metadata.get(name) or {})}
         try:
             api.replace(kind, fenced.namespace, {**desired, "metadata": metadata})
-        except Changed:
+        except ObjectChanged:
             live = next(iter(api.find(kind, fenced.namespace, fields=f"metadata.name={name_in(desired)}").items), None)
         else:
             return
     raise Temporary(f"The {kind.name} {name_in(desired)} keeps changing.", retry_after_seconds=1.0)
 
 
-def put(api: Api, fenced: Ground, stateful_set: Object) -> None:
+def apply_stateful_set(api: Api, fenced: FencedNamespace, stateful_set: Object) -> None:
     """Apply the StatefulSet at the version that was read. See `retry_on_conflict`."""
 
     def write(version: str) -> None:
         _apply_object(api, fenced, _with_metadata(stateful_set, **({"resourceVersion": version} if version else {})))
 
-    on_version(api, fenced, str(meta(stateful_set).get("resourceVersion", "")), write)
+    retry_on_conflict(api, fenced, str(meta(stateful_set).get("resourceVersion", "")), write)
 
 
-def on_version(api: Api, fenced: Ground, version: str, write: Callable[[str], None]) -> None:
+def retry_on_conflict(api: Api, fenced: FencedNamespace, version: str, write: Callable[[str], None]) -> None:
     """Write the StatefulSet at a version, and retry on conflict unless a newer reconciliation has taken over.
 
     Kubernetes' own status updates change the version often. After a conflict, the StatefulSet is read first and the
@@ -157,14 +157,19 @@ def on_version(api: Api, fenced: Ground, version: str, write: Callable[[str], No
     for _ in range(ATTEMPTS):
         try:
             return write(version)
-        except Changed:
+        except ObjectChanged:
             version = str(meta(api.get(STATEFUL_SET, fenced.namespace, ENGINE) or {}).get("resourceVersion", ""))
-            require_workload(api, fenced)
+            require_held(api, fenced)
     raise Temporary("The engine's StatefulSet keeps changing.", retry_after_seconds=1.0)
 
 
 def prune(
-    api: Api, fenced: Ground, kinds: Iterable[Kind], finalized: Iterable[Object], *, where_allowed: bool = False
+    api: Api,
+    fenced: FencedNamespace,
+    kinds: Iterable[Kind],
+    finalized: Iterable[Object],
+    *,
+    skip_unavailable: bool = False,
 ) -> None:
     """Delete this cluster's Flowplane-managed objects that are no longer desired. Lists each kind once.
 
@@ -179,8 +184,8 @@ def prune(
     for kind in kinds:
         try:
             found = api.find(kind, fenced.namespace, selector=selector, is_metadata_only=True).items
-        except (Missing, Permanent) as error:
-            if not where_allowed:
+        except (ObjectMissing, Permanent) as error:
+            if not skip_unavailable:
                 raise
             logger.debug("skipped pruning in %s: %s (%s)", fenced.namespace, kind.plural, error.internal)
             continue
@@ -191,7 +196,7 @@ def prune(
                 api.delete(kind, fenced.namespace, name_in(obj), uid=str(meta(obj)["uid"]), version=version)
 
 
-def _finalize_object(rendered: Object, workload: Holdings, starts: int) -> Object:
+def _finalize_object(rendered: Object, workload: Workload, starts: int) -> Object:
     if rendered["kind"] == STATEFUL_SET.name:
         return _finalize_stateful_set(rendered, workload, starts)
     if rendered["kind"] == "ConfigMap" and name_in(rendered) == TOKEN_KEYS:
@@ -199,7 +204,7 @@ def _finalize_object(rendered: Object, workload: Holdings, starts: int) -> Objec
     return rendered
 
 
-def _finalize_stateful_set(rendered: Object, workload: Holdings, starts: int) -> Object:
+def _finalize_stateful_set(rendered: Object, workload: Workload, starts: int) -> Object:
     metadata: dict[str, Any] = {"annotations": {STARTS: str(starts)}}
     if workload.version:
         metadata["resourceVersion"] = workload.version
@@ -223,7 +228,7 @@ def _without_server_fields(claim: Object) -> Object:
 def _with_metadata(rendered: Object, **overrides: Any) -> Object:
     metadata = {**meta(rendered), **overrides}
     if "annotations" in overrides:
-        metadata["annotations"] = {**notes_in(rendered), **overrides["annotations"]}
+        metadata["annotations"] = {**annotations_in(rendered), **overrides["annotations"]}
     return {**rendered, "metadata": metadata}
 
 

@@ -8,30 +8,30 @@ from typing import Any, NoReturn
 from uuid import UUID
 
 from common.errors import Permanent, Temporary
-from provisioning.backends.base import Find
+from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.node import Node, explain_failed_restore
-from provisioning.backends.engine.store import Store
+from provisioning.backends.engine.store import StoreClient
 from provisioning.backends.engine.tls import Authority, load_authority
 from provisioning.backends.kubernetes import apply, copies, fence, system
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.budget import Gate
-from provisioning.backends.kubernetes.card import card_of
-from provisioning.backends.kubernetes.charts import Charts, Wish
+from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.connection import connect
-from provisioning.backends.kubernetes.door import ProxyDoor
-from provisioning.backends.kubernetes.errors import Changed
-from provisioning.backends.kubernetes.fence import Ground
+from provisioning.backends.kubernetes.errors import ObjectChanged
+from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.former import KubernetesFormerEngines
-from provisioning.backends.kubernetes.healing import Healing
-from provisioning.backends.kubernetes.holdings import Holdings, read_holdings
-from provisioning.backends.kubernetes.inventory import list_belongings, take_inventory
+from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
 from provisioning.backends.kubernetes.kinds import NAMESPACE, POD, STATEFUL_SET, Object, kinds_in, unused_kinds_in
-from provisioning.backends.kubernetes.look import Lookout
-from provisioning.backends.kubernetes.names import CARD, ENGINE, ENGINE_POD, FORMER_STOPPED, REMOVING, namespace_of
+from provisioning.backends.kubernetes.manifest import encode_manifest
+from provisioning.backends.kubernetes.names import ENGINE, ENGINE_POD, FORMER_STOPPED, MANIFEST, REMOVING, namespace_of
 from provisioning.backends.kubernetes.namespaces import extra_metadata
+from provisioning.backends.kubernetes.node_client import PodProxyClient
+from provisioning.backends.kubernetes.observer import ClusterObserver
 from provisioning.backends.kubernetes.preflight import check_region
+from provisioning.backends.kubernetes.repair_limit import RepairLimit
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.backends.kubernetes.watch import ALWAYS, Watch
+from provisioning.backends.kubernetes.throttle import Throttle
+from provisioning.backends.kubernetes.watch import ALWAYS_WATCHED, KubernetesWatch
+from provisioning.backends.kubernetes.workload import Workload, read_workload
 from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster
 
 
@@ -40,8 +40,8 @@ class KubernetesBackend:
 
     def __init__(self, settings: KubernetesSettings) -> None:
         self._settings = settings
-        self._api = Api(partial(connect, settings.kubeconfig), Gate(settings.budget))
-        self._repair_limit = Healing()
+        self._api = Api(partial(connect, settings.kubeconfig), Throttle(settings.budget))
+        self._repair_limit = RepairLimit()
         self._keys = system.TokenKeys(self._api)
         self.former = KubernetesFormerEngines(self._api)
 
@@ -78,11 +78,11 @@ class KubernetesBackend:
             Permanent: the region has no image, or the size or the region's values are refused.
         """
         self._settings.require_image()
-        if desired.size.brokers > 1 or desired.size.partitions > 1:
+        if desired.size.nodes > 1 or desired.size.partitions > 1:
             _refuse_multi_node()
-        self._charts.kinds(Wish(desired))
+        self._charts.render_placeholders(RenderInput(desired))
 
-    def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
+    def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`. Applies all objects, but never restarts a running pod, even an outdated one.
 
         With no nodes, this repairs drift and prunes objects that are not desired.
@@ -96,35 +96,35 @@ class KubernetesBackend:
         self.check_move(desired)
         is_repair = not tuple(nodes)
         if is_repair:
-            self._repair_limit.begin(desired.cluster_id)
-        fenced = self._acquire_or_create(desired, epoch)
+            self._repair_limit.record_repair(desired.cluster_id)
+        fenced = self._acquire_or_create(desired, fencing_token)
         if fenced.is_new:
-            self._apply_all(desired, fenced, Holdings(), starts=1)
+            self._apply_all(desired, fenced, Workload(), starts=1)
             return
-        workload = read_holdings(self._api, desired.cluster_id)
+        workload = read_workload(self._api, desired.cluster_id)
         if (
             is_repair
             and workload.replicas
-            and workload.wish(desired).requires_data
+            and workload.render_input(desired).requires_data
             and not workload.template.requires_data
         ):
             # Every cluster gets here once, when it first serves. Any other drift is left to the next comparison.
-            stateful_set = self._charts.render_workload(workload.wish(desired))
-            apply.lay_down(self._api, fenced, apply.finish([stateful_set], workload, starts=workload.starts))
+            stateful_set = self._charts.render_workload(workload.render_input(desired))
+            apply.apply_objects(self._api, fenced, apply.finalize([stateful_set], workload, starts=workload.starts))
             return
         is_start = not is_repair and not workload.replicas
         finalized = self._apply_all(desired, fenced, workload, starts=max(workload.starts + is_start, 1))
         if is_repair or (workload.stateful_set is None and FORMER_STOPPED in fenced.annotations):
             apply.prune(self._api, fenced, kinds_in(self._settings.values), finalized)
-        apply.prune(self._api, fenced, unused_kinds_in(self._settings.values), finalized, where_allowed=True)
+        apply.prune(self._api, fenced, unused_kinds_in(self._settings.values), finalized, skip_unavailable=True)
 
-    def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
+    def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`. Scales the StatefulSet to zero.
 
         The kubelet kills a pod that does not exit in time. A pod on an unreachable machine is not force deleted: two
         engines on one volume would be worse than none.
         """
-        fenced = fence.enter(self._api, desired.cluster_id, epoch, _desired_annotations(desired))
+        fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, _desired_annotations(desired))
         if fenced is None or not tuple(nodes):
             return
 
@@ -132,26 +132,26 @@ class KubernetesBackend:
             change = {"metadata": {"resourceVersion": version}, "spec": {"replicas": 0}}
             self._api.merge(STATEFUL_SET, fenced.namespace, ENGINE, change)
 
-        workload = read_holdings(self._api, desired.cluster_id)
+        workload = read_workload(self._api, desired.cluster_id)
         if workload.replicas:
-            apply.on_version(self._api, fenced, workload.version, scale_down)
+            apply.retry_on_conflict(self._api, fenced, workload.version, scale_down)
         elif workload.stateful_set is None and workload.pod is not None:
             # The StatefulSet was deleted manually, so nothing else would stop the pod.
             self._delete_pod(fenced, workload.pod.uid)
 
-    def rescale(self, desired: DesiredCluster, *, epoch: int) -> None:
+    def rescale(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         _refuse_multi_node()
 
-    def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
+    def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         _refuse_multi_node()
 
-    def rebalance(self, desired: DesiredCluster, *, epoch: int) -> None:
+    def rebalance(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         _refuse_multi_node()
 
-    def back_up(self, desired: DesiredCluster, *, epoch: int) -> None:
+    def back_up(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`.
 
         Raises:
@@ -160,17 +160,17 @@ class KubernetesBackend:
         """
         assert desired.backup is not None
         self._require_store()
-        self._node(self._acquire(desired, epoch)).back_up(desired.backup)
+        self._node(self._acquire(desired, fencing_token)).back_up(desired.backup)
 
-    def restore(self, desired: DesiredCluster, *, epoch: int) -> None:
+    def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`. Raises the same errors as `back_up`.
 
         A running node downloads the backup next to its current data. A pod whose download failed at startup is
         replaced.
         """
         self._require_store()
-        fenced = self._acquire(desired, epoch)
-        workload = read_holdings(self._api, desired.cluster_id)
+        fenced = self._acquire(desired, fencing_token)
+        workload = read_workload(self._api, desired.cluster_id)
         pod = workload.live_pod
         if pod is None:
             return
@@ -181,31 +181,31 @@ class KubernetesBackend:
             self._apply_all(desired, fenced, workload, starts=workload.starts + pod.restarts + 1)
             self._delete_pod(fenced, pod.uid)
 
-    def let_go(self, desired: DesiredCluster, *, epoch: int) -> None:
+    def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
-        self._node(self._acquire(desired, epoch)).delete_previous()
+        self._node(self._acquire(desired, fencing_token)).delete_previous()
 
-    def delete(self, cluster_id: UUID, *, epoch: int) -> bool:
+    def delete(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """See `ClusterBackend`. Deletes the namespace with all its contents, and never strips finalizers.
 
         Raises:
             Permanent: a namespace has the cluster's name but does not belong to it.
             Temporary: the namespace was modified concurrently, so its owner may have changed.
         """
-        fenced = fence.enter(self._api, cluster_id, epoch, {REMOVING: "true"})
-        if fenced is not None and fenced.is_going:
+        fenced = fence.acquire(self._api, cluster_id, fencing_token, {REMOVING: "true"})
+        if fenced is not None and fenced.is_terminating:
             # Nothing can be created in a terminating namespace, and `delete` is called again once it is gone.
             return False
         # Record the deletion first, even if there is no namespace. See `fence`.
-        fence.remember(self._api, cluster_id, epoch, is_first=fenced is not None)
+        fence.record_deletion(self._api, cluster_id, fencing_token, is_first=fenced is not None)
         if fenced is None:
             return self._api.get(NAMESPACE, "", namespace_of(cluster_id)) is None
         self._api.delete(NAMESPACE, "", fenced.namespace, uid=fenced.uid, version=fenced.version)
         return False
 
-    def belongings(self, cluster_id: UUID) -> Sequence[str]:
+    def list_resources(self, cluster_id: UUID) -> Sequence[str]:
         """See `ClusterBackend`. Objects that Kubernetes derives from these are deleted too, but not listed."""
-        return tuple(list_belongings(self._api, kinds_in(self._settings.values), cluster_id))
+        return tuple(list_cluster_resources(self._api, kinds_in(self._settings.values), cluster_id))
 
     def drop_backup(self, backup: BackupRef) -> bool:
         """See `ClusterBackend`.
@@ -220,85 +220,85 @@ class KubernetesBackend:
         """See `ClusterBackend`. Takes one request if the keys are unchanged."""
         self._keys.publish(jwks)
 
-    def write_register(self, register: Mapping[str, Any]) -> None:
+    def write_region_record(self, record: Mapping[str, Any]) -> None:
         """See `ClusterBackend`."""
-        system.write_register(self._api, register)
+        system.write_region_record(self._api, record)
 
-    def read_register(self) -> Mapping[str, Any]:
+    def read_region_record(self) -> Mapping[str, Any]:
         """See `ClusterBackend`."""
-        return system.read_register(self._api)
+        return system.read_region_record(self._api)
 
-    def inventory(self) -> Iterator[Find]:
+    def inventory(self) -> Iterator[FoundCluster]:
         """See `ClusterBackend`. Lists three kinds and sends one request to the backup store."""
-        return take_inventory(self._api, Store(self._settings.store) if self._settings.store else None)
+        return take_inventory(self._api, StoreClient(self._settings.store) if self._settings.store else None)
 
-    def changes(self, hears: Callable[[float], None]) -> Generator[UUID, None, None]:
+    def changes(self, report_age: Callable[[float], None]) -> Generator[UUID, None, None]:
         """See `ClusterBackend`. Closing the generator stops the watch. One process per region is enough."""
-        return Watch(self._api, (*ALWAYS, *kinds_in(self._settings.values)), hears).run()
+        return KubernetesWatch(self._api, (*ALWAYS_WATCHED, *kinds_in(self._settings.values)), report_age).run()
 
     @cached_property
     def _charts(self) -> Charts:
         return Charts(self._settings)
 
     @cached_property
-    def _observer(self) -> Lookout:
-        return Lookout(self._api, self._charts, self._settings, lambda: self._authority)
+    def _observer(self) -> ClusterObserver:
+        return ClusterObserver(self._api, self._charts, self._settings, lambda: self._authority)
 
     @cached_property
     def _authority(self) -> Authority:
         return load_authority(self._settings.ca_cert, self._settings.ca_key)
 
-    def _node(self, fenced: Ground) -> Node:
-        return Node(ProxyDoor(self._api, fenced.namespace))
+    def _node(self, fenced: FencedNamespace) -> Node:
+        return Node(PodProxyClient(self._api, fenced.namespace))
 
     def _apply_all(
-        self, desired: DesiredCluster, fenced: Ground, workload: Holdings, *, starts: int
+        self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload, *, starts: int
     ) -> tuple[Object, ...]:
         """Apply all objects of a running cluster, and return them."""
-        secrets = apply.provide_identity(self._api, fenced, desired, self._authority)
-        rendered = self._charts.render(workload.wish(desired), secrets)
+        secrets = apply.ensure_secrets(self._api, fenced, desired, self._authority)
+        rendered = self._charts.render(workload.render_input(desired), secrets)
         copied = copies.read_copies(self._api, self._settings, desired.cluster_id, rendered)
         copies.delete_retyped(self._api, desired.cluster_id, copied)
-        finalized = (*copied, *apply.finish(rendered, workload, starts=starts))
-        apply.lay_down(self._api, fenced, finalized)
+        finalized = (*copied, *apply.finalize(rendered, workload, starts=starts))
+        apply.apply_objects(self._api, fenced, finalized)
         return finalized
 
-    def _delete_pod(self, fenced: Ground, uid: str) -> None:
+    def _delete_pod(self, fenced: FencedNamespace, uid: str) -> None:
         fence.require_held(self._api, fenced)
         self._api.delete(POD, fenced.namespace, ENGINE_POD, uid=uid)
 
-    def _acquire(self, desired: DesiredCluster, epoch: int) -> Ground:
-        fenced = fence.enter(self._api, desired.cluster_id, epoch, _desired_annotations(desired))
+    def _acquire(self, desired: DesiredCluster, fencing_token: int) -> FencedNamespace:
+        fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, _desired_annotations(desired))
         if fenced is None:
-            fence.require_not_deleted(self._api, desired.cluster_id, epoch)
+            fence.require_not_deleted(self._api, desired.cluster_id, fencing_token)
             raise Temporary("The cluster does not exist in the region.", internal=namespace_of(desired.cluster_id))
         return fenced
 
-    def _acquire_or_create(self, desired: DesiredCluster, epoch: int) -> Ground:
+    def _acquire_or_create(self, desired: DesiredCluster, fencing_token: int) -> FencedNamespace:
         extra = extra_metadata(self._settings.values, desired.cluster_id)
         annotations = {**extra["annotations"], **_desired_annotations(desired)}
-        fenced = fence.enter(self._api, desired.cluster_id, epoch, annotations, extra_labels=extra["labels"])
+        fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, annotations, extra_labels=extra["labels"])
         if fenced is None:
             try:
-                fenced = fence.found(self._api, desired, epoch, extra)
-            except Changed:
-                fenced = self._acquire(desired, epoch)
-        if fenced.is_going:
+                fenced = fence.create_namespace(self._api, desired, fencing_token, extra)
+            except ObjectChanged:
+                fenced = self._acquire(desired, fencing_token)
+        if fenced.is_terminating:
             raise Temporary("Waiting for the cluster's previous namespace to be deleted.", retry_after_seconds=2.0)
         return fenced
 
-    def _require_store(self) -> Store:
+    def _require_store(self) -> StoreClient:
         if self._settings.store is None:
             raise Permanent(
                 "The region has no backup store. Set FLOWPLANE_BACKUP_S3_ENDPOINT and the related settings, then "
                 "suspend and resume the cluster."
             )
-        return Store(self._settings.store)
+        return StoreClient(self._settings.store)
 
 
 def _desired_annotations(desired: DesiredCluster) -> Mapping[str, str | None]:
     """Return the namespace annotations of a cluster that should exist. They clear any deletion marker."""
-    return {CARD: card_of(desired), REMOVING: None}
+    return {MANIFEST: encode_manifest(desired), REMOVING: None}
 
 
 def _refuse_multi_node() -> NoReturn:

@@ -24,6 +24,7 @@ import yaml
 from common.errors import Permanent
 from provisioning.backends.engine.node import restore_from
 from provisioning.backends.engine.tls import KeyPair
+from provisioning.backends.kubernetes.chart_errors import explain_helm_error, refuse_reserved_values
 from provisioning.backends.kubernetes.kinds import (
     CONFIG_MAP,
     SECRET,
@@ -31,18 +32,17 @@ from provisioning.backends.kubernetes.kinds import (
     SERVICE_ACCOUNT,
     STATEFUL_SET,
     Object,
-    in_order,
+    apply_order,
 )
 from provisioning.backends.kubernetes.names import MANAGER, namespace_of
-from provisioning.backends.kubernetes.refusals import explain_helm_error, refuse_reserved_values
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.spec import DesiredCluster
 
 HELM_SECONDS = 20.0
 # A region has a handful of sizes and releases, each with a few timelines. One cache entry takes about 20 kB.
-MAX_KEPT = 64
+CACHE_SIZE = 64
 # Every cluster has these. Objects that are not rendered get pruned, so an incomplete chart would stop every engine.
-ESSENTIAL = frozenset({kind.name for kind in (SERVICE_ACCOUNT, SECRET, CONFIG_MAP, SERVICE, STATEFUL_SET)})
+REQUIRED_KINDS = frozenset({kind.name for kind in (SERVICE_ACCOUNT, SECRET, CONFIG_MAP, SERVICE, STATEFUL_SET)})
 # Placeholders for cluster-specific values. None may contain another, or resemble anything else that is rendered.
 CLUSTER_ID = "5eed0f1a-0000-4000-8000-c1a57e21d000"
 SOURCE = "5eed0f1a-0000-4000-8000-bac0bac0bac0/1"
@@ -57,7 +57,7 @@ STORE_SECRET = "placeholder-store-secret"  # noqa: S105
 
 
 @dataclass(frozen=True, slots=True)
-class Identity:
+class ClusterSecrets:
     """A cluster's TLS key pair and token keys, substituted after Helm has run."""
 
     pair: KeyPair
@@ -65,7 +65,7 @@ class Identity:
 
 
 @dataclass(frozen=True, slots=True)
-class Wish:
+class RenderInput:
     """Everything that a cluster's objects are rendered from, except its secrets.
 
     Attributes:
@@ -89,7 +89,7 @@ class Charts:
         self._cache: OrderedDict[str, tuple[Object, ...]] = OrderedDict()
         self._lock = Lock()
 
-    def render(self, inputs: Wish, secrets: Identity) -> tuple[Object, ...]:
+    def render(self, inputs: RenderInput, secrets: ClusterSecrets) -> tuple[Object, ...]:
         """Return all objects of a cluster, in the order in which they are applied.
 
         Raises:
@@ -98,16 +98,16 @@ class Charts:
         substitutions = self._substitutions(inputs.desired, secrets)
         return tuple(_substitute(obj, substitutions) for obj in self._render_cached(inputs))
 
-    def render_workload(self, inputs: Wish) -> Object:
+    def render_workload(self, inputs: RenderInput) -> Object:
         """Return only the StatefulSet, which contains no certificate or key."""
-        rendered = self.render(inputs, Identity(KeyPair(b"", b""), ""))
+        rendered = self.render(inputs, ClusterSecrets(KeyPair(b"", b""), ""))
         return next(obj for obj in rendered if obj["kind"] == STATEFUL_SET.name)
 
-    def kinds(self, inputs: Wish) -> tuple[Object, ...]:
+    def render_placeholders(self, inputs: RenderInput) -> tuple[Object, ...]:
         """Return the objects with their placeholders, for callers that need no cluster-specific values."""
         return self._render_cached(inputs)
 
-    def values(self, inputs: Wish) -> dict[str, Any]:
+    def values(self, inputs: RenderInput) -> dict[str, Any]:
         """Return the values for Helm, with placeholders for everything that identifies the cluster."""
         desired = inputs.desired
         values = {
@@ -120,7 +120,7 @@ class Charts:
             "size": {"memoryMiB": desired.size.memory_mib, "diskMiB": desired.size.disk_mib},
             "storage": {"retained": {"claims": len(inputs.retained_mib), "mebibytes": sum(inputs.retained_mib)}},
             "replicas": inputs.replicas,
-            "dataEpoch": str(desired.data.epoch),
+            "dataEpoch": str(desired.data.timeline),
             "restoreFrom": SOURCE if desired.data.source else "",
             "requireData": inputs.requires_data,
             "digest": DIGEST,
@@ -146,7 +146,7 @@ class Charts:
             "secretKey": STORE_SECRET,
         }
 
-    def _substitutions(self, desired: DesiredCluster, secrets: Identity) -> dict[str, str]:
+    def _substitutions(self, desired: DesiredCluster, secrets: ClusterSecrets) -> dict[str, str]:
         store = self._settings.store
         return {
             CLUSTER_ID: str(desired.cluster_id),
@@ -161,17 +161,17 @@ class Charts:
             STORE_SECRET: store.secret_key if store else "",
         }
 
-    def _render_cached(self, inputs: Wish) -> tuple[Object, ...]:
+    def _render_cached(self, inputs: RenderInput) -> tuple[Object, ...]:
         values = json.dumps(self.values(inputs), sort_keys=True)
         key = sha256(f"{self._chart_digest} {values}".encode()).hexdigest()
         with self._lock:
             if key in self._cache:
                 self._cache.move_to_end(key)
                 return self._cache[key]
-        rendered = tuple(sorted(self._run_helm(values), key=in_order))
+        rendered = tuple(sorted(self._run_helm(values), key=apply_order))
         with self._lock:
             self._cache[key] = rendered
-            while len(self._cache) > MAX_KEPT:
+            while len(self._cache) > CACHE_SIZE:
                 self._cache.popitem(last=False)
         return rendered
 
@@ -195,7 +195,7 @@ class Charts:
                 "Helm could not be run, so no objects can be rendered. Check FLOWPLANE_HELM.", internal=repr(error)
             ) from error
         rendered = [obj for obj in yaml.load_all(result.stdout, Loader=yaml.CSafeLoader) if obj]
-        if missing := ESSENTIAL - {obj["kind"] for obj in rendered}:
+        if missing := REQUIRED_KINDS - {obj["kind"] for obj in rendered}:
             raise Permanent(
                 "The engine chart does not render all required objects, so nothing was changed. Install the complete "
                 "chart at FLOWPLANE_CHART.",

@@ -21,7 +21,7 @@ from provisioning.errors import RegionUnreachable
 
 
 @dataclass(frozen=True, slots=True)
-class Connection:
+class ApiConnection:
     """The address, credentials and connection pool for a region. Thread-safe."""
 
     configuration: Any
@@ -37,7 +37,7 @@ class Connection:
         return {"Authorization": str(token)} if token else {}
 
 
-def connect(kubeconfig: Path | None) -> Connection:
+def connect(kubeconfig: Path | None) -> ApiConnection:
     """Load the credentials and create a connection pool.
 
     Raises:
@@ -61,4 +61,4 @@ def connect(kubeconfig: Path | None) -> Connection:
             "The credentials for this region cannot be read. Put its kubeconfig in FLOWPLANE_KUBECONFIG_DIR.",
             internal=repr(error)[:500],
         ) from error
-    return Connection(configuration, http)
+    return ApiConnection(configuration, http)

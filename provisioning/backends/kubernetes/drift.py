@@ -8,7 +8,7 @@ from typing import Any
 
 from kubernetes.utils import parse_quantity
 
-from provisioning.backends.kubernetes.kinds import RULES, Object, name_in
+from provisioning.backends.kubernetes.kinds import POLICY_KINDS, Object, name_in
 
 Key = tuple[str, str]
 # Compared as one value in every kind, because an extra label changes which pods are selected.
@@ -35,21 +35,23 @@ def first_difference(rendered: Iterable[Object], live: Mapping[Key, Object]) -> 
     for key, obj in desired.items():
         if key not in live:
             return f"{key[0]} {key[1]} is missing"
-        if path := where_it_differs(obj, live[key]):
+        if path := diff_object(obj, live[key]):
             return f"{key[0]} {key[1]} differs at {path}"
     extra = next((key for key in live if key not in desired), None)
     return f"{extra[0]} {extra[1]} is not desired" if extra else ""
 
 
-def where_it_differs(rendered: Object, live: Object) -> str:
+def diff_object(rendered: Object, live: Object) -> str:
     """Return the path at which a live object differs from the rendered one, or "" if they match."""
-    if path := differs(_comparable(rendered), live):
+    if path := diff_value(_comparable(rendered), live):
         return path
-    has_other_spec = rendered["kind"] in RULES and _normalize(rendered.get("spec")) != _normalize(live.get("spec"))
+    has_other_spec = rendered["kind"] in POLICY_KINDS and _normalize(rendered.get("spec")) != _normalize(
+        live.get("spec")
+    )
     return ".spec" if has_other_spec else ""
 
 
-def differs(desired: Any, live: Any, path: str = "") -> str:
+def diff_value(desired: Any, live: Any, path: str = "") -> str:
     """Return the path of the first desired value that `live` lacks, or "". Empty values may be absent."""
     if isinstance(desired, Mapping):
         return _diff_mapping(desired, live if isinstance(live, Mapping) else {}, path)
@@ -64,7 +66,7 @@ def _diff_mapping(desired: Mapping[str, Any], live: Mapping[str, Any], path: str
             continue
         if name not in live or (name in _ATOMIC_FIELDS and _normalize(value) != _normalize(live[name])):
             return f"{path}.{name}"
-        if where := differs(value, live[name], f"{path}.{name}"):
+        if where := diff_value(value, live[name], f"{path}.{name}"):
             return where
     return ""
 
@@ -83,7 +85,8 @@ def _diff_sequence(desired: Sequence[Any], live: Sequence[Any], path: str) -> st
         return path
     pairs = zip(desired, live, strict=True)
     return next(
-        (where for index, (item, other) in enumerate(pairs) if (where := differs(item, other, f"{path}[{index}]"))), ""
+        (where for index, (item, other) in enumerate(pairs) if (where := diff_value(item, other, f"{path}[{index}]"))),
+        "",
     )
 
 

@@ -11,7 +11,7 @@ from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning.backends.kubernetes.kinds import SERVICE_MONITOR, TLS_ROUTE, Kind
 from provisioning.errors import NoCapacity, RegionUnreachable
 
-UNAUTHORIZED, FORBIDDEN, NOT_FOUND, CONFLICT, GONE, INVALID, TOO_MANY = 401, 403, 404, 409, 410, 422, 429
+UNAUTHORIZED, FORBIDDEN, NOT_FOUND, CONFLICT, GONE, INVALID, TOO_MANY_REQUESTS = 401, 403, 404, 409, 410, 422, 429
 DEFAULT_PAUSE_SECONDS = 1.0
 # Custom resources from other projects, and the advice to give if a region lacks them.
 _UNSERVED = {
@@ -22,50 +22,52 @@ _UNSERVED = {
 }
 
 
-class Missing(Temporary):
+class ObjectMissing(Temporary):
     """The object or its namespace does not exist."""
 
     code = "region_changed"
 
 
-class Changed(Temporary):
+class ObjectChanged(Temporary):
     """The object was modified after it was read."""
 
     code = "region_changed"
 
 
-class Expired(Temporary):
+class VersionExpired(Temporary):
     """The resource version is too old for a watch or a list to continue."""
 
     code = "region_changed"
 
 
-class Invalid(Permanent):
+class ObjectInvalid(Permanent):
     """The patch cannot be applied, or the resulting object fails validation."""
 
 
-def refusal(status: int, body: bytes, headers: Mapping[str, str], subject: str) -> ControlPlaneError:
+def error_from_response(status: int, body: bytes, headers: Mapping[str, str], subject: str) -> ControlPlaneError:
     """Return the error for a status of 400 or above. `subject` names the object in the message."""
     content = _parse_body(body)
     reason, message = str(content.get("reason", "")), str(content.get("message", ""))[:500]
     internal = f"{status} {reason} {message}"
     if status == UNAUTHORIZED:
         return RegionUnreachable("The region rejected Flowplane's credentials. Renew them.", internal=internal)
-    if status == TOO_MANY or (status >= 500 and "Retry-After" in headers):
-        return Temporary("The region's API server is busy.", retry_after_seconds=pause_in(headers), internal=internal)
+    if status == TOO_MANY_REQUESTS or (status >= 500 and "Retry-After" in headers):
+        return Temporary(
+            "The region's API server is busy.", retry_after_seconds=parse_retry_after(headers), internal=internal
+        )
     if status == NOT_FOUND:
-        return Missing(f"The region has no {subject}.", internal=internal)
+        return ObjectMissing(f"The region has no {subject}.", internal=internal)
     if status == GONE or reason == "Expired":
-        return Expired("The region's change history has expired.", internal=internal)
+        return VersionExpired("The region's change history has expired.", internal=internal)
     if _is_terminating(content, message):
         return Temporary("The cluster's namespace is being deleted.", internal=internal)
     if status == CONFLICT:
-        return Changed(f"The {subject} was modified concurrently.", retry_after_seconds=1.0, internal=internal)
+        return ObjectChanged(f"The {subject} was modified concurrently.", retry_after_seconds=1.0, internal=internal)
     if status == FORBIDDEN:
         return _forbidden(subject, message, internal)
     if status >= 500:
         return Temporary("The region's API server returned an error.", internal=internal)
-    error_class = Invalid if status == INVALID else Permanent
+    error_class = ObjectInvalid if status == INVALID else Permanent
     return error_class(
         f"The region rejected the {subject}. Check the chart's values for this region.", internal=internal
     )
@@ -76,14 +78,14 @@ def explaining_unserved(kind: Kind) -> Iterator[None]:
     """Raise `Permanent` if the region does not serve this kind, because retrying would not help."""
     try:
         yield
-    except Missing as error:
+    except ObjectMissing as error:
         if kind.name not in _UNSERVED or 'namespaces "' in error.internal:
             raise
         message = f"The region does not serve {kind.name} in {kind.group_version}. {_UNSERVED[kind.name]}"
         raise Permanent(message, internal=error.internal) from error
 
 
-def pause_in(headers: Mapping[str, str]) -> float:
+def parse_retry_after(headers: Mapping[str, str]) -> float:
     """Return the pause in seconds that the server requested."""
     try:
         return max(0.0, float(headers.get("Retry-After", DEFAULT_PAUSE_SECONDS)))

@@ -16,15 +16,15 @@ from uuid import UUID
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.card import card_of, release_left_alone
-from provisioning.backends.kubernetes.errors import Changed, Invalid, Missing
-from provisioning.backends.kubernetes.kinds import CONFIG_MAP, NAMESPACE, Object, labels, meta, notes_in
+from provisioning.backends.kubernetes.errors import ObjectChanged, ObjectInvalid, ObjectMissing
+from provisioning.backends.kubernetes.kinds import CONFIG_MAP, NAMESPACE, Object, annotations_in, labels, meta
+from provisioning.backends.kubernetes.manifest import encode_manifest, unmanaged_release
 from provisioning.backends.kubernetes.names import (
-    CARD,
-    EPOCH,
     FENCES,
+    FENCING_TOKEN,
     MANAGED_BY,
     MANAGER,
+    MANIFEST,
     POD_SECURITY,
     SYSTEM,
     cluster_of,
@@ -38,13 +38,13 @@ from provisioning.spec import DesiredCluster
 # Writes to a namespace can conflict: occasionally with Kubernetes' controllers, rarely with another reconciliation.
 ATTEMPTS = 4
 # A ConfigMap holds one megabyte, or about 15,000 records.
-MAX_REMEMBERED = 10_000
+MAX_DELETION_RECORDS = 10_000
 # This key keeps the ConfigMap from being empty. An empty one has no `data` for a JSON patch to add to.
 _ABOUT = "about"
 
 
 @dataclass(frozen=True, slots=True)
-class Ground:
+class FencedNamespace:
     """A cluster's namespace, acquired for one reconciliation.
 
     Attributes:
@@ -58,10 +58,10 @@ class Ground:
     version: str
     annotations: Mapping[str, str]
     is_new: bool = False
-    is_going: bool = False
+    is_terminating: bool = False
 
 
-def require_ours(namespace: Object, cluster_id: UUID, *, may_be_former: bool = False) -> None:
+def require_owned(namespace: Object, cluster_id: UUID, *, may_be_former: bool = False) -> None:
     """Check that a namespace belongs to the cluster. A foreign namespace is never used or deleted.
 
     Raises:
@@ -73,22 +73,22 @@ def require_ours(namespace: Object, cluster_id: UUID, *, may_be_former: bool = F
             "Delete it, or restore its labels if it belongs to the cluster.",
             internal=str(dict(labels(namespace)))[:300],
         )
-    if not may_be_former and (release := release_left_alone(namespace)):
+    if not may_be_former and (release := unmanaged_release(namespace)):
         raise Permanent(
             f"The cluster's engine runs release {release}, which Flowplane does not manage. It is left unchanged.",
             internal=namespace_of(cluster_id),
         )
 
 
-def enter(
+def acquire(
     api: Api,
     cluster_id: UUID,
-    epoch: int,
+    fencing_token: int,
     annotations: Mapping[str, str | None] | None = None,
     *,
     extra_labels: Mapping[str, str] | None = None,
     may_be_former: bool = False,
-) -> Ground | None:
+) -> FencedNamespace | None:
     """Raise the namespace's fencing token, set annotations and restore labels. Return None if there is no namespace.
 
     Takes one request to read and one to write.
@@ -103,23 +103,27 @@ def enter(
         namespace = api.get(NAMESPACE, "", name)
         if namespace is None:
             return None
-        require_ours(namespace, cluster_id, may_be_former=may_be_former)
-        _require_newest(cluster_id, epoch, int(notes_in(namespace).get(EPOCH, 0)))
+        require_owned(namespace, cluster_id, may_be_former=may_be_former)
+        _require_newest(cluster_id, fencing_token, int(annotations_in(namespace).get(FENCING_TOKEN, 0)))
         try:
             return _update_metadata(
-                api, cluster_id, namespace, {EPOCH: str(epoch), **(annotations or {})}, extra_labels or {}
+                api,
+                cluster_id,
+                namespace,
+                {FENCING_TOKEN: str(fencing_token), **(annotations or {})},
+                extra_labels or {},
             )
-        except Changed:
+        except ObjectChanged:
             continue
     raise Temporary("The cluster's namespace keeps changing.", internal=name)
 
 
-def found(api: Api, desired: DesiredCluster, epoch: int, extra: Object) -> Ground:
+def create_namespace(api: Api, desired: DesiredCluster, fencing_token: int, extra: Object) -> FencedNamespace:
     """Create a cluster's namespace in two requests. Raises like `acquire`, and `ObjectChanged` if it exists."""
-    created = api.create(NAMESPACE, "", namespace_for(desired, epoch, extra))
+    created = api.create(NAMESPACE, "", namespace_for(desired, fencing_token, extra))
     fenced = _to_fenced(desired.cluster_id, created, is_new=True)
     try:
-        require_not_deleted(api, desired.cluster_id, epoch)
+        require_not_deleted(api, desired.cluster_id, fencing_token)
     except Fenced:
         api.delete(NAMESPACE, "", fenced.namespace, uid=fenced.uid)
         raise
@@ -131,7 +135,7 @@ def labels_for(cluster_id: UUID) -> Mapping[str, str]:
     return {**labels_of(cluster_id, "namespace"), **POD_SECURITY}
 
 
-def lacks(cluster_id: UUID, namespace: Object, extra_labels: Mapping[str, str]) -> Mapping[str, str]:
+def missing_labels(cluster_id: UUID, namespace: Object, extra_labels: Mapping[str, str]) -> Mapping[str, str]:
     """Return the expected labels that the namespace lacks or has with another value."""
     current = labels(namespace)
     return {
@@ -139,7 +143,7 @@ def lacks(cluster_id: UUID, namespace: Object, extra_labels: Mapping[str, str]) 
     }
 
 
-def namespace_for(desired: DesiredCluster, epoch: int, extra: Object | None = None) -> Object:
+def namespace_for(desired: DesiredCluster, fencing_token: int, extra: Object | None = None) -> Object:
     """Build a cluster's Namespace object, including the labels and annotations in `extra`."""
     extra = extra or {}
     return {
@@ -148,18 +152,22 @@ def namespace_for(desired: DesiredCluster, epoch: int, extra: Object | None = No
         "metadata": {
             "name": namespace_of(desired.cluster_id),
             "labels": {**extra.get("labels", {}), **labels_for(desired.cluster_id)},
-            "annotations": {**extra.get("annotations", {}), CARD: card_of(desired), EPOCH: str(epoch)},
+            "annotations": {
+                **extra.get("annotations", {}),
+                MANIFEST: encode_manifest(desired),
+                FENCING_TOKEN: str(fencing_token),
+            },
         },
     }
 
 
-def require_not_deleted(api: Api, cluster_id: UUID, epoch: int) -> None:
+def require_not_deleted(api: Api, cluster_id: UUID, fencing_token: int) -> None:
     """Raise `Fenced` if the token is older than the cluster's deletion. One request."""
     known = api.get(CONFIG_MAP, SYSTEM, FENCES) or {}
-    _require_newest(cluster_id, epoch, int((known.get("data") or {}).get(str(cluster_id), 0)))
+    _require_newest(cluster_id, fencing_token, int((known.get("data") or {}).get(str(cluster_id), 0)))
 
 
-def require_held(api: Api, fenced: Ground) -> None:
+def require_held(api: Api, fenced: FencedNamespace) -> None:
     """Check that the fence is still held. One request.
 
     Raises:
@@ -168,11 +176,15 @@ def require_held(api: Api, fenced: Ground) -> None:
     """
     live = api.get(NAMESPACE, "", fenced.namespace)
     if live is None or str(meta(live)["uid"]) != fenced.uid:
-        raise Missing("The cluster's namespace no longer exists.", internal=fenced.namespace)
-    _require_newest(fenced.cluster_id, int(fenced.annotations.get(EPOCH, 0)), int(notes_in(live).get(EPOCH, 0)))
+        raise ObjectMissing("The cluster's namespace no longer exists.", internal=fenced.namespace)
+    _require_newest(
+        fenced.cluster_id,
+        int(fenced.annotations.get(FENCING_TOKEN, 0)),
+        int(annotations_in(live).get(FENCING_TOKEN, 0)),
+    )
 
 
-def remember(api: Api, cluster_id: UUID, epoch: int, *, is_first: bool) -> None:
+def record_deletion(api: Api, cluster_id: UUID, fencing_token: int, *, is_first: bool) -> None:
     """Record the fencing token of a deletion. Takes one request if `is_first` is right, otherwise two or three.
 
     All deletions write to one ConfigMap, each to its own key. The patch tests that key's value instead of the resource
@@ -190,21 +202,21 @@ def remember(api: Api, cluster_id: UUID, epoch: int, *, is_first: bool) -> None:
     tested = known = None if is_first else _read_deletions(api).get(str(cluster_id))
     last_error: Exception | None = None
     for _ in range(ATTEMPTS):
-        _require_newest(cluster_id, epoch, int(known or 0))
-        if known == str(epoch):
+        _require_newest(cluster_id, fencing_token, int(known or 0))
+        if known == str(fencing_token):
             return
         operations: list[dict[str, Any]] = [
             {"op": "test", "path": path, "value": known},
-            {"op": "add", "path": path, "value": str(epoch)},
+            {"op": "add", "path": path, "value": str(fencing_token)},
         ]
         try:
             written = api.edit(CONFIG_MAP, SYSTEM, FENCES, operations)
-        except (Missing, Changed, Invalid) as error:
+        except (ObjectMissing, ObjectChanged, ObjectInvalid) as error:
             last_error, tested, known = error, known, _read_deletions(api).get(str(cluster_id))
         else:
             _evict_records(api, written, cluster_id)
             return
-    if isinstance(last_error, Invalid) and tested == known:
+    if isinstance(last_error, ObjectInvalid) and tested == known:
         raise last_error
     raise Temporary("Another process is deleting this cluster.", retry_after_seconds=1.0)
 
@@ -223,10 +235,10 @@ def _evict_records(api: Api, written: Object, latest: UUID) -> None:
     After a conflict, the eviction is left to the next writer.
     """
     names = [name for name in written["data"] if name not in (_ABOUT, str(latest))]
-    if len(names) >= MAX_REMEMBERED:
-        surplus = random.sample(names, len(names) - MAX_REMEMBERED * 9 // 10)
+    if len(names) >= MAX_DELETION_RECORDS:
+        surplus = random.sample(names, len(names) - MAX_DELETION_RECORDS * 9 // 10)
         expected = {"resourceVersion": meta(written)["resourceVersion"]}
-        with suppress(Changed):
+        with suppress(ObjectChanged):
             api.merge(CONFIG_MAP, SYSTEM, FENCES, {"metadata": expected, "data": dict.fromkeys(surplus)})
 
 
@@ -236,8 +248,8 @@ def _update_metadata(
     namespace: Object,
     annotations: Mapping[str, str | None],
     extra_labels: Mapping[str, str],
-) -> Ground:
-    current, missing = notes_in(namespace), lacks(cluster_id, namespace, extra_labels)
+) -> FencedNamespace:
+    current, missing = annotations_in(namespace), missing_labels(cluster_id, namespace, extra_labels)
     is_up_to_date = not missing and all(current.get(name) == value for name, value in annotations.items())
     if meta(namespace).get("deletionTimestamp") or is_up_to_date:
         return _to_fenced(cluster_id, namespace)
@@ -246,22 +258,22 @@ def _update_metadata(
     return _to_fenced(cluster_id, api.merge(NAMESPACE, "", namespace_of(cluster_id), change))
 
 
-def _to_fenced(cluster_id: UUID, namespace: Object, *, is_new: bool = False) -> Ground:
+def _to_fenced(cluster_id: UUID, namespace: Object, *, is_new: bool = False) -> FencedNamespace:
     metadata = meta(namespace)
-    return Ground(
+    return FencedNamespace(
         cluster_id,
         str(metadata["name"]),
         str(metadata["uid"]),
         str(metadata["resourceVersion"]),
-        notes_in(namespace),
+        annotations_in(namespace),
         is_new,
         bool(metadata.get("deletionTimestamp")),
     )
 
 
-def _require_newest(cluster_id: UUID, epoch: int, highest: int) -> None:
-    if epoch < highest:
+def _require_newest(cluster_id: UUID, fencing_token: int, highest: int) -> None:
+    if fencing_token < highest:
         raise Fenced(
             "A newer reconciliation has taken over this cluster.",
-            internal=f"{cluster_id}: fencing token {epoch} < {highest}",
+            internal=f"{cluster_id}: fencing token {fencing_token} < {highest}",
         )

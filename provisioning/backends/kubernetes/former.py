@@ -45,19 +45,19 @@ class KubernetesFormerEngines:
 
     api: Api
 
-    def look(self, cluster_id: UUID) -> FormerEngine:
+    def observe(self, cluster_id: UUID) -> FormerEngine:
         """See `FormerEngines`. An engine whose pod Kubernetes is about to replace counts as running."""
         has_replicas = any(obj["spec"]["replicas"] for obj in self._find(STATEFUL_SET, cluster_id))
         claims = self.api.find(CLAIM, namespace_of(cluster_id), selector=selector_of(cluster_id)).items
         return FormerEngine(
             is_running=has_replicas or any(not Pod(pod).is_finished for pod in self._find(POD, cluster_id)),
-            places=tuple(_describe(claim) for claim in claims if is_former_claim(claim)),
+            locations=tuple(_describe(claim) for claim in claims if is_former_claim(claim)),
             has_successor=any(name_in(claim) == ENGINE_CLAIM for claim in claims),
         )
 
-    def stop(self, cluster_id: UUID, *, epoch: int) -> bool:
+    def stop(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """See `FormerEngines`. The StatefulSet's claims outlive it."""
-        fenced = fence.enter(self.api, cluster_id, epoch, may_be_former=True)
+        fenced = fence.acquire(self.api, cluster_id, fencing_token, may_be_former=True)
         if fenced is None:
             return True
         remaining = {kind: self._find(kind, cluster_id) for kind in _RUNNERS}
@@ -65,10 +65,10 @@ class KubernetesFormerEngines:
             self._delete(kind, objects)
         if any(remaining.values()):
             return False
-        fence.enter(self.api, cluster_id, epoch, {FORMER_STOPPED: "true"}, may_be_former=True)
+        fence.acquire(self.api, cluster_id, fencing_token, {FORMER_STOPPED: "true"}, may_be_former=True)
         return True
 
-    def delete_data(self, cluster_id: UUID, *, epoch: int) -> bool:
+    def delete_data(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """See `FormerEngines`.
 
         Raises:
@@ -76,7 +76,7 @@ class KubernetesFormerEngines:
         """
         if self._find(STATEFUL_SET, cluster_id) or self._find(POD, cluster_id):
             raise Temporary("The former engine has to be stopped before its data is deleted.")
-        if fence.enter(self.api, cluster_id, epoch, may_be_former=True) is None:
+        if fence.acquire(self.api, cluster_id, fencing_token, may_be_former=True) is None:
             return True
         claims = [claim for claim in self._find(CLAIM, cluster_id) if is_former_claim(claim)]
         self._delete(CLAIM, claims)
@@ -93,7 +93,7 @@ class KubernetesFormerEngines:
                 continue
             # Foreground deletion keeps an owner until its pods are gone, so no pod can appear after an empty list.
             self.api.delete(
-                kind, metadata["namespace"], metadata["name"], uid=metadata["uid"], in_order=kind is not CLAIM
+                kind, metadata["namespace"], metadata["name"], uid=metadata["uid"], foreground=kind is not CLAIM
             )
 
 

@@ -11,14 +11,14 @@ from datetime import datetime
 from uuid import UUID
 
 from common.errors import Temporary
-from provisioning.backends.base import Find
-from provisioning.backends.engine.store import Store
+from provisioning.backends.base import FoundCluster
+from provisioning.backends.engine.store import StoreClient
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.card import card_in
-from provisioning.backends.kubernetes.errors import Missing
-from provisioning.backends.kubernetes.fence import require_ours
-from provisioning.backends.kubernetes.kinds import CLAIM, NAMESPACE, POD, Kind, Object, meta, name_in, notes_in
-from provisioning.backends.kubernetes.names import EPOCH, OURS, cluster_of, namespace_of
+from provisioning.backends.kubernetes.errors import ObjectMissing
+from provisioning.backends.kubernetes.fence import require_owned
+from provisioning.backends.kubernetes.kinds import CLAIM, NAMESPACE, POD, Kind, Object, annotations_in, meta, name_in
+from provisioning.backends.kubernetes.manifest import manifest_in
+from provisioning.backends.kubernetes.names import FENCING_TOKEN, MANAGED_SELECTOR, cluster_of, namespace_of
 from provisioning.backends.kubernetes.pods import parse_time
 
 logger = logging.getLogger(__name__)
@@ -36,22 +36,22 @@ class _ClusterParts:
     fencing_token: int = 0
 
 
-def take_inventory(api: Api, store: Store | None) -> Iterator[Find]:
+def take_inventory(api: Api, store: StoreClient | None) -> Iterator[FoundCluster]:
     """Yield each cluster that has any resource in the region.
 
     Lists three kinds, with one request per 2,000 objects.
     """
     found: defaultdict[UUID, _ClusterParts] = defaultdict(_ClusterParts)
     for kind, prefix in _KIND_PREFIXES:
-        for obj in api.find(kind, selector=OURS, is_metadata_only=True).items:
+        for obj in api.find(kind, selector=MANAGED_SELECTOR, is_metadata_only=True).items:
             _add_object(found, kind, prefix, obj)
     _find_backups(store, found)
     for cluster_id, parts in sorted(found.items()):
         since = min(parts.since, default=None)
-        yield Find(cluster_id, parts.manifest, tuple(parts.descriptions), since, parts.fencing_token)
+        yield FoundCluster(cluster_id, parts.manifest, tuple(parts.descriptions), since, parts.fencing_token)
 
 
-def list_belongings(api: Api, kinds: Iterable[Kind], cluster_id: UUID) -> Iterator[str]:
+def list_cluster_resources(api: Api, kinds: Iterable[Kind], cluster_id: UUID) -> Iterator[str]:
     """Yield the kind and name of the objects in a cluster's namespace, including third-party ones.
 
     All of them are deleted with the namespace. Takes one request, plus one per kind if the namespace exists.
@@ -63,13 +63,13 @@ def list_belongings(api: Api, kinds: Iterable[Kind], cluster_id: UUID) -> Iterat
     namespace = api.get(NAMESPACE, "", name)
     if namespace is None:
         return
-    require_ours(namespace, cluster_id)
+    require_owned(namespace, cluster_id)
     yield f"{NAMESPACE.name} {name}"
     for kind in (CLAIM, POD, *kinds):
         # A storage administrator needs the volume's name, which is in the claim's spec.
         is_volume = kind is CLAIM
         # A kind that the region does not serve has no objects.
-        with suppress(Missing):
+        with suppress(ObjectMissing):
             for obj in api.find(kind, name, is_metadata_only=not is_volume).items:
                 volume = str((obj.get("spec") or {}).get("volumeName") or "") if is_volume else ""
                 yield f"{kind.name} {name_in(obj)}" + (f", volume {volume}" if volume else "")
@@ -85,11 +85,11 @@ def _add_object(found: defaultdict[UUID, _ClusterParts], kind: Kind, prefix: str
     parts.descriptions.append(f"{prefix} {name}{suffix}.")
     parts.since.append(parse_time(str(metadata["creationTimestamp"])))
     if kind is NAMESPACE:
-        parts.manifest = card_in(obj)
-        parts.fencing_token = int(notes_in(obj).get(EPOCH, 0))
+        parts.manifest = manifest_in(obj)
+        parts.fencing_token = int(annotations_in(obj).get(FENCING_TOKEN, 0))
 
 
-def _find_backups(store: Store | None, found: defaultdict[UUID, _ClusterParts]) -> None:
+def _find_backups(store: StoreClient | None, found: defaultdict[UUID, _ClusterParts]) -> None:
     """Add the clusters that have backups. An unavailable store must not fail the rest of the inventory."""
     if store is None:
         return

@@ -37,7 +37,7 @@ CLAIM = Kind("PersistentVolumeClaim", "persistentvolumeclaims", "v1")
 SERVICE_ACCOUNT = Kind("ServiceAccount", "serviceaccounts", "v1")
 QUOTA = Kind("ResourceQuota", "resourcequotas", "v1")
 LIMITS = Kind("LimitRange", "limitranges", "v1")
-POLICY = Kind("NetworkPolicy", "networkpolicies", "networking.k8s.io/v1")
+NETWORK_POLICY = Kind("NetworkPolicy", "networkpolicies", "networking.k8s.io/v1")
 SECRET = Kind("Secret", "secrets", "v1")
 CONFIG_MAP = Kind("ConfigMap", "configmaps", "v1")
 SERVICE = Kind("Service", "services", "v1")
@@ -51,10 +51,10 @@ DISRUPTION_BUDGET = Kind("PodDisruptionBudget", "poddisruptionbudgets", "policy/
 DEPLOYMENT = Kind("Deployment", "deployments", "apps/v1")
 
 # The kinds that every cluster has, in apply order. A pod's dependencies come first.
-OWNED = (SERVICE_ACCOUNT, QUOTA, LIMITS, POLICY, SECRET, CONFIG_MAP, SERVICE, STATEFUL_SET)
+OWNED = (SERVICE_ACCOUNT, QUOTA, LIMITS, NETWORK_POLICY, SECRET, CONFIG_MAP, SERVICE, STATEFUL_SET)
 # Any added field changes what a policy object means: a narrower pod selector leaves other pods unprotected. These kinds
 # are therefore compared in full and replaced.
-RULES = frozenset({QUOTA.name, LIMITS.name, POLICY.name})
+POLICY_KINDS = frozenset({QUOTA.name, LIMITS.name, NETWORK_POLICY.name})
 # The kinds that a region's values can enable.
 OPTIONAL = (INGRESS, TLS_ROUTE, SERVICE_MONITOR)
 _ORDER = {kind.name: number for number, kind in enumerate((*OWNED, *OPTIONAL))}
@@ -91,7 +91,7 @@ def _optional_in(values: Mapping[str, Any]) -> Mapping[Kind, bool]:
     }
 
 
-def in_order(rendered: Object) -> tuple[int, str]:
+def apply_order(rendered: Object) -> tuple[int, str]:
     """Return the sort key that puts a cluster's objects in apply order."""
     return _ORDER[rendered["kind"]], str(rendered["metadata"]["name"])
 
@@ -109,5 +109,5 @@ def labels(obj: Object) -> Mapping[str, str]:
     return meta(obj).get("labels") or {}
 
 
-def notes_in(obj: Object) -> Mapping[str, str]:
+def annotations_in(obj: Object) -> Mapping[str, str]:
     return meta(obj).get("annotations") or {}

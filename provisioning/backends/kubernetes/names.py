@@ -18,18 +18,18 @@ COMPONENT = "app.kubernetes.io/component"
 # The pod security level of every namespace that Flowplane creates.
 POD_SECURITY = {f"pod-security.kubernetes.io/{mode}": "restricted" for mode in ("enforce", "audit", "warn")}
 # Selects the objects of all clusters, whether Flowplane applied them or Kubernetes derived them.
-OURS = f"{MANAGED_BY}={MANAGER},{CLUSTER}"
+MANAGED_SELECTOR = f"{MANAGED_BY}={MANAGER},{CLUSTER}"
 
-EPOCH = "flowplane.dev/epoch"
+FENCING_TOKEN = "flowplane.dev/epoch"
 # Set on a cluster's namespace when Flowplane starts deleting it.
 REMOVING = "flowplane.dev/removing"
-CARD = "flowplane.dev/card"
+MANIFEST = "flowplane.dev/card"
 STARTS = "flowplane.dev/starts"
 # Set on the namespace once the owner has stopped the former engine. The new engine may then use the namespace.
 FORMER_STOPPED = "flowplane.dev/former-stopped"
 DIGEST = "flowplane.dev/digest"
 RELEASE = "flowplane.dev/release"
-DATA_EPOCH = "flowplane.dev/data-epoch"
+TIMELINE = "flowplane.dev/data-epoch"
 RESTORE_FROM = "flowplane.dev/restore-from"
 KEYS_DIGEST = "flowplane.dev/keys-digest"
 
@@ -39,7 +39,7 @@ ENGINE_CLAIM = "data-engine-0"
 GATEWAY = "gateway"
 TLS = "engine-tls"
 TOKEN_KEYS = "token-keys"  # noqa: S105
-REGISTER = "register"
+REGION_RECORD = "register"
 FENCES = "fences"
 MANAGEMENT_PORT = 9600
 

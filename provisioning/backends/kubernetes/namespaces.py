@@ -7,13 +7,13 @@ from typing import Any
 from uuid import UUID
 
 from provisioning.backends.kubernetes.fence import labels_for
-from provisioning.backends.kubernetes.names import CARD, EPOCH, FORMER_STOPPED, REMOVING
+from provisioning.backends.kubernetes.names import FENCING_TOKEN, FORMER_STOPPED, MANIFEST, REMOVING
 from provisioning.backends.kubernetes.values import value_at
 
 
 def extra_metadata(values: Mapping[str, Any], cluster_id: UUID) -> dict[str, dict[str, str]]:
     """Return the extra labels and annotations from validated values. They never override Flowplane's own."""
-    reserved = {*labels_for(cluster_id), CARD, EPOCH, FORMER_STOPPED, REMOVING}
+    reserved = {*labels_for(cluster_id), MANIFEST, FENCING_TOKEN, FORMER_STOPPED, REMOVING}
 
     def collect(*paths: str) -> dict[str, str]:
         entries = (entry for path in paths for entry in (value_at(values, path) or {}).items())

@@ -11,8 +11,8 @@ from datetime import datetime
 from typing import Any
 
 from provisioning.backends.engine.node import explain_exit, restore_from
-from provisioning.backends.kubernetes.kinds import Object, meta, notes_in
-from provisioning.backends.kubernetes.names import DATA_EPOCH, DIGEST, ENGINE, RELEASE, RESTORE_FROM
+from provisioning.backends.kubernetes.kinds import Object, annotations_in, meta
+from provisioning.backends.kubernetes.names import DIGEST, ENGINE, RELEASE, RESTORE_FROM, TIMELINE
 from provisioning.spec import DesiredData
 
 _IMAGE_REASONS = frozenset({"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"})
@@ -21,40 +21,40 @@ _VOLUME_KEYWORDS = ("persistentvolumeclaim", "storageclass", "volume node affini
 _START_REASONS = frozenset({"CreateContainerConfigError", "CreateContainerError", "RunContainerError"})
 # Exit statuses caused by something outside the node.
 _CAUSES = {0: "its process was asked to stop", 137: "its process was killed", 143: "its process was asked to stop"}
-MAX_WORDS = 300
-BEING_STARTED = "The engine is starting."
+MAX_MESSAGE_LENGTH = 300
+STARTING_MESSAGE = "The engine is starting."
 
 
 @dataclass(frozen=True, slots=True)
 class Pod:
     """An engine's pod, or the template for one."""
 
-    found: Object
+    raw: Object
 
     @property
     def uid(self) -> str:
-        return str(meta(self.found).get("uid", ""))
+        return str(meta(self.raw).get("uid", ""))
 
     @property
     def digest(self) -> str:
-        return notes_in(self.found).get(DIGEST, "")
+        return annotations_in(self.raw).get(DIGEST, "")
 
     @property
     def release(self) -> str:
-        return notes_in(self.found).get(RELEASE, "")
+        return annotations_in(self.raw).get(RELEASE, "")
 
     def has_data(self, data: DesiredData) -> bool:
         """Return whether the pod was started with this timeline and source backup."""
-        annotations = notes_in(self.found)
-        return (annotations.get(DATA_EPOCH, "0"), annotations.get(RESTORE_FROM, "")) == (
-            str(data.epoch),
+        annotations = annotations_in(self.raw)
+        return (annotations.get(TIMELINE, "0"), annotations.get(RESTORE_FROM, "")) == (
+            str(data.timeline),
             restore_from(data),
         )
 
     @property
     def requires_data(self) -> bool:
         """Whether its node refuses an empty volume."""
-        containers = (self.found.get("spec") or {}).get("containers") or ()
+        containers = (self.raw.get("spec") or {}).get("containers") or ()
         return any(
             variable["name"] == "FLOWPLANE_ENGINE_REQUIRE_DATA"
             for container in containers
@@ -76,14 +76,14 @@ class Pod:
 
     @property
     def is_stopping(self) -> bool:
-        return bool(meta(self.found).get("deletionTimestamp"))
+        return bool(meta(self.raw).get("deletionTimestamp"))
 
     def stopping_seconds(self, now: datetime) -> float:
         """Return how long the pod has been terminating. `deletionTimestamp` marks the end of the grace period."""
-        until = meta(self.found).get("deletionTimestamp")
+        until = meta(self.raw).get("deletionTimestamp")
         if not until:
             return 0.0
-        grace = float(meta(self.found).get("deletionGracePeriodSeconds") or 0)
+        grace = float(meta(self.raw).get("deletionGracePeriodSeconds") or 0)
         return max(0.0, (now - parse_time(str(until))).total_seconds() + grace)
 
     @property
@@ -103,7 +103,7 @@ class Pod:
         return int(self.engine.get("restartCount", 0))
 
     @property
-    def last_end(self) -> Mapping[str, Any]:
+    def last_termination(self) -> Mapping[str, Any]:
         """The engine container's last termination state, or {} if it has never exited."""
         for state in (self.engine.get("state") or {}, self.engine.get("lastState") or {}):
             if "terminated" in state:
@@ -113,13 +113,13 @@ class Pod:
     @property
     def exit_status(self) -> int:
         """The node's last exit status, or 0 if it is running again or the pod is terminating."""
-        return 0 if self.is_engine_up or self.is_stopping else int(self.last_end.get("exitCode", 0))
+        return 0 if self.is_engine_up or self.is_stopping else int(self.last_termination.get("exitCode", 0))
 
-    def explain_end(self) -> str:
+    def explain_termination(self) -> str:
         """Return why the engine exited unexpectedly, or "" if it did not."""
         if self._status.get("phase") == "Failed" and self._status.get("reason"):
             return f"The engine was terminated by the region: {self._status['reason']}."
-        termination = self.last_end
+        termination = self.last_termination
         if not termination or self.is_stopping:
             return ""
         code = int(termination.get("exitCode", 0))
@@ -136,20 +136,20 @@ class Pod:
         if scheduled.get("status") == "False":
             message = str(scheduled.get("message", ""))
             if any(word in message.lower() for word in _VOLUME_KEYWORDS):
-                return f"The engine is waiting for its volume: {sentence(message)}"
-            return f"The engine cannot be scheduled: {sentence(message)}"
+                return f"The engine is waiting for its volume: {format_message(message)}"
+            return f"The engine cannot be scheduled: {format_message(message)}"
         waiting = (self.engine.get("state") or {}).get("waiting") or {}
         if waiting.get("reason") in _IMAGE_REASONS:
             return f"The engine is waiting for its image, which the region cannot pull: {self.engine.get('image')}."
         if waiting.get("reason") in _START_REASONS:
-            return f"The engine cannot be started: {sentence(str(waiting.get('message', '')))}"
-        if termination := self.explain_end():
+            return f"The engine cannot be started: {format_message(str(waiting.get('message', '')))}"
+        if termination := self.explain_termination():
             return f"{termination} The region will restart it after a delay."
-        return BEING_STARTED
+        return STARTING_MESSAGE
 
     @property
     def _status(self) -> Mapping[str, Any]:
-        return self.found.get("status") or {}
+        return self.raw.get("status") or {}
 
     def _condition(self, kind: str) -> Mapping[str, Any]:
         return next(
@@ -157,9 +157,9 @@ class Pod:
         )
 
 
-def sentence(text: str) -> str:
+def format_message(text: str) -> str:
     """Return a Kubernetes message as one truncated line that ends with punctuation."""
-    short = " ".join(text.split())[:MAX_WORDS]
+    short = " ".join(text.split())[:MAX_MESSAGE_LENGTH]
     return short if short.endswith((".", "!", "?")) else f"{short}."
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from uuid import UUID
 
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.charts import Charts, Wish
+from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.copies import find_references, read_original
 from provisioning.backends.kubernetes.errors import explaining_unserved
 from provisioning.backends.kubernetes.kinds import kinds_in
@@ -15,7 +15,7 @@ from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.values import RETIRED_INGRESS, uses_retired_ingress
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 
-_SIZE = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=0, disk_mib=1024)
+_SIZE = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=0, disk_mib=1024)
 _SAMPLE = DesiredCluster(UUID(int=0), 1, Lifecycle.RUNNING, DesiredRelease("1.0.0"), _SIZE, "", "")
 
 
@@ -25,7 +25,7 @@ def check_region(api: Api, charts: Charts, settings: KubernetesSettings) -> Iter
     Raises:
         Permanent: the chart refuses the values, or the region does not serve or allow a kind that they enable.
     """
-    rendered = charts.kinds(Wish(_SAMPLE))
+    rendered = charts.render_placeholders(RenderInput(_SAMPLE))
     for kind in kinds_in(settings.values):
         with explaining_unserved(kind):
             api.find(kind, SYSTEM, is_metadata_only=True)

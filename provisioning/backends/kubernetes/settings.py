@@ -22,7 +22,7 @@ _OWN_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
 
 @dataclass(frozen=True, slots=True)
-class Budget:
+class RequestBudget:
     """Limits on one process's requests to a region's API server.
 
     Attributes:
@@ -33,7 +33,7 @@ class Budget:
 
     per_second: float = 50.0
     burst: int = 100
-    at_once: int = 8
+    max_concurrent: int = 8
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +65,7 @@ class KubernetesSettings:
     values: Mapping[str, Any] = field(default_factory=dict)
     endpoint_port: int = 443
     store: BackupStore | None = None
-    budget: Budget = Budget()
+    budget: RequestBudget = RequestBudget()
 
     def explain_missing_image(self) -> str:
         """Return an error message if the region has no engine image configured, otherwise ""."""

@@ -13,16 +13,16 @@ from hashlib import sha256
 from typing import Any
 
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.errors import Changed, Missing
-from provisioning.backends.kubernetes.kinds import CONFIG_MAP, NAMESPACE, Object, meta, name_in, notes_in
+from provisioning.backends.kubernetes.errors import ObjectChanged, ObjectMissing
+from provisioning.backends.kubernetes.kinds import CONFIG_MAP, NAMESPACE, Object, annotations_in, meta, name_in
 from provisioning.backends.kubernetes.names import (
     COMPONENT,
     KEYS_DIGEST,
     MANAGED_BY,
+    MANAGED_SELECTOR,
     MANAGER,
-    OURS,
     POD_SECURITY,
-    REGISTER,
+    REGION_RECORD,
     SYSTEM,
     TOKEN_KEYS,
 )
@@ -51,7 +51,7 @@ def ensure_config_map(
     }
     try:
         api.apply(CONFIG_MAP, SYSTEM, config_map)
-    except Missing:
+    except ObjectMissing:
         _ensure_namespace(api)
         api.apply(CONFIG_MAP, SYSTEM, config_map)
 
@@ -60,7 +60,7 @@ def _ensure_namespace(api: Api) -> None:
     metadata = {"name": SYSTEM, "labels": {MANAGED_BY: MANAGER, **POD_SECURITY}}
     try:
         api.create(NAMESPACE, "", {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
-    except Changed:
+    except ObjectChanged:
         return
 
 
@@ -104,36 +104,36 @@ class TokenKeys:
 
     def _update_clusters(self, document: str, digest: str) -> None:
         change = {"metadata": {"annotations": {KEYS_DIGEST: digest}}, "data": {"certs": document}}
-        selector = f"{OURS},{COMPONENT}={TOKEN_KEYS}"
+        selector = f"{MANAGED_SELECTOR},{COMPONENT}={TOKEN_KEYS}"
         for config_map in self._api.find(CONFIG_MAP, selector=selector, is_metadata_only=True).items:
-            if notes_in(config_map).get(KEYS_DIGEST) != digest and not meta(config_map).get("deletionTimestamp"):
+            if annotations_in(config_map).get(KEYS_DIGEST) != digest and not meta(config_map).get("deletionTimestamp"):
                 # The cluster may have just been deleted.
-                with suppress(Missing):
+                with suppress(ObjectMissing):
                     self._api.merge(CONFIG_MAP, str(meta(config_map)["namespace"]), name_in(config_map), change)
 
 
-def write_register(api: Api, record: Mapping[str, Any]) -> None:
+def write_region_record(api: Api, record: Mapping[str, Any]) -> None:
     """Replace the region record. The part that references the others is written last, then old parts are deleted."""
     packed = base64.b64encode(gzip.compress(json.dumps(record).encode(), mtime=0)).decode()
     version = digest_of(packed)
     parts = [packed[start : start + MAX_PART_BYTES] for start in range(0, len(packed), MAX_PART_BYTES)]
-    previous = api.get(CONFIG_MAP, SYSTEM, REGISTER)
+    previous = api.get(CONFIG_MAP, SYSTEM, REGION_RECORD)
     for number, part in reversed(list(enumerate(parts))):
         annotations = {_VERSION: version, _PARTS: str(len(parts))}
         ensure_config_map(api, _part_name(version, number), {_CONTENT: part}, annotations)
-    if previous is not None and notes_in(previous).get(_VERSION) != version:
+    if previous is not None and annotations_in(previous).get(_VERSION) != version:
         for name in list(_other_parts(previous)):
             if old := api.get(CONFIG_MAP, SYSTEM, name):
                 api.delete(CONFIG_MAP, SYSTEM, name, uid=str(meta(old)["uid"]))
 
 
-def read_register(api: Api) -> Mapping[str, Any]:
+def read_region_record(api: Api) -> Mapping[str, Any]:
     """Return the region record, or {} if none was written.
 
     Raises:
         RegionUnreachable: the record is damaged or incomplete.
     """
-    first = api.get(CONFIG_MAP, SYSTEM, REGISTER)
+    first = api.get(CONFIG_MAP, SYSTEM, REGION_RECORD)
     if first is None:
         return {}
     parts = [first, *(api.get(CONFIG_MAP, SYSTEM, name) or {} for name in _other_parts(first))]
@@ -145,9 +145,9 @@ def read_register(api: Api) -> Mapping[str, Any]:
 
 
 def _other_parts(first: Object) -> Iterator[str]:
-    version, count = notes_in(first).get(_VERSION, ""), int(notes_in(first).get(_PARTS, 1))
+    version, count = annotations_in(first).get(_VERSION, ""), int(annotations_in(first).get(_PARTS, 1))
     return (_part_name(version, number) for number in range(1, count))
 
 
 def _part_name(version: str, number: int) -> str:
-    return REGISTER if number == 0 else f"{REGISTER}-{version}-{number}"
+    return REGION_RECORD if number == 0 else f"{REGION_RECORD}-{version}-{number}"

@@ -19,22 +19,22 @@ from dataclasses import dataclass, field
 from uuid import UUID
 
 from common.errors import Permanent, Temporary
-from provisioning.backends.kubernetes.api import SILENCE_SECONDS, WATCH_SECONDS, Api
-from provisioning.backends.kubernetes.errors import Expired
-from provisioning.backends.kubernetes.kinds import CLAIM, NAMESPACE, POD, Kind, Object, meta, notes_in
-from provisioning.backends.kubernetes.names import CLUSTER, EPOCH, REMOVING, cluster_of
+from provisioning.backends.kubernetes.api import WATCH_IDLE_SECONDS, WATCH_SECONDS, Api
+from provisioning.backends.kubernetes.errors import VersionExpired
+from provisioning.backends.kubernetes.kinds import CLAIM, NAMESPACE, POD, Kind, Object, annotations_in, meta
+from provisioning.backends.kubernetes.names import CLUSTER, FENCING_TOKEN, REMOVING, cluster_of
 from provisioning.errors import RegionUnreachable
 
 logger = logging.getLogger(__name__)
 
 # Watched in addition to the kinds that the chart renders.
-ALWAYS = (NAMESPACE, POD, CLAIM)
+ALWAYS_WATCHED = (NAMESPACE, POD, CLAIM)
 # A cluster's changes come in bursts: a first start causes about twenty within a second.
-SETTLE_SECONDS = 0.1
+DEBOUNCE_SECONDS = 0.1
 RETRY_SECONDS = 1.0
 MAX_RETRY_SECONDS = 30.0
 # How soon the caller learns that contact with the region was established or lost.
-HEARING_SECONDS = 5.0
+REPORT_AGE_SECONDS = 5.0
 # Without jitter, all reflectors would list at the same moment after the region restarts.
 JITTER_SECONDS = 2.0
 
@@ -50,9 +50,9 @@ class Reflector:
 
     api: Api
     kind: Kind
-    told: queue.SimpleQueue[UUID | BaseException]
-    going: set[UUID]
-    heard_at: float = -math.inf
+    changes: queue.SimpleQueue[UUID | BaseException]
+    terminating: set[UUID]
+    last_contact_at: float = -math.inf
     _known: dict[str, tuple[str, UUID]] = field(default_factory=dict)
     _version: str = ""
 
@@ -61,7 +61,7 @@ class Reflector:
         try:
             self._follow(stopped)
         except BaseException as error:  # noqa: BLE001 - error boundary: a failed reflector must stop the watch
-            self.told.put(error)
+            self.changes.put(error)
 
     def _follow(self, stopped: threading.Event) -> None:
         pause = RETRY_SECONDS
@@ -71,7 +71,7 @@ class Reflector:
                     self._list()
                 self._watch(stopped)
                 pause = RETRY_SECONDS
-            except Expired:
+            except VersionExpired:
                 self._version = ""
                 stopped.wait(random.uniform(0, JITTER_SECONDS))  # noqa: S311
             except Temporary as error:
@@ -86,28 +86,28 @@ class Reflector:
             self._record(obj)
         for uid, (version, cluster_id) in self._known.items():
             if before.pop(uid, ("", None))[0] != version:
-                self.told.put(cluster_id)
+                self.changes.put(cluster_id)
         for _, cluster_id in before.values():
-            self.told.put(cluster_id)
+            self.changes.put(cluster_id)
             if self.kind is NAMESPACE:
-                self.going.discard(cluster_id)
-        self._version, self.heard_at = listing.resource_version, time.monotonic()
+                self.terminating.discard(cluster_id)
+        self._version, self.last_contact_at = listing.resource_version, time.monotonic()
 
     def _watch(self, stopped: threading.Event) -> None:
         opened_at = time.monotonic()
         for event, obj in self.api.watch(self.kind, CLUSTER, self._version):
             if stopped.is_set():
                 return
-            self.heard_at = time.monotonic()
+            self.last_contact_at = time.monotonic()
             self._version = str(meta(obj).get("resourceVersion", self._version))
             if event == "BOOKMARK":
                 continue
             cluster_id = self._forget(obj) if event == "DELETED" else self._record(obj)
-            if cluster_id is not None and (self.kind is NAMESPACE or cluster_id not in self.going):
-                self.told.put(cluster_id)
+            if cluster_id is not None and (self.kind is NAMESPACE or cluster_id not in self.terminating):
+                self.changes.put(cluster_id)
         # A watch that ran until its timeout counts as contact. One that a proxy closed immediately does not.
         if time.monotonic() - opened_at >= WATCH_SECONDS / 2:
-            self.heard_at = time.monotonic()
+            self.last_contact_at = time.monotonic()
 
     def _record(self, obj: Object) -> UUID | None:
         """Record an object. Return its cluster id, or None if nothing relevant changed."""
@@ -115,7 +115,7 @@ class Reflector:
         if cluster_id is None:
             return None
         if self.kind is NAMESPACE and meta(obj).get("deletionTimestamp"):
-            self.going.add(cluster_id)
+            self.terminating.add(cluster_id)
         fingerprint = _fingerprint(obj), cluster_id
         is_changed = self._known.get(uid) != fingerprint
         self._known[uid] = fingerprint
@@ -125,7 +125,7 @@ class Reflector:
         self._known.pop(str(meta(obj)["uid"]), None)
         cluster_id = cluster_of(obj)
         if self.kind is NAMESPACE and cluster_id is not None:
-            self.going.discard(cluster_id)
+            self.terminating.discard(cluster_id)
         return cluster_id
 
 
@@ -137,15 +137,15 @@ def _fingerprint(obj: Object) -> str:
     action, and with a hundred concurrent deletions each cluster would be observed several times a second.
     """
     metadata = meta(obj)
-    if EPOCH not in notes_in(obj):
+    if FENCING_TOKEN not in annotations_in(obj):
         return str(metadata.get("resourceVersion", ""))
-    others = {name: value for name, value in notes_in(obj).items() if name not in (EPOCH, REMOVING)}
-    is_deleted_externally = "deletionTimestamp" in metadata and REMOVING not in notes_in(obj)
+    others = {name: value for name, value in annotations_in(obj).items() if name not in (FENCING_TOKEN, REMOVING)}
+    is_deleted_externally = "deletionTimestamp" in metadata and REMOVING not in annotations_in(obj)
     relevant = [metadata.get("labels"), others, is_deleted_externally, metadata.get("finalizers")]
     return json.dumps(relevant, sort_keys=True)
 
 
-class Watch:
+class KubernetesWatch:
     """Watches one region. Not thread-safe."""
 
     def __init__(self, api: Api, kinds: tuple[Kind, ...], report_age: Callable[[float], None]) -> None:
@@ -175,21 +175,21 @@ class Watch:
     def ages_seconds(self) -> Mapping[str, float]:
         """The time since each reflector's last contact with the region. Infinite until its first list."""
         now = time.monotonic()
-        return {reflector.kind.plural: now - reflector.heard_at for reflector in self._reflectors}
+        return {reflector.kind.plural: now - reflector.last_contact_at for reflector in self._reflectors}
 
     @property
     def age_seconds(self) -> float:
         """The highest age of any reflector, or infinity once that reaches the idle timeout."""
         oldest = max(self.ages_seconds.values())
-        return oldest if oldest < SILENCE_SECONDS else math.inf
+        return oldest if oldest < WATCH_IDLE_SECONDS else math.inf
 
     def _next_batch(self) -> Generator[UUID, None, None]:
         """Wait briefly for a batch of changes and yield each cluster id once."""
         try:
-            batch = [self._changes.get(timeout=HEARING_SECONDS)]
+            batch = [self._changes.get(timeout=REPORT_AGE_SECONDS)]
         except queue.Empty:
             return
-        self._stopped.wait(SETTLE_SECONDS)
+        self._stopped.wait(DEBOUNCE_SECONDS)
         while not self._changes.empty():
             batch.append(self._changes.get())
         yield from dict.fromkeys(item for item in batch if isinstance(item, UUID))

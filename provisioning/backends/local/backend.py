@@ -9,19 +9,19 @@ from typing import Any, NoReturn
 from uuid import UUID
 
 from common.errors import Permanent
-from provisioning.backends.base import Find
-from provisioning.backends.engine.store import TURN_TIMEOUT, BackupStore, Store
-from provisioning.backends.local import admission, ending, fence
-from provisioning.backends.local.door import node_of
-from provisioning.backends.local.files import on_disk, read_json, write_json, write_whole
+from provisioning.backends.base import FoundCluster
+from provisioning.backends.engine.store import RECONCILE_TIMEOUT, BackupStore, StoreClient
+from provisioning.backends.local import capacity, fence, stopping
+from provisioning.backends.local.client import node_of
+from provisioning.backends.local.files import read_json, translate_os_errors, write_atomically, write_json
 from provisioning.backends.local.former import LocalFormerEngines
-from provisioning.backends.local.inventory import list_belongings, take_inventory
+from provisioning.backends.local.inventory import describe_resources, take_inventory
 from provisioning.backends.local.layout import RegionFolder
 from provisioning.backends.local.observing import observe_node
-from provisioning.backends.local.record import running
+from provisioning.backends.local.record import find_running
 from provisioning.backends.local.settings import LocalSettings
-from provisioning.backends.local.starting import Start, write_card
-from provisioning.backends.local.watch import Watch
+from provisioning.backends.local.starting import EngineStarter, write_manifest
+from provisioning.backends.local.watch import LocalWatch
 from provisioning.errors import RegionUnreachable, ReleaseUnavailable
 from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ReleaseState
 
@@ -34,7 +34,7 @@ class LocalBackend:
         self._region = RegionFolder(settings.region_home)
         self.former = LocalFormerEngines(self._region, self._require_region)
 
-    @on_disk()
+    @translate_os_errors()
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
         """See `ClusterBackend`. Reads three small files, and queries the node only if no watch process runs.
 
@@ -60,15 +60,15 @@ class LocalBackend:
         if missing := self._explain_missing(release):
             raise ReleaseUnavailable(missing)
 
-    @on_disk()
+    @translate_os_errors()
     def check_move(self, desired: DesiredCluster) -> None:
         """See `ClusterBackend`. Raises `ReleaseUnavailable` or `NoCapacity`."""
         self._require_region()
         self.prepare(desired.release)
-        admission.require_room_for_move(desired, self._region, self._settings)
+        capacity.check_capacity_for_move(desired, self._region, self._settings)
 
-    @on_disk()
-    def start(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
+    @translate_os_errors()
+    def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`. A running engine is not touched, whatever its configuration.
 
         Raises:
@@ -78,38 +78,38 @@ class LocalBackend:
         """
         self._require_region()
         self.prepare(desired.release)
-        if desired.size.brokers > 1 or desired.size.partitions > 1:
+        if desired.size.nodes > 1 or desired.size.partitions > 1:
             _reject_multi_node()
         cluster = self._region.cluster(desired.cluster_id)
-        with fence.held(cluster, epoch):
-            if nodes and running(cluster) is None:
-                Start(desired, cluster, self._region, self._settings, epoch).run()
+        with fence.acquire(cluster, fencing_token):
+            if nodes and find_running(cluster) is None:
+                EngineStarter(desired, cluster, self._region, self._settings, fencing_token).run()
 
-    @on_disk()
-    def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
+    @translate_os_errors()
+    def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`. The grace period is `STOP_GRACE_SECONDS` from the first call."""
         self._require_region()
         cluster = self._region.cluster(desired.cluster_id)
-        with fence.held(cluster, epoch):
+        with fence.acquire(cluster, fencing_token):
             if cluster.path.exists():
-                write_card(desired, cluster)
+                write_manifest(desired, cluster)
             if nodes:
-                ending.ask_to_stop(cluster)
+                stopping.request_stop(cluster)
 
-    def rescale(self, desired: DesiredCluster, *, epoch: int) -> None:
+    def rescale(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         _reject_multi_node()
 
-    def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, epoch: int) -> None:
+    def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         _reject_multi_node()
 
-    def rebalance(self, desired: DesiredCluster, *, epoch: int) -> None:
+    def rebalance(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         _reject_multi_node()
 
-    @on_disk()
-    def back_up(self, desired: DesiredCluster, *, epoch: int) -> None:
+    @translate_os_errors()
+    def back_up(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`.
 
         Raises:
@@ -118,33 +118,33 @@ class LocalBackend:
         """
         assert desired.backup is not None
         self._require_region()
-        Store(self._require_store(), TURN_TIMEOUT).provide_bucket()
+        StoreClient(self._require_store(), RECONCILE_TIMEOUT).ensure_bucket()
         cluster = self._region.cluster(desired.cluster_id)
-        with fence.held(cluster, epoch):
+        with fence.acquire(cluster, fencing_token):
             node_of(cluster).back_up(desired.backup)
 
-    @on_disk()
-    def restore(self, desired: DesiredCluster, *, epoch: int) -> None:
+    @translate_os_errors()
+    def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`. A stopped node is started and fetches the data first. Raises like `start`."""
         self._require_region()
         self._require_store()
         cluster = self._region.cluster(desired.cluster_id)
-        with fence.held(cluster, epoch):
-            if (record := running(cluster)) is not None and not record.has_data(desired.data):
+        with fence.acquire(cluster, fencing_token):
+            if (record := find_running(cluster)) is not None and not record.has_data(desired.data):
                 node_of(cluster).restore(desired.data)
         if record is None:
-            self.start(desired, desired.nodes, epoch=epoch)
+            self.start(desired, desired.node_ids, fencing_token=fencing_token)
 
-    @on_disk()
-    def let_go(self, desired: DesiredCluster, *, epoch: int) -> None:
+    @translate_os_errors()
+    def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         self._require_region()
         cluster = self._region.cluster(desired.cluster_id)
-        with fence.held(cluster, epoch):
+        with fence.acquire(cluster, fencing_token):
             node_of(cluster).delete_previous()
 
-    @on_disk()
-    def delete(self, cluster_id: UUID, *, epoch: int) -> bool:
+    @translate_os_errors()
+    def delete(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """See `ClusterBackend`. Kills the process, since its data is deleted anyway.
 
         Raises:
@@ -152,18 +152,18 @@ class LocalBackend:
         """
         self._require_region()
         cluster = self._region.cluster(cluster_id)
-        with fence.held(cluster, epoch):
-            self.former.end_helpers(cluster_id)
+        with fence.acquire(cluster, fencing_token):
+            self.former.kill_extra_processes(cluster_id)
             for folder in self._region.folders(cluster_id):
-                ending.end_by_force(folder)
-                ending.remove_cluster(folder, self._region)
+                stopping.kill_cluster(folder)
+                stopping.remove_cluster(folder, self._region)
         return True
 
-    def belongings(self, cluster_id: UUID) -> Sequence[str]:
+    def list_resources(self, cluster_id: UUID) -> Sequence[str]:
         """See `ClusterBackend`."""
         self._require_region()
-        with on_disk():
-            return tuple(list_belongings(self._region, cluster_id))
+        with translate_os_errors():
+            return tuple(describe_resources(self._region, cluster_id))
 
     def drop_backup(self, backup: BackupRef) -> bool:
         """See `ClusterBackend`.
@@ -172,38 +172,38 @@ class LocalBackend:
             Permanent: the region has no store.
             Temporary: the store does not respond or denies access.
         """
-        return Store(self._require_store()).remove(backup)
+        return StoreClient(self._require_store()).remove(backup)
 
-    @on_disk()
+    @translate_os_errors()
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
         """See `ClusterBackend`. Writes only when the keys differ."""
         self._require_region()
         content = json.dumps(jwks, sort_keys=True).encode()
         if not self._region.keys.exists() or self._region.keys.read_bytes() != content:
-            write_whole(self._region.keys, content, mode=0o644)
+            write_atomically(self._region.keys, content, mode=0o644)
 
-    @on_disk()
-    def write_register(self, register: Mapping[str, Any]) -> None:
+    @translate_os_errors()
+    def write_region_record(self, record: Mapping[str, Any]) -> None:
         """See `ClusterBackend`. Flushes the record to disk."""
         self._require_region()
-        write_json(self._region.register, register, is_durable=True)
+        write_json(self._region.region_record, record, is_durable=True)
 
-    @on_disk()
-    def read_register(self) -> Mapping[str, Any]:
+    @translate_os_errors()
+    def read_region_record(self) -> Mapping[str, Any]:
         """See `ClusterBackend`."""
         self._require_region()
-        return read_json(self._region.register)
+        return read_json(self._region.region_record)
 
-    def inventory(self) -> Iterator[Find]:
+    def inventory(self) -> Iterator[FoundCluster]:
         """See `ClusterBackend`. Scans the open files of every process, and queries the store once."""
         self._require_region()
-        with on_disk():
-            yield from take_inventory(self._region, Store(self._settings.store) if self._settings.store else None)
+        with translate_os_errors():
+            yield from take_inventory(self._region, StoreClient(self._settings.store) if self._settings.store else None)
 
-    def changes(self, hears: Callable[[float], None]) -> Generator[UUID, None, None]:
+    def changes(self, report_age: Callable[[float], None]) -> Generator[UUID, None, None]:
         """See `ClusterBackend`. The generator may be closed. One process per region is enough."""
         self._require_region()
-        return Watch(self._region, hears).run()
+        return LocalWatch(self._region, report_age).run()
 
     def _explain_missing(self, release: DesiredRelease) -> str:
         """Return an error message if the release is not installed, otherwise an empty string."""

@@ -19,13 +19,13 @@ from provisioning.errors import RegionUnreachable
 # A lock is held for one engine start at most. A caller that times out retries in a later reconciliation.
 LOCK_WAIT_SECONDS = 3.0
 LOCK_POLL_SECONDS = 0.05
-LOG_PART_BYTES = 65536
+LOG_TAIL_BYTES = 65536
 # Errors from a full, read-only or broken disk.
 DISK_ERRORS = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO})
 
 
 @contextmanager
-def on_disk() -> Iterator[None]:
+def translate_os_errors() -> Iterator[None]:
     """Convert any `OSError` in a backend call to `RegionUnreachable`, so that the call is retried."""
     try:
         yield
@@ -37,7 +37,7 @@ def on_disk() -> Iterator[None]:
         ) from error
 
 
-def write_whole(path: Path, content: bytes, *, mode: int = 0o600, owner: tuple[int, int] | None = None) -> None:
+def write_atomically(path: Path, content: bytes, *, mode: int = 0o600, owner: tuple[int, int] | None = None) -> None:
     """Replace a file so that readers see either the old or the new content.
 
     There is no fsync, so a new file may be empty after a power failure. Readers treat an empty file as missing.
@@ -57,7 +57,7 @@ def write_whole(path: Path, content: bytes, *, mode: int = 0o600, owner: tuple[i
 
 def write_json(path: Path, content: Mapping[str, Any], *, is_durable: bool = False) -> None:
     """Replace a JSON file atomically. With `is_durable`, also fsync it so that it survives a power failure."""
-    write_whole(path, json.dumps(content).encode())
+    write_atomically(path, json.dumps(content).encode())
     if is_durable:
         for written in (path, path.parent):
             _flush(written)
@@ -68,8 +68,8 @@ def tail(path: Path) -> bytes:
     with suppress(OSError):
         descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW)
         with os.fdopen(descriptor, "rb") as file:
-            file.seek(max(0, os.fstat(descriptor).st_size - LOG_PART_BYTES))
-            return file.read(LOG_PART_BYTES)
+            file.seek(max(0, os.fstat(descriptor).st_size - LOG_TAIL_BYTES))
+            return file.read(LOG_TAIL_BYTES)
     return b""
 
 
@@ -107,7 +107,7 @@ def read_json(path: Path) -> dict[str, Any]:
 
 
 @contextmanager
-def exclusive(path: Path, *, wait_seconds: float = LOCK_WAIT_SECONDS) -> Iterator[int]:
+def exclusive_lock(path: Path, *, wait_seconds: float = LOCK_WAIT_SECONDS) -> Iterator[int]:
     """Lock a file and yield its descriptor. The kernel releases the lock if the process exits.
 
     Raises:

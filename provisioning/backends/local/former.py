@@ -19,12 +19,12 @@ from pathlib import Path
 from uuid import UUID
 
 from provisioning.backends.former import FormerEngine
-from provisioning.backends.local import ending, fence
-from provisioning.backends.local.admission import read_ports
-from provisioning.backends.local.files import on_disk, read_json, write_json
+from provisioning.backends.local import fence, stopping
+from provisioning.backends.local.capacity import read_ports
+from provisioning.backends.local.files import read_json, translate_os_errors, write_json
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
-from provisioning.backends.local.process import Identity, find_all_holders
-from provisioning.backends.local.record import is_left_alone
+from provisioning.backends.local.process import ProcessId, find_all_holders
+from provisioning.backends.local.record import is_unmanaged
 from provisioning.errors import RegionUnreachable
 from provisioning.spec import STOP_GRACE_SECONDS
 
@@ -36,24 +36,24 @@ class LocalFormerEngines:
     region: RegionFolder
     require_region: Callable[[], None]
 
-    @on_disk()
-    def look(self, cluster_id: UUID) -> FormerEngine:
+    @translate_os_errors()
+    def observe(self, cluster_id: UUID) -> FormerEngine:
         """See `FormerEngines`. Reads a few small files."""
         self.require_region()
         folder = self.region.original(cluster_id)
         has_successor = self.region.successor(cluster_id).data_marker.exists()
-        if not is_left_alone(folder):
+        if not is_unmanaged(folder):
             return FormerEngine(has_successor=has_successor)
         processes, is_complete = _read_processes(folder)
         is_running = bool(processes or (not is_complete and self._find_lock_holders(cluster_id)))
         return FormerEngine(is_running, (f"Folder {folder.path}",), has_successor)
 
-    @on_disk()
-    def stop(self, cluster_id: UUID, *, epoch: int) -> bool:
+    @translate_os_errors()
+    def stop(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """See `FormerEngines`. Kills the processes once `STOP_GRACE_SECONDS` have passed since the first call."""
         self.require_region()
         folder = self.region.original(cluster_id)
-        with fence.held(folder, epoch):
+        with fence.acquire(folder, fencing_token):
             if _has_managed_engine(folder):
                 return True
             if processes := self._find_processes(folder):
@@ -65,25 +65,25 @@ class LocalFormerEngines:
             _stopping_file(folder).unlink(missing_ok=True)
         return True
 
-    @on_disk()
-    def delete_data(self, cluster_id: UUID, *, epoch: int) -> bool:
+    @translate_os_errors()
+    def delete_data(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """See `FormerEngines`."""
         self.require_region()
         folder = self.region.original(cluster_id)
-        with fence.held(folder, epoch):
+        with fence.acquire(folder, fencing_token):
             if _has_managed_engine(folder):
                 return True
             if self._find_processes(folder):
                 return False
-            ending.remove_cluster(folder, self.region)
+            stopping.remove_cluster(folder, self.region)
         return True
 
-    def end_helpers(self, cluster_id: UUID) -> None:
+    def kill_extra_processes(self, cluster_id: UUID) -> None:
         """Kill additional nodes, the proxy and the restore program. The caller holds the fence for a deletion."""
         folder = self.region.original(cluster_id)
         for lock in self._locks(cluster_id):
             if lock != folder.lock:
-                ending.free_lock(lock)
+                stopping.kill_lock_holders(lock)
                 lock.unlink()
         _stopping_file(folder).unlink(missing_ok=True)
 
@@ -98,28 +98,28 @@ class LocalFormerEngines:
         if (ports := proxy or read_ports(folder.ports)) is not None:
             write_json(successor.ports, {"first": ports.first}, is_durable=True)
 
-    def _find_processes(self, folder: ClusterFolder) -> set[Identity]:
+    def _find_processes(self, folder: ClusterFolder) -> set[ProcessId]:
         return _read_processes(folder)[0] | self._find_lock_holders(folder.cluster_id)
 
-    def _find_lock_holders(self, cluster_id: UUID) -> set[Identity]:
+    def _find_lock_holders(self, cluster_id: UUID) -> set[ProcessId]:
         """Return the holders of the former engine's locks. Scans every process on the machine."""
         return {holder for holders in find_all_holders(self._locks(cluster_id)).values() for holder in holders}
 
     def _locks(self, cluster_id: UUID) -> set[Path]:
-        return set(self.region.guards.glob(f"{cluster_id}*.lock")) - {self.region.successor(cluster_id).lock}
+        return set(self.region.locks.glob(f"{cluster_id}*.lock")) - {self.region.successor(cluster_id).lock}
 
 
 def _has_managed_engine(folder: ClusterFolder) -> bool:
-    return folder.path.exists() and not is_left_alone(folder)
+    return folder.path.exists() and not is_unmanaged(folder)
 
 
-def _read_processes(folder: ClusterFolder) -> tuple[set[Identity], bool]:
+def _read_processes(folder: ClusterFolder) -> tuple[set[ProcessId], bool]:
     """Return the recorded processes that are running, and whether every record could be read."""
     directories = (folder.path, folder.path / "entrance", *folder.path.glob("broker-*"))
     processes, is_complete = set(), True
     for directory in directories:
         try:
-            process = Identity.from_record(read_json(directory / folder.record.name))
+            process = ProcessId.from_record(read_json(directory / folder.record.name))
         except RegionUnreachable:
             is_complete = False
             continue
@@ -129,7 +129,7 @@ def _read_processes(folder: ClusterFolder) -> tuple[set[Identity], bool]:
 
 
 def _stopping_file(folder: ClusterFolder) -> Path:
-    return folder.guards / f"{folder.cluster_id}.stopping"
+    return folder.locks / f"{folder.cluster_id}.stopping"
 
 
 def _stopping_seconds(folder: ClusterFolder) -> float:

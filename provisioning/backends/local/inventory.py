@@ -14,14 +14,14 @@ from pathlib import Path
 from uuid import UUID
 
 from common.errors import Temporary
-from provisioning.backends.base import Find
+from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.names import parse_id
-from provisioning.backends.engine.store import Store
+from provisioning.backends.engine.store import StoreClient
 from provisioning.backends.local import fence
-from provisioning.backends.local.admission import MAX_COUNTED_FILES, read_ports, used_mib
+from provisioning.backends.local.capacity import MAX_COUNTED_FILES, read_ports, used_mib
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.process import find_all_holders
-from provisioning.backends.local.record import read_card
+from provisioning.backends.local.record import read_manifest
 from provisioning.errors import RegionUnreachable
 
 logger = logging.getLogger(__name__)
@@ -40,7 +40,7 @@ class _FoundResources:
             self.since = since if self.since is None else min(self.since, since)
 
 
-def take_inventory(region: RegionFolder, store: Store | None) -> Iterator[Find]:
+def take_inventory(region: RegionFolder, store: StoreClient | None) -> Iterator[FoundCluster]:
     """Yield each cluster that has resources in the region. Scans every accessible process."""
     found: defaultdict[UUID, _FoundResources] = defaultdict(_FoundResources)
     _find_folders(region, found)
@@ -49,11 +49,11 @@ def take_inventory(region: RegionFolder, store: Store | None) -> Iterator[Find]:
     for cluster_id, parts in sorted(found.items()):
         cluster = region.cluster(cluster_id)
         since = datetime.fromtimestamp(parts.since, UTC) if parts.since is not None else None
-        manifest = read_card(cluster) or read_card(region.original(cluster_id))
-        yield Find(cluster_id, manifest, tuple(parts.descriptions), since, fence.highest(cluster))
+        manifest = read_manifest(cluster) or read_manifest(region.original(cluster_id))
+        yield FoundCluster(cluster_id, manifest, tuple(parts.descriptions), since, fence.highest_token(cluster))
 
 
-def list_belongings(region: RegionFolder, cluster_id: UUID) -> Iterator[str]:
+def describe_resources(region: RegionFolder, cluster_id: UUID) -> Iterator[str]:
     """Yield a customer-facing description of each resource of a cluster. Scans every accessible process."""
     cluster = region.cluster(cluster_id)
     for folder in region.folders(cluster_id):
@@ -109,7 +109,7 @@ def _pids(region: RegionFolder) -> defaultdict[UUID, set[int]]:
     pids: defaultdict[UUID, set[int]] = defaultdict(set)
     for pid, cluster_id in _pids_by_cwd(region):
         pids[cluster_id].add(pid)
-    for lock, holders in find_all_holders(region.guards.glob("*.lock")).items():
+    for lock, holders in find_all_holders(region.locks.glob("*.lock")).items():
         owner = parse_id(lock.name.split(".")[0])
         if owner is not None:
             pids[owner] |= {holder.pid for holder in holders}
@@ -145,7 +145,7 @@ def _started_at(pid: int) -> float | None:
         return None
 
 
-def _find_backups(store: Store | None, found: defaultdict[UUID, _FoundResources]) -> None:
+def _find_backups(store: StoreClient | None, found: defaultdict[UUID, _FoundResources]) -> None:
     """Add the clusters that have backups. An unreachable store must not fail the rest of the inventory."""
     if store is None:
         return

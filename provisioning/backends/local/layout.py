@@ -16,7 +16,7 @@ SUCCESSOR_SUFFIX = ".v1"
 
 
 @dataclass(frozen=True, slots=True)
-class Ports:
+class PortBlock:
     """A cluster's consecutive ports. Clients use the first; the others are reserved."""
 
     first: int
@@ -36,7 +36,7 @@ class ClusterFolder:
 
     cluster_id: uuid.UUID
     path: Path
-    guards: Path
+    locks: Path
 
     @property
     def data(self) -> Path:
@@ -74,7 +74,7 @@ class ClusterFolder:
         return self.path / "tls"
 
     @property
-    def card(self) -> Path:
+    def manifest(self) -> Path:
         """The cluster manifest, used if the database row is lost."""
         return self.path / "card.json"
 
@@ -94,11 +94,11 @@ class ClusterFolder:
     @property
     def lock(self) -> Path:
         """Held by the running engine. Like the fence file, it outlives the cluster."""
-        return self.guards / f"{self.path.name}.lock"
+        return self.locks / f"{self.path.name}.lock"
 
     @property
     def fence(self) -> Path:
-        return self.guards / f"{self.cluster_id}.fence"
+        return self.locks / f"{self.cluster_id}.fence"
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,7 +112,7 @@ class RegionFolder:
         return self.path / "engines"
 
     @property
-    def guards(self) -> Path:
+    def locks(self) -> Path:
         return self.path / "guards"
 
     @property
@@ -120,7 +120,7 @@ class RegionFolder:
         return self.path / "trash"
 
     @property
-    def register(self) -> Path:
+    def region_record(self) -> Path:
         """The region record, used to detect a stale database."""
         return self.path / "register.json"
 
@@ -135,8 +135,8 @@ class RegionFolder:
         return self.issuer / "protocol" / "openid-connect" / "certs"
 
     @property
-    def admission_lock(self) -> Path:
-        return self.guards / "admission.lock"
+    def capacity_lock(self) -> Path:
+        return self.locks / "admission.lock"
 
     def cluster(self, cluster_id: uuid.UUID) -> ClusterFolder:
         """Return the folder in use.
@@ -148,11 +148,11 @@ class RegionFolder:
 
     def original(self, cluster_id: uuid.UUID) -> ClusterFolder:
         """Return the folder that a cluster was created in."""
-        return ClusterFolder(cluster_id, self.engines / str(cluster_id), self.guards)
+        return ClusterFolder(cluster_id, self.engines / str(cluster_id), self.locks)
 
     def successor(self, cluster_id: uuid.UUID) -> ClusterFolder:
         """Return the folder that a cluster uses after its former engine has stopped."""
-        return ClusterFolder(cluster_id, self.engines / f"{cluster_id}{SUCCESSOR_SUFFIX}", self.guards)
+        return ClusterFolder(cluster_id, self.engines / f"{cluster_id}{SUCCESSOR_SUFFIX}", self.locks)
 
     def folders(self, cluster_id: uuid.UUID) -> list[ClusterFolder]:
         """Return both folders that a cluster may have, whether or not they exist."""
@@ -163,7 +163,7 @@ class RegionFolder:
         ids = {parse_id(path.name.removesuffix(SUCCESSOR_SUFFIX)) for path in self.engines.iterdir()}
         return map(self.cluster, sorted(cluster_id for cluster_id in ids if cluster_id is not None))
 
-    def notes(self, name: str) -> Iterator[Path]:
+    def state_files(self, name: str) -> Iterator[Path]:
         """Yield every state file with this name. Former engines have one per process, in subfolders."""
         for pattern in (f"*/{name}", f"*/*/{name}"):
             yield from sorted(self.engines.glob(pattern))
@@ -182,7 +182,7 @@ def create_region(region_home: Path) -> None:
     region = RegionFolder(region_home)
     # Engines run as another user and must pass through to their own folder, whose mode keeps others out.
     region_home.mkdir(mode=0o755, parents=True, exist_ok=True)
-    modes = {region.engines: 0o711, region.issuer: 0o755, region.guards: 0o700, region.trash: 0o700}
+    modes = {region.engines: 0o711, region.issuer: 0o755, region.locks: 0o700, region.trash: 0o700}
     for folder, mode in modes.items():
         folder.mkdir(exist_ok=True)
         folder.chmod(mode)

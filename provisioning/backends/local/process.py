@@ -19,7 +19,7 @@ BYTES_PER_MIB = 1024 * 1024
 
 
 @dataclass(frozen=True, slots=True)
-class Identity:
+class ProcessId:
     """Identifies a process by pid, start time (clock ticks since boot) and boot id."""
 
     pid: int
@@ -27,7 +27,7 @@ class Identity:
     boot_id: str
 
     @classmethod
-    def from_record(cls, record: Mapping[str, Any]) -> Identity | None:
+    def from_record(cls, record: Mapping[str, Any]) -> ProcessId | None:
         """Return the process id in a state file's content, or None if there is none."""
         try:
             return cls(int(record["pid"]), int(record["start_time"]), str(record["boot_id"]))
@@ -101,30 +101,30 @@ class Identity:
         return pages * os.sysconf("SC_PAGE_SIZE") // BYTES_PER_MIB
 
 
-def identity_of(pid: int) -> Identity | None:
+def process_id_of(pid: int) -> ProcessId | None:
     stat = _stat_of(pid)
-    return None if stat is None else Identity(pid, int(stat[START_TIME]), read_boot_id())
+    return None if stat is None else ProcessId(pid, int(stat[START_TIME]), read_boot_id())
 
 
-def find_holders(path: Path) -> list[Identity]:
+def find_holders(path: Path) -> list[ProcessId]:
     """Return the other processes that hold a file's lock. Scans every accessible process."""
     return find_all_holders([path]).get(path, [])
 
 
-def find_all_holders(paths: Iterable[Path]) -> dict[Path, list[Identity]]:
+def find_all_holders(paths: Iterable[Path]) -> dict[Path, list[ProcessId]]:
     """Return the lock holders of each file, in one scan of all processes.
 
     A process that only has the file open does not count. `/proc/locks` cannot be used: it names the launcher, which
     took the lock.
     """
     paths_by_inode = {(stat.st_dev, stat.st_ino): path for path in paths if (stat := _stat(path)) is not None}
-    holders: dict[Path, list[Identity]] = {}
+    holders: dict[Path, list[ProcessId]] = {}
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit() and int(entry.name) != os.getpid():
             held = _held_locks(entry, paths_by_inode)
-            holder = identity_of(int(entry.name)) if held else None
+            holder = process_id_of(int(entry.name)) if held else None
             for path in held if holder is not None else ():
-                holders.setdefault(path, []).append(cast("Identity", holder))
+                holders.setdefault(path, []).append(cast("ProcessId", holder))
     return holders
 
 

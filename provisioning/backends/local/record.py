@@ -9,8 +9,8 @@ from typing import Any
 
 from provisioning.backends.engine.node import EXITS, explain_exit, restore_from
 from provisioning.backends.local.files import read_json, tail, write_json
-from provisioning.backends.local.layout import ClusterFolder, Ports
-from provisioning.backends.local.process import Identity, read_boot_id
+from provisioning.backends.local.layout import ClusterFolder, PortBlock
+from provisioning.backends.local.process import ProcessId, read_boot_id
 from provisioning.errors import RegionUnreachable
 from provisioning.spec import DesiredData, is_managed
 
@@ -19,13 +19,13 @@ from provisioning.spec import DesiredData, is_managed
 class EngineRecord:
     """The id and configuration of the process that was last launched for a cluster."""
 
-    identity: Identity
+    process: ProcessId
     digest: str
     release: str
-    ports: Ports
+    ports: PortBlock
     starts: int
     last_exit: str
-    data_epoch: int
+    timeline: int
     restore_from: str
 
     @classmethod
@@ -36,7 +36,7 @@ class EngineRecord:
             RegionUnreachable: the record is damaged, so it is unknown whether an engine is running.
         """
         record = read_json(cluster.record)
-        process = Identity.from_record(record)
+        process = ProcessId.from_record(record)
         if process is None:
             return None
         try:
@@ -44,7 +44,7 @@ class EngineRecord:
                 process,
                 str(record["digest"]),
                 str(record["release"]),
-                Ports(int(record["ports"])),
+                PortBlock(int(record["ports"])),
                 int(record["starts"]),
                 str(record["last_exit"]),
                 int(record.get("data_epoch", 0)),
@@ -58,23 +58,23 @@ class EngineRecord:
             ) from error
 
     def is_running(self) -> bool:
-        return self.identity.is_alive()
+        return self.process.is_alive()
 
     def stopping_seconds(self, cluster: ClusterFolder) -> float | None:
         """Return the seconds since a stop was requested for this process, or None if none was."""
         state = read_json(cluster.stopping)
-        if Identity.from_record(state) != self.identity:
+        if ProcessId.from_record(state) != self.process:
             return None
         return max(0.0, time.monotonic() - float(state["at"]))
 
-    def note_stopping(self, cluster: ClusterFolder) -> None:
-        write_json(cluster.stopping, {**self.identity.to_record(), "at": time.monotonic()})
+    def mark_stopping(self, cluster: ClusterFolder) -> None:
+        write_json(cluster.stopping, {**self.process.to_record(), "at": time.monotonic()})
 
-    def explain_end(self, cluster: ClusterFolder) -> str:
+    def describe_exit(self, cluster: ClusterFolder) -> str:
         """Return why this process exited. After a requested stop, return the previous exit reason."""
         if self.stopping_seconds(cluster) is not None:
             return self.last_exit
-        if self.identity.boot_id != read_boot_id():
+        if self.process.boot_id != read_boot_id():
             return "The engine exited because the machine was restarted."
         fallback = (
             "it ran out of memory" if b"MemoryError" in tail(cluster.console) else "its process was killed or crashed"
@@ -83,7 +83,7 @@ class EngineRecord:
 
     def has_data(self, data: DesiredData) -> bool:
         """Return whether the process was started on this data."""
-        return (self.data_epoch, self.restore_from) == (data.epoch, restore_from(data))
+        return (self.timeline, self.restore_from) == (data.timeline, restore_from(data))
 
 
 def read_exit_status(cluster: ClusterFolder) -> int:
@@ -95,26 +95,26 @@ def read_exit_status(cluster: ClusterFolder) -> int:
     return next((status for status, (code, _) in EXITS.items() if f"[{code}]".encode() in output), 0)
 
 
-def running(cluster: ClusterFolder) -> EngineRecord | None:
+def find_running(cluster: ClusterFolder) -> EngineRecord | None:
     """Return the record of the cluster's running engine, or None. Raises like `EngineRecord.read`."""
     record = EngineRecord.read(cluster)
     return record if record is not None and record.is_running() else None
 
 
-def read_card(cluster: ClusterFolder) -> dict[str, Any]:
+def read_manifest(cluster: ClusterFolder) -> dict[str, Any]:
     """Return the cluster manifest, or {} if it cannot be read."""
     try:
-        return read_json(cluster.card)
+        return read_json(cluster.manifest)
     except RegionUnreachable:
         return {}
 
 
-def is_left_alone(cluster: ClusterFolder) -> bool:
+def is_unmanaged(cluster: ClusterFolder) -> bool:
     """Return whether the folder belongs to a release that Flowplane does not manage and must not touch.
 
     A folder that names no release also counts as unmanaged.
     """
-    states = [read_card(cluster)]
+    states = [read_manifest(cluster)]
     with suppress(RegionUnreachable):
         states.append(read_json(cluster.record))
     return cluster.path.exists() and not any(is_managed(str(state.get("release", ""))) for state in states)

@@ -16,9 +16,9 @@ from typing import Any
 from common.errors import Permanent
 from provisioning.backends.engine.node import restore_from
 from provisioning.backends.engine.tls import load_authority
-from provisioning.backends.local import admission
-from provisioning.backends.local.files import DISK_ERRORS, exclusive, read_json, write_json
-from provisioning.backends.local.layout import ClusterFolder, Ports, RegionFolder
+from provisioning.backends.local import capacity
+from provisioning.backends.local.files import DISK_ERRORS, exclusive_lock, read_json, write_json
+from provisioning.backends.local.layout import ClusterFolder, PortBlock, RegionFolder
 from provisioning.backends.local.observing import DATA_MISSING
 from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.settings import LocalSettings
@@ -28,18 +28,18 @@ from provisioning.spec import DesiredCluster
 
 LAUNCHER = Path(__file__).with_name("launch.py")
 # An exiting process releases its locks a few milliseconds later.
-ENDING_SECONDS = 1.0
+LOCK_RELEASE_SECONDS = 1.0
 
 
 @dataclass(frozen=True, slots=True)
-class Start:
+class EngineStarter:
     """Starts a cluster's engine once. The caller must hold the cluster's fence."""
 
     desired: DesiredCluster
     cluster: ClusterFolder
     region: RegionFolder
     settings: LocalSettings
-    epoch: int
+    fencing_token: int
 
     def run(self) -> None:
         """Start the engine, or raise before anything was started.
@@ -52,9 +52,9 @@ class Start:
         _require_account(self.settings.engine_user)
         self._refuse_lost_data()
         # The engine must be running before the next capacity check, or two engines could get the same resources.
-        with exclusive(self.region.admission_lock):
+        with exclusive_lock(self.region.capacity_lock):
             with self._holding_engine_lock():
-                ports = admission.admit(self.desired, self.cluster, self.region, self.settings)
+                ports = capacity.check_capacity(self.desired, self.cluster, self.region, self.settings)
                 self._prepare_files(ports)
             self._launch(ports)
 
@@ -80,12 +80,12 @@ class Start:
             yield
             return
         try:
-            with exclusive(self.cluster.lock, wait_seconds=ENDING_SECONDS):
+            with exclusive_lock(self.cluster.lock, wait_seconds=LOCK_RELEASE_SECONDS):
                 yield
         except RegionUnreachable as error:
             raise _unrecorded_engine_error() from error
 
-    def _prepare_files(self, ports: Ports) -> None:
+    def _prepare_files(self, ports: PortBlock) -> None:
         """Create the folders, manifest and certificate. Idempotent.
 
         Raises:
@@ -96,7 +96,7 @@ class Start:
         # The engine user may traverse these folders, but cannot change the state files in them.
         shared_owner = os.geteuid(), engine_owner[1]
         _make_folder(self.cluster.path, 0o750, shared_owner)
-        write_card(self.desired, self.cluster)
+        write_manifest(self.desired, self.cluster)
         _make_folder(self.cluster.tls, 0o750, shared_owner)
         names = list(dict.fromkeys(["localhost", self.settings.address, self.desired.host_name]))
         ensure_certificate(KeyPairFiles(self.cluster.tls), authority, names, owner=engine_owner)
@@ -108,7 +108,7 @@ class Start:
         if not self.cluster.data_marker.exists():
             write_json(self.cluster.data_marker, {"id": str(self.cluster.cluster_id)}, is_durable=True)
 
-    def _launch(self, ports: Ports) -> None:
+    def _launch(self, ports: PortBlock) -> None:
         run_launcher(
             {
                 "lock": str(self.cluster.lock),
@@ -123,12 +123,12 @@ class Start:
             }
         )
 
-    def _environment(self, ports: Ports) -> dict[str, str]:
+    def _environment(self, ports: PortBlock) -> dict[str, str]:
         """Return the node's whole environment. Nothing is inherited, so its only secret is the store's key."""
         files = KeyPairFiles(self.cluster.tls)
         settings = {
             "DATA": self.cluster.data,
-            "LISTEN": f"{admission.LOOPBACK}:{ports.grpc}",
+            "LISTEN": f"{capacity.LOOPBACK}:{ports.grpc}",
             "ADVERTISE": f"{self.settings.address}:{ports.grpc}",
             "MANAGEMENT": f"unix:{self.cluster.management_socket}",
             "TLS_CERTIFICATE": files.chain,
@@ -136,7 +136,7 @@ class Start:
             "TOKEN_KEYS": self.region.keys,
             "MEMORY_LIMIT": self.desired.size.memory_mib,
             "AUDIENCE": self.desired.audience,
-            "DATA_EPOCH": self.desired.data.epoch,
+            "DATA_EPOCH": self.desired.data.timeline,
             "RESTORE_FROM": restore_from(self.desired.data),
             "REQUIRE_DATA": "yes" if self.desired.requires_data else "no",
         }
@@ -152,34 +152,34 @@ class Start:
             }
         return {"LANG": "C.UTF-8", **{f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in settings.items()}}
 
-    def _record(self, ports: Ports) -> dict[str, Any]:
+    def _record(self, ports: PortBlock) -> dict[str, Any]:
         """Return the fields of the `EngineRecord`. The launcher adds the process id."""
         previous = EngineRecord.read(self.cluster)
         return {
             "digest": self.desired.digest,
             "release": self.desired.release.version,
-            "data_epoch": self.desired.data.epoch,
+            "data_epoch": self.desired.data.timeline,
             "restore_from": restore_from(self.desired.data),
-            "epoch": self.epoch,
+            "epoch": self.fencing_token,
             "ports": ports.first,
             "memory_mib": self.desired.size.memory_mib,
             "starts": previous.starts + 1 if previous else 1,
-            "last_exit": previous.explain_end(self.cluster) if previous else "",
+            "last_exit": previous.describe_exit(self.cluster) if previous else "",
         }
 
 
-def write_card(desired: DesiredCluster, cluster: ClusterFolder) -> None:
+def write_manifest(desired: DesiredCluster, cluster: ClusterFolder) -> None:
     """Write the cluster manifest, with the cluster's owner and desired state, next to the engine."""
     manifest = {
-        **desired.card,
+        **desired.manifest,
         "release": desired.release.version,
         "spec_generation": desired.spec_generation,
         "audience": desired.audience,
     }
-    write_json(cluster.card, manifest, is_durable=True)
+    write_json(cluster.manifest, manifest, is_durable=True)
 
 
-def run_launcher(order: Mapping[str, Any]) -> None:
+def run_launcher(spec: Mapping[str, Any]) -> None:
     """Run the launcher with a launch spec.
 
     Raises:
@@ -190,7 +190,7 @@ def run_launcher(order: Mapping[str, Any]) -> None:
     """
     result = subprocess.run(
         [sys.executable, "-I", "-S", str(LAUNCHER)],
-        input=json.dumps(order),
+        input=json.dumps(spec),
         capture_output=True,
         text=True,
         env={},

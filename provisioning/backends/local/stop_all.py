@@ -14,8 +14,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from provisioning.backends.local.layout import RegionFolder
-from provisioning.backends.local.process import Identity
-from provisioning.backends.local.record import is_left_alone, running
+from provisioning.backends.local.process import ProcessId
+from provisioning.backends.local.record import find_running, is_unmanaged
 from provisioning.errors import RegionUnreachable
 from provisioning.spec import STOP_GRACE_SECONDS
 
@@ -39,16 +39,16 @@ def stop_all(region_home: Path, *, grace_seconds: float = STOP_GRACE_SECONDS) ->
     return len(processes)
 
 
-def _request_stops(region: RegionFolder) -> Iterator[Identity]:
+def _request_stops(region: RegionFolder) -> Iterator[ProcessId]:
     for cluster in region.clusters():
         # One damaged record must not keep the others running.
         with suppress(RegionUnreachable):
-            record = None if is_left_alone(cluster) else running(cluster)
+            record = None if is_unmanaged(cluster) else find_running(cluster)
             if record is not None:
                 # Otherwise the exit would later be reported as a crash.
-                record.note_stopping(cluster)
-                record.identity.signal(signal.SIGTERM)
-                yield record.identity
+                record.mark_stopping(cluster)
+                record.process.signal(signal.SIGTERM)
+                yield record.process
 
 
 def main() -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
-from provisioning.backends.engine.tls import Authority, KeyPair, provide_certificate
-from provisioning.backends.local.files import write_whole
+from provisioning.backends.engine.tls import Authority, KeyPair, ensure_key_pair
+from provisioning.backends.local.files import write_atomically
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,10 +36,10 @@ def ensure_certificate(
     Only `owner` (uid, gid) can read the key.
     """
     current = files.read()
-    pair = provide_certificate(current, authority, names)
+    pair = ensure_key_pair(current, authority, names)
     if pair != current:
-        write_whole(files.key, pair.key, mode=0o400, owner=owner)
-        write_whole(files.chain, pair.chain, mode=0o444)
+        write_atomically(files.key, pair.key, mode=0o400, owner=owner)
+        write_atomically(files.chain, pair.chain, mode=0o444)
 
 
 def _read(path: Path) -> bytes:

@@ -11,18 +11,18 @@ from select import POLLIN, poll
 from uuid import UUID
 
 from provisioning.backends.engine.node import NodeStatus
-from provisioning.backends.local.door import node_of
+from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
-from provisioning.backends.local.process import Identity
-from provisioning.backends.local.record import EngineRecord, is_left_alone
+from provisioning.backends.local.process import ProcessId
+from provisioning.backends.local.record import EngineRecord, is_unmanaged
 from provisioning.backends.local.status import save_status
 from provisioning.errors import RegionUnreachable
 
 SCAN_SECONDS = 1.0
 # Two requests fit into `FRESH_SECONDS`, so that observers need none of their own.
-ASK_SECONDS = 2.0
+POLL_SECONDS = 2.0
 # Newly launched nodes are polled faster, because a customer is waiting.
-ASK_NEW_SECONDS = 0.1
+POLL_NEW_SECONDS = 0.1
 NEW_FOR_SECONDS = 10.0
 
 
@@ -31,7 +31,7 @@ class _WatchedNode:
     """A running node. Its `descriptor` becomes readable when it exits."""
 
     cluster: ClusterFolder
-    process: Identity
+    process: ProcessId
     descriptor: int
     found_at: float = field(default_factory=time.monotonic)
     status: NodeStatus | None = None
@@ -43,16 +43,16 @@ class _WatchedNode:
         save_status(self.cluster, self.process, self.status)
         now = time.monotonic()
         is_starting = self.status is not NodeStatus.SERVING and now - self.found_at < NEW_FOR_SECONDS
-        self.poll_at = now + (ASK_NEW_SECONDS if is_starting else ASK_SECONDS)
+        self.poll_at = now + (POLL_NEW_SECONDS if is_starting else POLL_SECONDS)
         return self.status is not previous
 
 
 @dataclass(slots=True)
-class Watch:
+class LocalWatch:
     """Watches the managed clusters of one region. Not thread-safe."""
 
     region: RegionFolder
-    hears: Callable[[float], None]
+    report_age: Callable[[float], None]
     _nodes: dict[UUID, _WatchedNode] = field(default_factory=dict)
     _scan_at: float = 0.0
 
@@ -62,10 +62,10 @@ class Watch:
         All clusters are yielded first, because any of them may have changed while no watch ran.
         """
         try:
-            yield from (cluster.cluster_id for cluster in self.region.clusters() if not is_left_alone(cluster))
+            yield from (cluster.cluster_id for cluster in self.region.clusters() if not is_unmanaged(cluster))
             while True:
                 if time.monotonic() >= self._scan_at:
-                    self.hears(0.0)
+                    self.report_age(0.0)
                     self._find_new_nodes()
                 for cluster_id, node in self._nodes.items():
                     if node.poll_at <= time.monotonic() and node.refresh_status():
@@ -77,13 +77,13 @@ class Watch:
 
     def _find_new_nodes(self) -> None:
         for cluster in self.region.clusters():
-            if cluster.cluster_id in self._nodes or is_left_alone(cluster):
+            if cluster.cluster_id in self._nodes or is_unmanaged(cluster):
                 continue
             # One damaged record must not hide the other clusters.
             with suppress(RegionUnreachable):
                 record = EngineRecord.read(cluster)
-                if record is not None and (descriptor := record.identity.open()) is not None:
-                    self._nodes[cluster.cluster_id] = _WatchedNode(cluster, record.identity, descriptor)
+                if record is not None and (descriptor := record.process.open()) is not None:
+                    self._nodes[cluster.cluster_id] = _WatchedNode(cluster, record.process, descriptor)
         self._scan_at = time.monotonic() + SCAN_SECONDS
 
     def _await_exits(self) -> Iterator[UUID]:

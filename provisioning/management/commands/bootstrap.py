@@ -16,18 +16,18 @@ from provisioning import trust
 from provisioning.backends.local.layout import create_region
 from provisioning.catalogue import (
     CHANNELS,
-    DOMAIN_RULE,
-    HOME_REGION,
-    PLAN_TYPES,
+    DEFAULT_REGION,
+    INVALID_DOMAIN_MESSAGE,
     RELEASES,
-    WITHOUT_EFFECT,
+    SIZES,
+    UNUSED_FIELDS_WARNING,
     RegionEntry,
     is_domain,
 )
-from provisioning.models import Channel, PlanType, Region, Release
+from provisioning.models import Channel, Region, Release, Size
+from provisioning.periodic import publish_keys
 from provisioning.placement import KUBERNETES_CAP
 from provisioning.spec import MANAGED_RELEASES
-from provisioning.sweeper import publish_keys
 from tenants import services as tenancy
 
 logger = logging.getLogger(__name__)
@@ -53,12 +53,12 @@ class Command(BaseCommand):
         publish_keys()
         trust.publish(settings.CA_CERT_FILE)
         if Release.objects.exclude(version__startswith=MANAGED_RELEASES).exists():
-            logger.warning(WITHOUT_EFFECT)
+            logger.warning(UNUSED_FIELDS_WARNING)
 
 
 def _initial_region(slug: str | None, name: str | None, domain: str | None) -> RegionEntry:
     if slug is None:
-        return HOME_REGION
+        return DEFAULT_REGION
     if not domain:
         raise CommandError("--kubernetes-region needs --region-domain.")
     return RegionEntry(slug, name or slug, backend="kubernetes", domain=domain, max_clusters=KUBERNETES_CAP)
@@ -69,16 +69,16 @@ def _fill_catalogue(region: RegionEntry) -> None:
         _insert(Plan, "slug", asdict(terms))
     if not Region.objects.filter(slug=region.slug).exists():
         if not is_domain(region.domain):
-            raise CommandError(f"--region-domain: {DOMAIN_RULE}")
+            raise CommandError(f"--region-domain: {INVALID_DOMAIN_MESSAGE}")
         if region.backend == "local":
             # Create the folder only with the row. Later, a missing folder means a missing disk, and must not be
             # recreated empty.
             create_region(settings.HOME_DIR / region.slug)
         _insert(Region, "slug", asdict(region))
     # Processes of the previous release may not support a size that an upgrade adds. An operator enables it later.
-    is_new = not PlanType.objects.exists()
-    for size in PLAN_TYPES:
-        _insert(PlanType, "slug", asdict(size) | {"is_offered": is_new})
+    is_new = not Size.objects.exists()
+    for size in SIZES:
+        _insert(Size, "slug", asdict(size) | {"is_offered": is_new})
     for release in RELEASES:
         paths = {"upgrades_from": list(release.upgrades_from), "rolls_from": list(release.rolls_from)}
         _insert(Release, "version", asdict(release) | paths)

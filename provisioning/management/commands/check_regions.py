@@ -7,9 +7,9 @@ from typing import Any, Protocol, runtime_checkable
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 
 from common.errors import ControlPlaneError
-from provisioning import selectors, sweeper
+from provisioning import periodic, selectors
 from provisioning.backends.base import ClusterBackend
-from provisioning.backends.kubernetes.refusals import ChartRefused
+from provisioning.backends.kubernetes.chart_errors import ChartRefused
 
 # Helm runs once, and a dozen requests follow.
 _TIMEOUT_SECONDS = 30.0
@@ -24,7 +24,7 @@ class _Configurable(Protocol):
 
 def _check(backend: ClusterBackend) -> list[str]:
     warnings = backend.check_configuration() if isinstance(backend, _Configurable) else []
-    backend.read_register()
+    backend.read_region_record()
     return warnings
 
 
@@ -52,7 +52,7 @@ class Command(BaseCommand):
             if slug not in known:
                 raise CommandError(f"Unknown region “{slug}”. Available: {', '.join(known)}.")
         selected = [region for slug, region in known.items() if not regions or slug in regions]
-        results = sweeper.ask_all(selected, _check, _TIMEOUT_SECONDS)
+        results = periodic.call_regions(selected, _check, _TIMEOUT_SECONDS)
         failures = 0
         for region, result in results:
             failures += isinstance(result, Exception)

@@ -14,9 +14,9 @@ from django.core.management.base import BaseCommand
 from django.db import close_old_connections
 
 from common import pulse
+from provisioning.periodic import DuePoller, clean_up_regions, publish_keys, sync_region_records, take_inventories
 from provisioning.services import schedules
-from provisioning.statements import is_away
-from provisioning.sweeper import Sweeper, keep_registers, publish_keys, take_inventories, tidy_stores
+from provisioning.sql import is_unavailable
 from tenants import idempotency
 from tenants import services as tenancy
 from tenants.services import retention
@@ -26,12 +26,12 @@ logger = logging.getLogger(__name__)
 TICK_SECONDS = 1.0
 MAIL_EVERY_SECONDS = 5.0
 KEYS_EVERY_SECONDS = 10.0
-REGISTER_EVERY_SECONDS = 10.0
+REGION_RECORD_EVERY_SECONDS = 10.0
 STORES_EVERY_SECONDS = 10.0
 SCHEDULES_EVERY_SECONDS = 30.0
 INVENTORY_EVERY_SECONDS = 60.0
 RETENTION_EVERY_SECONDS = 300.0
-TIDY_EVERY_SECONDS = 3600.0
+IDEMPOTENCY_EVERY_SECONDS = 3600.0
 
 
 class Command(BaseCommand):
@@ -44,20 +44,20 @@ class Command(BaseCommand):
         stop = threading.Event()
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda *_: stop.set())
-        poller = Sweeper()
+        poller = DuePoller()
         tasks: list[tuple[float, Callable[[], object]]] = [
             # This runs first, because a stale database must not change anything.
-            (REGISTER_EVERY_SECONDS, keep_registers),
-            (TICK_SECONDS, lambda: poller.sweep(now=time.monotonic())),
-            (MAIL_EVERY_SECONDS, tenancy.sweep_mail),
+            (REGION_RECORD_EVERY_SECONDS, sync_region_records),
+            (TICK_SECONDS, lambda: poller.poll(now=time.monotonic())),
+            (MAIL_EVERY_SECONDS, tenancy.send_overdue_mail),
             (KEYS_EVERY_SECONDS, publish_keys),
-            (STORES_EVERY_SECONDS, tidy_stores),
+            (STORES_EVERY_SECONDS, clean_up_regions),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_backups),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_drills),
-            (INVENTORY_EVERY_SECONDS, schedules.end_stale_drills),
+            (INVENTORY_EVERY_SECONDS, schedules.fail_timed_out_drills),
             (INVENTORY_EVERY_SECONDS, take_inventories),
             (RETENTION_EVERY_SECONDS, retention.delete_expired),
-            (TIDY_EVERY_SECONDS, idempotency.forget_old),
+            (IDEMPOTENCY_EVERY_SECONDS, idempotency.delete_expired),
         ]
         due = [0.0] * len(tasks)
         while not stop.is_set():
@@ -66,18 +66,18 @@ class Command(BaseCommand):
                     break
                 if time.monotonic() >= due[index]:
                     due[index] = time.monotonic() + interval
-                    _attempt(task)
+                    _run_task(task)
                     # Also after a failure: restarting this process would not fix a database or region outage.
-                    pulse.beat(settings.PULSE_FILE)
+                    pulse.write_heartbeat(settings.PULSE_FILE)
             stop.wait(TICK_SECONDS)
 
 
-def _attempt(task: Callable[[], object]) -> None:
+def _run_task(task: Callable[[], object]) -> None:
     close_old_connections()
     try:
         task()
     except Exception as error:  # error boundary: one failing task must not stop the process
-        if is_away(error):
+        if is_unavailable(error):
             # No traceback, because an outage may last for hours.
             logger.warning("periodic task failed, database unavailable: %s", " ".join(str(error).split()))
         else:

@@ -7,9 +7,9 @@ from uuid import UUID
 
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 
-from provisioning import reconciler, wakeups
+from provisioning import reconciler, workqueue
 from provisioning.errors import Unmanaged
-from provisioning.planner import foresee
+from provisioning.planner import simulate
 
 
 class Command(BaseCommand):
@@ -25,12 +25,12 @@ class Command(BaseCommand):
     def handle(self, *args: Any, cluster_id: UUID, dry_run: bool, **options: Any) -> None:
         """Print what was or would be done."""
         if not dry_run:
-            wakeups.wake(cluster_id, is_by_hand=True)
+            workqueue.enqueue(cluster_id, is_manual=True)
             self.stdout.write(f"{reconciler.reconcile(cluster_id)} actions started")
             return
         try:
-            inputs, observed, action = reconciler.show_plan(cluster_id)
+            inputs, observed, action = reconciler.preview_action(cluster_id)
         except Unmanaged as error:
             raise CommandError(error.message) from error
         self.stdout.write(f"desired:  {inputs.desired}\nobserved: {observed}\nnext:     {action}")
-        self.stdout.write("steps:    " + " -> ".join(foresee(inputs.desired, observed)))
+        self.stdout.write("steps:    " + " -> ".join(simulate(inputs.desired, observed)))

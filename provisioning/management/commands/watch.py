@@ -29,15 +29,15 @@ class Command(BaseCommand):
         # Install the handlers first, because the wait for the database may be long.
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, stop)
-        stopped = watcher.watch(watcher.insist(regions, pause=_sleep_with_heartbeat))
+        stopped = watcher.watch(watcher.retry_during_outage(regions, pause=_sleep_with_heartbeat))
         while not stopped.wait(1.0):
             # All watches are running. A quiet one is fine: its backend keeps retrying, and a region may be idle for
             # hours.
-            pulse.beat(settings.PULSE_FILE)
+            pulse.write_heartbeat(settings.PULSE_FILE)
         sys.exit(1)
 
 
 def _sleep_with_heartbeat(seconds: float) -> None:
     """Send a heartbeat, then sleep until the next database retry."""
-    pulse.beat(settings.PULSE_FILE)
+    pulse.write_heartbeat(settings.PULSE_FILE)
     time.sleep(seconds)

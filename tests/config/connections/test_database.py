@@ -9,7 +9,7 @@ from django.core.exceptions import ImproperlyConfigured
 from django.db import OperationalError, connections
 from django.db.utils import ConnectionHandler
 
-from config.archive import Refusal
+from config.archive import InstallationBackupError
 from config.connections.database import read_database_url, to_libpq
 from config.database_server import database_server
 from config.postgres_tools import find_tools
@@ -18,7 +18,7 @@ from tests.config.postgres import PROGRAMS
 
 
 @pytest.fixture
-def ask(django_db_blocker):
+def query(django_db_blocker):
     def ask(address, statement="SELECT 1"):
         connection = ConnectionHandler({"default": read_database_url(f"postgresql://flowplane_app@{address}")})[
             "default"
@@ -35,39 +35,42 @@ def plain(relay, home):
 
 
 @pytest.mark.parametrize("parameter", ["sslmode=require", "ssl=true", "sslrootcert=system", "sslrootcert={ca}"])
-def test_server_without_tls_is_refused_when_tls_is_required(ask, plain, home, parameter):
-    assert ask(f"{plain}/flowplane") == 1
+def test_server_without_tls_is_refused_when_tls_is_required(query, plain, home, parameter):
+    assert query(f"{plain}/flowplane") == 1
     with pytest.raises(OperationalError, match="SSL was required"):
-        ask(f"{plain}/flowplane?{parameter.format(ca=home.certificate)}")
+        query(f"{plain}/flowplane?{parameter.format(ca=home.certificate)}")
 
 
-def test_the_servers_certificate_is_checked(ask, relay, home, tls, monkeypatch):
+def test_the_servers_certificate_is_checked(query, relay, home, tls, monkeypatch):
     def accept(client):
         client.recv(8)  # PostgreSQL's request for TLS
         client.sendall(b"S")
         return tls.wrap_socket(client, server_side=True)
 
     address = f"127.0.0.1:{relay(home.postgres / '.s.PGSQL.5432', accept)}/flowplane?sslmode=verify-full&sslrootcert="
-    assert ask(f"{address}{home.certificate}") == 1
+    assert query(f"{address}{home.certificate}") == 1
     for authorities in (certifi.where(), "system"):
         with pytest.raises(OperationalError, match="certificate verify failed"):
-            ask(f"{address}{authorities}")
+            query(f"{address}{authorities}")
     monkeypatch.setenv("SSL_CERT_FILE", str(home.certificate))
-    assert ask(f"{address}system") == 1
+    assert query(f"{address}system") == 1
 
 
 def test_backup_and_restore_also_require_tls(plain, monkeypatch):
     database = read_database_url(f"postgresql://flowplane_owner@{plain}/flowplane?sslmode=require")
-    with pytest.raises(Refusal, match="SSL"), find_tools(PROGRAMS, server_major=16).dumping(database, "1-1") as dump:
+    with (
+        pytest.raises(InstallationBackupError, match="SSL"),
+        find_tools(PROGRAMS, server_major=16).stream_dump(database, "1-1") as dump,
+    ):
         list(dump)
     monkeypatch.setattr(connections["default"], "settings_dict", database)
-    with pytest.raises(Refusal, match="SSL was required"), database_server():
+    with pytest.raises(InstallationBackupError, match="SSL was required"), database_server():
         pass
 
 
-def test_next_host_is_tried_and_options_are_applied(ask, plain):
+def test_next_host_is_tried_and_options_are_applied(query, plain):
     address = f"127.0.0.1:{free_port()},{plain}/flowplane?options=-c%20work_mem=7MB"
-    assert ask(address, "SHOW work_mem") == "7MB"
+    assert query(address, "SHOW work_mem") == "7MB"
 
 
 @pytest.mark.parametrize(

@@ -14,14 +14,14 @@ from django.test.utils import CaptureQueriesContext
 from rest_framework.test import APIClient
 
 from provisioning import services
+from provisioning.enums import BackupReason, BackupState, OperationState
 from provisioning.models import Backup, Cluster, Operation
-from provisioning.states import BackupReason, BackupState, OperationState
 from tenants.models import AuditEvent
 from tests.factories import Person
-from tests.provisioning.api.conftest import CLUSTERS, wish
-from tests.provisioning.conftest import ask
-from tests.provisioning.helpers import turn_until_rest
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.api.conftest import CLUSTERS, cluster_body
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_region import FakeRegion
+from tests.provisioning.helpers import reconcile_until_idle
 from tests.provisioning.rows import make_backup, make_healthy
 
 pytestmark = pytest.mark.django_db
@@ -30,9 +30,9 @@ BACKUPS = "/api/v1/backups"
 
 
 @pytest.fixture
-def healthy(alice: Person, region: PretendRegion) -> Cluster:
+def healthy(alice: Person, region: FakeRegion) -> Cluster:
     """A healthy cluster on 1.0.0, in a channel that also has 1.0.1."""
-    request = ask(channel="next", release="1.0.0")
+    request = cluster_request(channel="next", release="1.0.0")
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
@@ -42,21 +42,21 @@ def backup(healthy: Cluster) -> Backup:
     return make_backup(healthy)
 
 
-def refusal_of(response: Any) -> tuple[int, str, str]:
+def error_of(response: Any) -> tuple[int, str, str]:
     assert response.json()["detail"].endswith("."), response.content
     return response.status_code, response.json()["code"], response.json().get("field", "")
 
 
-def test_backup_is_taken_and_listed(api: Api, alice: Person, region: PretendRegion) -> None:
-    cluster = services.create_cluster(actor=alice.actor, request=ask()).cluster
-    turn_until_rest(cluster)
+def test_backup_is_taken_and_listed(api: Api, alice: Person, region: FakeRegion) -> None:
+    cluster = services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
+    reconcile_until_idle(cluster)
     client, url = api(alice), f"{CLUSTERS}/{cluster.pk}"
     response = client.post(f"{url}/backups")
     assert response.status_code == 202, response.content
     assert [step["kind"] for step in response.json()["steps"]] == ["take_backup"]
     (pending,) = client.get(f"{url}/backups").json()["items"]
     assert (pending["state"], pending["reason"], pending["finished_at"]) == ("wanted", "asked_for", None)
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
     taken = client.get(f"{BACKUPS}/{pending['id']}").json()
     assert (taken["state"], taken["cluster_name"], taken["release"]) == ("completed", "orders", "1.0.0")
     assert (taken["brokers"], taken["partitions"], taken["replication_factor"]) == (1, 1, 1)
@@ -67,7 +67,7 @@ def test_backup_is_taken_and_listed(api: Api, alice: Person, region: PretendRegi
 def test_backup_does_not_supersede_another_operation(api: Api, alice: Person, healthy: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
     first = client.post(f"{url}/backups").json()
-    assert refusal_of(client.post(f"{url}/backups")) == (409, "change_under_way", "")
+    assert error_of(client.post(f"{url}/backups")) == (409, "change_under_way", "")
     assert client.get(f"/api/v1/operations/{first['id']}").json()["state"] == "pending"
     cancelled = client.post(f"/api/v1/operations/{first['id']}/cancel").json()
     assert (cancelled["id"], cancelled["state"]) == (first["id"], "cancelled")
@@ -83,7 +83,7 @@ def test_backups_of_deleted_clusters_are_listed(api: Api, alice: Person, backup:
     assert (found["id"], found["cluster_is_gone"]) == (str(backup.pk), True)
 
 
-def cost_of(client: APIClient, url: str) -> int:
+def count_queries(client: APIClient, url: str) -> int:
     """Count a request's queries on provisioning tables. Prepared statements are captured without SQL, and all count."""
     with CaptureQueriesContext(connection) as queries:
         assert client.get(url).status_code == 200
@@ -96,7 +96,7 @@ def test_backup_list_is_paged_with_a_constant_query_count(api: Api, alice: Perso
         Backup.objects.filter(pk=row.pk).update(created_at=Now() - timedelta(hours=age))
     make_backup(healthy, state=BackupState.REMOVED)
     client = api(alice)
-    assert [cost_of(client, f"{BACKUPS}?limit={limit}") for limit in (1, 3)] == [1, 1]
+    assert [count_queries(client, f"{BACKUPS}?limit={limit}") for limit in (1, 3)] == [1, 1]
     numbers, cursor = [], ""
     for _ in range(3):
         page = client.get(f"{BACKUPS}?limit=1&cursor={cursor}").json()
@@ -106,15 +106,15 @@ def test_backup_list_is_paged_with_a_constant_query_count(api: Api, alice: Perso
     assert cursor is None
 
 
-def test_drills_add_no_queries_to_lists(api: Api, alice: Person, backup: Backup, region: PretendRegion) -> None:
+def test_drills_add_no_queries_to_lists(api: Api, alice: Person, backup: Backup, region: FakeRegion) -> None:
     client, urls = api(alice), (CLUSTERS, "/api/v1/operations", BACKUPS)
     services.drill_backup(actor=alice.actor, backup_id=backup.pk)
-    before = [cost_of(client, url) for url in urls]
-    other = make_healthy(services.create_cluster(actor=alice.actor, request=ask(name="other")).cluster)
+    before = [count_queries(client, url) for url in urls]
+    other = make_healthy(services.create_cluster(actor=alice.actor, request=cluster_request(name="other")).cluster)
     verified = make_backup(other, verified_at=Now(), recovery_seconds=40.0, loss_seconds=3600.0)
     Cluster.objects.filter(drill_of=backup).update(deleted_at=Now())  # only one restore test may run at a time
     services.drill_backup(actor=alice.actor, backup_id=verified.pk)
-    assert [cost_of(client, url) for url in urls] == before == [1, 3, 1]
+    assert [count_queries(client, url) for url in urls] == before == [1, 3, 1]
 
 
 # --- schedule ---------------------------------------------------------------------------------------------------------
@@ -145,7 +145,7 @@ def test_a_schedule_is_set_and_shown(api: Api, alice: Person, healthy: Cluster) 
     ],
 )
 def test_a_schedule_has_bounds(api: Api, alice: Person, healthy: Cluster, body: Any, field: str) -> None:
-    response = refusal_of(api(alice).patch(f"{CLUSTERS}/{healthy.pk}", body, format="json"))
+    response = error_of(api(alice).patch(f"{CLUSTERS}/{healthy.pk}", body, format="json"))
     assert (response[0], response[2]) == (400, field)
 
 
@@ -173,7 +173,7 @@ def test_restore_requires_the_delete_permission(api: Api, bob: Person, backup: B
     response = api(bob).post(
         f"{CLUSTERS}/{backup.cluster_id}/restore-backup", {"backup": str(backup.pk)}, format="json"
     )
-    assert refusal_of(response) == (403, "not_permitted", "")
+    assert error_of(response) == (403, "not_permitted", "")
 
 
 @pytest.mark.parametrize(
@@ -189,18 +189,18 @@ def test_unusable_backup_is_rejected(api: Api, alice: Person, healthy: Cluster, 
     backup = make_backup(healthy, **overrides)
     body = {"backup": str(backup.pk)}
     response = api(alice).post(f"{CLUSTERS}/{healthy.pk}/restore-backup", body, format="json")
-    assert refusal_of(response)[:2] == (409, code)
+    assert error_of(response)[:2] == (409, code)
 
 
 def test_unknown_or_malformed_backup_id_is_rejected(api: Api, alice: Person, healthy: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}/restore-backup"
-    assert refusal_of(client.post(url, {"backup": str(uuid4())}, format="json"))[:2] == (404, "not_found")
-    assert refusal_of(client.post(url, {"backup": "last"}, format="json")) == (400, "invalid_request", "backup")
-    assert refusal_of(client.post(url, {}, format="json")) == (400, "invalid_request", "backup")
+    assert error_of(client.post(url, {"backup": str(uuid4())}, format="json"))[:2] == (404, "not_found")
+    assert error_of(client.post(url, {"backup": "last"}, format="json")) == (400, "invalid_request", "backup")
+    assert error_of(client.post(url, {}, format="json")) == (400, "invalid_request", "backup")
 
 
 def test_cluster_is_created_from_a_backup(api: Api, alice: Person, backup: Backup) -> None:
-    body = wish(name="copy", channel="next", from_backup=str(backup.pk))
+    body = cluster_body(name="copy", channel="next", from_backup=str(backup.pk))
     preview = api(alice).post(f"{CLUSTERS}?dry_run=true", body, format="json").json()
     assert preview["changes"]["data_source"] == [None, str(backup.pk)]
     response = api(alice).post(CLUSTERS, body, format="json")
@@ -221,18 +221,18 @@ def test_cluster_is_created_from_a_backup(api: Api, alice: Person, backup: Backu
 def test_invalid_clone_request_is_rejected(
     api: Api, alice: Person, backup: Backup, overrides: Any, expected: tuple[int, str, str]
 ) -> None:
-    body = wish(**{"name": "copy", "channel": "next", "from_backup": str(backup.pk), **overrides})
-    assert refusal_of(api(alice).post(CLUSTERS, body, format="json")) == expected
+    body = cluster_body(**{"name": "copy", "channel": "next", "from_backup": str(backup.pk), **overrides})
+    assert error_of(api(alice).post(CLUSTERS, body, format="json")) == expected
 
 
 # --- restore tests ----------------------------------------------------------------------------------------------------
 
 
-def test_drill_runs_as_an_operation_and_records_its_result(api: Api, alice: Person, region: PretendRegion) -> None:
-    cluster = services.create_cluster(actor=alice.actor, request=ask()).cluster
-    turn_until_rest(cluster)
+def test_drill_runs_as_an_operation_and_records_its_result(api: Api, alice: Person, region: FakeRegion) -> None:
+    cluster = services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
+    reconcile_until_idle(cluster)
     services.back_up_cluster(actor=alice.actor, cluster_id=cluster.pk)
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
     client = api(alice)
     (backup,) = client.get(BACKUPS).json()["items"]
     preview = client.post(f"{BACKUPS}/{backup['id']}/drill?dry_run=true").json()
@@ -244,10 +244,10 @@ def test_drill_runs_as_an_operation_and_records_its_result(api: Api, alice: Pers
     assert client.get(f"{BACKUPS}/{backup['id']}").json()["current_drill"] == drill["id"]
     assert drill["id"] in [item["id"] for item in client.get("/api/v1/operations").json()["items"]]
     assert [item["id"] for item in client.get(CLUSTERS).json()["items"]] == [str(cluster.pk)]
-    assert refusal_of(client.post(f"{BACKUPS}/{backup['id']}/drill")) == (409, "change_under_way", "")
+    assert error_of(client.post(f"{BACKUPS}/{backup['id']}/drill")) == (409, "change_under_way", "")
     copy = Cluster.objects.get(pk=drill["cluster_id"])
     for _ in range(3):
-        turn_until_rest(copy)
+        reconcile_until_idle(copy)
     verified = client.get(f"{BACKUPS}/{backup['id']}").json()
     assert verified["current_drill"] is None
     assert verified["recovery_seconds"] > 0
@@ -271,7 +271,7 @@ def test_temporary_copy_cannot_be_changed(api: Api, alice: Person, backup: Backu
         client.post(f"{url}/backups"),
         client.post(f"{url}/credentials", {"name": "mine"}, format="json"),
     ):
-        assert refusal_of(response) == (409, "throw_away_copy", "")
+        assert error_of(response) == (409, "throw_away_copy", "")
 
 
 def test_cancelling_a_drill_deletes_its_copy(api: Api, alice: Person, bob: Person, backup: Backup) -> None:
@@ -282,14 +282,14 @@ def test_cancelling_a_drill_deletes_its_copy(api: Api, alice: Person, bob: Perso
     assert (removal["kind"], removal["drill_of"], removal["can_cancel"]) == ("delete", str(backup.pk), False)
     ended = client.get(f"/api/v1/operations/{drill['id']}").json()
     assert (ended["state"], ended["error"]["code"]) == ("cancelled", "cancelled")
-    turn_until_rest(Cluster.objects.get(pk=drill["cluster_id"]))
+    reconcile_until_idle(Cluster.objects.get(pk=drill["cluster_id"]))
     assert client.get(f"{CLUSTERS}/{drill['cluster_id']}").status_code == 404
 
 
-@pytest.mark.parametrize("state", [BackupState.WANTED, BackupState.FAILED, BackupState.REMOVED])
+@pytest.mark.parametrize("state", [BackupState.PENDING, BackupState.FAILED, BackupState.REMOVED])
 def test_drill_requires_a_completed_backup(api: Api, alice: Person, healthy: Cluster, state: BackupState) -> None:
     backup = make_backup(healthy, state=state)
-    assert refusal_of(api(alice).post(f"{BACKUPS}/{backup.pk}/drill")) == (409, "backup_not_usable", "")
+    assert error_of(api(alice).post(f"{BACKUPS}/{backup.pk}/drill")) == (409, "backup_not_usable", "")
 
 
 # --- deleting ---------------------------------------------------------------------------------------------------------
@@ -304,7 +304,7 @@ def test_a_backup_is_deleted(api: Api, alice: Person, backup: Backup) -> None:
     response = client.delete(url)
     assert (response.status_code, response.json()["state"]) == (202, "removing")
     assert AuditEvent.objects.filter(action="backup.deletion_requested", target_id=str(backup.pk)).exists()
-    assert refusal_of(client.delete(url)) == (409, "backup_not_usable", "")
+    assert error_of(client.delete(url)) == (409, "backup_not_usable", "")
     Backup.objects.filter(pk=backup.pk).update(state=BackupState.REMOVED)
     assert client.get(url).json()["state"] == "removed"
     assert client.get(BACKUPS).json()["items"] == []
@@ -312,9 +312,9 @@ def test_a_backup_is_deleted(api: Api, alice: Person, backup: Backup) -> None:
 
 def test_backup_in_use_cannot_be_deleted(api: Api, alice: Person, backup: Backup) -> None:
     client = api(alice)
-    client.post(CLUSTERS, wish(name="copy", channel="next", from_backup=str(backup.pk)), format="json")
+    client.post(CLUSTERS, cluster_body(name="copy", channel="next", from_backup=str(backup.pk)), format="json")
     response = client.delete(f"{BACKUPS}/{backup.pk}")
-    assert refusal_of(response) == (409, "backup_not_usable", "")
+    assert error_of(response) == (409, "backup_not_usable", "")
     assert "is being restored from this backup" in response.json()["detail"]
 
 
@@ -322,7 +322,7 @@ def test_developer_can_take_and_test_backups_but_not_delete_them(api: Api, bob: 
     client = api(bob)
     assert client.post(f"{CLUSTERS}/{backup.cluster_id}/backups").status_code == 202
     assert client.post(f"{BACKUPS}/{backup.pk}/drill").status_code == 202
-    assert refusal_of(client.delete(f"{BACKUPS}/{backup.pk}")) == (403, "not_permitted", "")
+    assert error_of(client.delete(f"{BACKUPS}/{backup.pk}")) == (403, "not_permitted", "")
 
 
 def test_another_organizations_backup_is_not_found(api: Api, charlie: Person, backup: Backup) -> None:
@@ -332,9 +332,9 @@ def test_another_organizations_backup_is_not_found(api: Api, charlie: Person, ba
         client.delete(f"{BACKUPS}/{backup.pk}"),
         client.post(f"{BACKUPS}/{backup.pk}/drill"),
         client.get(f"{CLUSTERS}/{backup.cluster_id}/backups"),
-        client.post(CLUSTERS, wish(from_backup=str(backup.pk)), format="json"),
+        client.post(CLUSTERS, cluster_body(from_backup=str(backup.pk)), format="json"),
     ):
-        assert refusal_of(response)[:2] == (404, "not_found")
+        assert error_of(response)[:2] == (404, "not_found")
     assert client.get(BACKUPS).json()["items"] == []
 
 

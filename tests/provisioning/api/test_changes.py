@@ -10,13 +10,13 @@ from django.db.models import F
 from rest_framework.test import APIClient
 
 from provisioning import services
-from provisioning.models import Channel, Cluster, Operation, PlanType, Region, Release
-from provisioning.states import LeftoverState, OperationState
+from provisioning.enums import OperationState, OrphanState
+from provisioning.models import Channel, Cluster, Operation, Region, Release, Size
 from tenants.models import AuditEvent
 from tests.factories import Person
 from tests.provisioning.api.conftest import CLUSTERS
-from tests.provisioning.conftest import ask
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup, make_healthy
 
 pytestmark = pytest.mark.django_db
@@ -24,13 +24,13 @@ Api = Callable[[Person], APIClient]
 
 
 @pytest.fixture
-def healthy(alice: Person, region: PretendRegion) -> Cluster:
+def healthy(alice: Person, region: FakeRegion) -> Cluster:
     """A healthy cluster on 1.0.0, in a channel that also has 1.0.1."""
-    request = ask(channel="next", release="1.0.0")
+    request = cluster_request(channel="next", release="1.0.0")
     return make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
 
 
-def refusal_of(client: APIClient, url: str, body: Any = None) -> tuple[int, str, str]:
+def post_for_error(client: APIClient, url: str, body: Any = None) -> tuple[int, str, str]:
     response = client.post(url, body, format="json")
     assert response.json()["detail"].endswith("."), response.content
     return response.status_code, response.json()["code"], response.json().get("field", "")
@@ -39,7 +39,7 @@ def refusal_of(client: APIClient, url: str, body: Any = None) -> tuple[int, str,
 @pytest.mark.parametrize("backend", ["local", "kubernetes"])
 def test_a_size_of_several_partitions_is_refused(api: Api, alice: Person, healthy: Cluster, backend: str) -> None:
     Region.objects.filter(pk=healthy.region_id).update(backend=backend)
-    error = refusal_of(api(alice), f"{CLUSTERS}/{healthy.pk}/resize", {"plan_type": "medium"})
+    error = post_for_error(api(alice), f"{CLUSTERS}/{healthy.pk}/resize", {"plan_type": "medium"})
     assert error[:2] == (409, "not_available_yet")
 
 
@@ -49,7 +49,7 @@ def test_resize_is_accepted(api: Api, alice: Person, healthy: Cluster) -> None:
     assert response.status_code == 202, response.content
     assert (response.json()["kind"], response.json()["changes"]) == ("resize", {"plan_type": ["small", "small-plus"]})
     assert response.json()["can_cancel"] is True
-    assert client.get(url).json()["size"]["memory_mib"] == PlanType.objects.get(pk="small-plus").memory_mib
+    assert client.get(url).json()["size"]["memory_mib"] == Size.objects.get(pk="small-plus").memory_mib
     again = client.post(f"{url}/resize", {"plan_type": "small-plus"}, format="json")
     assert again.json()["id"] == response.json()["id"], "repeating the request must not create another operation"
 
@@ -67,7 +67,7 @@ def test_resize_is_accepted(api: Api, alice: Person, healthy: Cluster) -> None:
 def test_invalid_size_is_rejected(
     api: Api, alice: Person, healthy: Cluster, body: Any, expected: tuple[int, str, str]
 ) -> None:
-    assert refusal_of(api(alice), f"{CLUSTERS}/{healthy.pk}/resize", body) == expected
+    assert post_for_error(api(alice), f"{CLUSTERS}/{healthy.pk}/resize", body) == expected
 
 
 def test_upgrade_preview_shows_the_backup_and_how_to_undo(api: Api, alice: Person, healthy: Cluster) -> None:
@@ -87,10 +87,10 @@ def test_upgrade_preview_shows_the_backup_and_how_to_undo(api: Api, alice: Perso
 
 
 def test_rolling_upgrade_preview_warns_that_it_cannot_be_rolled_back(
-    api: Api, alice: Person, region: PretendRegion
+    api: Api, alice: Person, region: FakeRegion
 ) -> None:
     Release.objects.filter(pk="1.0.1").update(rolls_from=["1.0.0"])
-    request = ask(name="three", plan_type="resilient", channel="next", release="1.0.0")
+    request = cluster_request(name="three", plan_type="resilient", channel="next", release="1.0.0")
     cluster = make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
     url = f"{CLUSTERS}/{cluster.pk}/upgrade?dry_run=true"
     preview = api(alice).post(url, {"release": "1.0.1"}, format="json").json()
@@ -103,7 +103,7 @@ def test_purge_cannot_be_cancelled(api: Api, alice: Person, healthy: Cluster) ->
     client = api(alice)
     purge = client.delete(f"{CLUSTERS}/{healthy.pk}?purge=true").json()
     assert purge["can_cancel"] is False
-    assert refusal_of(client, f"/api/v1/operations/{purge['id']}/cancel") == (409, "not_cancellable", "")
+    assert post_for_error(client, f"/api/v1/operations/{purge['id']}/cancel") == (409, "not_cancellable", "")
 
 
 def test_rollback_of_a_cancelled_upgrade_cannot_be_cancelled(api: Api, alice: Person, healthy: Cluster) -> None:
@@ -129,7 +129,7 @@ def test_rollback_of_a_cancelled_upgrade_cannot_be_cancelled(api: Api, alice: Pe
 def test_invalid_upgrade_request_is_rejected(
     api: Api, alice: Person, healthy: Cluster, body: Any, expected: tuple[int, str, str]
 ) -> None:
-    assert refusal_of(api(alice), f"{CLUSTERS}/{healthy.pk}/upgrade", body) == expected
+    assert post_for_error(api(alice), f"{CLUSTERS}/{healthy.pk}/upgrade", body) == expected
 
 
 def test_unsupported_upgrade_path_is_rejected(api: Api, alice: Person, healthy: Cluster) -> None:
@@ -138,7 +138,7 @@ def test_unsupported_upgrade_path_is_rejected(api: Api, alice: Person, healthy: 
     later.save(force_insert=True)
     Channel.objects.get(pk="next").releases.add(later)
     client, url = api(alice), f"{CLUSTERS}/{healthy.pk}"
-    assert refusal_of(client, f"{url}/upgrade", {"release": "1.0.10"}) == (409, "path_blocked", "release")
+    assert post_for_error(client, f"{url}/upgrade", {"release": "1.0.10"}) == (409, "path_blocked", "release")
     assert client.get(url).json()["upgrades"] == ["1.0.1"]
     Release.objects.filter(pk="1.0.10").update(upgrades_from=["1.0.0"])
     assert client.get(url).json()["upgrades"] == ["1.0.1", "1.0.10"]
@@ -148,7 +148,7 @@ def test_unsupported_upgrade_path_is_rejected(api: Api, alice: Person, healthy: 
 
 def test_only_a_healthy_engine_is_upgraded(api: Api, alice: Person, cluster: Cluster) -> None:
     Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk="1.0.1"))
-    response = refusal_of(api(alice), f"{CLUSTERS}/{cluster.pk}/upgrade", {"release": "1.0.1"})
+    response = post_for_error(api(alice), f"{CLUSTERS}/{cluster.pk}/upgrade", {"release": "1.0.1"})
     assert response == (409, "not_available", "")
 
 
@@ -174,7 +174,7 @@ def test_every_change_has_a_dry_run_and_a_precondition(
     assert Operation.objects.filter(cluster=healthy).count() == 2
 
 
-def test_catalogue_lists_upgrade_paths(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_catalogue_lists_upgrade_paths(api: Api, alice: Person, region: FakeRegion) -> None:
     catalogue = api(alice).get("/api/v1/catalogue").json()
     next_channel = next(channel for channel in catalogue["channels"] if channel["slug"] == "next")
     assert {release["version"]: release["upgrades_from"] for release in next_channel["releases"]} == {
@@ -191,7 +191,7 @@ def test_stuck_deletion_can_be_forced(api: Api, alice: Person, healthy: Cluster)
     client = api(alice)
     operation = client.delete(f"{CLUSTERS}/{healthy.pk}?purge=true").json()
     assert operation["can_force"] is False
-    assert refusal_of(client, f"/api/v1/operations/{operation['id']}/force") == (409, "not_forceable", "")
+    assert post_for_error(client, f"/api/v1/operations/{operation['id']}/force") == (409, "not_forceable", "")
     Operation.objects.filter(pk=operation["id"]).update(error_code="region_unreachable", error_message="No response.")
     assert client.get(f"/api/v1/operations/{operation['id']}").json()["can_force"] is True
     forced = client.post(f"/api/v1/operations/{operation['id']}/force")
@@ -200,7 +200,7 @@ def test_stuck_deletion_can_be_forced(api: Api, alice: Person, healthy: Cluster)
     assert "recorded, and removed" in forced.json()["error"]["message"]
     assert client.get(f"{CLUSTERS}/{healthy.pk}").status_code == 404
     entry = healthy.region.leftovers.get(cluster_id=healthy.pk)
-    assert (entry.state, alice.user.email in entry.reason) == (LeftoverState.REMOVING, True)
+    assert (entry.state, alice.user.email in entry.reason) == (OrphanState.REMOVING, True)
     assert AuditEvent.objects.filter(action="cluster.deletion_forced", target_id=str(healthy.pk)).exists()
     backup.refresh_from_db()
     assert backup.state == "removing", "a forced purge must also delete the backups"
@@ -209,23 +209,23 @@ def test_stuck_deletion_can_be_forced(api: Api, alice: Person, healthy: Cluster)
 def test_force_requires_the_delete_permission(api: Api, alice: Person, bob: Person, healthy: Cluster) -> None:
     operation = services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
     Operation.objects.filter(pk=operation.pk).update(state=OperationState.FAILED, error_code="internal")
-    assert refusal_of(api(bob), f"/api/v1/operations/{operation.pk}/force") == (403, "not_permitted", "")
+    assert post_for_error(api(bob), f"/api/v1/operations/{operation.pk}/force") == (403, "not_permitted", "")
     assert api(alice).post(f"/api/v1/operations/{operation.pk}/force").status_code == 202
 
 
 def test_only_a_deletion_can_be_forced(api: Api, alice: Person, healthy: Cluster) -> None:
-    operation = services.resize_cluster(actor=alice.actor, cluster_id=healthy.pk, plan_type="small-plus")
+    operation = services.resize_cluster(actor=alice.actor, cluster_id=healthy.pk, size="small-plus")
     Operation.objects.filter(pk=operation.pk).update(error_code="no_capacity")
     Cluster.objects.filter(pk=healthy.pk).update(failures=F("failures") + 1)
     assert api(alice).get(f"/api/v1/operations/{operation.pk}").json()["can_force"] is False
-    assert refusal_of(api(alice), f"/api/v1/operations/{operation.pk}/force") == (409, "not_forceable", "")
+    assert post_for_error(api(alice), f"/api/v1/operations/{operation.pk}/force") == (409, "not_forceable", "")
 
 
 def test_retry_and_force_reject_dry_run(api: Api, alice: Person, healthy: Cluster) -> None:
     client = api(alice)
     operation = Operation.objects.filter(cluster=healthy).latest("created_at")
     for verb in ("retry", "force"):
-        error = refusal_of(client, f"/api/v1/operations/{operation.pk}/{verb}?dry_run=true")
+        error = post_for_error(client, f"/api/v1/operations/{operation.pk}/{verb}?dry_run=true")
         assert error == (400, "invalid_request", "dry_run")
 
 
@@ -242,4 +242,4 @@ def test_writes_without_dry_run_support_reject_the_parameter(api: Api, alice: Pe
     client = api(alice)
     for url in (f"{CLUSTERS}/{healthy.pk}/credentials", "/api/v1/api-credentials", "/api/v1/invitations"):
         body = {"name": "x", "email": "x@example.com", "role": "viewer", "scopes": []}
-        assert refusal_of(client, f"{url}?dry_run=true", body) == (400, "invalid_request", "dry_run")
+        assert post_for_error(client, f"{url}?dry_run=true", body) == (400, "invalid_request", "dry_run")

@@ -13,17 +13,17 @@ from provisioning.models import Cluster, Operation, Region
 from tenants.models import AuditEvent
 from tenants.roles import Role
 from tests.factories import Person, make_person
-from tests.provisioning.api.conftest import CLUSTERS, PROBLEM, wish
-from tests.provisioning.conftest import ask
-from tests.provisioning.helpers import turn_until_rest
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.api.conftest import CLUSTERS, PROBLEM, cluster_body
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_region import FakeRegion
+from tests.provisioning.helpers import reconcile_until_idle
 
 pytestmark = pytest.mark.django_db
 Api = Callable[[Person], APIClient]
 
 
-def test_create_returns_the_operation_and_its_location(api: Api, alice: Person, region: PretendRegion) -> None:
-    response = api(alice).post(CLUSTERS, wish(), format="json")
+def test_create_returns_the_operation_and_its_location(api: Api, alice: Person, region: FakeRegion) -> None:
+    response = api(alice).post(CLUSTERS, cluster_body(), format="json")
     assert response.status_code == 202, response.content
     cluster, operation = response.json()["cluster"], response.json()["operation"]
     assert cluster["phase"] == "creating"
@@ -35,8 +35,8 @@ def test_create_returns_the_operation_and_its_location(api: Api, alice: Person, 
     assert api(alice).get(response["Location"]).json()["cluster_id"] == cluster["id"]
 
 
-def test_dry_run_returns_a_preview_and_writes_nothing(api: Api, alice: Person, region: PretendRegion) -> None:
-    response = api(alice).post(f"{CLUSTERS}?dry_run=true", wish(), format="json")
+def test_dry_run_returns_a_preview_and_writes_nothing(api: Api, alice: Person, region: FakeRegion) -> None:
+    response = api(alice).post(f"{CLUSTERS}?dry_run=true", cluster_body(), format="json")
     assert response.status_code == 200
     assert [step["kind"] for step in response.json()["steps"]][-1] == "await_healthy"
     assert response.json()["changes"]["name"] == [None, "orders"]
@@ -98,12 +98,12 @@ def test_deletion_can_be_undone_and_a_purge_cannot(api: Api, alice: Person, clus
     assert (again.status_code, again.json()["code"]) == (409, "already_deleting")
 
 
-def test_deletion_reports_what_it_removed(api: Api, alice: Person, cluster: Cluster, region: PretendRegion) -> None:
+def test_deletion_reports_what_it_removed(api: Api, alice: Person, cluster: Cluster, region: FakeRegion) -> None:
     client = api(alice)
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
     deletion = client.delete(f"{CLUSTERS}/{cluster.pk}?purge=true").json()
     assert deletion["receipt"] is None
-    turn_until_rest(cluster)
+    reconcile_until_idle(cluster)
     ended = client.get(f"/api/v1/operations/{deletion['id']}").json()
     assert (ended["state"], ended["receipt"]) == ("succeeded", {"removed": ["Broker 0"], "kept": []})
 
@@ -146,13 +146,13 @@ def test_deleting_during_creation_cancels_the_creation(api: Api, alice: Person, 
 def test_invalid_request_is_rejected_with_a_message_and_creates_nothing(
     api: Api,
     alice: Person,
-    region: PretendRegion,
+    region: FakeRegion,
     overrides: dict[str, Any],
     status: int,
     code: str,
     field: str | None,
 ) -> None:
-    response = api(alice).post(CLUSTERS, wish(**overrides), format="json")
+    response = api(alice).post(CLUSTERS, cluster_body(**overrides), format="json")
     assert (response.status_code, response.json()["code"]) == (status, code), response.content
     assert response["Content-Type"] == PROBLEM
     assert response.json().get("field") == field
@@ -160,17 +160,17 @@ def test_invalid_request_is_rejected_with_a_message_and_creates_nothing(
     assert not Cluster.objects.filter(organization=alice.organization).exists()
 
 
-def test_missing_field_is_named_in_the_error(api: Api, alice: Person, region: PretendRegion) -> None:
-    body = wish()
+def test_missing_field_is_named_in_the_error(api: Api, alice: Person, region: FakeRegion) -> None:
+    body = cluster_body()
     del body["plan_type"]
     response = api(alice).post(CLUSTERS, body, format="json")
     assert (response.status_code, response.json()["field"]) == (400, "plan_type")
 
 
-def test_labels_select_the_region_when_none_is_named(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_labels_select_the_region_when_none_is_named(api: Api, alice: Person, region: FakeRegion) -> None:
     Region.objects.exclude(slug="pretend").update(is_open=False)
     Region.objects.filter(slug="pretend").update(labels=["country=de"], max_clusters=1)
-    body = wish(labels=["country=de"])
+    body = cluster_body(labels=["country=de"])
     del body["region"]
     created = api(alice).post(CLUSTERS, body, format="json")
     assert (created.status_code, created.json()["cluster"]["region"]) == (202, "pretend")
@@ -182,17 +182,17 @@ def test_labels_select_the_region_when_none_is_named(api: Api, alice: Person, re
         assert (response.status_code, response.json()["field"]) == (400, "labels")
 
 
-def test_more_clusters_than_the_plan_allows_are_refused(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_more_clusters_than_the_plan_allows_are_refused(api: Api, alice: Person, region: FakeRegion) -> None:
     client = api(alice)
-    codes = [client.post(CLUSTERS, wish(name=f"c{n}"), format="json").status_code for n in range(3)]
+    codes = [client.post(CLUSTERS, cluster_body(name=f"c{n}"), format="json").status_code for n in range(3)]
     assert codes == [202, 202, 403]
-    refused = client.post(CLUSTERS, wish(name="c3"), format="json").json()
+    refused = client.post(CLUSTERS, cluster_body(name="c3"), format="json").json()
     assert (refused["code"], refused["limit"], refused["used"]) == ("entitlement_exceeded", 2, 2)
 
 
-def test_cluster_list_is_paged(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_cluster_list_is_paged(api: Api, alice: Person, region: FakeRegion) -> None:
     for name in ("one", "two"):
-        services.create_cluster(actor=alice.actor, request=ask(name=name))
+        services.create_cluster(actor=alice.actor, request=cluster_request(name=name))
     client = api(alice)
     first = client.get(f"{CLUSTERS}?limit=1").json()
     second = client.get(f"{CLUSTERS}?limit=1&cursor={first['next_cursor']}").json()
@@ -241,7 +241,7 @@ def test_anonymous_request_is_rejected(anonymous: APIClient, cluster: Cluster) -
     assert response["WWW-Authenticate"].startswith("Bearer")
 
 
-def test_catalogue_lists_the_available_options(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_catalogue_lists_the_available_options(api: Api, alice: Person, region: FakeRegion) -> None:
     catalogue = api(alice).get("/api/v1/catalogue").json()
     entry = next(entry for entry in catalogue["regions"] if entry["slug"] == "pretend")
     assert entry == {

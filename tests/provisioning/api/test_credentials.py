@@ -16,23 +16,23 @@ from provisioning import envfile, services, trust
 from provisioning.models import Cluster
 from tenants.models import IdempotencyRecord
 from tests.factories import Person
-from tests.provisioning.api.conftest import CLUSTERS, place
-from tests.provisioning.conftest import ask
+from tests.provisioning.api.conftest import CLUSTERS, set_endpoint
+from tests.provisioning.conftest import cluster_request
 
 pytestmark = pytest.mark.django_db
 Api = Callable[[Person], APIClient]
 
 
-def made(client: APIClient, cluster: Cluster, **body: Any) -> Any:
+def create_credential(client: APIClient, cluster: Cluster, **body: Any) -> Any:
     response = client.post(f"{CLUSTERS}/{cluster.pk}/credentials", {"name": "worker", **body}, format="json")
     assert response.status_code == 201, response.content
     return response
 
 
 def test_the_secret_is_shown_once(api: Api, alice: Person, cluster: Cluster) -> None:
-    place(cluster)
+    set_endpoint(cluster)
     client = api(alice)
-    response = made(client, cluster)
+    response = create_credential(client, cluster)
     body = response.json()
     secret = body["client_secret"]
     assert secret.startswith(body["secret_prefix"])
@@ -45,7 +45,7 @@ def test_the_secret_is_shown_once(api: Api, alice: Person, cluster: Cluster) -> 
 
 
 def test_replayed_creation_omits_the_secret_with_a_notice(api: Api, alice: Person, cluster: Cluster) -> None:
-    place(cluster)
+    set_endpoint(cluster)
     client, url = api(alice), f"{CLUSTERS}/{cluster.pk}/credentials"
     headers = {"Idempotency-Key": "one"}
     first = client.post(url, {"name": "worker"}, format="json", headers=headers)
@@ -62,14 +62,14 @@ def test_replayed_creation_omits_the_secret_with_a_notice(api: Api, alice: Perso
 
 def test_credential_has_no_env_until_the_cluster_has_an_endpoint(api: Api, alice: Person, cluster: Cluster) -> None:
     client = api(alice)
-    assert made(client, cluster).json()["env"] is None
+    assert create_credential(client, cluster).json()["env"] is None
     early = client.get(f"{CLUSTERS}/{cluster.pk}/env-file")
     assert (early.status_code, early.json()["code"]) == (409, "no_endpoint_yet")
 
 
 def test_second_secret_allows_rotation(api: Api, alice: Person, cluster: Cluster) -> None:
     client = api(alice)
-    first = made(client, cluster).json()
+    first = create_credential(client, cluster).json()
     url = f"{CLUSTERS}/{cluster.pk}/credentials/{first['id']}"
     second = client.post(f"{url}/secrets")
     assert second.status_code == 201
@@ -83,7 +83,7 @@ def test_second_secret_allows_rotation(api: Api, alice: Person, cluster: Cluster
 
 def test_a_credential_is_renamed_disabled_and_revoked(api: Api, alice: Person, cluster: Cluster) -> None:
     client = api(alice)
-    url = f"{CLUSTERS}/{cluster.pk}/credentials/{made(client, cluster).json()['id']}"
+    url = f"{CLUSTERS}/{cluster.pk}/credentials/{create_credential(client, cluster).json()['id']}"
     changed = client.patch(url, {"name": "worker 2", "is_disabled": True}, format="json").json()
     assert (changed["name"], changed["is_disabled"]) == ("worker 2", True)
     assert client.delete(url).status_code == 204
@@ -91,9 +91,9 @@ def test_a_credential_is_renamed_disabled_and_revoked(api: Api, alice: Person, c
 
 
 def test_credential_is_only_found_under_its_own_cluster(api: Api, alice: Person, cluster: Cluster) -> None:
-    other = services.create_cluster(actor=alice.actor, request=ask(name="other")).cluster
+    other = services.create_cluster(actor=alice.actor, request=cluster_request(name="other")).cluster
     client = api(alice)
-    credential_id = made(client, cluster).json()["id"]
+    credential_id = create_credential(client, cluster).json()["id"]
     wrong_url = f"{CLUSTERS}/{other.pk}/credentials/{credential_id}"
     assert client.get(wrong_url).status_code == 404
     assert client.delete(wrong_url).status_code == 404
@@ -104,7 +104,7 @@ def test_credential_is_only_found_under_its_own_cluster(api: Api, alice: Person,
 def test_the_plan_limits_credentials(api: Api, alice: Person, cluster: Cluster) -> None:
     client, url = api(alice), f"{CLUSTERS}/{cluster.pk}/credentials"
     for number in range(FREE.max_credentials_per_cluster):
-        made(client, cluster, name=f"worker {number}")
+        create_credential(client, cluster, name=f"worker {number}")
     response = client.post(url, {"name": "one more"}, format="json")
     assert (response.status_code, response.json()["code"]) == (403, "entitlement_exceeded")
 
@@ -117,10 +117,10 @@ def test_a_cluster_that_is_being_deleted_gets_no_new_credential(api: Api, alice:
 
 
 def test_env_file_sets_the_variables_that_standard_clients_read(api: Api, alice: Person, cluster: Cluster) -> None:
-    place(cluster)
+    set_endpoint(cluster)
     client = api(alice)
     trust.publish(settings.CA_CERT_FILE)
-    credential = made(client, cluster).json()
+    credential = create_credential(client, cluster).json()
     response = client.get(f"{CLUSTERS}/{cluster.pk}/env-file?credential={credential['id']}")
     assert response["Content-Type"].startswith("text/plain")
     script = response.content.decode() + "env"
@@ -140,9 +140,9 @@ def test_env_file_sets_the_variables_that_standard_clients_read(api: Api, alice:
 def test_every_env_file_format_is_returned_on_creation_and_downloadable(
     api: Api, alice: Person, cluster: Cluster
 ) -> None:
-    place(cluster)
+    set_endpoint(cluster)
     client = api(alice)
-    new = made(client, cluster).json()
+    new = create_credential(client, cluster).json()
     for name, file_format in envfile.FORMATS.items():
         query = {"credential": new["id"], "format": name}
         response = client.get(f"{CLUSTERS}/{cluster.pk}/env-file", query, headers={"Accept": "text/plain"})

@@ -13,18 +13,18 @@ from provisioning.models import Cluster, Operation
 from tenants import idempotency
 from tenants.models import IdempotencyRecord
 from tests.factories import Person
-from tests.provisioning.api.conftest import CLUSTERS, wish
-from tests.provisioning.pretend import PretendRegion
+from tests.provisioning.api.conftest import CLUSTERS, cluster_body
+from tests.provisioning.fake_region import FakeRegion
 
 pytestmark = pytest.mark.django_db
 Api = Callable[[Person], APIClient]
 KEY = {"Idempotency-Key": "order-7"}
 
 
-def test_repeated_request_is_replayed_not_executed(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_repeated_request_is_replayed_not_executed(api: Api, alice: Person, region: FakeRegion) -> None:
     client = api(alice)
-    first = client.post(CLUSTERS, wish(), format="json", headers=KEY)
-    again = client.post(CLUSTERS, wish(), format="json", headers=KEY)
+    first = client.post(CLUSTERS, cluster_body(), format="json", headers=KEY)
+    again = client.post(CLUSTERS, cluster_body(), format="json", headers=KEY)
     assert (first.status_code, again.status_code) == (202, 202)
     assert again.content == first.content
     assert (again["Location"], again["ETag"]) == (first["Location"], first["ETag"])
@@ -33,34 +33,34 @@ def test_repeated_request_is_replayed_not_executed(api: Api, alice: Person, regi
     assert Cluster.objects.filter(organization=alice.organization).count() == 1
 
 
-def test_field_order_in_the_body_does_not_matter(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_field_order_in_the_body_does_not_matter(api: Api, alice: Person, region: FakeRegion) -> None:
     client = api(alice)
-    client.post(CLUSTERS, wish(), format="json", headers=KEY)
-    reordered = dict(reversed(wish().items()))
+    client.post(CLUSTERS, cluster_body(), format="json", headers=KEY)
+    reordered = dict(reversed(cluster_body().items()))
     assert client.post(CLUSTERS, reordered, format="json", headers=KEY)["Idempotent-Replay"] == "true"
 
 
 @pytest.mark.parametrize("path", [CLUSTERS, f"{CLUSTERS}?dry_run=false"])
-def test_key_reused_for_another_request_is_rejected(api: Api, alice: Person, region: PretendRegion, path: str) -> None:
+def test_key_reused_for_another_request_is_rejected(api: Api, alice: Person, region: FakeRegion, path: str) -> None:
     client = api(alice)
-    client.post(CLUSTERS, wish(), format="json", headers=KEY)
-    other = wish(name="other") if path == CLUSTERS else wish()
+    client.post(CLUSTERS, cluster_body(), format="json", headers=KEY)
+    other = cluster_body(name="other") if path == CLUSTERS else cluster_body()
     response = client.post(path, other, format="json", headers=KEY)
     assert (response.status_code, response.json()["code"]) == (422, "idempotency_key_reused")
     assert Cluster.objects.filter(organization=alice.organization).count() == 1
 
 
-def test_failed_request_can_be_corrected_with_the_same_key(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_failed_request_can_be_corrected_with_the_same_key(api: Api, alice: Person, region: FakeRegion) -> None:
     client = api(alice)
-    assert client.post(CLUSTERS, wish(region="mars"), format="json", headers=KEY).status_code == 400
+    assert client.post(CLUSTERS, cluster_body(region="mars"), format="json", headers=KEY).status_code == 400
     assert not IdempotencyRecord.objects.filter(principal_id=str(alice.user.pk)).exists()
-    assert client.post(CLUSTERS, wish(), format="json", headers=KEY).status_code == 202
+    assert client.post(CLUSTERS, cluster_body(), format="json", headers=KEY).status_code == 202
 
 
-def test_dry_run_does_not_consume_the_key(api: Api, alice: Person, region: PretendRegion) -> None:
+def test_dry_run_does_not_consume_the_key(api: Api, alice: Person, region: FakeRegion) -> None:
     client = api(alice)
-    assert client.post(f"{CLUSTERS}?dry_run=true", wish(), format="json", headers=KEY).status_code == 200
-    assert client.post(CLUSTERS, wish(), format="json", headers=KEY).status_code == 202
+    assert client.post(f"{CLUSTERS}?dry_run=true", cluster_body(), format="json", headers=KEY).status_code == 200
+    assert client.post(CLUSTERS, cluster_body(), format="json", headers=KEY).status_code == 202
 
 
 def test_repeated_deletion_gets_the_same_response(api: Api, alice: Person, cluster: Cluster) -> None:
@@ -71,26 +71,24 @@ def test_repeated_deletion_gets_the_same_response(api: Api, alice: Person, clust
     assert Operation.objects.filter(cluster=cluster, kind="delete").count() == 1
 
 
-def test_keys_of_different_users_do_not_collide(
-    api: Api, alice: Person, charlie: Person, region: PretendRegion
-) -> None:
-    first = api(alice).post(CLUSTERS, wish(), format="json", headers=KEY)
-    theirs = api(charlie).post(CLUSTERS, wish(), format="json", headers=KEY)
+def test_keys_of_different_users_do_not_collide(api: Api, alice: Person, charlie: Person, region: FakeRegion) -> None:
+    first = api(alice).post(CLUSTERS, cluster_body(), format="json", headers=KEY)
+    theirs = api(charlie).post(CLUSTERS, cluster_body(), format="json", headers=KEY)
     assert theirs.status_code == 202
     assert theirs.json()["cluster"]["id"] != first.json()["cluster"]["id"]
 
 
 @pytest.mark.parametrize("key", ["", "x" * 256, "naïve", "a\tb"])
-def test_malformed_key_is_rejected(api: Api, alice: Person, region: PretendRegion, key: str) -> None:
-    response = api(alice).post(CLUSTERS, wish(), format="json", headers={"Idempotency-Key": key})
+def test_malformed_key_is_rejected(api: Api, alice: Person, region: FakeRegion, key: str) -> None:
+    response = api(alice).post(CLUSTERS, cluster_body(), format="json", headers={"Idempotency-Key": key})
     assert (response.status_code, response.json()["field"]) == (400, "Idempotency-Key")
 
 
-def test_expired_keys_are_deleted(api: Api, alice: Person, region: PretendRegion) -> None:
-    api(alice).post(CLUSTERS, wish(), format="json", headers=KEY)
+def test_expired_keys_are_deleted(api: Api, alice: Person, region: FakeRegion) -> None:
+    api(alice).post(CLUSTERS, cluster_body(), format="json", headers=KEY)
     records = IdempotencyRecord.objects.filter(principal_id=str(alice.user.pk))
-    idempotency.forget_old()
+    idempotency.delete_expired()
     assert records.count() == 1
     records.update(created_at=Now() - idempotency.KEEP_FOR - timedelta(minutes=1))
-    assert idempotency.forget_old() >= 1
+    assert idempotency.delete_expired() >= 1
     assert not records.exists()

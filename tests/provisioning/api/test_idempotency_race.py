@@ -13,17 +13,17 @@ from django.test import Client
 from provisioning.models import Cluster, Region
 from tenants.models import IdempotencyRecord
 from tests.factories import Person, unique
-from tests.provisioning.api.conftest import CLUSTERS, wish
+from tests.provisioning.api.conftest import CLUSTERS, cluster_body
 
-pytestmark = pytest.mark.usefixtures("slow_to_connect")
+pytestmark = pytest.mark.usefixtures("long_connect_timeout")
 
-AT_ONCE = 100
+CONCURRENCY = 100
 
 
-def at_once(request: Callable[[], Any]) -> list[Any]:
+def send_concurrently(request: Callable[[], Any]) -> list[Any]:
     """Send the request from many threads and return the responses. Each thread has its own database connection."""
     responses: list[Any] = []
-    barrier = threading.Barrier(AT_ONCE)
+    barrier = threading.Barrier(CONCURRENCY)
 
     def run() -> None:
         try:
@@ -32,12 +32,12 @@ def at_once(request: Callable[[], Any]) -> list[Any]:
         finally:
             connection.close()
 
-    threads = [threading.Thread(target=run) for _ in range(AT_ONCE)]
+    threads = [threading.Thread(target=run) for _ in range(CONCURRENCY)]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
-    assert len(responses) == AT_ONCE
+    assert len(responses) == CONCURRENCY
     return responses
 
 
@@ -50,14 +50,14 @@ def test_concurrent_requests_with_one_key_create_one_cluster(committed: Person) 
     signed_in = Client()
     signed_in.force_login(committed.user)
     cookie = signed_in.cookies["sessionid"].value
-    body, headers = wish(name=unique("race"), region=region.pk), headers_of(committed, unique("key"))
+    body, headers = cluster_body(name=unique("race"), region=region.pk), headers_of(committed, unique("key"))
 
     def send() -> Any:
         client = Client()
         client.cookies["sessionid"] = cookie
         return client.post(CLUSTERS, body, content_type="application/json", headers=headers)
 
-    responses = at_once(send)
+    responses = send_concurrently(send)
     assert {response.status_code for response in responses} == {202}, [response.content for response in responses]
     assert len({response.content for response in responses}) == 1
     assert sum("Idempotent-Replay" not in response for response in responses) == 1

@@ -17,9 +17,9 @@ from typing import Any
 import yaml
 
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.budget import Gate
 from provisioning.backends.kubernetes.connection import connect
-from provisioning.backends.kubernetes.settings import Budget
+from provisioning.backends.kubernetes.settings import RequestBudget
+from provisioning.backends.kubernetes.throttle import Throttle
 
 HANG_SECONDS = 30.0
 
@@ -36,7 +36,7 @@ class Reply:
 
 
 @dataclass(frozen=True)
-class Asked:
+class RecordedRequest:
     """A request that the server received."""
 
     method: str
@@ -51,18 +51,18 @@ class ScriptedServer(ThreadingHTTPServer):
 
     daemon_threads = True
 
-    def __init__(self, script: tuple[Reply, ...], known: Mapping[str, Reply]) -> None:
+    def __init__(self, script: tuple[Reply, ...], by_path: Mapping[str, Reply]) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
-        self.script, self.known = list(script), known
-        self.asked: list[Asked] = []
-        self.is_over = threading.Event()
+        self.script, self.by_path = list(script), by_path
+        self.requests: list[RecordedRequest] = []
+        self.stopped = threading.Event()
 
     @property
     def port(self) -> int:
         return int(self.server_address[1])
 
     def next(self, path: str) -> Reply:
-        matches = [reply for part, reply in self.known.items() if part in path]
+        matches = [reply for part, reply in self.by_path.items() if part in path]
         if matches:
             return matches[0]
         return self.script.pop(0) if len(self.script) > 1 else self.script[0]
@@ -74,8 +74,8 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _respond(self) -> None:
         length = int(self.headers.get("Content-Length", 0))
-        self.server.asked.append(
-            Asked(
+        self.server.requests.append(
+            RecordedRequest(
                 self.command,
                 self.path,
                 self.headers.get("Authorization", ""),
@@ -100,7 +100,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.wfile.write(b"%x\r\n%b\r\n" % (len(event), event))
         self.wfile.flush()
         if reply.hangs:
-            self.server.is_over.wait(HANG_SECONDS)
+            self.server.stopped.wait(HANG_SECONDS)
         self.wfile.write(b"0\r\n\r\n")
 
     do_GET = do_POST = do_PATCH = do_DELETE = _respond  # noqa: N815 - the base class requires these names
@@ -110,13 +110,13 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 @contextmanager
-def scripted(*script: Reply, known: Mapping[str, Reply] | None = None) -> Iterator[ScriptedServer]:
+def scripted(*script: Reply, by_path: Mapping[str, Reply] | None = None) -> Iterator[ScriptedServer]:
     """Run a `ScriptedServer` for the duration of the block."""
-    server = ScriptedServer(script, known or {})
+    server = ScriptedServer(script, by_path or {})
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True)
     thread.start()
     yield server
-    server.is_over.set()
+    server.stopped.set()
     server.shutdown()
     server.server_close()
     thread.join()
@@ -137,6 +137,6 @@ def kubeconfig(folder: Path, port: int, token: str = "first") -> Path:
     return path
 
 
-def client_of(path: Path, throttle: Gate | None = None) -> Api:
+def client_of(path: Path, throttle: Throttle | None = None) -> Api:
     """Return a client that loads its credentials from this kubeconfig."""
-    return Api(lambda: connect(path), throttle or Gate(Budget()))
+    return Api(lambda: connect(path), throttle or Throttle(RequestBudget()))

@@ -28,15 +28,15 @@ from embedded.scratch import free_port, reserve_ports, temporary_folder
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.local import LocalBackend, LocalSettings, create_region
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
-from provisioning.backends.local.process import Identity
+from provisioning.backends.local.process import ProcessId
 from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.stop_all import stop_all
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 
-SMALL = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
-TRIO = DesiredSize(brokers=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=256)
+SMALL = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
+THREE_NODES = DesiredSize(nodes=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=256)
 # For conditions that take under a second on an idle machine.
-PATIENCE_SECONDS = 120.0
+TIMEOUT_SECONDS = 120.0
 # Ignores its arguments and sleeps.
 SLEEPER = "#!/bin/sh\nexec /bin/sleep 300\n"
 
@@ -71,12 +71,12 @@ class LocalStage:
         )
         return replace(desired, **overrides)
 
-    def next_epoch(self) -> int:
+    def next_token(self) -> int:
         return next(self._tokens)
 
     def start(self, desired: DesiredCluster) -> EngineRecord:
         """Start a cluster and return its engine record."""
-        self.backend.start(desired, desired.nodes, epoch=self.next_epoch())
+        self.backend.start(desired, desired.node_ids, fencing_token=self.next_token())
         return self.record(desired)
 
     def record(self, desired: DesiredCluster) -> EngineRecord:
@@ -152,13 +152,13 @@ def served_store(folder: Path, address: str = "127.0.0.1") -> Iterator[BackupSto
 
 
 def wait_until(predicate: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while not predicate():
         assert time.monotonic() < deadline
         time.sleep(0.02)
 
 
-def ignores_termination(process: Identity) -> bool:
+def ignores_termination(process: ProcessId) -> bool:
     """Return whether a process has installed its trap. Until then, SIGTERM terminates it."""
     return has_termination_in("SigIgn", process.pid)
 

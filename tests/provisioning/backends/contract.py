@@ -13,19 +13,19 @@ from common.errors import Temporary
 from provisioning.backends.base import ClusterBackend
 from provisioning.errors import Fenced
 from provisioning.executor import execute
-from provisioning.planner import plan
+from provisioning.planner import next_action
 from provisioning.spec import DesiredCluster, ObservedCluster
 
 # For conditions that take a few seconds in an idle region.
-PATIENCE_SECONDS = 180.0
+TIMEOUT_SECONDS = 180.0
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 
-def persist(call: Callable[P, T], *arguments: P.args, **named: P.kwargs) -> T:
+def with_retries(call: Callable[P, T], *arguments: P.args, **named: P.kwargs) -> T:
     """Call a backend and retry on `Temporary`, as the reconciler does."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while True:
         try:
             return call(*arguments, **named)
@@ -35,42 +35,42 @@ def persist(call: Callable[P, T], *arguments: P.args, **named: P.kwargs) -> T:
         time.sleep(0.1)
 
 
-def await_sight(
-    backend: ClusterBackend, desired: DesiredCluster, is_so: Callable[[ObservedCluster], bool]
+def await_observed(
+    backend: ClusterBackend, desired: DesiredCluster, predicate: Callable[[ObservedCluster], bool]
 ) -> ObservedCluster:
     """Observe until the predicate holds, and return that observed state."""
 
     def check() -> ObservedCluster:
         observed = backend.observe(desired)
-        if not is_so(observed):
+        if not predicate(observed):
             raise Temporary(f"still {observed}")
         return observed
 
-    return persist(check)
+    return with_retries(check)
 
 
 def converge(
     backend: ClusterBackend,
     desired: DesiredCluster,
-    next_epoch: Callable[[], int],
-    is_so: Callable[[ObservedCluster], bool] | None = None,
+    next_token: Callable[[], int],
+    predicate: Callable[[ObservedCluster], bool] | None = None,
 ) -> ObservedCluster:
     """Execute the planner's actions until the predicate holds or, by default, until no action is left."""
 
     def step(observed: ObservedCluster) -> bool:
-        action = plan(desired, observed)
-        if is_so(observed) if is_so else action is None:
+        action = next_action(desired, observed)
+        if predicate(observed) if predicate else action is None:
             return True
         if action is not None:
-            execute(action, backend, desired, epoch=next_epoch())
+            execute(action, backend, desired, fencing_token=next_token())
         return False
 
-    return await_sight(backend, desired, step)
+    return await_observed(backend, desired, step)
 
 
-def is_well(desired: DesiredCluster) -> Callable[[ObservedCluster], bool]:
+def is_healthy(desired: DesiredCluster) -> Callable[[ObservedCluster], bool]:
     """Return a predicate: every desired node is healthy and every partition has a leader."""
-    return lambda observed: observed.available and all(observed.broker(node).healthy for node in desired.nodes)
+    return lambda observed: observed.available and all(observed.node(node).healthy for node in desired.node_ids)
 
 
 @contextmanager
@@ -82,7 +82,7 @@ def follow(
     `when_quiet` is called once, when the whole region is being watched and this cluster has no pending changes. Any
     later change of the cluster is therefore caused by that call.
     """
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     reported: list[UUID] = []
     was_synced = is_quiet = False
 
@@ -108,10 +108,10 @@ def follow(
         changes.close()
 
 
-def await_change(changes: Iterator[UUID], cluster_id: UUID, is_so: Callable[[], bool]) -> float:
+def await_change(changes: Iterator[UUID], cluster_id: UUID, predicate: Callable[[], bool]) -> float:
     """Wait for a change of this cluster after which the predicate holds. Return its monotonic arrival time."""
     for changed in changes:
         reported_at = time.monotonic()
-        if changed == cluster_id and is_so():
+        if changed == cluster_id and predicate():
             return reported_at
     raise AssertionError("the change stream ended")

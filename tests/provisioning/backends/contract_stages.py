@@ -13,9 +13,9 @@ from django.conf import settings
 from embedded.engine import provide_engine
 from embedded.home import locate
 from provisioning.backends.local import LocalBackend
-from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster, Work
+from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster, TaskState
 from tests.provisioning.backends.conftest import LocalStage
-from tests.provisioning.backends.contract import converge, persist
+from tests.provisioning.backends.contract import converge, with_retries
 from tests.provisioning.backends.kubernetes_stage import KubernetesStage
 from tests.provisioning.backends.tokens import EngineClient, Issuer
 
@@ -58,35 +58,35 @@ def new_cluster(stage: Stage, **overrides: object) -> Iterator[DesiredCluster]:
     try:
         yield desired
     finally:
-        persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
+        with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
 
 
-def settle(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
+def reconcile_fully(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
     """Execute the planner's actions until none is left."""
-    return converge(stage.backend, desired, stage.next_epoch)
+    return converge(stage.backend, desired, stage.next_token)
 
 
 def suspend(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
-    return settle(stage, replace(desired, lifecycle=Lifecycle.SUSPENDED))
+    return reconcile_fully(stage, replace(desired, lifecycle=Lifecycle.SUSPENDED))
 
 
 def back_up(stage: Stage, desired: DesiredCluster, number: int) -> BackupRef:
     backup = BackupRef(desired.cluster_id, number)
     with_backup = replace(desired, backup=backup)
     observed = converge(
-        stage.backend, with_backup, stage.next_epoch, lambda state: state.backup in {Work.DONE, Work.FAILED}
+        stage.backend, with_backup, stage.next_token, lambda state: state.backup in {TaskState.DONE, TaskState.FAILED}
     )
-    assert observed.backup is Work.DONE, observed.backup_detail
+    assert observed.backup is TaskState.DONE, observed.backup_detail
     return backup
 
 
 @contextmanager
 def client(stage: Stage, desired: DesiredCluster) -> Iterator[EngineClient]:
     """Yield a client with a valid token, once the cluster's endpoint is reachable."""
-    endpoint = persist(stage.backend.observe, desired).endpoint
+    endpoint = with_retries(stage.backend.observe, desired).endpoint
     assert endpoint is not None
     with EngineClient(endpoint.grpc, stage.settings.ca_cert, stage.issuer.token(desired.audience)) as engine:
-        engine.await_answer()
+        engine.await_ready()
         yield engine
 
 

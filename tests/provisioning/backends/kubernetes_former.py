@@ -13,7 +13,9 @@ from tests.kubernetes import Namespace, eventually
 CLAIM_GIB = 3
 
 
-def lay_out(namespace: Namespace, desired: DesiredCluster, *, brokers: int, gateways: int, service_type: str) -> None:
+def create_former_objects(
+    namespace: Namespace, desired: DesiredCluster, *, brokers: int, gateways: int, service_type: str
+) -> None:
     """Apply the objects as Flowplane did, and wait until the pods are ready."""
     make = _Objects(desired)
     serving = make.selector("gateway" if gateways else "broker")

@@ -13,16 +13,16 @@ from uuid import uuid4
 import yaml
 
 from provisioning.backends.kubernetes.backend import KubernetesBackend
-from provisioning.backends.kubernetes.holdings import read_holdings
-from provisioning.backends.kubernetes.names import EPOCH
+from provisioning.backends.kubernetes.names import FENCING_TOKEN
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.workload import read_workload
 from provisioning.errors import Fenced
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle, ObservedCluster
 from testbed.engine_image import REPOSITORY
 from testbed.simulated import SCHEDULING
 from tests.kubernetes import Kubernetes, Namespace
 from tests.provisioning.backends.conftest import make_authority, served_store
-from tests.provisioning.backends.contract import await_sight, is_well, persist
+from tests.provisioning.backends.contract import await_observed, is_healthy, with_retries
 from tests.provisioning.backends.tokens import Issuer
 
 CHECKOUT = Path(__file__).resolve().parents[3]
@@ -40,7 +40,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: flowplan
 subjects: [{kind: ServiceAccount, name: flowplane-region, namespace: kube-system}]
 """
 EDGE = [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "flowplane-edge"}}}]
-SMALL = DesiredSize(brokers=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
+SMALL = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
 FIRST = DesiredRelease("1.0.0")
 NEXT = DesiredRelease("1.0.1")
 # This image does not exist and is never pulled: simulated nodes run nothing.
@@ -58,7 +58,7 @@ class KubernetesStage:
 
     def __post_init__(self) -> None:
         self.backend = KubernetesBackend(self.settings)
-        persist(self.backend.publish_keys, self.issuer.jwks())
+        with_retries(self.backend.publish_keys, self.issuer.jwks())
 
     def another_backend(self) -> KubernetesBackend:
         """Return a fresh backend for the same region, like that of another process."""
@@ -78,38 +78,38 @@ class KubernetesStage:
         )
         return replace(desired, **overrides)  # type: ignore[arg-type]
 
-    def next_epoch(self) -> int:
+    def next_token(self) -> int:
         """Return a fencing token higher than all earlier ones."""
         return next(self._tokens)
 
     def start(self, desired: DesiredCluster) -> ObservedCluster:
         """Start a cluster and wait until it is healthy."""
-        persist(self.backend.start, desired, desired.nodes, epoch=self.next_epoch())
+        with_retries(self.backend.start, desired, desired.node_ids, epoch=self.next_token())
         self.await_serving(desired)
-        return await_sight(self.backend, desired, is_well(desired))
+        return await_observed(self.backend, desired, is_healthy(desired))
 
     def await_serving(self, desired: DesiredCluster) -> None:
         """Wait until the engine serves, and record that in its pod template as the next reconciliation would."""
-        await_sight(self.backend, desired, is_well(desired))
-        workload = persist(read_holdings, self.backend._api, desired.cluster_id)
+        await_observed(self.backend, desired, is_healthy(desired))
+        workload = with_retries(read_workload, self.backend._api, desired.cluster_id)
         if workload.replicas and not workload.template.requires_data:
-            annotations = self.cluster.get("namespace", self.place(desired).name)["metadata"]["annotations"]
+            annotations = self.cluster.get("namespace", self.namespace(desired).name)["metadata"]["annotations"]
             # The test's own reconciler may do this first.
             with suppress(Fenced):
-                persist(self.another_backend().start, desired, (), epoch=int(annotations[EPOCH]))
+                with_retries(self.another_backend().start, desired, (), epoch=int(annotations[FENCING_TOKEN]))
 
-    def place(self, desired: DesiredCluster) -> Namespace:
+    def namespace(self, desired: DesiredCluster) -> Namespace:
         """Return a kubectl wrapper for the cluster's namespace."""
         return self.cluster.inside(f"fp-{desired.cluster_id}")
 
     def data_folder(self, desired: DesiredCluster) -> Path:
         """Return the node's data directory on the testbed's disk."""
-        volume = self.place(desired).get("pvc/data-engine-0")["spec"]["volumeName"]
+        volume = self.namespace(desired).get("pvc/data-engine-0")["spec"]["volumeName"]
         return Path(self.cluster.get("pv", volume)["spec"]["hostPath"]["path"]) / "data"
 
     def pod_uids(self, desired: DesiredCluster) -> list[str]:
         """Return the engine pods' UIDs, so that recreated pods can be detected."""
-        pods = self.place(desired).get("pod", "-l", "app.kubernetes.io/component=engine")["items"]
+        pods = self.namespace(desired).get("pod", "-l", "app.kubernetes.io/component=engine")["items"]
         return sorted(pod["metadata"]["uid"] for pod in pods)
 
 

@@ -15,13 +15,13 @@ from dataclasses import replace
 import pytest
 
 from common.errors import Permanent
-from provisioning.backends.base import Find
-from provisioning.backends.engine.node import DAMAGE
+from provisioning.backends.base import FoundCluster
+from provisioning.backends.engine.node import DAMAGE_MESSAGE
 from provisioning.errors import Fenced, RegionUnreachable
-from provisioning.planner import LetGo, plan
-from provisioning.spec import BackupRef, DesiredCluster, DesiredData, ObservedCluster, ReleaseState, Work
-from tests.provisioning.backends.conftest import TRIO, local_region
-from tests.provisioning.backends.contract import await_change, await_sight, converge, follow, persist
+from provisioning.planner import DiscardPrevious, next_action
+from provisioning.spec import BackupRef, DesiredCluster, DesiredData, ObservedCluster, ReleaseState, TaskState
+from tests.provisioning.backends.conftest import THREE_NODES, local_region
+from tests.provisioning.backends.contract import await_change, await_observed, converge, follow, with_retries
 from tests.provisioning.backends.contract_stages import (
     BROKEN,
     LocalEngines,
@@ -31,7 +31,7 @@ from tests.provisioning.backends.contract_stages import (
     find_nodes,
     install_releases,
     new_cluster,
-    settle,
+    reconcile_fully,
     suspend,
 )
 from tests.provisioning.backends.kubernetes_stage import NEXT, KubernetesStage, real_region
@@ -75,7 +75,7 @@ def cluster(stage: Stage) -> Iterator[DesiredCluster]:
 
 def fill(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
     """Start a cluster, and instances 1 and 2 in it."""
-    observed = settle(stage, desired)
+    observed = reconcile_fully(stage, desired)
     with client(stage, desired) as engine:
         engine.deploy()
         engine.create(1, 2)
@@ -88,16 +88,16 @@ def waiting(stage: Stage, desired: DesiredCluster) -> set[int]:
 
 
 def reach(stage: Stage, desired: DesiredCluster, predicate: Callable[[ObservedCluster], bool]) -> ObservedCluster:
-    return converge(stage.backend, desired, stage.next_epoch, predicate)
+    return converge(stage.backend, desired, stage.next_token, predicate)
 
 
 def roll_out(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
     """Make a change up to the point where the rollback data would be deleted."""
-    return reach(stage, desired, lambda observed: plan(desired, observed) == LetGo())
+    return reach(stage, desired, lambda observed: next_action(desired, observed) == DiscardPrevious())
 
 
-def find(stage: Stage, desired: DesiredCluster) -> Find | None:
-    found = persist(lambda: list(stage.backend.inventory()))
+def find(stage: Stage, desired: DesiredCluster) -> FoundCluster | None:
+    found = with_retries(lambda: list(stage.backend.inventory()))
     return next((cluster for cluster in found if cluster.cluster_id == desired.cluster_id), None)
 
 
@@ -107,52 +107,55 @@ def find(stage: Stage, desired: DesiredCluster) -> Find | None:
 def test_stopping_or_deleting_a_missing_cluster_succeeds(stage: Stage) -> None:
     desired = stage.desired()
     for _ in range(2):
-        observed = persist(stage.backend.observe, desired)
+        observed = with_retries(stage.backend.observe, desired)
         assert (observed.exists, observed.running, observed.endpoint) == (False, False, None)
         assert observed.release is ReleaseState.READY
-        persist(stage.backend.stop, desired, desired.nodes, epoch=stage.next_epoch())
-        assert persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
+        with_retries(stage.backend.stop, desired, desired.node_ids, epoch=stage.next_token())
+        assert with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
 
 
 def test_several_nodes_are_rejected_before_anything_is_created(stage: Stage) -> None:
-    desired = stage.desired(size=TRIO)
+    desired = stage.desired(size=THREE_NODES)
     with pytest.raises(Permanent, match="one node and one partition"):
-        persist(stage.backend.start, desired, desired.nodes, epoch=stage.next_epoch())
-    assert not persist(stage.backend.observe, desired).exists
+        with_retries(stage.backend.start, desired, desired.node_ids, epoch=stage.next_token())
+    assert not with_retries(stage.backend.observe, desired).exists
 
 
 def test_an_engine_outlives_its_starter_is_listed_and_is_fully_deleted(stage: Stage, cluster: DesiredCluster) -> None:
     manifest = {"name": "orders", "organization": "acorn", "release": cluster.release.version}
-    payload = pickle.dumps((type(stage.backend), stage.settings, replace(cluster, card=manifest), stage.next_epoch()))
+    payload = pickle.dumps(
+        (type(stage.backend), stage.settings, replace(cluster, manifest=manifest), stage.next_token())
+    )
     assert (
         subprocess.run([sys.executable, "-c", START_AND_DIE], input=payload, check=False).returncode == -signal.SIGKILL
     )
 
-    observed = await_sight(stage.backend, cluster, lambda observed: observed.available)
+    observed = await_observed(stage.backend, cluster, lambda observed: observed.available)
     assert (observed.waits_for, observed.last_exit, observed.restarts, observed.healthy_partitions) == ("", "", 1, 1)
-    assert observed.broker(0).digest == cluster.digest
+    assert observed.node(0).digest == cluster.digest
     found = find(stage, cluster)
     assert found is not None
-    assert {**manifest, "audience": cluster.audience}.items() <= found.card.items()
-    assert int(found.card["spec_generation"]) == cluster.spec_generation
-    assert found.epoch > 0
+    assert {**manifest, "audience": cluster.audience}.items() <= found.manifest.items()
+    assert int(found.manifest["spec_generation"]) == cluster.spec_generation
+    assert found.fencing_token > 0
     assert found.since is not None
     assert found.since.tzinfo is not None
     assert all(part.endswith(".") for part in found.parts)
     assert any(
-        str(cluster.cluster_id) in resource for resource in persist(stage.backend.belongings, cluster.cluster_id)
+        str(cluster.cluster_id) in resource
+        for resource in with_retries(stage.backend.list_resources, cluster.cluster_id)
     )
 
-    persist(stage.backend.delete, cluster.cluster_id, epoch=stage.next_epoch())
-    gone = await_sight(stage.backend, cluster, lambda observed: not observed.exists)
-    assert (gone.brokers, gone.endpoint, find(stage, cluster), find_nodes(cluster)) == ((), None, None, [])
-    assert not persist(stage.backend.belongings, cluster.cluster_id)
+    with_retries(stage.backend.delete, cluster.cluster_id, epoch=stage.next_token())
+    gone = await_observed(stage.backend, cluster, lambda observed: not observed.exists)
+    assert (gone.nodes, gone.endpoint, find(stage, cluster), find_nodes(cluster)) == ((), None, None, [])
+    assert not with_retries(stage.backend.list_resources, cluster.cluster_id)
 
 
 @pytest.mark.smoke
 def test_only_the_clusters_own_tokens_are_accepted(stage: Stage, shared: DesiredCluster) -> None:
     with client(stage, shared) as engine:
-        statuses = {name: engine.ask(token) for name, token in stage.issuer.bad_tokens(shared.audience).items()}
+        statuses = {name: engine.probe(token) for name, token in stage.issuer.bad_tokens(shared.audience).items()}
     assert statuses == dict.fromkeys(statuses, "UNAUTHENTICATED")
 
 
@@ -160,9 +163,9 @@ def test_a_running_engine_accepts_both_new_and_old_keys(stage: Stage, shared: De
     with client(stage, shared) as engine:
         stage.issuer.keys.append(make_key("second"))
         token = stage.issuer.token(shared.audience)
-        assert engine.ask(token) == "UNAUTHENTICATED"
-        persist(stage.backend.publish_keys, stage.issuer.jwks())
-        engine.await_answer(token)
+        assert engine.probe(token) == "UNAUTHENTICATED"
+        with_retries(stage.backend.publish_keys, stage.issuer.jwks())
+        engine.await_ready(token)
         assert engine.list_waiting() == {1, 2}
 
 
@@ -177,20 +180,20 @@ def test_a_restart_keeps_data_and_address_and_a_new_audience_invalidates_tokens(
         await_change(changes, cluster.cluster_id, lambda: True)
 
     changed = replace(cluster, audience=f"{cluster.cluster_id}/2")
-    after = settle(stage, changed)
+    after = reconcile_fully(stage, changed)
 
-    assert (after.endpoint, after.restarts, after.broker(0).digest) == (before.endpoint, 2, changed.digest)
+    assert (after.endpoint, after.restarts, after.node(0).digest) == (before.endpoint, 2, changed.digest)
     with client(stage, changed) as engine:
-        assert engine.ask(stage.issuer.token(cluster.audience)) == "UNAUTHENTICATED"
+        assert engine.probe(stage.issuer.token(cluster.audience)) == "UNAUTHENTICATED"
         assert engine.complete_waiting() == {1, 2}
 
 
 def test_a_killed_engine_is_detected_and_restarted_with_its_instances(stage: Stage, shared: DesiredCluster) -> None:
-    before = persist(stage.backend.observe, shared)
+    before = with_retries(stage.backend.observe, shared)
     (node,) = find_nodes(shared)
     with follow(stage.backend, shared.cluster_id, node.kill) as changes:
-        await_change(changes, shared.cluster_id, lambda: bool(persist(stage.backend.observe, shared).last_exit))
-    after = settle(stage, shared)
+        await_change(changes, shared.cluster_id, lambda: bool(with_retries(stage.backend.observe, shared).last_exit))
+    after = reconcile_fully(stage, shared)
 
     assert after.restarts == before.restarts + 1
     assert after.last_exit.startswith("The engine exited unexpectedly: its process was killed")
@@ -199,40 +202,40 @@ def test_a_killed_engine_is_detected_and_restarted_with_its_instances(stage: Sta
 
 def test_the_last_written_region_record_is_read_back(stage: Stage) -> None:
     for content in ({"written": 1}, {"written": 2, "clusters": ["a", "b"]}):
-        persist(stage.backend.write_register, content)
-        assert persist(stage.another_backend().read_register) == content
+        with_retries(stage.backend.write_region_record, content)
+        assert with_retries(stage.another_backend().read_region_record) == content
 
 
 # --- fences ---
 
 
 def test_start_is_idempotent_and_a_stale_worker_is_fenced(stage: Stage, shared: DesiredCluster) -> None:
-    nodes, before = find_nodes(shared), persist(stage.backend.observe, shared)
-    old, other, backup = stage.next_epoch(), stage.another_backend(), BackupRef(shared.cluster_id, 99)
-    persist(stage.another_backend().start, shared, shared.nodes, epoch=stage.next_epoch())
+    nodes, before = find_nodes(shared), with_retries(stage.backend.observe, shared)
+    old, other, backup = stage.next_token(), stage.another_backend(), BackupRef(shared.cluster_id, 99)
+    with_retries(stage.another_backend().start, shared, shared.node_ids, epoch=stage.next_token())
     for call in (
-        lambda: other.start(shared, shared.nodes, epoch=old),
-        lambda: other.stop(shared, shared.nodes, epoch=old),
-        lambda: other.back_up(replace(shared, backup=backup), epoch=old),
-        lambda: other.restore(replace(shared, data=DesiredData(1, backup)), epoch=old),
-        lambda: other.let_go(shared, epoch=old),
-        lambda: other.delete(shared.cluster_id, epoch=old),
+        lambda: other.start(shared, shared.node_ids, fencing_token=old),
+        lambda: other.stop(shared, shared.node_ids, fencing_token=old),
+        lambda: other.back_up(replace(shared, backup=backup), fencing_token=old),
+        lambda: other.restore(replace(shared, data=DesiredData(1, backup)), fencing_token=old),
+        lambda: other.discard_previous(shared, fencing_token=old),
+        lambda: other.delete(shared.cluster_id, fencing_token=old),
     ):
         with pytest.raises(Fenced):
-            persist(call)
+            with_retries(call)
 
-    assert settle(stage, shared).restarts == before.restarts
+    assert reconcile_fully(stage, shared).restarts == before.restarts
     assert find_nodes(shared) == nodes != []
 
 
 def test_a_stale_worker_cannot_recreate_a_deleted_cluster(stage: Stage) -> None:
-    desired, old = stage.desired(), stage.next_epoch()
-    persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
+    desired, old = stage.desired(), stage.next_token()
+    with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
 
     with pytest.raises(Fenced):
-        persist(stage.another_backend().start, desired, desired.nodes, epoch=old)
+        with_retries(stage.another_backend().start, desired, desired.node_ids, epoch=old)
     # The worker must undo its partial start, because the cluster is no longer reconciled.
-    await_sight(stage.backend, desired, lambda observed: not observed.exists)
+    await_observed(stage.backend, desired, lambda observed: not observed.exists)
     assert find_nodes(desired) == []
 
 
@@ -265,8 +268,8 @@ def test_a_backup_is_restored_in_place_and_rolled_back(stage: Stage, cluster: De
         engine.create(1000)
         latest = engine.list_waiting()
 
-    fetched = reach(stage, restored, lambda observed: observed.data is Work.DONE)
-    assert (fetched.restarts, fetched.broker(0).has_wished_data) == (before.restarts, False)
+    fetched = reach(stage, restored, lambda observed: observed.data is TaskState.DONE)
+    assert (fetched.restarts, fetched.node(0).has_desired_data) == (before.restarts, False)
     assert waiting(stage, cluster) == latest
 
     assert roll_out(stage, restored).endpoint == before.endpoint
@@ -274,30 +277,30 @@ def test_a_backup_is_restored_in_place_and_rolled_back(stage: Stage, cluster: De
         numbers = engine.complete_waiting()
     assert {1, 2} <= numbers == set(range(1, len(numbers) + 1)), "a consistent snapshot has no gaps"
 
-    assert not settle(stage, cluster).keeps_former
+    assert not reconcile_fully(stage, cluster).keeps_previous
     assert waiting(stage, cluster) == latest
 
 
 def test_a_failed_restore_leaves_the_engine_serving(stage: Stage, shared: DesiredCluster) -> None:
     nodes = find_nodes(shared)
     wrong = replace(shared, data=DesiredData(1, BackupRef(shared.cluster_id, 404)))
-    failed = reach(stage, wrong, lambda observed: observed.data is Work.FAILED)
+    failed = reach(stage, wrong, lambda observed: observed.data is TaskState.FAILED)
 
     assert "does not have this backup" in failed.data_detail
-    assert not failed.broker(0).has_wished_data
-    assert settle(stage, shared).available
+    assert not failed.node(0).has_desired_data
+    assert reconcile_fully(stage, shared).available
     assert (find_nodes(shared), waiting(stage, shared)) == (nodes, {1, 2})
 
 
 @pytest.mark.smoke
 def test_a_clone_starts_from_its_backup_and_never_empty(stage: Stage, shared: DesiredCluster) -> None:
     with new_cluster(stage, data=DesiredData(1, BackupRef(shared.cluster_id, 1))) as clone:
-        failed = reach(stage, clone, lambda observed: observed.data is Work.FAILED)
+        failed = reach(stage, clone, lambda observed: observed.data is TaskState.FAILED)
         assert "the backup is missing" in failed.data_detail
         assert not failed.available
 
         back_up(stage, shared, 1)
-        settle(stage, clone)
+        reconcile_fully(stage, clone)
         with client(stage, clone) as engine:
             engine.create(3)
             assert engine.complete_waiting() == {1, 2, 3}
@@ -306,34 +309,38 @@ def test_a_clone_starts_from_its_backup_and_never_empty(stage: Stage, shared: De
 
 def test_lost_data_is_not_replaced_by_the_source_backup(stage: Stage, shared: DesiredCluster) -> None:
     with new_cluster(stage, data=DesiredData(1, back_up(stage, shared, 3))) as clone:
-        settle(stage, clone)
+        reconcile_fully(stage, clone)
         suspend(stage, clone)
         shutil.rmtree(stage.data_folder(clone))
 
         if isinstance(stage, KubernetesStage):
             lost = reach(stage, clone, lambda observed: bool(observed.damage) or observed.available)
-            assert (lost.damage, lost.failed_starts > 0) == (DAMAGE, True)
+            assert (lost.damage, lost.failed_starts > 0) == (DAMAGE_MESSAGE, True)
         else:
             with pytest.raises(RegionUnreachable, match="data is missing"):
-                stage.backend.start(clone, clone.nodes, epoch=stage.next_epoch())
+                stage.backend.start(clone, clone.node_ids, fencing_token=stage.next_token())
 
 
 def test_deleting_a_backup_keeps_the_others(stage: Stage, shared: DesiredCluster) -> None:
     dropped, kept = back_up(stage, shared, 2), back_up(stage, shared, 20)
     # A worker that missed the backup's completion repeats the request.
-    persist(stage.backend.back_up, replace(shared, backup=kept), epoch=stage.next_epoch())
+    with_retries(stage.backend.back_up, replace(shared, backup=kept), epoch=stage.next_token())
     assert (
-        await_sight(
-            stage.backend, replace(shared, backup=kept), lambda observed: observed.backup in {Work.DONE, Work.FAILED}
+        await_observed(
+            stage.backend,
+            replace(shared, backup=kept),
+            lambda observed: observed.backup in {TaskState.DONE, TaskState.FAILED},
         ).backup
-        is Work.DONE
+        is TaskState.DONE
     )
-    while not persist(stage.backend.drop_backup, dropped):
+    while not with_retries(stage.backend.drop_backup, dropped):
         pass
 
-    for backup, outcome in ((dropped, Work.FAILED), (kept, Work.DONE)):
+    for backup, outcome in ((dropped, TaskState.FAILED), (kept, TaskState.DONE)):
         restored = replace(shared, data=DesiredData(backup.number, backup))
-        assert reach(stage, restored, lambda observed: observed.data in {Work.DONE, Work.FAILED}).data is outcome
+        assert (
+            reach(stage, restored, lambda observed: observed.data in {TaskState.DONE, TaskState.FAILED}).data is outcome
+        )
 
 
 def test_damaged_data_is_reported_and_replaced_by_a_backup(stage: Stage, cluster: DesiredCluster) -> None:
@@ -343,10 +350,10 @@ def test_damaged_data_is_reported_and_replaced_by_a_backup(stage: Stage, cluster
     (stage.data_folder(cluster) / "format").write_text("?")
 
     damaged = reach(stage, cluster, lambda observed: bool(observed.damage))
-    assert damaged.damage == DAMAGE
+    assert damaged.damage == DAMAGE_MESSAGE
     assert damaged.last_exit.endswith("its data is damaged.")
 
-    assert settle(stage, restored).damage == ""
+    assert reconcile_fully(stage, restored).damage == ""
     assert waiting(stage, restored) == {1, 2}
 
 
@@ -356,15 +363,15 @@ def test_damaged_data_is_reported_and_replaced_by_a_backup(stage: Stage, cluster
 def test_instances_survive_an_upgrade_and_a_rollback(stage: Stage, cluster: DesiredCluster) -> None:
     fill(stage, cluster)
     upgraded = replace(cluster, release=NEXT)
-    assert roll_out(stage, upgraded).broker(0).release == "1.0.1"
+    assert roll_out(stage, upgraded).node(0).release == "1.0.1"
     with client(stage, upgraded) as engine:
         engine.create(3)
 
-    assert settle(stage, cluster).broker(0).release == "1.0.0"
+    assert reconcile_fully(stage, cluster).node(0).release == "1.0.0"
     assert waiting(stage, cluster) == {1, 2, 3}
 
     roll_out(stage, upgraded)
-    assert not settle(stage, upgraded).keeps_former
+    assert not reconcile_fully(stage, upgraded).keeps_previous
     with client(stage, upgraded) as engine:
         assert engine.complete_waiting() == {1, 2, 3}
 
@@ -373,7 +380,7 @@ def test_a_release_that_never_starts_is_rolled_back(stage: Stage, cluster: Desir
     fill(stage, cluster)
     broken = replace(cluster, release=BROKEN)
     failed = reach(stage, broken, lambda observed: bool(observed.last_exit) or "its image" in observed.waits_for)
-    assert (failed.available, failed.broker(0).release) == (False, BROKEN.version)
+    assert (failed.available, failed.node(0).release) == (False, BROKEN.version)
 
-    assert settle(stage, cluster).broker(0).release == "1.0.0"
+    assert reconcile_fully(stage, cluster).node(0).release == "1.0.0"
     assert waiting(stage, cluster) == {1, 2}

@@ -13,7 +13,7 @@ from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.errors import Fenced
 from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes, eventually
-from tests.provisioning.backends.contract import PATIENCE_SECONDS, await_sight, persist
+from tests.provisioning.backends.contract import TIMEOUT_SECONDS, await_observed, with_retries
 from tests.provisioning.backends.kubernetes_stage import KubernetesStage, make_settings
 
 pytestmark = [pytest.mark.kubernetes]
@@ -29,7 +29,7 @@ def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
     """A cluster for this test only, deleted afterwards."""
     desired = stage.desired()
     yield desired
-    persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
+    with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
 
 
 # --- Lifecycle --------------------------------------------------------------------------------------------------------
@@ -38,20 +38,20 @@ def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
 def test_resources_are_listed_before_a_deletion_and_gone_after_it(
     stage: KubernetesStage, cluster: DesiredCluster
 ) -> None:
-    assert persist(stage.backend.belongings, cluster.cluster_id) == ()
+    assert with_retries(stage.backend.list_resources, cluster.cluster_id) == ()
     stage.start(cluster)
-    resources = set(persist(stage.backend.belongings, cluster.cluster_id))
-    persist(stage.backend.delete, cluster.cluster_id, epoch=stage.next_epoch())
-    gone = await_sight(stage.backend, cluster, lambda observed: not observed.exists)
+    resources = set(with_retries(stage.backend.list_resources, cluster.cluster_id))
+    with_retries(stage.backend.delete, cluster.cluster_id, epoch=stage.next_token())
+    gone = await_observed(stage.backend, cluster, lambda observed: not observed.exists)
 
     assert {f"Namespace fp-{cluster.cluster_id}", "Pod engine-0", "StatefulSet engine"} <= resources
-    assert (gone.brokers, gone.endpoint) == ((), None)
-    assert persist(stage.backend.belongings, cluster.cluster_id) == ()
+    assert (gone.nodes, gone.endpoint) == ((), None)
+    assert with_retries(stage.backend.list_resources, cluster.cluster_id) == ()
 
 
 def test_deleted_pod_is_replaced_without_flowplane(stage: KubernetesStage, cluster: DesiredCluster) -> None:
     """Kubernetes recreates the pod from the objects in its namespace alone."""
-    namespace = stage.place(cluster)
+    namespace = stage.namespace(cluster)
     stage.start(cluster)
     before, requests = stage.pod_uids(cluster), stage.backend.requests
     namespace.kubectl("delete", "pod/engine-0", "--wait=true")
@@ -64,10 +64,10 @@ def test_deleted_pod_is_replaced_without_flowplane(stage: KubernetesStage, clust
 
 def test_pod_without_a_stateful_set_is_stopped(stage: KubernetesStage, cluster: DesiredCluster) -> None:
     stage.start(cluster)
-    stage.place(cluster).kubectl("delete", "statefulset/engine", "--cascade=orphan")
-    persist(stage.backend.stop, cluster, cluster.nodes, epoch=stage.next_epoch())
+    stage.namespace(cluster).kubectl("delete", "statefulset/engine", "--cascade=orphan")
+    with_retries(stage.backend.stop, cluster, cluster.node_ids, epoch=stage.next_token())
 
-    assert await_sight(stage.backend, cluster, lambda observed: not observed.running).brokers
+    assert await_observed(stage.backend, cluster, lambda observed: not observed.running).nodes
 
 
 # --- Ownership and fencing --------------------------------------------------------------------------------------------
@@ -80,9 +80,9 @@ def test_foreign_namespace_is_neither_used_nor_deleted(stage: KubernetesStage) -
     try:
         for call in (
             lambda: stage.backend.observe(desired),
-            lambda: stage.backend.start(desired, desired.nodes, epoch=stage.next_epoch()),
-            lambda: stage.backend.stop(desired, desired.nodes, epoch=stage.next_epoch()),
-            lambda: stage.backend.delete(desired.cluster_id, epoch=stage.next_epoch()),
+            lambda: stage.backend.start(desired, desired.node_ids, fencing_token=stage.next_token()),
+            lambda: stage.backend.stop(desired, desired.node_ids, fencing_token=stage.next_token()),
+            lambda: stage.backend.delete(desired.cluster_id, fencing_token=stage.next_token()),
         ):
             with pytest.raises(Permanent, match="not labelled as this cluster's"):
                 call()
@@ -96,19 +96,19 @@ def test_foreign_namespace_is_neither_used_nor_deleted(stage: KubernetesStage) -
 def test_older_reconciliation_is_fenced_between_two_requests(stage: KubernetesStage, cluster: DesiredCluster) -> None:
     """A newer reconciliation acts after the older one has checked the fence and read the StatefulSet."""
     stage.start(cluster)
-    old, new = stage.next_epoch(), stage.next_epoch()
+    old, new = stage.next_token(), stage.next_token()
     slow_backend = KubernetesBackend(stage.settings)
     apply_all = slow_backend._apply_all
 
     def apply_late(*args: Any, **options: Any) -> Any:
-        persist(stage.backend.start, replace(cluster, audience="newer"), cluster.nodes, epoch=new)
+        with_retries(stage.backend.start, replace(cluster, audience="newer"), cluster.node_ids, epoch=new)
         return apply_all(*args, **options)
 
     slow_backend._apply_all = apply_late  # type: ignore[method-assign]
     with pytest.raises((Temporary, Fenced)):
-        slow_backend.start(replace(cluster, audience="older"), cluster.nodes, epoch=old)
-    annotations = stage.place(cluster).get("statefulset/engine")["spec"]["template"]["metadata"]["annotations"]
-    persist(stage.backend.start, cluster, (), epoch=stage.next_epoch())
+        slow_backend.start(replace(cluster, audience="older"), cluster.node_ids, fencing_token=old)
+    annotations = stage.namespace(cluster).get("statefulset/engine")["spec"]["template"]["metadata"]["annotations"]
+    with_retries(stage.backend.start, cluster, (), epoch=stage.next_token())
 
     assert annotations["flowplane.dev/digest"] == replace(cluster, audience="newer").digest
 
@@ -118,8 +118,8 @@ def test_older_reconciliation_is_fenced_between_two_requests(stage: KubernetesSt
 
 def test_unschedulable_pod_is_reported(stage: KubernetesStage, cluster: DesiredCluster) -> None:
     huge = replace(cluster, size=replace(cluster.size, memory_mib=900_000))
-    persist(stage.backend.start, huge, huge.nodes, epoch=stage.next_epoch())
-    observed = await_sight(stage.backend, huge, lambda observed: "cannot be scheduled" in observed.waits_for)
+    with_retries(stage.backend.start, huge, huge.node_ids, epoch=stage.next_token())
+    observed = await_observed(stage.backend, huge, lambda observed: "cannot be scheduled" in observed.waits_for)
 
     assert observed.waits_for.endswith(".")
     assert not observed.available
@@ -127,19 +127,20 @@ def test_unschedulable_pod_is_reported(stage: KubernetesStage, cluster: DesiredC
 
 def test_blocked_namespace_deletion_reports_the_cause(stage: KubernetesStage) -> None:
     desired = stage.desired()
-    persist(stage.backend.start, replace(desired), (), epoch=stage.next_epoch())
-    namespace = stage.place(desired)
+    with_retries(stage.backend.start, replace(desired), (), epoch=stage.next_token())
+    namespace = stage.namespace(desired)
     namespace.kubectl("create", "configmap", "stuck")
     namespace.kubectl(
         "patch", "configmap/stuck", "--type=merge", "-p", '{"metadata":{"finalizers":["somebody.example/x"]}}'
     )
     try:
-        assert not persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
-        observed = await_sight(stage.backend, desired, lambda observed: "somebody.example/x" in observed.waits_for)
+        assert not with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
+        observed = await_observed(stage.backend, desired, lambda observed: "somebody.example/x" in observed.waits_for)
     finally:
         namespace.kubectl("patch", "configmap/stuck", "--type=merge", "-p", '{"metadata":{"finalizers":null}}')
 
     assert "cannot be deleted yet" in observed.waits_for
     assert eventually(
-        lambda: persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch()), seconds=PATIENCE_SECONDS
+        lambda: with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token()),
+        seconds=TIMEOUT_SECONDS,
     )

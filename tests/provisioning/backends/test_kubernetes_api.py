@@ -16,20 +16,26 @@ from uuid import NAMESPACE_OID, UUID, uuid4, uuid5
 import pytest
 
 from common.errors import ControlPlaneError, Permanent, Temporary
-from provisioning.backends.engine.door import Limits
+from provisioning.backends.engine.client import RequestTimeouts
 from provisioning.backends.kubernetes import api as api_module
 from provisioning.backends.kubernetes import watch as watch_module
-from provisioning.backends.kubernetes.budget import FAILURES_TO_OPEN, OPEN_SECONDS, Gate
-from provisioning.backends.kubernetes.errors import Changed, Expired, Invalid, Missing, refusal
-from provisioning.backends.kubernetes.healing import AGAIN_SECONDS, MAX_HEALS, WITHIN_SECONDS, Healing
+from provisioning.backends.kubernetes.errors import (
+    ObjectChanged,
+    ObjectInvalid,
+    ObjectMissing,
+    VersionExpired,
+    error_from_response,
+)
 from provisioning.backends.kubernetes.kinds import CONFIG_MAP, NAMESPACE, POD, Kind
-from provisioning.backends.kubernetes.settings import Budget
+from provisioning.backends.kubernetes.repair_limit import MAX_REPAIRS, RETRY_SECONDS, WINDOW_SECONDS, RepairLimit
+from provisioning.backends.kubernetes.settings import RequestBudget
 from provisioning.backends.kubernetes.system import TokenKeys
-from provisioning.backends.kubernetes.watch import Reflector, Watch
+from provisioning.backends.kubernetes.throttle import FAILURES_TO_OPEN, OPEN_SECONDS, Throttle
+from provisioning.backends.kubernetes.watch import KubernetesWatch, Reflector
 from provisioning.errors import NoCapacity, RegionUnreachable
 from tests.provisioning.backends.apiserver import HANG_SECONDS, Reply, client_of, kubeconfig, scripted
 
-UNKNOWN = Reply(401, {"kind": "Status", "message": "Unauthorized"})
+UNAUTHORIZED = Reply(401, {"kind": "Status", "message": "Unauthorized"})
 TERMINATING = {"reason": "Forbidden", "details": {"causes": [{"reason": "NamespaceTerminating"}]}}
 
 
@@ -41,10 +47,10 @@ TERMINATING = {"reason": "Forbidden", "details": {"causes": [{"reason": "Namespa
         (403, {"message": "exceeded quota: engine, requested: pods=1"}, {}, NoCapacity, "quota does not allow"),
         (403, {"message": "violates PodSecurity"}, {}, Permanent, "A policy in the region rejected"),
         (403, TERMINATING, {}, Temporary, "is being deleted"),
-        (404, {}, {}, Missing, "has no ConfigMap x"),
-        (409, {}, {}, Changed, "modified concurrently"),
-        (410, {}, {}, Expired, "history has expired"),
-        (422, {"message": "spec.x: Invalid value"}, {}, Invalid, "rejected the ConfigMap x"),
+        (404, {}, {}, ObjectMissing, "has no ConfigMap x"),
+        (409, {}, {}, ObjectChanged, "modified concurrently"),
+        (410, {}, {}, VersionExpired, "history has expired"),
+        (422, {"message": "spec.x: Invalid value"}, {}, ObjectInvalid, "rejected the ConfigMap x"),
         (429, {}, {"Retry-After": "7"}, Temporary, "is busy"),
         (503, {}, {"Retry-After": "nonsense"}, Temporary, "is busy"),
         (500, b"not even JSON", {}, Temporary, "returned an error"),
@@ -54,7 +60,7 @@ def test_error_responses_are_translated(
     status: int, body: Any, headers: dict[str, str], error: type[ControlPlaneError], message: str
 ) -> None:
     content = body if isinstance(body, bytes) else json.dumps(body).encode()
-    translated = refusal(status, content, headers, "ConfigMap x")
+    translated = error_from_response(status, content, headers, "ConfigMap x")
 
     assert type(translated) is error
     assert message in translated.message
@@ -73,11 +79,11 @@ def test_retry_after_is_respected(tmp_path: Path) -> None:
 
         assert first.value.retry_after_seconds == 7
         assert 0 < second.value.retry_after_seconds <= 7
-        assert len(server.asked) == 1
+        assert len(server.requests) == 1
 
 
 def test_rejected_credentials_are_reloaded_once(tmp_path: Path) -> None:
-    with scripted(Reply(), UNKNOWN, Reply(), UNKNOWN) as server:
+    with scripted(Reply(), UNAUTHORIZED, Reply(), UNAUTHORIZED) as server:
         path = kubeconfig(tmp_path, server.port)
         api = client_of(path)
         api.get(CONFIG_MAP, "a", "x")
@@ -86,7 +92,7 @@ def test_rejected_credentials_are_reloaded_once(tmp_path: Path) -> None:
         with pytest.raises(RegionUnreachable, match="rejected Flowplane's credentials"):
             api.get(CONFIG_MAP, "a", "x")
 
-    tokens = [request.authorization for request in server.asked]
+    tokens = [request.authorization for request in server.requests]
     assert tokens == ["Bearer first", "Bearer first", "Bearer second", "Bearer second", "Bearer second"]
 
 
@@ -97,7 +103,7 @@ def test_missing_credentials_make_the_region_unreachable(tmp_path: Path) -> None
 
 def test_circuit_breaker_opens_only_for_the_unreachable_region(tmp_path: Path) -> None:
     now = [0.0]
-    throttle = Gate(Budget(), clock=lambda: now[0])
+    throttle = Throttle(RequestBudget(), clock=lambda: now[0])
     down = client_of(kubeconfig(tmp_path, 1), throttle)
     for _ in range(FAILURES_TO_OPEN):
         with pytest.raises(RegionUnreachable):
@@ -125,7 +131,7 @@ def test_requests_are_rate_limited() -> None:
         slept[0] += seconds
         now[0] += seconds
 
-    throttle = Gate(Budget(per_second=10, burst=5), clock=lambda: now[0], sleep=sleep)
+    throttle = Throttle(RequestBudget(per_second=10, burst=5), clock=lambda: now[0], sleep=sleep)
     for _ in range(25):
         throttle.take_token()
 
@@ -140,7 +146,7 @@ def test_deleting_a_missing_or_replaced_object_succeeds(tmp_path: Path) -> None:
         for _ in range(2):
             api.delete(CONFIG_MAP, "a", "x", uid="a")
 
-    assert b'"preconditions": {"uid": "a"}' in server.asked[1].body
+    assert b'"preconditions": {"uid": "a"}' in server.requests[1].body
 
 
 def test_object_modified_since_it_was_read_is_not_deleted(tmp_path: Path) -> None:
@@ -151,11 +157,11 @@ def test_object_modified_since_it_was_read_is_not_deleted(tmp_path: Path) -> Non
     )
     with scripted(changed, another) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
-        with pytest.raises(Changed):
+        with pytest.raises(ObjectChanged):
             api.delete(CONFIG_MAP, "a", "x", uid="a", version="7")
         api.delete(CONFIG_MAP, "a", "x", uid="a", version="7")
 
-    assert b'"preconditions": {"uid": "a", "resourceVersion": "7"}' in server.asked[0].body
+    assert b'"preconditions": {"uid": "a", "resourceVersion": "7"}' in server.requests[0].body
 
 
 def test_list_reads_all_pages(tmp_path: Path) -> None:
@@ -168,41 +174,41 @@ def test_list_reads_all_pages(tmp_path: Path) -> None:
 
     assert [item["metadata"]["name"] for item in listing.items] == ["a", "b"]
     assert listing.resource_version == "5"
-    assert "continue=c" in server.asked[1].path
+    assert "continue=c" in server.requests[1].path
 
 
 def test_unreachable_pod_is_distinguished_from_an_engine_error(tmp_path: Path) -> None:
-    timeouts = Limits(connect=8, read=8)
+    timeouts = RequestTimeouts(connect=8, read=8)
     unreachable = Reply(503, {"kind": "Status", "message": "error trying to reach service"})
     with scripted(unreachable, Reply(503, {"status": "DOWN"}), Reply(body={"1": {}})) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
-        responses = [api.ask_pod("ns", "engine-0", 9600, "GET", "status", timeouts) for _ in range(3)]
+        responses = [api.request_pod("ns", "engine-0", 9600, "GET", "status", timeouts) for _ in range(3)]
 
     assert responses[0] is None
     assert responses[1] is not None
     assert responses[1].status == 503
     assert responses[2] is not None
     assert responses[2].content == {"1": {}}
-    assert server.asked[0].path == "/api/v1/namespaces/ns/pods/engine-0:9600/proxy/status"
+    assert server.requests[0].path == "/api/v1/namespaces/ns/pods/engine-0:9600/proxy/status"
 
 
 def test_engine_timeout_does_not_open_the_circuit_breaker(tmp_path: Path) -> None:
-    timeouts = Limits(connect=0.2, read=0.2)
+    timeouts = RequestTimeouts(connect=0.2, read=0.2)
     with scripted(Reply(lines=(), hangs=True)) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
         for _ in range(FAILURES_TO_OPEN + 1):
-            assert api.ask_pod("ns", "engine-0", 9600, "GET", "status", timeouts) is None
+            assert api.request_pod("ns", "engine-0", 9600, "GET", "status", timeouts) is None
         server.script = [Reply()]
         assert api.get(CONFIG_MAP, "a", "x") == {}
 
 
 def test_api_server_error_is_not_mistaken_for_an_engine_response(tmp_path: Path) -> None:
     forbidden = Reply(403, {"kind": "Status", "message": 'pods "a" is forbidden: User "us" cannot create'})
-    with scripted(UNKNOWN, Reply(409, {"message": "engine"}), forbidden) as server:
+    with scripted(UNAUTHORIZED, Reply(409, {"message": "engine"}), forbidden) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
-        response = api.ask_pod("ns", "engine-0", 9600, "POST", "status", Limits(8, 8))
+        response = api.request_pod("ns", "engine-0", 9600, "POST", "status", RequestTimeouts(8, 8))
         with pytest.raises(Permanent, match="is not allowed to access"):
-            api.ask_pod("ns", "engine-0", 9600, "POST", "status", Limits(8, 8))
+            api.request_pod("ns", "engine-0", 9600, "POST", "status", RequestTimeouts(8, 8))
 
     assert response is not None
     assert response.status == 409
@@ -216,25 +222,25 @@ def cluster(name: str) -> str:
     return str(uuid5(NAMESPACE_OID, name))
 
 
-def one(name: str, version: str) -> dict[str, Any]:
+def make_object(name: str, version: str) -> dict[str, Any]:
     labels = {"flowplane.dev/cluster": cluster(name)}
     return {"metadata": {"name": name, "uid": name, "resourceVersion": version, "labels": labels}}
 
 
-def listed(version: str, *names: str) -> Reply:
-    return Reply(body={"metadata": {"resourceVersion": version}, "items": [one(name, "1") for name in names]})
+def list_reply(version: str, *names: str) -> Reply:
+    return Reply(body={"metadata": {"resourceVersion": version}, "items": [make_object(name, "1") for name in names]})
 
 
 def take(api: Any, count: int) -> list[str]:
     """Return the first ids that a namespace watch yields."""
-    changes = Watch(api, (NAMESPACE,), lambda _: None).run()
+    changes = KubernetesWatch(api, (NAMESPACE,), lambda _: None).run()
     found = [str(next(changes)) for _ in range(count)]
     changes.close()
     return found
 
 
 @contextmanager
-def reflecting(
+def running_reflector(
     folder: Path, kind: Kind, start: Reply, *events: tuple[str, dict[str, Any]], terminating: set[UUID] | None = None
 ) -> Iterator[queue.SimpleQueue[Any]]:
     """Run a reflector on this list and these events, and yield its queue."""
@@ -250,69 +256,69 @@ def reflecting(
 
 
 def test_watch_reports_existing_and_changed_clusters(tmp_path: Path) -> None:
-    change = {"type": "MODIFIED", "object": one("b", "7")}
-    with scripted(listed("5", "a"), Reply(lines=(change,), hangs=True)) as server:
+    change = {"type": "MODIFIED", "object": make_object("b", "7")}
+    with scripted(list_reply("5", "a"), Reply(lines=(change,), hangs=True)) as server:
         assert take(client_of(kubeconfig(tmp_path, server.port)), 2) == [cluster("a"), cluster("b")]
-        assert "resourceVersion=5" in server.asked[1].path
-        assert "allowWatchBookmarks=true" in server.asked[1].path
+        assert "resourceVersion=5" in server.requests[1].path
+        assert "allowWatchBookmarks=true" in server.requests[1].path
 
 
 def test_idle_watch_reconnects_at_its_last_version(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(api_module, "SILENCE_SECONDS", 0.5)
+    monkeypatch.setattr(api_module, "WATCH_IDLE_SECONDS", 0.5)
     bookmark = {"type": "BOOKMARK", "object": {"metadata": {"resourceVersion": "9"}}}
-    missed = {"type": "DELETED", "object": one("b", "10")}
+    missed = {"type": "DELETED", "object": make_object("b", "10")}
     # If the watch times out before reading the bookmark, it reconnects at the initial version.
     watches = {
         "resourceVersion=5": Reply(lines=(bookmark,), hangs=True),
         "resourceVersion=9": Reply(lines=(missed,), hangs=True),
     }
-    with scripted(listed("5", "a"), known=watches) as server:
+    with scripted(list_reply("5", "a"), by_path=watches) as server:
         started_at = time.monotonic()
         assert take(client_of(kubeconfig(tmp_path, server.port)), 2) == [cluster("a"), cluster("b")]
         assert time.monotonic() - started_at < HANG_SECONDS
-        assert any("resourceVersion=9" in request.path for request in server.asked)
+        assert any("resourceVersion=9" in request.path for request in server.requests)
 
 
 def test_watch_reloads_rejected_credentials(tmp_path: Path) -> None:
     """A watch lists only once, so no other request would reload them."""
-    change = {"type": "MODIFIED", "object": one("b", "7")}
-    with scripted(Reply(), listed("5", "a"), UNKNOWN, Reply(lines=(change,), hangs=True)) as server:
+    change = {"type": "MODIFIED", "object": make_object("b", "7")}
+    with scripted(Reply(), list_reply("5", "a"), UNAUTHORIZED, Reply(lines=(change,), hangs=True)) as server:
         api = client_of(kubeconfig(tmp_path, server.port))
         api.get(CONFIG_MAP, "a", "x")
         kubeconfig(tmp_path, server.port, token="second")
         assert take(api, 2) == [cluster("a"), cluster("b")]
 
-    tokens = [request.authorization for request in server.asked]
+    tokens = [request.authorization for request in server.requests]
     assert tokens == ["Bearer first", "Bearer first", "Bearer first", "Bearer second"]
-    assert all("resourceVersion=5" in request.path for request in server.asked[2:])
+    assert all("resourceVersion=5" in request.path for request in server.requests[2:])
 
 
-class Silenced(Exception):
+class ContactLost(Exception):
     """The watch has reported an infinite age."""
 
 
 def test_watch_age_becomes_infinite_when_the_region_stops_responding(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(watch_module, "HEARING_SECONDS", 0.05)
-    monkeypatch.setattr(api_module, "SILENCE_SECONDS", 0.5)
+    monkeypatch.setattr(watch_module, "REPORT_AGE_SECONDS", 0.05)
+    monkeypatch.setattr(api_module, "WATCH_IDLE_SECONDS", 0.5)
     ages: list[float] = []
 
     def report_age(age_seconds: float) -> None:
         ages.append(age_seconds)
         if len(ages) > 1 and ages[-2] < ages[-1] == math.inf:
-            raise Silenced
+            raise ContactLost
 
-    silent, change = Reply(lines=(), hangs=True), {"type": "MODIFIED", "object": one("b", "7")}
-    with scripted(listed("5", "a"), silent, Reply(lines=(change,), hangs=True)) as server:
-        watch = Watch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE,), report_age)
+    silent, change = Reply(lines=(), hangs=True), {"type": "MODIFIED", "object": make_object("b", "7")}
+    with scripted(list_reply("5", "a"), silent, Reply(lines=(change,), hangs=True)) as server:
+        watch = KubernetesWatch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE,), report_age)
         assert watch.age_seconds == math.inf
         changes = watch.run()
         assert str(next(changes)) == cluster("a")
         assert str(next(changes)) == cluster("b")
         assert 0 <= ages[-1] < 5
-        monkeypatch.setattr(watch_module, "SILENCE_SECONDS", 0.5)
-        with pytest.raises(Silenced):
+        monkeypatch.setattr(watch_module, "WATCH_IDLE_SECONDS", 0.5)
+        with pytest.raises(ContactLost):
             next(changes)
 
 
@@ -327,13 +333,13 @@ def test_watch_without_bookmarks_counts_as_contact_if_it_runs_until_its_timeout(
         reflector = Reflector(client_of(kubeconfig(tmp_path, server.port)), NAMESPACE, queue.SimpleQueue(), set())
         reflector._watch(threading.Event())
 
-    assert math.isfinite(reflector.heard_at) is has_contact
-    assert int(server.asked[0].path.rpartition("timeoutSeconds=")[2]) < api_module.SILENCE_SECONDS
+    assert math.isfinite(reflector.last_contact_at) is has_contact
+    assert int(server.requests[0].path.rpartition("timeoutSeconds=")[2]) < api_module.WATCH_IDLE_SECONDS
 
 
 def test_watch_age_is_infinite_until_every_kind_is_listed(tmp_path: Path) -> None:
-    with scripted(listed("5", "a"), Reply(lines=(), hangs=True)) as server:
-        watch = Watch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE, POD), lambda _: None)
+    with scripted(list_reply("5", "a"), Reply(lines=(), hangs=True)) as server:
+        watch = KubernetesWatch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE, POD), lambda _: None)
         changes = watch.run()
         assert str(next(changes)) == cluster("a")
         while min(watch.ages_seconds.values()) == math.inf:
@@ -347,10 +353,10 @@ def test_expired_watch_relists_once_and_reports_the_differences(
 ) -> None:
     monkeypatch.setattr("provisioning.backends.kubernetes.watch.JITTER_SECONDS", 0.0)
     gone = {"type": "ERROR", "object": {"code": 410, "reason": "Expired"}}
-    script = (listed("5", "a", "b"), Reply(lines=(gone,)), listed("50", "b", "c"), Reply(lines=(), hangs=True))
+    script = (list_reply("5", "a", "b"), Reply(lines=(gone,)), list_reply("50", "b", "c"), Reply(lines=(), hangs=True))
     with scripted(*script) as server:
         assert set(take(client_of(kubeconfig(tmp_path, server.port)), 3)) == {cluster("a"), cluster("b"), cluster("c")}
-        lists = [request for request in server.asked if "watch=true" not in request.path]
+        lists = [request for request in server.requests if "watch=true" not in request.path]
         assert len(lists) == 2
 
 
@@ -358,8 +364,8 @@ def test_reflector_failure_stops_the_watch(tmp_path: Path) -> None:
     refused, threads = Reply(403, {"message": 'is forbidden: User "us" cannot list'}), threading.active_count()
     with scripted(refused) as server, pytest.raises(Permanent, match="is not allowed to access"):
         take(client_of(kubeconfig(tmp_path, server.port)), 1)
-    with scripted(listed("5", "a"), Reply(lines=({"no": "event"},), hangs=True)) as server:
-        changes = Watch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE,), lambda _: None).run()
+    with scripted(list_reply("5", "a"), Reply(lines=({"no": "event"},), hangs=True)) as server:
+        changes = KubernetesWatch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE,), lambda _: None).run()
         next(changes)
         with pytest.raises(RuntimeError, match="reflector"):
             next(changes)
@@ -369,13 +375,15 @@ def test_reflector_failure_stops_the_watch(tmp_path: Path) -> None:
 def test_objects_in_a_terminating_namespace_are_not_reported(tmp_path: Path) -> None:
     """Otherwise a deletion would trigger about twenty reconciliations that can only check whether it has finished."""
     terminating: set[UUID] = set()
-    deleting = one("a", "6")
+    deleting = make_object("a", "6")
     deleting["metadata"]["deletionTimestamp"] = "2026-11-29T12:00:00Z"
 
     def collect(kind: Kind, *events: tuple[str, dict[str, Any]]) -> list[str]:
         """Return the ids that a reflector reports after its list, up to that of `b`."""
-        last = ("MODIFIED", one("b", "9"))
-        with reflecting(tmp_path, kind, listed("5", "a"), *events, last, terminating=terminating) as reported:
+        last = ("MODIFIED", make_object("b", "9"))
+        with running_reflector(
+            tmp_path, kind, list_reply("5", "a"), *events, last, terminating=terminating
+        ) as reported:
             assert str(reported.get()) == cluster("a")
             found = [str(reported.get())]
             while found[-1] != cluster("b"):
@@ -383,82 +391,90 @@ def test_objects_in_a_terminating_namespace_are_not_reported(tmp_path: Path) -> 
         return found
 
     assert collect(NAMESPACE, ("MODIFIED", deleting)) == [cluster("a"), cluster("b")]
-    assert collect(POD, ("MODIFIED", one("a", "7")), ("DELETED", one("a", "8"))) == [cluster("b")]
+    assert collect(POD, ("MODIFIED", make_object("a", "7")), ("DELETED", make_object("a", "8"))) == [cluster("b")]
     assert collect(NAMESPACE, ("DELETED", deleting)) == [cluster("a"), cluster("b")]
-    assert collect(POD, ("MODIFIED", one("a", "7"))) == [cluster("a"), cluster("b")]
+    assert collect(POD, ("MODIFIED", make_object("a", "7"))) == [cluster("a"), cluster("b")]
 
 
 def test_requested_namespace_deletion_is_only_reported_when_complete(tmp_path: Path) -> None:
-    live, deleting = one("a", "6"), one("a", "7")
+    live, deleting = make_object("a", "6"), make_object("a", "7")
     deletion_marker = {"annotations": {"flowplane.dev/epoch": "2", "flowplane.dev/removing": "true"}}
     live["metadata"]["annotations"] = {"flowplane.dev/epoch": "1"}
     deleting["metadata"] |= deletion_marker | {"deletionTimestamp": "2026-11-29T12:00:00Z"}
     marked = deleting | {"metadata": {**live["metadata"], **deletion_marker}}
     start = Reply(body={"metadata": {"resourceVersion": "6"}, "items": [live]})
-    steps = (("MODIFIED", marked), ("MODIFIED", deleting), ("MODIFIED", one("b", "8")), ("DELETED", deleting))
+    steps = (("MODIFIED", marked), ("MODIFIED", deleting), ("MODIFIED", make_object("b", "8")), ("DELETED", deleting))
     terminating = set[UUID]()
-    with reflecting(tmp_path, NAMESPACE, start, *steps[:3], terminating=terminating) as reported:
+    with running_reflector(tmp_path, NAMESPACE, start, *steps[:3], terminating=terminating) as reported:
         assert [str(reported.get()) for _ in range(2)] == [cluster("a"), cluster("b")]
         assert terminating == {UUID(cluster("a"))}, "the namespace's objects would still be reported"
-    with reflecting(tmp_path, NAMESPACE, start, *steps, terminating=terminating) as reported:
+    with running_reflector(tmp_path, NAMESPACE, start, *steps, terminating=terminating) as reported:
         assert [str(reported.get()) for _ in range(3)] == [cluster("a"), cluster("b"), cluster("a")]
 
 
 def test_terminating_namespace_is_reported_when_its_finalizers_change(tmp_path: Path) -> None:
     def deleting(version: str, *finalizers: str) -> dict[str, Any]:
         metadata = {"annotations": {"flowplane.dev/epoch": "1"}, "deletionTimestamp": "2026-11-29T12:00:00Z"}
-        found = one("a", version)
+        found = make_object("a", version)
         found["metadata"] |= {**metadata, "finalizers": list(finalizers)}
         return found
 
-    steps = (deleting("6", "theirs"), deleting("7", "theirs"), deleting("8", "theirs"), deleting("9"), one("b", "10"))
-    with reflecting(tmp_path, NAMESPACE, listed("5", "a"), *(("MODIFIED", step) for step in steps)) as reported:
+    steps = (
+        deleting("6", "theirs"),
+        deleting("7", "theirs"),
+        deleting("8", "theirs"),
+        deleting("9"),
+        make_object("b", "10"),
+    )
+    with running_reflector(
+        tmp_path, NAMESPACE, list_reply("5", "a"), *(("MODIFIED", step) for step in steps)
+    ) as reported:
         assert [str(reported.get()) for _ in range(4)] == [*[cluster("a")] * 3, cluster("b")]
 
 
 def test_fencing_token_change_is_not_reported(tmp_path: Path) -> None:
     def fenced(token: str, version: str, **annotations: str) -> dict[str, Any]:
-        found = one("a", version)
+        found = make_object("a", version)
         found["metadata"]["annotations"] = {"flowplane.dev/epoch": token, **annotations}
         return found
 
     start = Reply(body={"metadata": {"resourceVersion": "5"}, "items": [fenced("1", "5")]})
     raised = {"type": "MODIFIED", "object": fenced("2", "6")}
-    other = {"type": "MODIFIED", "object": one("b", "7")}
+    other = {"type": "MODIFIED", "object": make_object("b", "7")}
     with scripted(start, Reply(lines=(raised, other), hangs=True)) as server:
         assert take(client_of(kubeconfig(tmp_path, server.port)), 2) == [cluster("a"), cluster("b")]
     annotated = {"type": "MODIFIED", "object": fenced("2", "6", note="x")}
     with scripted(start, Reply(lines=(annotated,), hangs=True)) as server:
-        changes = Watch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE,), lambda _: None).run()
+        changes = KubernetesWatch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE,), lambda _: None).run()
         assert str(next(changes)) == cluster("a")
         changes.close()
 
 
 def test_repair_limit_pauses_repairs_for_a_while() -> None:
     now = [0.0]
-    limit = Healing(clock=lambda: now[0])
+    limit = RepairLimit(clock=lambda: now[0])
     one_cluster, other = uuid4(), uuid4()
-    for _ in range(MAX_HEALS):
-        limit.begin(one_cluster)
+    for _ in range(MAX_REPAIRS):
+        limit.record_repair(one_cluster)
     with pytest.raises(Temporary, match="keeps changing") as refused:
-        limit.begin(one_cluster)
-    limit.begin(other)
-    assert refused.value.retry_after_seconds == AGAIN_SECONDS, "other problems must be noticed sooner"
-    now[0] += WITHIN_SECONDS + 1
-    limit.begin(one_cluster)
+        limit.record_repair(one_cluster)
+    limit.record_repair(other)
+    assert refused.value.retry_after_seconds == RETRY_SECONDS, "other problems must be noticed sooner"
+    now[0] += WINDOW_SECONDS + 1
+    limit.record_repair(one_cluster)
 
 
 def test_token_keys_are_compared_for_a_minute_after_a_change_and_every_five_minutes(tmp_path: Path) -> None:
     """Each comparison lists every cluster's copy, which is expensive with thousands of clusters."""
     jwks, now = {"keys": ["a"]}, 0.0
     regional_copy = Reply(body={"data": {"certs": json.dumps(jwks)}})
-    with scripted(Reply(body={"items": []}), known={"configmaps/token-keys": regional_copy}) as server:
+    with scripted(Reply(body={"items": []}), by_path={"configmaps/token-keys": regional_copy}) as server:
         keys = TokenKeys(client_of(kubeconfig(tmp_path, server.port)), lambda: now)
         compared = []
         for second in range(0, 1400, 10):
-            now, before = float(second), len(server.asked)
+            now, before = float(second), len(server.requests)
             keys.publish(jwks)
-            requests = server.asked[before:]
+            requests = server.requests[before:]
             assert "token-keys" in requests[0].path
             compared += [second] * (len(requests) - 1)
     assert compared == [0, 10, 20, 30, 40, 50, 60, 360, 660, 960, 1260]
@@ -468,12 +484,12 @@ def test_token_keys_are_published_immediately_and_again_after_a_revert(tmp_path:
     outdated = {"metadata": {"name": "token-keys", "namespace": "fp-1"}}
     regional_copy, cluster_copies = Reply(body={"data": {"certs": "{}"}}), Reply(body={"items": [outdated]})
     times = [0.0, 1000.0]
-    with scripted(cluster_copies, known={"flowplane-system/configmaps/token-keys": regional_copy}) as server:
+    with scripted(cluster_copies, by_path={"flowplane-system/configmaps/token-keys": regional_copy}) as server:
         keys = TokenKeys(client_of(kubeconfig(tmp_path, server.port)), lambda: times.pop(0))
         for _ in range(2):
-            server.asked.clear()
+            server.requests.clear()
             keys.publish({"keys": ["b"]})
-            written = [request.path.split("?")[0] for request in server.asked if request.method == "PATCH"]
+            written = [request.path.split("?")[0] for request in server.requests if request.method == "PATCH"]
             assert [path.split("/")[-3] for path in written] == ["flowplane-system", "fp-1"]
 
 
@@ -483,13 +499,13 @@ def test_token_keys_are_compared_until_a_comparison_completes_after_the_first_mi
     regional_copy = Reply(body={"data": {"certs": json.dumps(jwks)}})
     times = [0.0, 90.0, 100.0, 200.0]
     busy, cluster_copies = Reply(429, headers={"Retry-After": "0"}), Reply(body={"items": []})
-    with scripted(busy, cluster_copies, cluster_copies, known={"configmaps/token-keys": regional_copy}) as server:
+    with scripted(busy, cluster_copies, cluster_copies, by_path={"configmaps/token-keys": regional_copy}) as server:
         keys = TokenKeys(client_of(kubeconfig(tmp_path, server.port)), lambda: times.pop(0))
         with pytest.raises(Temporary):
             keys.publish(jwks)
         compared = []
         for _ in range(3):
-            before = len(server.asked)
+            before = len(server.requests)
             keys.publish(jwks)
-            compared.append(len(server.asked) - before - 1)
+            compared.append(len(server.requests) - before - 1)
     assert compared == [1, 0, 0]

@@ -11,12 +11,12 @@ import pytest
 
 from common.errors import Permanent
 from provisioning.backends.kubernetes import apply, fence
-from provisioning.backends.kubernetes.fence import Ground, labels_for
+from provisioning.backends.kubernetes.fence import FencedNamespace, labels_for
 from tests.provisioning.backends.apiserver import Reply, client_of, kubeconfig, scripted
 
 CLUSTER_ID = UUID("00000000-0000-4000-8000-000000000001")
 NAME = f"fp-{CLUSTER_ID}"
-FENCED = Ground(CLUSTER_ID, NAME, "u", "1", {})
+FENCED = FencedNamespace(CLUSTER_ID, NAME, "u", "1", {})
 GRPC_PORT = {"name": "grpc", "port": 26500}
 SERVICE: dict[str, Any] = {
     "apiVersion": "v1",
@@ -35,20 +35,20 @@ def applied(*ports: dict[str, Any]) -> Reply:
 
 def test_apply_takes_one_request_if_the_result_matches(tmp_path: Path) -> None:
     with scripted(applied(GRPC_PORT)) as server:
-        apply.lay_down(client_of(kubeconfig(tmp_path, server.port)), FENCED, [SERVICE])
+        apply.apply_objects(client_of(kubeconfig(tmp_path, server.port)), FENCED, [SERVICE])
 
-    assert [request.content_type for request in server.asked] == ["application/apply-patch+yaml"]
+    assert [request.content_type for request in server.requests] == ["application/apply-patch+yaml"]
 
 
 def test_extended_list_is_overwritten_at_the_observed_version(tmp_path: Path) -> None:
     with scripted(applied(GRPC_PORT, {"name": "theirs", "port": 1}), applied(GRPC_PORT)) as server:
-        apply.lay_down(client_of(kubeconfig(tmp_path, server.port)), FENCED, [SERVICE])
+        apply.apply_objects(client_of(kubeconfig(tmp_path, server.port)), FENCED, [SERVICE])
 
-    assert [request.content_type for request in server.asked] == [
+    assert [request.content_type for request in server.requests] == [
         "application/apply-patch+yaml",
         "application/merge-patch+json",
     ]
-    assert json.loads(server.asked[1].body) == {"metadata": {"resourceVersion": "7"}, "spec": SERVICE["spec"]}
+    assert json.loads(server.requests[1].body) == {"metadata": {"resourceVersion": "7"}, "spec": SERVICE["spec"]}
 
 
 def test_acquiring_the_fence_restores_the_namespace_labels(tmp_path: Path) -> None:
@@ -56,10 +56,10 @@ def test_acquiring_the_fence_restores_the_namespace_labels(tmp_path: Path) -> No
     metadata = {"name": NAME, "uid": "u", "resourceVersion": "7", "annotations": {"flowplane.dev/epoch": "3"}}
     opened = {**metadata, "labels": {**labels_for(CLUSTER_ID), enforce: "privileged", "their": "label"}}
     with scripted(Reply(body={"metadata": opened}), Reply(body={"metadata": metadata})) as server:
-        fence.enter(client_of(kubeconfig(tmp_path, server.port)), CLUSTER_ID, 3)
+        fence.acquire(client_of(kubeconfig(tmp_path, server.port)), CLUSTER_ID, 3)
 
-    assert [request.method for request in server.asked] == ["GET", "PATCH"]
-    assert json.loads(server.asked[1].body)["metadata"]["labels"] == {enforce: "restricted"}
+    assert [request.method for request in server.requests] == ["GET", "PATCH"]
+    assert json.loads(server.requests[1].body)["metadata"]["labels"] == {enforce: "restricted"}
 
 
 def test_policy_rejection_of_a_deletion_record_is_raised_with_its_reason(tmp_path: Path) -> None:
@@ -67,7 +67,7 @@ def test_policy_rejection_of_a_deletion_record_is_raised_with_its_reason(tmp_pat
     denied = Reply(422, {"message": "ValidatingAdmissionPolicy 'strict' denied request", "reason": "Invalid"})
     records = Reply(body={"data": {"about": "", str(CLUSTER_ID): "3"}})
     with scripted(*(records, denied) * fence.ATTEMPTS, records) as server, pytest.raises(Permanent) as caught:
-        fence.remember(client_of(kubeconfig(tmp_path, server.port)), CLUSTER_ID, 4, is_first=False)
+        fence.record_deletion(client_of(kubeconfig(tmp_path, server.port)), CLUSTER_ID, 4, is_first=False)
 
     assert "'strict' denied" in caught.value.internal
-    assert [request.method for request in server.asked] == ["GET", "PATCH"] * fence.ATTEMPTS + ["GET"]
+    assert [request.method for request in server.requests] == ["GET", "PATCH"] * fence.ATTEMPTS + ["GET"]

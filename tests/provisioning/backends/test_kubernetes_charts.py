@@ -19,7 +19,7 @@ from django.core.management import CommandError, call_command
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.engine.tls import KeyPair
 from provisioning.backends.kubernetes.backend import KubernetesBackend
-from provisioning.backends.kubernetes.charts import Charts, Identity, Wish
+from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets, RenderInput
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.errors import ReleaseUnavailable
 from provisioning.models import Region
@@ -35,12 +35,12 @@ def charts(**values: Any) -> Charts:
 
 
 def test_region_values_take_precedence() -> None:
-    values = charts(size={"cpuMillis": 50, "diskMiB": 9}).values(Wish(DESIRED))
+    values = charts(size={"cpuMillis": 50, "diskMiB": 9}).values(RenderInput(DESIRED))
     assert values["size"] == {"memoryMiB": SMALL.memory_mib, "diskMiB": 9, "cpuMillis": 50}
 
 
 def test_a_region_cannot_let_kubernetes_restart_engines() -> None:
-    assert charts(updateStrategy="RollingUpdate").values(Wish(DESIRED))["updateStrategy"] == "OnDelete"
+    assert charts(updateStrategy="RollingUpdate").values(RenderInput(DESIRED))["updateStrategy"] == "OnDelete"
 
 
 @pytest.mark.django_db
@@ -52,7 +52,7 @@ def test_a_region_without_an_image_is_refused_by_name(
         "bare", tmp_path / "none", settings.CHART, Path("ca"), Path("key"), image=image, values=values
     )
     backend = KubernetesBackend(region)
-    for call in (lambda: backend.prepare(NEXT), lambda: backend.start(DESIRED, DESIRED.nodes, epoch=1)):
+    for call in (lambda: backend.prepare(NEXT), lambda: backend.start(DESIRED, DESIRED.node_ids, fencing_token=1)):
         with pytest.raises(ReleaseUnavailable, match=r"“bare” has no image.*FLOWPLANE_ENGINE_IMAGE"):
             call()
 
@@ -77,8 +77,8 @@ def test_placeholder_substitution_matches_a_direct_helm_run(data: DesiredData) -
     )  # fmt: skip
     desired = replace(DESIRED, data=data)
     pair = KeyPair(b"-----BEGIN CERTIFICATE-----\nx\n", b"-----BEGIN PRIVATE KEY-----\ny\n")
-    secrets = Identity(pair, '{"keys": [{"kid": "\\"quoted\\""}]}')
-    renderer, inputs = Charts(region), Wish(desired)
+    secrets = ClusterSecrets(pair, '{"keys": [{"kid": "\\"quoted\\""}]}')
+    renderer, inputs = Charts(region), RenderInput(desired)
     substituted = renderer.render(inputs, secrets)
     values = renderer.values(inputs) | {
         "cluster": {"id": str(desired.cluster_id), "hostName": desired.host_name, "audience": desired.audience},

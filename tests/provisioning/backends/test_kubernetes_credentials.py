@@ -33,7 +33,7 @@ def config(cluster: dict[str, Any], user: dict[str, Any]) -> str:
 
 def read_record_with(file: Path) -> object:
     region = KubernetesSettings("r", file, settings.CHART, settings.CA_CERT_FILE, settings.CA_KEY_FILE)
-    return KubernetesBackend(region).read_register()
+    return KubernetesBackend(region).read_region_record()
 
 
 @pytest.mark.parametrize(

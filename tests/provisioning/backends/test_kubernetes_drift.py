@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from provisioning.backends.kubernetes.drift import differs, first_difference, key_of, where_it_differs
+from provisioning.backends.kubernetes.drift import diff_object, diff_value, first_difference, key_of
 from provisioning.backends.kubernetes.kinds import OWNED, kinds_in
 
 SERVICE = {
@@ -51,7 +51,7 @@ DEFAULT_DENY: Any = {
     ],
 )
 def test_diff_returns_the_path_of_the_first_missing_desired_value(desired: Any, live: Any, where: str) -> None:
-    assert differs(desired, live) == where
+    assert diff_value(desired, live) == where
 
 
 @pytest.mark.parametrize(
@@ -71,7 +71,7 @@ def test_any_addition_to_a_policy_spec_is_drift(change: Callable[[Any], None], w
     live = deepcopy(DEFAULT_DENY)
     change(live)
 
-    assert where_it_differs(DEFAULT_DENY, live) == where
+    assert diff_object(DEFAULT_DENY, live) == where
 
 
 def test_empty_selector_differs_from_no_selector() -> None:
@@ -82,7 +82,7 @@ def test_empty_selector_differs_from_no_selector() -> None:
     wider = deepcopy(policy)
     wider["spec"]["ingress"][0]["from"][0]["namespaceSelector"] = {}
 
-    assert where_it_differs(policy, wider) == ".spec"
+    assert diff_object(policy, wider) == ".spec"
 
 
 def test_missing_changed_and_extra_objects_are_named() -> None:

@@ -10,8 +10,8 @@ import pytest
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.spec import DesiredCluster, DesiredData
 from tests.kubernetes import Kubernetes, eventually
-from tests.provisioning.backends.contract import await_sight, persist
-from tests.provisioning.backends.contract_stages import BROKEN, back_up, client, new_cluster, settle
+from tests.provisioning.backends.contract import await_observed, with_retries
+from tests.provisioning.backends.contract_stages import BROKEN, back_up, client, new_cluster, reconcile_fully
 from tests.provisioning.backends.kubernetes_stage import KubernetesStage, real_region
 from tests.provisioning.backends.tokens import EngineClient
 
@@ -28,7 +28,7 @@ def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> I
 def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
     """A serving cluster with process instance 1 waiting."""
     with new_cluster(stage) as desired:
-        settle(stage, desired)
+        reconcile_fully(stage, desired)
         with client(stage, desired) as engine:
             engine.deploy()
             engine.create(1)
@@ -37,8 +37,8 @@ def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
 
 def test_a_missing_image_is_named(stage: KubernetesStage) -> None:
     with new_cluster(stage, release=BROKEN) as desired:
-        persist(stage.backend.start, desired, desired.nodes, epoch=stage.next_epoch())
-        observed = await_sight(
+        with_retries(stage.backend.start, desired, desired.node_ids, epoch=stage.next_token())
+        observed = await_observed(
             stage.backend, desired, lambda observed: "is waiting for its image" in observed.waits_for
         )
 
@@ -50,11 +50,11 @@ def test_clients_can_connect_again_after_drift_is_repaired(stage: KubernetesStag
     def is_reached() -> bool:
         token = stage.issuer.token(cluster.audience)
         with EngineClient(f"{cluster.host_name}:443", stage.settings.ca_cert, token) as engine:
-            return engine.ask(token, seconds=2) == "OK"
+            return engine.probe(token, seconds=2) == "OK"
 
     before = stage.pod_uids(cluster)
     assert eventually(is_reached)
-    stage.place(cluster).edit("service/gateway", lambda obj: obj["spec"]["selector"].update(nobody="here"))
+    stage.namespace(cluster).edit("service/gateway", lambda obj: obj["spec"]["selector"].update(nobody="here"))
     assert eventually(lambda: not is_reached())
 
     repair(stage, cluster)
@@ -69,10 +69,10 @@ def test_clients_can_connect_again_after_drift_is_repaired(stage: KubernetesStag
 def test_a_shortage_is_described_and_workers_still_reach_the_engine(
     stage: KubernetesStage, cluster: DesiredCluster, setting: str, status: NodeStatus
 ) -> None:
-    namespace = stage.place(cluster)
+    namespace = stage.namespace(cluster)
     namespace.kubectl("set", "env", "statefulset/engine", f"FLOWPLANE_ENGINE_{setting}")
     namespace.kubectl("delete", "pod/engine-0")
-    observed = await_sight(stage.backend, cluster, lambda observed: observed.waits_for == status.sentence)
+    observed = await_observed(stage.backend, cluster, lambda observed: observed.waits_for == status.message)
     repair(stage, cluster)
 
     assert not observed.available
@@ -82,21 +82,21 @@ def test_a_shortage_is_described_and_workers_still_reach_the_engine(
 
 def test_deleted_claim_is_reported_and_a_backup_restores_the_data(stage: KubernetesStage) -> None:
     with new_cluster(stage) as desired:
-        settle(stage, desired)
+        reconcile_fully(stage, desired)
         with client(stage, desired) as engine:
             engine.deploy()
             engine.create(1)
         backup = back_up(stage, desired, 1)
 
-        stage.place(desired).kubectl("delete", "pvc/data-engine-0", "pod/engine-0")
-        assert not await_sight(stage.backend, desired, lambda observed: bool(observed.damage)).available
+        stage.namespace(desired).kubectl("delete", "pvc/data-engine-0", "pod/engine-0")
+        assert not await_observed(stage.backend, desired, lambda observed: bool(observed.damage)).available
 
         restored = replace(desired, data=DesiredData(1, backup))
-        settle(stage, restored)
+        reconcile_fully(stage, restored)
         with client(stage, restored) as engine:
             assert engine.list_waiting() == {1}
 
 
 def repair(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    await_sight(stage.backend, cluster, lambda observed: observed.entrance is False)
-    persist(stage.backend.start, cluster, (), epoch=stage.next_epoch())
+    await_observed(stage.backend, cluster, lambda observed: observed.proxy is False)
+    with_retries(stage.backend.start, cluster, (), epoch=stage.next_token())

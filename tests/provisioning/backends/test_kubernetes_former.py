@@ -11,15 +11,15 @@ import pytest
 from common.errors import Permanent, Temporary
 from provisioning.backends.former import FormerEngine
 from provisioning.backends.kubernetes.backend import KubernetesBackend
-from provisioning.backends.kubernetes.charts import Charts, Wish
+from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.kinds import OWNED
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.errors import Fenced
 from provisioning.spec import DesiredCluster, Endpoint
 from tests.kubernetes import Kubernetes, Namespace, eventually
-from tests.provisioning.backends.contract import persist
-from tests.provisioning.backends.contract_stages import settle
-from tests.provisioning.backends.kubernetes_former import lay_out
+from tests.provisioning.backends.contract import with_retries
+from tests.provisioning.backends.contract_stages import reconcile_fully
+from tests.provisioning.backends.kubernetes_former import create_former_objects
 from tests.provisioning.backends.kubernetes_stage import KubernetesStage, node_address, real_region
 from tests.provisioning.backends.tokens import EngineClient
 
@@ -61,33 +61,38 @@ def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
 ) -> None:
     stage = KubernetesStage(replace(region, values={**region.values, "edge": {"kind": edge}}), kubernetes)
     desired = stage.desired(card={"release": "1.0.0"})
-    namespace, former, cluster_id = stage.place(desired), stage.backend.former, desired.cluster_id
-    lay_out(
+    namespace, former, cluster_id = stage.namespace(desired), stage.backend.former, desired.cluster_id
+    create_former_objects(
         namespace, desired, brokers=brokers, gateways=gateways, service_type="NodePort" if gateways else "ClusterIP"
     )
     try:
         port, claims = namespace.get("service/gateway")["spec"]["ports"][0].get("nodePort", 443), read_claims(namespace)
         check_untouched(stage, desired)
-        locations = persist(former.look, cluster_id).places
+        locations = with_retries(former.observe, cluster_id).locations
         assert [location.split()[1] for location in locations] == [f"data-broker-{number}" for number in range(brokers)]
 
-        assert eventually(lambda: persist(former.stop, cluster_id, epoch=stage.next_epoch()))
+        assert eventually(lambda: with_retries(former.stop, cluster_id, epoch=stage.next_token()))
         assert namespace.get("pods")["items"] == []
         check_new_engine(stage, desired, port)
-        rendered = {f"{obj['kind']}/{obj['metadata']['name']}" for obj in Charts(stage.settings).kinds(Wish(desired))}
+        rendered = {
+            f"{obj['kind']}/{obj['metadata']['name']}"
+            for obj in Charts(stage.settings).render_placeholders(RenderInput(desired))
+        }
         assert set(versions(namespace)) == {*rendered, *claims, "Pod/engine-0", "PersistentVolumeClaim/data-engine-0"}
 
         pods = stage.pod_uids(desired)
-        persist(stage.backend.start, desired, (), epoch=stage.next_epoch())
-        assert persist(former.stop, cluster_id, epoch=stage.next_epoch())
+        with_retries(stage.backend.start, desired, (), epoch=stage.next_token())
+        assert with_retries(former.stop, cluster_id, epoch=stage.next_token())
         with pytest.raises(Fenced):
-            persist(former.delete_data, cluster_id, epoch=1)
+            with_retries(former.delete_data, cluster_id, epoch=1)
         assert claims.items() <= read_claims(namespace).items()
-        assert persist(former.look, cluster_id) == FormerEngine(is_running=False, places=locations, has_successor=True)
+        assert with_retries(former.observe, cluster_id) == FormerEngine(
+            is_running=False, locations=locations, has_successor=True
+        )
 
-        assert eventually(lambda: persist(former.delete_data, cluster_id, epoch=stage.next_epoch()))
-        settle(stage, desired)
-        assert persist(former.look, cluster_id) == FormerEngine(has_successor=True)
+        assert eventually(lambda: with_retries(former.delete_data, cluster_id, epoch=stage.next_token()))
+        reconcile_fully(stage, desired)
+        assert with_retries(former.observe, cluster_id) == FormerEngine(has_successor=True)
         assert list(read_claims(namespace)) == ["PersistentVolumeClaim/data-engine-0"]
         assert namespace.get("quota/engine")["spec"]["hard"]["persistentvolumeclaims"] == "1"
         assert stage.pod_uids(desired) == pods
@@ -97,25 +102,25 @@ def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
 
 def check_untouched(stage: KubernetesStage, desired: DesiredCluster) -> None:
     """Assert that only the token keys change. Without new keys, the engine would reject clients after a rotation."""
-    namespace, backend, token = stage.place(desired), stage.another_backend(), stage.next_epoch()
+    namespace, backend, token = stage.namespace(desired), stage.another_backend(), stage.next_token()
     before = versions(namespace, f"namespaces,{KINDS}")
     for call in (
         lambda: backend.observe(desired),
-        lambda: backend.start(desired, desired.nodes, epoch=token),
-        lambda: backend.start(desired, (), epoch=token),
-        lambda: backend.stop(desired, desired.nodes, epoch=token),
-        lambda: backend.let_go(desired, epoch=token),
-        lambda: backend.delete(desired.cluster_id, epoch=token),
+        lambda: backend.start(desired, desired.node_ids, fencing_token=token),
+        lambda: backend.start(desired, (), fencing_token=token),
+        lambda: backend.stop(desired, desired.node_ids, fencing_token=token),
+        lambda: backend.discard_previous(desired, fencing_token=token),
+        lambda: backend.delete(desired.cluster_id, fencing_token=token),
     ):
         with pytest.raises(Permanent, match="It is left unchanged"):
-            persist(call)
+            with_retries(call)
     with pytest.raises(Temporary, match="has to be stopped"):
-        backend.former.delete_data(desired.cluster_id, epoch=token)
+        backend.former.delete_data(desired.cluster_id, fencing_token=token)
     with pytest.raises(Fenced):
-        persist(backend.former.stop, desired.cluster_id, epoch=0)
-    assert persist(backend.former.look, desired.cluster_id).is_running
-    assert desired.cluster_id in [found.cluster_id for found in persist(lambda: list(backend.inventory()))]
-    persist(backend.publish_keys, stage.issuer.jwks())
+        with_retries(backend.former.stop, desired.cluster_id, epoch=0)
+    assert with_retries(backend.former.observe, desired.cluster_id).is_running
+    assert desired.cluster_id in [found.cluster_id for found in with_retries(lambda: list(backend.inventory()))]
+    with_retries(backend.publish_keys, stage.issuer.jwks())
 
     changed = {name for name, _ in before.items() ^ versions(namespace, f"namespaces,{KINDS}").items()}
     assert changed == {"ConfigMap/token-keys"}
@@ -124,11 +129,11 @@ def check_untouched(stage: KubernetesStage, desired: DesiredCluster) -> None:
 
 def check_new_engine(stage: KubernetesStage, desired: DesiredCluster, port: int) -> None:
     """Assert that the new engine serves on the former engine's port."""
-    assert settle(stage, desired).endpoint == Endpoint(f"{desired.host_name}:{port}")
+    assert reconcile_fully(stage, desired).endpoint == Endpoint(f"{desired.host_name}:{port}")
     host = node_address(stage.cluster) if stage.settings.edge == "nodePort" else desired.host_name
     token = stage.issuer.token(desired.audience)
     with EngineClient(f"{host}:{port}", stage.settings.ca_cert, token, name=desired.host_name) as engine:
-        engine.await_answer()
+        engine.await_ready()
         engine.deploy()
         engine.create(1)
         assert engine.complete_waiting() == {1}
@@ -138,18 +143,18 @@ def test_a_stopped_former_cluster_is_deleted_like_any_other(kubernetes: Kubernet
     stage = KubernetesStage(region, kubernetes)
     desired, former = stage.desired(), stage.backend.former
     cluster_id = desired.cluster_id
-    lay_out(stage.place(desired), desired, brokers=1, gateways=0, service_type="ClusterIP")
+    create_former_objects(stage.namespace(desired), desired, brokers=1, gateways=0, service_type="ClusterIP")
     # The engine counts as running until it is stopped, even while its evicted pod cannot be replaced.
-    stage.place(desired).kubectl("delete", "serviceaccount/engine", "pod/broker-0")
-    assert persist(former.look, cluster_id).is_running
+    stage.namespace(desired).kubectl("delete", "serviceaccount/engine", "pod/broker-0")
+    assert with_retries(former.observe, cluster_id).is_running
 
-    assert eventually(lambda: persist(former.stop, cluster_id, epoch=stage.next_epoch()))
-    assert any("data-broker-0" in resource for resource in persist(stage.backend.belongings, cluster_id))
-    assert eventually(lambda: persist(stage.backend.delete, cluster_id, epoch=stage.next_epoch()))
+    assert eventually(lambda: with_retries(former.stop, cluster_id, epoch=stage.next_token()))
+    assert any("data-broker-0" in resource for resource in with_retries(stage.backend.list_resources, cluster_id))
+    assert eventually(lambda: with_retries(stage.backend.delete, cluster_id, epoch=stage.next_token()))
 
-    assert persist(former.look, cluster_id) == FormerEngine()
-    assert persist(former.stop, cluster_id, epoch=stage.next_epoch())
-    assert persist(former.delete_data, cluster_id, epoch=stage.next_epoch())
+    assert with_retries(former.observe, cluster_id) == FormerEngine()
+    assert with_retries(former.stop, cluster_id, epoch=stage.next_token())
+    assert with_retries(former.delete_data, cluster_id, epoch=stage.next_token())
 
 
 def test_refused_values_are_found_before_a_former_engine_is_stopped(

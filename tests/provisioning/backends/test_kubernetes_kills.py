@@ -16,23 +16,28 @@ from django.db import connection
 from pytest_django.plugin import DjangoDbBlocker
 
 from provisioning import planner, services
+from provisioning.enums import OperationState
 from provisioning.models import Cluster, Operation
-from provisioning.services import turns as recording
-from provisioning.states import OperationState
+from provisioning.services import reconcile_results as recording
 from tests.kubernetes import Kubernetes
-from tests.provisioning.backends.faults.customers import SLUG, Customer, Customers, desired_of, turns
-from tests.provisioning.backends.faults.lives import among_deaths, is_by_chance, points_of, undisturbed
-from tests.provisioning.backends.faults.stage import Ground
-from tests.provisioning.backends.kubernetes_former import lay_out
+from tests.provisioning.backends.faults.customers import SLUG, Customer, Customers, desired_of, reconciliations
+from tests.provisioning.backends.faults.region import DirectRegion
+from tests.provisioning.backends.faults.scenarios import (
+    is_timing_dependent,
+    kill_points_of,
+    run_with_crashes,
+    run_without_crashes,
+)
+from tests.provisioning.backends.kubernetes_former import create_former_objects
 from tests.provisioning.backends.kubernetes_stage import real_region
 from tests.provisioning.kills import (
-    Point,
+    KillPoint,
     Step,
     act_as_system,
-    copying,
-    drilling,
     from_healthy,
-    restoring,
+    request_clone,
+    request_drill,
+    restore_scenario,
 )
 from tests.provisioning.rows import make_healthy, put_on_former_engine
 
@@ -44,8 +49,10 @@ SHORT_ROLLOUT_DEADLINE = timedelta(seconds=15)
 
 
 def cancel_upgrade(customer: Customer) -> Operation:
-    operation = customer.ask(services.upgrade_cluster, customer.healthy(), release="1.0.1", without_backup=True)
-    for result in turns(operation.cluster, customer.patience_seconds):
+    operation = customer.request_change(
+        services.upgrade_cluster, customer.healthy(), release="1.0.1", without_backup=True
+    )
+    for result in reconciliations(operation.cluster, customer.timeout_seconds):
         if isinstance(result.action, planner.StartEngine):
             break
     return services.cancel_operation(actor=customer.person.actor, operation_id=operation.pk)
@@ -55,9 +62,9 @@ upgrading = from_healthy(services.upgrade_cluster, release="1.0.1")
 ROLLED_BACK = "upgrade rolled back"
 SCENARIOS: dict[str, Callable[[Customer], Operation]] = {
     "back up": from_healthy(services.back_up_cluster),
-    "restore a backup": restoring("small"),
-    "copy": copying,
-    "drill": drilling,
+    "restore a backup": restore_scenario("small"),
+    "copy": request_clone,
+    "drill": request_drill,
     "upgrade": upgrading,
     ROLLED_BACK: upgrading,
     "upgrade cancelled": cancel_upgrade,
@@ -69,30 +76,30 @@ EXPECTED_STATES = {ROLLED_BACK: OperationState.FAILED}
 
 
 @pytest.fixture(scope="module")
-def region(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ground]:
+def region(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Iterator[DirectRegion]:
     """A region with real engines and a backup store."""
     with real_region(kubernetes, tmp_path_factory.mktemp("killing")) as settings:
-        yield Ground(kubernetes, settings)
+        yield DirectRegion(kubernetes, settings)
 
 
 @pytest.fixture
-def customers(region: Ground, django_db_setup: None, django_db_blocker: DjangoDbBlocker) -> Iterator[Customers]:
+def customers(region: DirectRegion, django_db_setup: None, django_db_blocker: DjangoDbBlocker) -> Iterator[Customers]:
     """Customers of the region. Their clusters are dequeued and deleted from the region afterwards."""
     with django_db_blocker.unblock():
         act_as_system()
         Cluster.objects.update(due_at=None)
         pool = Customers(region, TIMEOUT_SECONDS)
-        pool.offer(SLUG, region.direct)
+        pool.add_region(SLUG, region.direct)
         yield pool
-        pool.leave()
+        pool.clean_up()
         connection.close()
 
 
 @pytest.fixture
 def broken_release(customers: Customers, monkeypatch: pytest.MonkeyPatch) -> None:
     """Make the next release fail to start."""
-    monkeypatch.setattr(recording, "TRIAL", SHORT_ROLLOUT_DEADLINE)
-    customers.offer(SLUG, replace(customers.region.direct, tags={"1.0.1": "missing"}))
+    monkeypatch.setattr(recording, "ROLLOUT_TIMEOUT", SHORT_ROLLOUT_DEADLINE)
+    customers.add_region(SLUG, replace(customers.region.direct, tags={"1.0.1": "missing"}))
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
@@ -102,11 +109,11 @@ def test_worker_crashes_at_every_step_do_not_change_the_final_state(
     """Objects, database rows and audit events match those of a run without crashes."""
     if name == ROLLED_BACK:
         request.getfixturevalue("broken_release")
-    steps, expected = undisturbed(customers, SCENARIOS[name])
+    steps, expected = run_without_crashes(customers, SCENARIOS[name])
     assert EXPECTED_STATES.get(name, OperationState.SUCCEEDED) in {state for _, state, _ in expected.operations}
     for points in kill_plans(steps, list(SCENARIOS).index(name), everywhere=request.config.getoption("every_kill")):
-        reached, final_state = among_deaths(customers, SCENARIOS[name], points)
-        assert [step for step in points if step not in reached and not is_by_chance(step)] == []
+        reached, final_state = run_with_crashes(customers, SCENARIOS[name], points)
+        assert [step for step in points if step not in reached and not is_timing_dependent(step)] == []
         assert final_state == expected, points
 
 
@@ -114,21 +121,23 @@ def test_an_owner_moves_a_former_cluster_and_deletes_its_old_data(customers: Cus
     customer = customers.new()
     cluster = make_healthy(customer.create().cluster)
     namespace = kubernetes.inside(f"fp-{cluster.pk}")
-    lay_out(namespace, desired_of(cluster.pk), brokers=1, gateways=0, service_type="ClusterIP")
+    create_former_objects(namespace, desired_of(cluster.pk), brokers=1, gateways=0, service_type="ClusterIP")
     assert customer.run(put_on_former_engine(cluster)).former_engine_runs
 
     for request, claims in (
         (services.start_on_new_engine, ["data-broker-0", "data-engine-0"]),
         (services.delete_former_data, ["data-engine-0"]),
     ):
-        operation = customer.ask(request, cluster)
+        operation = customer.request_change(request, cluster)
         customer.run(cluster)
         operation.refresh_from_db()
         assert operation.state == OperationState.SUCCEEDED
         assert [obj["metadata"]["name"] for obj in namespace.get("pvc,pods")["items"]] == [*claims, "engine-0"]
 
 
-def kill_plans(steps: list[Step], number: int, *, everywhere: bool) -> Iterator[dict[Step, Point]]:
+def kill_plans(steps: list[Step], number: int, *, everywhere: bool) -> Iterator[dict[Step, KillPoint]]:
     """Yield the kill point of every step for each run, rotating the points between runs."""
-    for run in range(number, number + (len(Point) if everywhere else 1)):
-        yield {step: points_of(step)[(index + run) % len(points_of(step))] for index, step in enumerate(steps)}
+    for run in range(number, number + (len(KillPoint) if everywhere else 1)):
+        yield {
+            step: kill_points_of(step)[(index + run) % len(kill_points_of(step))] for index, step in enumerate(steps)
+        }

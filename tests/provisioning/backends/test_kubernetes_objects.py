@@ -11,15 +11,15 @@ import pytest
 
 from common.errors import Temporary
 from provisioning.backends.kubernetes.backend import KubernetesBackend
-from provisioning.backends.kubernetes.charts import Charts, Wish
+from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.kinds import INGRESS
-from provisioning.backends.kubernetes.observe import LOOK_REQUESTS
-from provisioning.backends.kubernetes.watch import Watch
-from provisioning.planner import StartEngine, Wait, plan
+from provisioning.backends.kubernetes.observation import OBSERVE_REQUESTS
+from provisioning.backends.kubernetes.watch import KubernetesWatch
+from provisioning.enums import StepKind
+from provisioning.planner import StartEngine, Wait, next_action
 from provisioning.spec import DesiredCluster
-from provisioning.states import StepKind
 from tests.kubernetes import Kubernetes
-from tests.provisioning.backends.contract import await_change, await_sight, follow, is_well, persist
+from tests.provisioning.backends.contract import await_change, await_observed, follow, is_healthy, with_retries
 from tests.provisioning.backends.kubernetes_edits import EDITS
 from tests.provisioning.backends.kubernetes_stage import KubernetesStage, make_settings
 
@@ -30,9 +30,9 @@ NOTICE_SECONDS = 20.0
 @pytest.fixture(autouse=True)
 def eager_repairs(monkeypatch: pytest.MonkeyPatch) -> None:
     """Check unready clusters for drift without the 30 s delay, and lift the repair limit."""
-    monkeypatch.setattr("provisioning.backends.kubernetes.healing.MAX_HEALS", 1000)
-    monkeypatch.setattr("provisioning.backends.kubernetes.observe.LATE_SECONDS", 0.0)
-    monkeypatch.setattr("provisioning.backends.kubernetes.look.COMPARE_LATE_SECONDS", 0.0)
+    monkeypatch.setattr("provisioning.backends.kubernetes.repair_limit.MAX_REPAIRS", 1000)
+    monkeypatch.setattr("provisioning.backends.kubernetes.observation.LATE_SECONDS", 0.0)
+    monkeypatch.setattr("provisioning.backends.kubernetes.observer.COMPARE_LATE_SECONDS", 0.0)
 
 
 @pytest.fixture(scope="module")
@@ -46,7 +46,7 @@ def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
     desired = stage.desired()
     stage.start(desired)
     yield desired
-    persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
+    with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
 
 
 def test_a_first_start_costs_about_one_request_for_each_object(stage: KubernetesStage) -> None:
@@ -54,34 +54,34 @@ def test_a_first_start_costs_about_one_request_for_each_object(stage: Kubernetes
     backend = stage.another_backend()
     backend.observe(desired)
     started_at = time.monotonic()
-    backend.start(desired, desired.nodes, epoch=stage.next_epoch())
+    backend.start(desired, desired.node_ids, fencing_token=stage.next_token())
     applied_seconds = time.monotonic() - started_at
     requests = backend.requests
-    await_sight(stage.backend, desired, is_well(desired))
+    await_observed(stage.backend, desired, is_healthy(desired))
     ready_seconds = time.monotonic() - started_at
-    rendered = Charts(stage.settings).kinds(Wish(desired, 1))
+    rendered = Charts(stage.settings).render_placeholders(RenderInput(desired, 1))
     objects = len(rendered) + 1
 
     def count_requests() -> int:
         """Count the requests of a healthy observation. One that misses a response sends more."""
         before = backend.requests
-        if not is_well(desired)(backend.observe(desired)):
+        if not is_healthy(desired)(backend.observe(desired)):
             raise Temporary("not healthy")
         return backend.requests - before
 
-    observe_requests = persist(count_requests)
+    observe_requests = with_retries(count_requests)
     print(f"\n{requests} requests for {objects} objects in {applied_seconds:.2f} s; ready after {ready_seconds:.1f} s")
     print(f"observing a steady cluster: {observe_requests} requests")
-    persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
+    with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
 
     assert requests / objects <= 1.5
-    assert observe_requests == LOOK_REQUESTS
+    assert observe_requests == OBSERVE_REQUESTS
 
 
 def test_steady_cluster_has_no_drift(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    observed = await_sight(stage.backend, cluster, lambda observed: plan(cluster, observed) is None)
+    observed = await_observed(stage.backend, cluster, lambda observed: next_action(cluster, observed) is None)
 
-    assert observed.entrance is None
+    assert observed.proxy is None
 
 
 @pytest.mark.parametrize("name", EDITS)
@@ -89,7 +89,7 @@ def test_steady_cluster_has_no_drift(stage: KubernetesStage, cluster: DesiredClu
 def test_manual_change_to_an_object_is_reverted(
     stage: KubernetesStage, cluster: DesiredCluster, name: str, change: str
 ) -> None:
-    namespace = stage.place(cluster)
+    namespace = stage.namespace(cluster)
     before = namespace.get(name)
     uids = stage.pod_uids(cluster)
     if change == "edited":
@@ -98,11 +98,17 @@ def test_manual_change_to_an_object_is_reverted(
         namespace.kubectl("delete", name, "--cascade=orphan", "--wait=true")
     else:
         namespace.kubectl("delete", name, "--wait=true")
-    observed = await_sight(stage.backend, cluster, lambda observed: plan(cluster, observed) == StartEngine(()))
+    observed = await_observed(
+        stage.backend, cluster, lambda observed: next_action(cluster, observed) == StartEngine(())
+    )
 
-    assert observed.entrance is False
-    persist(stage.backend.start, cluster, (), epoch=stage.next_epoch())
-    await_sight(stage.backend, cluster, lambda observed: is_well(cluster)(observed) and plan(cluster, observed) is None)
+    assert observed.proxy is False
+    with_retries(stage.backend.start, cluster, (), epoch=stage.next_token())
+    await_observed(
+        stage.backend,
+        cluster,
+        lambda observed: is_healthy(cluster)(observed) and next_action(cluster, observed) is None,
+    )
     if name != "secret/engine-tls":
         assert namespace.get(name).get("spec") == before.get("spec") or change == "deleted"
         assert namespace.get(name).get("data") == before.get("data")
@@ -112,26 +118,26 @@ def test_manual_change_to_an_object_is_reverted(
 def test_third_party_additions_are_kept_and_extra_managed_objects_are_pruned(
     stage: KubernetesStage, cluster: DesiredCluster
 ) -> None:
-    namespace = stage.place(cluster)
+    namespace = stage.namespace(cluster)
     namespace.kubectl("annotate", "service/gateway", "somebody.example/note=kept")
-    assert persist(stage.backend.observe, cluster).entrance is None
+    assert with_retries(stage.backend.observe, cluster).proxy is None
     labels = ("app.kubernetes.io/managed-by=flowplane", f"flowplane.dev/cluster={cluster.cluster_id}")
     namespace.kubectl("create", "configmap", "left-over")
     namespace.kubectl("label", "configmap/left-over", *labels)
     namespace.kubectl("create", "configmap", "foreign")
-    await_sight(stage.backend, cluster, lambda observed: observed.entrance is False)
+    await_observed(stage.backend, cluster, lambda observed: observed.proxy is False)
 
-    persist(stage.backend.start, cluster, (), epoch=stage.next_epoch())
+    with_retries(stage.backend.start, cluster, (), epoch=stage.next_token())
 
     names = {obj["metadata"]["name"] for obj in namespace.get("configmap")["items"]}
     assert "left-over" not in names
     assert "foreign" in names
     assert "somebody.example/note" in namespace.get("service/gateway")["metadata"]["annotations"]
-    assert persist(stage.backend.observe, cluster).entrance is None
+    assert with_retries(stage.backend.observe, cluster).proxy is None
 
 
 def test_watch_reports_a_pod_change(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    namespace = stage.place(cluster)
+    namespace = stage.namespace(cluster)
     labelled_at: list[float] = []
 
     def label() -> None:
@@ -144,13 +150,13 @@ def test_watch_reports_a_pod_change(stage: KubernetesStage, cluster: DesiredClus
 
 
 def test_policy_repair_keeps_third_party_annotations(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    namespace = stage.place(cluster)
+    namespace = stage.namespace(cluster)
     before = namespace.get("networkpolicy/default-deny")
     namespace.kubectl("annotate", "networkpolicy/default-deny", "somebody.example/note=kept")
     patch = {"spec": {"podSelector": {"matchLabels": {"a": "b"}}}}
     namespace.kubectl("patch", "networkpolicy/default-deny", "--type=merge", "-p", json.dumps(patch))
 
-    persist(stage.another_backend().start, cluster, (), epoch=stage.next_epoch())
+    with_retries(stage.another_backend().start, cluster, (), epoch=stage.next_token())
 
     after = namespace.get("networkpolicy/default-deny")
     assert after["spec"] == before["spec"]
@@ -161,29 +167,29 @@ def test_policy_repair_keeps_third_party_annotations(stage: KubernetesStage, clu
 def test_edge_objects_are_created_watched_and_pruned(stage: KubernetesStage) -> None:
     backend = with_edge(stage, "ingress")
     desired = unschedulable_cluster(stage)
-    namespace = stage.place(desired)
+    namespace = stage.namespace(desired)
     labels = {"app.kubernetes.io/managed-by": "flowplane", "flowplane.dev/cluster": str(desired.cluster_id)}
-    persist(backend.start, desired, (), epoch=stage.next_epoch())
+    with_retries(backend.start, desired, (), epoch=stage.next_token())
     try:
         ingress = namespace.get("ingress/grpc")
         left_over = {**ingress, "metadata": {"name": "left-over", "labels": labels}}
-        changes = Watch(backend._api, (INGRESS,), lambda _: None).run()
+        changes = KubernetesWatch(backend._api, (INGRESS,), lambda _: None).run()
         assert next(changes) == desired.cluster_id
         namespace.kubectl("create", "-f", "-", objects=json.dumps(left_over))
         assert next(changes) == desired.cluster_id
         changes.close()
-        persist(backend.start, desired, (), epoch=stage.next_epoch())
+        with_retries(backend.start, desired, (), epoch=stage.next_token())
 
         assert ingress["spec"]["rules"][0]["host"] == desired.host_name
         assert [obj["metadata"]["name"] for obj in namespace.get("ingress")["items"]] == ["grpc"]
         # After the region's edge changes, the previous edge's objects must stop routing clients here. The reconciler
         # has to detect this although it does not list disabled kinds.
         after = with_edge(stage, "none")
-        await_sight(after, desired, lambda observed: plan(desired, observed) == StartEngine(()))
-        persist(after.start, desired, (), epoch=stage.next_epoch())
+        await_observed(after, desired, lambda observed: next_action(desired, observed) == StartEngine(()))
+        with_retries(after.start, desired, (), epoch=stage.next_token())
         assert namespace.get("ingress")["items"] == []
     finally:
-        persist(backend.delete, desired.cluster_id, epoch=stage.next_epoch())
+        with_retries(backend.delete, desired.cluster_id, epoch=stage.next_token())
 
 
 def with_edge(stage: KubernetesStage, edge: str) -> KubernetesBackend:
@@ -199,12 +205,12 @@ def unschedulable_cluster(stage: KubernetesStage) -> DesiredCluster:
 def test_node_port_edge_gives_each_cluster_its_own_port(stage: KubernetesStage) -> None:
     desired = stage.desired()
     backend = with_edge(stage, "nodePort")
-    persist(backend.start, desired, desired.nodes, epoch=stage.next_epoch())
+    with_retries(backend.start, desired, desired.node_ids, epoch=stage.next_token())
     try:
-        observed = await_sight(backend, desired, is_well(desired))
-        ports = stage.place(desired).get("service/gateway")["spec"]["ports"]
+        observed = await_observed(backend, desired, is_healthy(desired))
+        ports = stage.namespace(desired).get("service/gateway")["spec"]["ports"]
     finally:
-        persist(backend.delete, desired.cluster_id, epoch=stage.next_epoch())
+        with_retries(backend.delete, desired.cluster_id, epoch=stage.next_token())
 
     assert observed.endpoint is not None
     host, _, port = observed.endpoint.grpc.partition(":")
@@ -215,17 +221,19 @@ def test_node_port_edge_gives_each_cluster_its_own_port(stage: KubernetesStage) 
 def test_missing_objects_of_an_unready_engine_are_recreated(stage: KubernetesStage) -> None:
     """A missing object may be why the engine is down, and without the policy its network is open."""
     desired = unschedulable_cluster(stage)
-    namespace = stage.place(desired)
-    persist(stage.backend.start, desired, desired.nodes, epoch=stage.next_epoch())
+    namespace = stage.namespace(desired)
+    with_retries(stage.backend.start, desired, desired.node_ids, epoch=stage.next_token())
     try:
-        await_sight(stage.backend, desired, lambda observed: plan(desired, observed) == Wait(StepKind.AWAIT_HEALTHY))
+        await_observed(
+            stage.backend, desired, lambda observed: next_action(desired, observed) == Wait(StepKind.AWAIT_HEALTHY)
+        )
         namespace.kubectl("delete", "networkpolicy/default-deny", "service/engines", "--wait=true")
-        await_sight(stage.backend, desired, lambda observed: plan(desired, observed) == StartEngine(()))
+        await_observed(stage.backend, desired, lambda observed: next_action(desired, observed) == StartEngine(()))
         backend = stage.another_backend()
-        persist(backend.start, desired, (), epoch=stage.next_epoch())
+        with_retries(backend.start, desired, (), epoch=stage.next_token())
         # The first observation compares all objects. An unready pod alone must not count as drift.
-        assert persist(backend.observe, desired).entrance is None
+        assert with_retries(backend.observe, desired).proxy is None
         assert namespace.get("networkpolicy/default-deny")["spec"]["podSelector"] == {}
         assert namespace.get("service/engines")["spec"]["clusterIP"] == "None"
     finally:
-        persist(stage.backend.delete, desired.cluster_id, epoch=stage.next_epoch())
+        with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())

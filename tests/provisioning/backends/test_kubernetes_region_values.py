@@ -20,8 +20,8 @@ from provisioning.models import Region
 from provisioning.spec import DesiredCluster, DesiredRelease
 from tests.charts.cases import ARBITRARY_USER, ROUTE, merged
 from tests.kubernetes import Kubernetes
-from tests.provisioning.backends.contract import persist
-from tests.provisioning.backends.contract_stages import back_up, client, new_cluster, settle
+from tests.provisioning.backends.contract import with_retries
+from tests.provisioning.backends.contract_stages import back_up, client, new_cluster, reconcile_fully
 from tests.provisioning.backends.kubernetes_stage import SMALL, KubernetesStage, real_region
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.engine, pytest.mark.timeout(600)]
@@ -70,14 +70,14 @@ def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> I
 @pytest.fixture(scope="module")
 def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
     with new_cluster(stage) as desired:
-        settle(stage, desired)
+        reconcile_fully(stage, desired)
         yield desired
 
 
 def test_engine_runs_as_any_user_with_copies_of_referenced_objects(
     stage: KubernetesStage, cluster: DesiredCluster
 ) -> None:
-    namespace = stage.place(cluster)
+    namespace = stage.namespace(cluster)
     with client(stage, cluster) as engine:
         engine.deploy()
         engine.create(1)
@@ -90,10 +90,10 @@ def test_engine_runs_as_any_user_with_copies_of_referenced_objects(
 
 
 def test_the_namespace_gets_and_keeps_the_regions_metadata(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    namespace = f"namespace/{stage.place(cluster).name}"
+    namespace = f"namespace/{stage.namespace(cluster).name}"
     for verb, removal in (("label", "istio-injection-"), ("annotate", "owner-")):
         stage.cluster.kubectl(verb, namespace, removal)
-        settle(stage, cluster)
+        reconcile_fully(stage, cluster)
         metadata = stage.cluster.get(namespace)["metadata"]
         labels = metadata["labels"]
         assert (labels["istio-injection"], labels["cost-centre"], labels[ENFORCE]) == ("disabled", "42", "restricted")
@@ -101,16 +101,16 @@ def test_the_namespace_gets_and_keeps_the_regions_metadata(stage: KubernetesStag
 
 
 def test_copies_follow_their_originals_and_leave_others_alone(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    namespace, before = stage.place(cluster), stage.pod_uids(cluster)
+    namespace, before = stage.namespace(cluster), stage.pod_uids(cluster)
     put(stage.cluster, "ConfigMap", "shared", data={"SITE": "north"})
-    settle(stage, cluster)
+    reconcile_fully(stage, cluster)
     assert namespace.get("configmap/shared")["data"] == {"SITE": "north"}
 
     put(stage.cluster, "Secret", "registry", type="kubernetes.io/dockercfg", stringData={".dockercfg": "{}"})
     put(stage.cluster, "Secret", "reflected", namespace.name, stringData={"from": "another tool"})
     put(stage.cluster, "Secret", "reflected", stringData={"from": "us"})
     stage.cluster.inside(SYSTEM).kubectl("delete", "configmap/shared")
-    settle(stage, cluster)
+    reconcile_fully(stage, cluster)
 
     assert namespace.get("secret/registry")["data"].keys() == {".dockercfg"}
     assert base64.b64decode(namespace.get("secret/reflected")["data"]["from"]) == b"another tool"
@@ -120,7 +120,7 @@ def test_copies_follow_their_originals_and_leave_others_alone(stage: KubernetesS
 
 def test_configuration_check_returns_warnings(stage: KubernetesStage) -> None:
     values = {"image": {"pullSecrets": ["absent"]}, "caBundle": {"key": "typo"}, "edge": {"kind": "ingress"}}
-    output = " ".join(persist(KubernetesBackend(with_values(stage.settings, values)).check_configuration))
+    output = " ".join(with_retries(KubernetesBackend(with_values(stage.settings, values)).check_configuration))
     assert "the Secret absent. Create it in the namespace flowplane-system" in output
     assert "read typo from the Secret authority" in output
     assert "ingress-nginx, which is retired" in output
@@ -163,6 +163,6 @@ def test_a_version_of_tls_route_that_is_not_served_is_named(stage: KubernetesSta
     region = replace(with_values(stage.settings, {"edge": edge}), kubeconfig=stage.cluster.kubeconfig)
     backend = KubernetesBackend(region)
     with pytest.raises(Permanent, match=r"set edge\.tlsRoute\.apiVersion"):
-        persist(backend.check_configuration)
+        with_retries(backend.check_configuration)
     with pytest.raises(Permanent, match=r"set edge\.tlsRoute\.apiVersion"):
-        persist(backend.start, cluster, (), epoch=stage.next_epoch())
+        with_retries(backend.start, cluster, (), epoch=stage.next_token())

@@ -22,16 +22,16 @@ from cryptography import x509
 
 from common.errors import Permanent
 from provisioning.backends.local import starting
-from provisioning.backends.local.admission import DISK_WATERMARK_MIB
-from provisioning.backends.local.files import on_disk
-from provisioning.backends.local.process import Identity, find_holders, identity_of
+from provisioning.backends.local.capacity import DISK_WATERMARK_MIB
+from provisioning.backends.local.files import translate_os_errors
+from provisioning.backends.local.process import ProcessId, find_holders, process_id_of
 from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.stop_all import stop_all
 from provisioning.backends.local.tls import KeyPairFiles
 from provisioning.errors import Fenced, NoCapacity, PortTaken, RegionUnreachable, ReleaseUnavailable
 from provisioning.spec import ReleaseState
-from tests.provisioning.backends.conftest import SMALL, TRIO, ignores_termination, wait_until
-from tests.provisioning.backends.contract import await_change, await_sight, follow
+from tests.provisioning.backends.conftest import SMALL, THREE_NODES, ignores_termination, wait_until
+from tests.provisioning.backends.contract import await_change, await_observed, follow
 
 STARTER = """
 import os, pickle, signal, sys
@@ -81,7 +81,7 @@ def folder(stage, cluster):
     folder.log.mkdir(parents=True)
     folder.data.mkdir()
     folder.data_marker.touch()
-    starting.write_card(cluster, folder)
+    starting.write_manifest(cluster, folder)
     folder.fence.write_text(f"{5:020d}")
     return folder
 
@@ -92,8 +92,8 @@ def sleeper(folder):
     assert launch(launch_spec(folder, ["/bin/sleep", "60"])) == {"outcome": "started"}
     record = EngineRecord.read(folder)
     yield record
-    record.identity.signal(signal.SIGKILL)
-    record.identity.wait(5)
+    record.process.signal(signal.SIGKILL)
+    record.process.wait(5)
 
 
 # --- one engine per cluster ---
@@ -159,8 +159,8 @@ def test_a_killed_launcher_releases_the_lock(stage, cluster, folder):
 def test_a_reused_pid_counts_as_exited_and_is_never_signalled(sleeper):
     current = sleeper.identity
     for reused in (
-        Identity(current.pid, current.start_time - 1, current.boot_id),
-        Identity(current.pid, current.start_time, "another"),
+        ProcessId(current.pid, current.start_time - 1, current.boot_id),
+        ProcessId(current.pid, current.start_time, "another"),
     ):
         assert not reused.is_alive()
         assert not reused.signal(signal.SIGKILL)
@@ -170,7 +170,7 @@ def test_a_reused_pid_counts_as_exited_and_is_never_signalled(sleeper):
 
 def test_a_zombie_counts_as_exited():
     child = subprocess.Popen(["/bin/sleep", "60"])
-    identity = identity_of(child.pid)
+    identity = process_id_of(child.pid)
     assert identity.is_alive()
 
     child.kill()
@@ -187,14 +187,14 @@ def test_an_engine_starts_once_stops_and_restarts_at_the_same_address(stage, clu
     first = stage.start(cluster)
     again = stage.start(cluster)
     running = stage.backend.observe(cluster)
-    stage.backend.stop(cluster, cluster.nodes, epoch=stage.next_epoch())
-    stopped = await_sight(stage.backend, cluster, lambda observed: not observed.running)
+    stage.backend.stop(cluster, cluster.nodes, fencing_token=stage.next_token())
+    stopped = await_observed(stage.backend, cluster, lambda observed: not observed.running)
     second = stage.start(cluster)
 
     assert not before.exists
     assert first == again
     assert running.release is ReleaseState.READY
-    assert running.broker(0).digest == cluster.digest
+    assert running.node(0).digest == cluster.digest
     assert running.endpoint.grpc == f"localhost:{first.ports.grpc}"
     assert stopped.exists
     assert stopped.last_exit == ""
@@ -203,7 +203,7 @@ def test_an_engine_starts_once_stops_and_restarts_at_the_same_address(stage, clu
 
 
 def test_an_engine_outlives_the_process_that_started_it(stage, cluster):
-    payload = pickle.dumps((stage.settings, cluster, stage.next_epoch()))
+    payload = pickle.dumps((stage.settings, cluster, stage.next_token()))
     starter = subprocess.run([sys.executable, "-c", STARTER], input=payload, check=False)
 
     assert starter.returncode == -signal.SIGKILL
@@ -211,15 +211,15 @@ def test_an_engine_outlives_the_process_that_started_it(stage, cluster):
 
 
 def test_an_older_fencing_token_is_rejected_even_after_deletion(stage, cluster):
-    old, new = stage.next_epoch(), stage.next_epoch()
-    stage.backend.start(cluster, cluster.nodes, epoch=new)
+    old, new = stage.next_token(), stage.next_token()
+    stage.backend.start(cluster, cluster.nodes, fencing_token=new)
     for call in (stage.backend.stop, stage.backend.start):
         with pytest.raises(Fenced):
             call(cluster, cluster.nodes, epoch=old)
-    stage.backend.delete(cluster.cluster_id, epoch=new)
+    stage.backend.delete(cluster.cluster_id, fencing_token=new)
 
     with pytest.raises(Fenced):
-        stage.backend.start(cluster, cluster.nodes, epoch=old)
+        stage.backend.start(cluster, cluster.nodes, fencing_token=old)
     assert not stage.backend.observe(cluster).exists
 
 
@@ -228,7 +228,7 @@ def test_a_missing_release_is_reported_and_nothing_starts(stage, cluster):
 
     observed = backend.observe(cluster)
     with pytest.raises(ReleaseUnavailable, match="is not installed on this machine"):
-        backend.start(cluster, cluster.nodes, epoch=1)
+        backend.start(cluster, cluster.nodes, fencing_token=1)
 
     assert observed.release is ReleaseState.FAILED
     assert "FLOWPLANE_ENGINE_RELEASES" in observed.release_detail
@@ -236,9 +236,9 @@ def test_a_missing_release_is_reported_and_nothing_starts(stage, cluster):
 
 
 def test_multi_node_requests_are_rejected(stage, cluster):
-    three = replace(cluster, size=TRIO)
+    three = replace(cluster, size=THREE_NODES)
     with pytest.raises(Permanent, match="one node and one partition each"):
-        stage.backend.start(three, three.nodes, epoch=1)
+        stage.backend.start(three, three.nodes, fencing_token=1)
     for call in (stage.backend.rescale, stage.backend.rebalance):
         with pytest.raises(Permanent, match="one node"):
             call(cluster, epoch=1)
@@ -248,16 +248,16 @@ def test_an_engine_that_ignores_sigterm_is_killed_after_the_grace_period(stage, 
     launch(launch_spec(folder, ["/bin/sh", "-c", "trap '' TERM; while :; do /bin/sleep 1; done"]))
     wait_until(lambda: ignores_termination(stage.record(cluster).identity))
 
-    stage.backend.stop(cluster, cluster.nodes, epoch=6)
+    stage.backend.stop(cluster, cluster.nodes, fencing_token=6)
     after_first = stage.backend.observe(cluster)
-    stage.backend.stop(cluster, cluster.nodes, epoch=7)
+    stage.backend.stop(cluster, cluster.nodes, fencing_token=7)
     after_second = stage.backend.observe(cluster)
     state = json.loads(folder.stopping.read_text())
     folder.stopping.write_text(json.dumps({**state, "at": state["at"] - 31}))
-    stage.backend.stop(cluster, cluster.nodes, epoch=8)
-    killed = await_sight(stage.backend, cluster, lambda observed: not observed.running)
+    stage.backend.stop(cluster, cluster.nodes, fencing_token=8)
+    killed = await_observed(stage.backend, cluster, lambda observed: not observed.running)
 
-    assert after_first.broker(0).stopping
+    assert after_first.node(0).stopping
     assert after_second.running
     assert killed.exists
     assert killed.last_exit == ""
@@ -274,7 +274,7 @@ def test_an_engine_that_ignores_sigterm_is_killed_after_the_grace_period(stage, 
 def test_exit_reasons_never_quote_engine_output(stage, cluster, folder, output, message):
     assert launch(launch_spec(folder, ["/bin/echo", output])) == {"outcome": "started"}
 
-    observed = await_sight(stage.backend, cluster, lambda observed: not observed.running)
+    observed = await_observed(stage.backend, cluster, lambda observed: not observed.running)
 
     assert observed.last_exit == f"The engine exited unexpectedly: {message}"
 
@@ -286,7 +286,7 @@ def test_an_unrecorded_engine_is_not_duplicated_and_can_be_deleted(stage, cluste
     with pytest.raises(RegionUnreachable, match="already running"):
         stage.start(cluster)
     assert len(find_holders(stage.folder(cluster).lock)) == 1
-    stage.backend.delete(cluster.cluster_id, epoch=stage.next_epoch())
+    stage.backend.delete(cluster.cluster_id, fencing_token=stage.next_token())
     assert not record.is_running()
 
 
@@ -323,7 +323,7 @@ def test_deletion_works_with_a_damaged_record_and_a_running_engine(stage, cluste
 
     with pytest.raises(RegionUnreachable):
         stage.backend.observe(cluster)
-    stage.backend.delete(folder.cluster_id, epoch=6)
+    stage.backend.delete(folder.cluster_id, fencing_token=6)
 
     assert not sleeper.is_running()
     assert not folder.path.exists()
@@ -333,7 +333,7 @@ def test_deletion_spares_processes_that_only_have_the_lock_file_open(stage, fold
     folder.record.unlink()
     with folder.lock.open() as file, subprocess.Popen(["/bin/sleep", "60"], stdin=file) as reader:
         holders = find_holders(folder.lock)
-        stage.backend.delete(folder.cluster_id, epoch=6)
+        stage.backend.delete(folder.cluster_id, fencing_token=6)
         reader_status = reader.poll()
         reader.kill()
 
@@ -343,11 +343,11 @@ def test_deletion_spares_processes_that_only_have_the_lock_file_open(stage, fold
 
 
 def test_stopping_and_deleting_leave_a_reused_pid_alone(stage, cluster, folder):
-    reused = {**identity_of(os.getpid()).to_record(), "start_time": 1}
+    reused = {**process_id_of(os.getpid()).to_record(), "start_time": 1}
     folder.record.write_text(json.dumps({**launch_spec(folder, [])["record"], **reused}))
 
-    stage.backend.stop(cluster, cluster.nodes, epoch=6)
-    stage.backend.delete(cluster.cluster_id, epoch=7)
+    stage.backend.stop(cluster, cluster.nodes, fencing_token=6)
+    stage.backend.delete(cluster.cluster_id, fencing_token=7)
 
     assert not folder.path.exists()
 
@@ -358,8 +358,8 @@ def test_deletion_never_follows_a_link_out_of_the_region(stage, folder, tmp_path
     other = stage.folder(stage.desired())
     other.path.symlink_to(tmp_path)
 
-    stage.backend.delete(folder.cluster_id, epoch=6)
-    stage.backend.delete(other.cluster_id, epoch=6)
+    stage.backend.delete(folder.cluster_id, fencing_token=6)
+    stage.backend.delete(other.cluster_id, fencing_token=6)
 
     assert (tmp_path / "precious").read_text() == "kept"
     assert not other.path.is_symlink()
@@ -370,7 +370,7 @@ def test_an_interrupted_deletion_is_finished_by_the_next_call(stage, cluster, fo
     folder.path.rename(stage.region.trash / f"{folder.cluster_id}.1")
     before = stage.backend.observe(cluster)
 
-    stage.backend.delete(folder.cluster_id, epoch=6)
+    stage.backend.delete(folder.cluster_id, fencing_token=6)
 
     assert before.exists
     assert not stage.backend.observe(cluster).exists
@@ -382,21 +382,21 @@ def test_an_interrupted_deletion_is_finished_by_the_next_call(stage, cluster, fo
 def test_reserved_memory_counts_before_it_is_used(stage):
     first, second = stage.desired(), stage.desired()
     backend = stage.with_settings(memory_budget_mib=2 * SMALL.memory_mib - 1)
-    backend.start(first, first.nodes, epoch=1)
+    backend.start(first, first.nodes, fencing_token=1)
 
     with pytest.raises(NoCapacity, match=r"needs 640 MiB and the region has 639 MiB free") as caught:
-        backend.start(second, second.nodes, epoch=1)
+        backend.start(second, second.nodes, fencing_token=1)
     assert caught.value.details["resource"] == "memory"
     assert not backend.observe(second).exists
-    backend.delete(first.cluster_id, epoch=2)
-    backend.start(second, second.nodes, epoch=1)
+    backend.delete(first.cluster_id, fencing_token=2)
+    backend.start(second, second.nodes, fencing_token=1)
     assert backend.observe(second).running
 
 
 def test_available_memory_is_the_default_budget(stage):
     cluster = stage.desired(size=replace(SMALL, memory_mib=10**9))
     with pytest.raises(NoCapacity, match="Not enough memory: this engine needs 1000000000 MiB"):
-        stage.with_settings(memory_budget_mib=None).start(cluster, cluster.nodes, epoch=1)
+        stage.with_settings(memory_budget_mib=None).start(cluster, cluster.nodes, fencing_token=1)
 
 
 def test_a_start_requires_the_engines_disk_plus_the_watermark(stage, monkeypatch):
@@ -435,7 +435,7 @@ def test_a_new_cluster_gets_free_ports_and_a_full_range_is_rejected(stage, clust
     first = stage.settings.ports.start
     with listener(first + 2):
         with pytest.raises(NoCapacity, match="Not enough ports") as caught:
-            stage.with_settings(ports=range(first, first + 9)).start(cluster, [0], epoch=1)
+            stage.with_settings(ports=range(first, first + 9)).start(cluster, [0], fencing_token=1)
         taken = stage.start(cluster)
     other = stage.start(stage.desired())
 
@@ -521,7 +521,7 @@ def test_the_inventory_finds_processes_without_files_and_folders_without_process
     gone.lock.touch()
 
     found = {entry.cluster_id: entry for entry in stage.backend.inventory()}
-    resources = stage.backend.belongings(running.cluster_id)
+    resources = stage.backend.list_resources(running.cluster_id)
 
     assert found.keys() == {lost.cluster_id, running.cluster_id, removed.cluster_id}
     assert any(f"The process {record.identity.pid}, " in part for part in found[lost.cluster_id].parts)
@@ -549,7 +549,7 @@ def test_the_inventory_tolerates_damaged_state_files(stage):
 def test_the_region_record_is_private(stage):
     assert stage.backend.read_register() == {}
     stage.backend.write_register({"clusters": 3})
-    assert stage.region.register.stat().st_mode & 0o777 == 0o600
+    assert stage.region.region_record.stat().st_mode & 0o777 == 0o600
     assert stage.backend.read_register() == {"clusters": 3}
 
 
@@ -567,12 +567,12 @@ def test_a_region_without_its_folder_is_unreachable_and_not_empty(stage, cluster
     ],
 )
 def test_os_errors_become_retryable_errors(number, message):
-    with pytest.raises(RegionUnreachable, match=message), on_disk():
+    with pytest.raises(RegionUnreachable, match=message), translate_os_errors():
         raise OSError(number, os.strerror(number))
 
 
 def test_the_error_for_a_damaged_record_names_the_file(stage, cluster, folder):
-    folder.record.write_text(json.dumps(identity_of(os.getpid()).to_record()))
+    folder.record.write_text(json.dumps(process_id_of(os.getpid()).to_record()))
     with pytest.raises(RegionUnreachable, match=r"engine\.json"):
         stage.backend.observe(cluster)
 
@@ -605,7 +605,7 @@ def test_an_unmanaged_engine_keeps_running_and_keeps_its_reservations(stage, fol
 
     with pytest.raises(NoCapacity, match="500 MiB free"):
         stage.start(cluster)
-    stage.with_settings(memory_budget_mib=20_000).start(cluster, cluster.nodes, epoch=stage.next_epoch())
+    stage.with_settings(memory_budget_mib=20_000).start(cluster, cluster.nodes, fencing_token=stage.next_token())
     new = stage.record(cluster)
     with follow(stage.backend) as changes:
         reported = {next(changes) for _ in range(2)}
@@ -615,4 +615,4 @@ def test_an_unmanaged_engine_keeps_running_and_keeps_its_reservations(stage, fol
     assert reported == {cluster.cluster_id}
     assert stopped == 1
     assert record.is_running()
-    record.identity.signal(signal.SIGKILL)
+    record.process.signal(signal.SIGKILL)

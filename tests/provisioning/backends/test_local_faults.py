@@ -13,7 +13,7 @@ import pytest
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.store import BackupStore
-from provisioning.backends.local.record import running
+from provisioning.backends.local.record import find_running
 from provisioning.errors import RegionUnreachable
 from provisioning.spec import STOP_GRACE_SECONDS, BackupRef, DesiredData
 
@@ -23,7 +23,7 @@ EFFECTS = {os.replace, os.pwrite, os.fsync, os.kill, signal.pidfd_send_signal}
 
 def is_killed_during_stop(stage, cluster, point):
     """Run a stop and kill the worker before or after its n-th side effect. Return False if there are fewer."""
-    points, token = count(), stage.next_epoch()
+    points, token = count(), stage.next_token()
 
     def watch(_frame, event, function):
         if event in {"c_call", "c_return"} and function in EFFECTS and next(points) == point:
@@ -31,7 +31,7 @@ def is_killed_during_stop(stage, cluster, point):
 
     def stop():
         sys.setprofile(watch)
-        stage.backend.stop(cluster, cluster.nodes, epoch=token)
+        stage.backend.stop(cluster, cluster.nodes, fencing_token=token)
 
     worker = get_context("fork").Process(target=stop)
     worker.start()
@@ -47,11 +47,11 @@ def test_an_interrupted_stop_is_finished_by_the_next_and_reports_no_crash(stage)
         engine = stage.start(cluster).identity
         if not is_killed_during_stop(stage, cluster, point):
             break
-        stage.backend.stop(cluster, cluster.nodes, epoch=stage.next_epoch())
+        stage.backend.stop(cluster, cluster.nodes, fencing_token=stage.next_token())
         # An engine that was marked as stopping but never signalled is killed after the grace period.
         state = json.loads(folder.stopping.read_text())
         folder.stopping.write_text(json.dumps({**state, "at": state["at"] - STOP_GRACE_SECONDS}))
-        stage.backend.stop(cluster, cluster.nodes, epoch=stage.next_epoch())
+        stage.backend.stop(cluster, cluster.nodes, fencing_token=stage.next_token())
 
         assert engine.wait(60)
         assert stage.backend.observe(cluster).last_exit == ""
@@ -62,13 +62,13 @@ def test_an_unwritable_region_is_unreachable_and_its_engine_keeps_running(stage)
     cluster = stage.desired()
     stage.start(cluster)
     # File modes do not stop root from writing, so move the folder.
-    locks = stage.region.guards.rename(stage.region.path / "away")
+    locks = stage.region.locks.rename(stage.region.path / "away")
 
     with pytest.raises(RegionUnreachable, match="folder cannot be used"):
-        stage.backend.stop(cluster, cluster.nodes, epoch=stage.next_epoch())
+        stage.backend.stop(cluster, cluster.nodes, fencing_token=stage.next_token())
 
-    locks.rename(stage.region.guards)
-    assert running(stage.folder(cluster)) is not None
+    locks.rename(stage.region.locks)
+    assert find_running(stage.folder(cluster)) is not None
 
 
 def test_a_missing_store_is_a_permanent_error_and_a_hanging_one_is_temporary(stage):
@@ -82,4 +82,4 @@ def test_a_missing_store_is_a_permanent_error_and_a_hanging_one_is_temporary(sta
     with socket.create_server(("127.0.0.1", 0)) as hanging:
         store = BackupStore(f"http://127.0.0.1:{hanging.getsockname()[1]}", "local", "backups", "key", "secret")
         with pytest.raises(Temporary, match="The backup store is not responding"):
-            stage.with_settings(store=store).back_up(desired, epoch=1)
+            stage.with_settings(store=store).back_up(desired, fencing_token=1)

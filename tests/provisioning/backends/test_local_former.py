@@ -18,7 +18,7 @@ from provisioning.backends.local.stop_all import stop_all
 from provisioning.errors import Fenced, NoCapacity, RegionUnreachable
 from tests.former_engine import former_cluster
 from tests.provisioning.backends.conftest import wait_until
-from tests.provisioning.dying import is_killed_in
+from tests.provisioning.forking import is_killed_during
 
 
 @pytest.fixture
@@ -28,14 +28,12 @@ def desired(stage):
 
 @pytest.fixture(params=[1, 3], ids=["one node", "three nodes"])
 def old(request, stage, desired):
-    with former_cluster(
-        stage.region.path, desired.cluster_id, stage.settings.ports[5], brokers=request.param
-    ) as engine:
+    with former_cluster(stage.region.path, desired.cluster_id, stage.settings.ports[5], nodes=request.param) as engine:
         yield engine
 
 
 def stop(stage, desired):
-    return stage.backend.former.stop(desired.cluster_id, epoch=stage.next_epoch())
+    return stage.backend.former.stop(desired.cluster_id, fencing_token=stage.next_token())
 
 
 def test_the_new_engine_inherits_the_port_and_gets_a_separate_folder(stage, desired, old):
@@ -45,7 +43,7 @@ def test_the_new_engine_inherits_the_port_and_gets_a_separate_folder(stage, desi
     assert old.is_untouched()
 
     assert not stop(stage, desired)
-    old.wait_until_asked_to_stop()
+    old.wait_for_sigterm()
     old.end()
     assert stop(stage, desired)
     assert not stage.backend.observe(desired).brokers
@@ -55,7 +53,7 @@ def test_the_new_engine_inherits_the_port_and_gets_a_separate_folder(stage, desi
     assert old.files() == before
 
     assert stop(stage, desired)
-    assert engines.delete_data(desired.cluster_id, epoch=stage.next_epoch())
+    assert engines.delete_data(desired.cluster_id, fencing_token=stage.next_token())
     assert engines.look(desired.cluster_id) == FormerEngine(has_successor=True)
     assert new.is_running()
     assert [found.cluster_id for found in stage.backend.inventory()] == [desired.cluster_id]
@@ -71,17 +69,17 @@ def test_processes_with_damaged_records_are_found_and_killed(stage, desired, old
 
 
 def test_a_running_engines_data_is_kept_and_a_stale_stop_is_fenced(stage, desired, old):
-    assert not stage.backend.former.delete_data(desired.cluster_id, epoch=5)
+    assert not stage.backend.former.delete_data(desired.cluster_id, fencing_token=5)
     with pytest.raises(Fenced):
-        stage.backend.former.stop(desired.cluster_id, epoch=4)
+        stage.backend.former.stop(desired.cluster_id, fencing_token=4)
     assert old.is_untouched()
     assert old.files()
 
 
 def test_deleting_the_cluster_kills_all_processes(stage, desired, old):
-    stage.backend.delete(desired.cluster_id, epoch=1)
+    stage.backend.delete(desired.cluster_id, fencing_token=1)
     assert {process.wait() for process in old.processes} == {-signal.SIGKILL}
-    assert not stage.backend.belongings(desired.cluster_id)
+    assert not stage.backend.list_resources(desired.cluster_id)
 
 
 def test_a_lost_new_folder_never_falls_back_to_the_old_one(stage, desired, old):
@@ -108,7 +106,7 @@ def test_a_new_cluster_has_no_former_engine(stage, desired):
     record = stage.start(desired)
     assert stage.backend.former.look(desired.cluster_id) == FormerEngine()
     assert stop(stage, desired)
-    assert stage.backend.former.delete_data(desired.cluster_id, epoch=stage.next_epoch())
+    assert stage.backend.former.delete_data(desired.cluster_id, fencing_token=stage.next_token())
     assert stage.record(desired) == record
     assert record.is_running()
     assert stage.folder(desired).path.name == str(desired.cluster_id)
@@ -122,8 +120,8 @@ def test_the_capacity_check_counts_what_the_stop_will_free(stage, desired, old):
 
 
 def retire(stage, desired):
-    assert stage.backend.former.stop(desired.cluster_id, epoch=1)
-    assert stage.backend.former.delete_data(desired.cluster_id, epoch=1)
+    assert stage.backend.former.stop(desired.cluster_id, fencing_token=1)
+    assert stage.backend.former.delete_data(desired.cluster_id, fencing_token=1)
 
 
 def retire_and_die(stage, desired, point):
@@ -141,8 +139,8 @@ def test_the_port_survives_a_kill_before_every_change_on_disk(stage):
     for point in count():
         desired = stage.desired()
         with former_cluster(stage.region.path, desired.cluster_id, stage.settings.ports[5]) as old:
-            old.end()
-        if not is_killed_in(partial(retire_and_die, stage, desired, point)):
+            old.stop()
+        if not is_killed_during(partial(retire_and_die, stage, desired, point)):
             break
         retire(stage, desired)
         assert json.loads(stage.folder(desired).ports.read_text())["first"] == old.port

@@ -9,10 +9,10 @@ from django.conf import settings
 from joserfc.jwk import ECKey
 
 from provisioning.backends.local import status
-from provisioning.spec import BackupRef, DesiredData, Work
+from provisioning.spec import BackupRef, DesiredData, TaskState
 from tests.e2e.stack import is_alive
 from tests.provisioning.backends.conftest import LocalStage
-from tests.provisioning.backends.contract import await_change, await_sight, follow
+from tests.provisioning.backends.contract import await_change, await_observed, follow
 
 pytestmark = pytest.mark.engine
 
@@ -56,7 +56,7 @@ def test_observe_uses_the_status_saved_by_the_watch(stage, cluster, monkeypatch)
     assert stage.backend.observe(cluster).available
     # One missed response must not get the node stopped for an unverified backup.
     restored = replace(cluster, data=DesiredData(1, BackupRef(cluster.cluster_id, 1)))
-    assert stage.backend.observe(restored).data is Work.RUNNING
+    assert stage.backend.observe(restored).data is TaskState.RUNNING
     monkeypatch.setattr(status, "FRESH_SECONDS", 0)
     assert not stage.backend.observe(cluster).available
 
@@ -65,9 +65,9 @@ def test_low_disk_space_is_reported(stage, cluster):
     program = stage.region.path / "with-large-reserve"
     program.write_text(f'#!/bin/sh\nexec "{settings.ENGINE_RELEASES["1.0.0"]}" --disk-reserve {2**40}\n')
     program.chmod(0o755)
-    stage.with_settings(releases={"1.0.0": program}).start(cluster, [0], epoch=1)
+    stage.with_settings(releases={"1.0.0": program}).start(cluster, [0], fencing_token=1)
 
-    observed = await_sight(stage.backend, cluster, lambda observed: observed.broker(0).answers)
+    observed = await_observed(stage.backend, cluster, lambda observed: observed.node(0).responds)
 
     assert not observed.available
     assert observed.waits_for.startswith("The engine's disk is nearly full.")
@@ -77,7 +77,7 @@ def test_a_node_enforces_the_memory_limit_of_its_size(stage, cluster):
     tiny = replace(cluster, size=replace(cluster.size, memory_mib=10))
     stage.start(tiny)
 
-    observed = await_sight(stage.backend, tiny, lambda observed: observed.broker(0).answers)
+    observed = await_observed(stage.backend, tiny, lambda observed: observed.node(0).responds)
 
     assert observed.waits_for.startswith("The engine's memory is full")
 
@@ -92,7 +92,7 @@ def test_unreadable_data_is_reported(stage, cluster, content, cause, is_damaged)
     (data / "format").write_text(content)
     stage.start(cluster)
 
-    observed = await_sight(stage.backend, cluster, lambda observed: not observed.running)
+    observed = await_observed(stage.backend, cluster, lambda observed: not observed.running)
 
     assert observed.last_exit.endswith(cause)
     assert bool(observed.damage) is is_damaged
@@ -100,10 +100,10 @@ def test_unreadable_data_is_reported(stage, cluster, content, cause, is_damaged)
 
 def test_deleting_kills_a_running_engine_and_leaves_nothing(stage, cluster):
     record = stage.start(cluster)
-    await_sight(stage.backend, cluster, lambda observed: observed.available)
+    await_observed(stage.backend, cluster, lambda observed: observed.available)
     (log_server,) = psutil.Process(record.identity.pid).children()
 
-    stage.backend.delete(cluster.cluster_id, epoch=stage.next_epoch())
+    stage.backend.delete(cluster.cluster_id, fencing_token=stage.next_token())
 
     # The log server must exit before the folder is deleted, or it could recreate files there.
     assert not is_alive(log_server.pid)
@@ -112,7 +112,7 @@ def test_deleting_kills_a_running_engine_and_leaves_nothing(stage, cluster):
 
 
 def test_deleting_or_stopping_a_missing_cluster_succeeds(stage, cluster):
-    stage.backend.stop(cluster, cluster.nodes, epoch=1)
+    stage.backend.stop(cluster, cluster.nodes, fencing_token=1)
 
-    assert stage.backend.delete(cluster.cluster_id, epoch=2)
+    assert stage.backend.delete(cluster.cluster_id, fencing_token=2)
     assert not stage.backend.observe(cluster).exists

@@ -13,7 +13,7 @@ from minio import Minio
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine import store
-from provisioning.backends.engine.store import BackupStore, Store
+from provisioning.backends.engine.store import BackupStore, StoreClient
 from provisioning.backends.local import LocalBackend
 from provisioning.spec import BackupRef
 from tests.provisioning.backends.conftest import LocalStage, free_port
@@ -22,7 +22,7 @@ from tests.provisioning.backends.conftest import LocalStage, free_port
 @pytest.fixture
 def backend(stage: LocalStage, backup_store: BackupStore) -> LocalBackend:
     """A region with a store."""
-    Store(backup_store).provide_bucket()
+    StoreClient(backup_store).ensure_bucket()
     return stage.with_settings(store=backup_store)
 
 
@@ -79,7 +79,7 @@ def test_each_store_failure_has_its_own_message(
         drop(bucket="not-made-yet")
     with pytest.raises(Permanent, match="The region has no backup store"):
         stage.backend.drop_backup(BackupRef(uuid4(), 1))
-    Store(replace(backup_store, bucket="not-made-yet")).provide_bucket()
+    StoreClient(replace(backup_store, bucket="not-made-yet")).ensure_bucket()
     assert drop(bucket="not-made-yet")
 
 
@@ -113,7 +113,7 @@ def test_a_busy_store_is_not_reported_as_an_access_error(status, body):
         threading.Thread(target=server.handle_request, daemon=True).start()
         busy = BackupStore(f"http://127.0.0.1:{server.server_port}", "here", "backups", "key", "secret")
         with pytest.raises(Temporary, match=f"overloaded or failing .HTTP {status}"):
-            Store(busy).cluster_ids()
+            StoreClient(busy).cluster_ids()
 
 
 def test_engines_get_the_stores_address_without_a_path(backup_store: BackupStore) -> None:

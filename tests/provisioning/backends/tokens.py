@@ -13,7 +13,7 @@ from joserfc import jwt
 from joserfc.jwk import ECKey
 from pyzeebe.proto import gateway_pb2, gateway_pb2_grpc
 
-from tests.provisioning.backends.contract import PATIENCE_SECONDS
+from tests.provisioning.backends.contract import TIMEOUT_SECONDS
 
 # Instances wait at the only task, so tests can see which of them survived.
 PROCESS = b"""<?xml version="1.0" encoding="UTF-8"?>
@@ -40,11 +40,11 @@ class Issuer:
         """Return the public keys, as a backend publishes them."""
         return {"keys": [key.as_dict(private=False) for key in self.keys]}
 
-    def token(self, audience: str, *, key: ECKey | None = None, lives_seconds: int = 600, **claims: Any) -> str:
+    def token(self, audience: str, *, key: ECKey | None = None, lifetime_seconds: int = 600, **claims: Any) -> str:
         """Return a token for an audience, signed by the newest key by default."""
         signer = key or self.keys[-1]
         now = int(time.time())
-        content = {"iss": "https://issuer", "sub": "client", "aud": audience, "iat": now, "exp": now + lives_seconds}
+        content = {"iss": "https://issuer", "sub": "client", "aud": audience, "iat": now, "exp": now + lifetime_seconds}
         header = {"alg": "ES256", "kid": signer.as_dict(private=False)["kid"]}
         return jwt.encode(header, {**content, **claims}, signer)
 
@@ -55,7 +55,7 @@ class Issuer:
             "garbage": "garbage",
             "of another cluster": self.token("00000000-0000-0000-0000-00000000beef/1"),
             "of an earlier token version": self.token(f"{audience}0"),
-            "expired": self.token(audience, lives_seconds=-3600),
+            "expired": self.token(audience, lifetime_seconds=-3600),
             "forged": self.token(audience, key=make_key("first")),
             "of an unknown key": self.token(audience, key=make_key("unknown")),
         }
@@ -84,7 +84,7 @@ class EngineClient:
     def __exit__(self, *_: object) -> None:
         self._channel.close()
 
-    def ask(self, token: str | None, seconds: float = 60) -> str:
+    def probe(self, token: str | None, seconds: float = 60) -> str:
         """Request the topology and return the name of the gRPC status."""
         try:
             self._gateway.Topology(gateway_pb2.TopologyRequest(), metadata=_bearer(token), timeout=seconds)
@@ -92,10 +92,10 @@ class EngineClient:
             return str(error.code().name)
         return "OK"
 
-    def await_answer(self, token: str = "") -> None:
+    def await_ready(self, token: str = "") -> None:
         """Retry until a token is accepted. Routes and keys take a while to reach an engine."""
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while (status := self.ask(token or self._token)) != "OK":
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        while (status := self.probe(token or self._token)) != "OK":
             assert time.monotonic() < deadline, status
             time.sleep(0.1)
 

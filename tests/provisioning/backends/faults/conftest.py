@@ -14,8 +14,8 @@ from provisioning.models import Cluster
 from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.faults.customers import SLUG, Customers
-from tests.provisioning.backends.faults.proxy import proxied, through
-from tests.provisioning.backends.faults.stage import Region, reached_by
+from tests.provisioning.backends.faults.proxy import proxied, write_proxy_kubeconfig
+from tests.provisioning.backends.faults.region import ProxiedRegion, with_kubeconfig
 from tests.provisioning.backends.kubernetes_stage import make_settings
 from tests.provisioning.kills import act_as_system
 
@@ -27,16 +27,16 @@ def direct(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> 
 
 
 @pytest.fixture
-def region(kubernetes: Kubernetes, direct: KubernetesSettings, tmp_path: Path) -> Iterator[Region]:
+def region(kubernetes: Kubernetes, direct: KubernetesSettings, tmp_path: Path) -> Iterator[ProxiedRegion]:
     """The region behind a proxy with no faults injected yet."""
     assert direct.kubeconfig is not None
     with proxied(direct.kubeconfig) as proxy:
-        path = through(proxy, direct.kubeconfig, tmp_path / "proxied.yaml")
-        yield Region(kubernetes, direct, proxy, reached_by(direct, path))
+        path = write_proxy_kubeconfig(proxy, direct.kubeconfig, tmp_path / "proxied.yaml")
+        yield ProxiedRegion(kubernetes, direct, proxy, with_kubeconfig(direct, path))
 
 
 @pytest.fixture
-def healthy(region: Region) -> Iterator[DesiredCluster]:
+def healthy(region: ProxiedRegion) -> Iterator[DesiredCluster]:
     """A converged cluster, created before the fault."""
     desired = region.healthy()
     yield desired
@@ -44,13 +44,13 @@ def healthy(region: Region) -> Iterator[DesiredCluster]:
 
 
 @pytest.fixture
-def customers(region: Region, django_db_setup: None, django_db_blocker: DjangoDbBlocker) -> Iterator[Customers]:
+def customers(region: ProxiedRegion, django_db_setup: None, django_db_blocker: DjangoDbBlocker) -> Iterator[Customers]:
     """Customers of the proxied region. Their clusters are dequeued and deleted from the region afterwards."""
     with django_db_blocker.unblock():
         act_as_system()
         Cluster.objects.update(due_at=None)
         pool = Customers(region)
-        pool.offer(SLUG, region.settings)
+        pool.add_region(SLUG, region.settings)
         yield pool
-        pool.leave()
+        pool.clean_up()
         connection.close()

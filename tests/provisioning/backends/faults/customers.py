@@ -16,21 +16,21 @@ from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.models import Region as RegionRow
-from provisioning.services import TurnOutcome
+from provisioning.services import ReconcileResult
 from provisioning.spec import DesiredCluster
 from tests.factories import Person, make_person
-from tests.provisioning.backends.contract import persist
-from tests.provisioning.backends.faults.stage import Ground
-from tests.provisioning.conftest import ask
-from tests.provisioning.kills import is_over, take_turn
+from tests.provisioning.backends.contract import with_retries
+from tests.provisioning.backends.faults.region import DirectRegion
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.kills import is_finished, reconcile_next
 
 SLUG = "faults"
-MOST_SECONDS = 120.0
+TIMEOUT_SECONDS = 120.0
 # A simulated pod is ready within a second. More frequent reconciliations would only wait.
 PAUSE_SECONDS = 0.2
 
 
-def serve_with(slug: str, settings: KubernetesSettings) -> None:
+def register_backend(slug: str, settings: KubernetesSettings) -> None:
     """Make the reconciler use a fresh backend with these settings for the region."""
     executor.BACKENDS[slug] = lambda _slug: cast(ClusterBackend, KubernetesBackend(settings))
     executor.backend_of.cache_clear()
@@ -42,34 +42,34 @@ class Customer:
 
     person: Person
     slug: str
-    patience_seconds: float = MOST_SECONDS
+    timeout_seconds: float = TIMEOUT_SECONDS
 
     def create(self, **overrides: Any) -> Operation:
-        request = ask(region=self.slug, channel="next", release="1.0.0", **overrides)
+        request = cluster_request(region=self.slug, channel="next", release="1.0.0", **overrides)
         return services.create_cluster(actor=self.person.actor, request=request)
 
-    def ask(self, service: Callable[..., Operation], cluster: Cluster, **arguments: Any) -> Operation:
+    def request_change(self, service: Callable[..., Operation], cluster: Cluster, **arguments: Any) -> Operation:
         return service(actor=self.person.actor, cluster_id=cluster.pk, **arguments)
 
     def healthy(self, **overrides: Any) -> Cluster:
         return self.run(self.create(**overrides).cluster)
 
-    def backed_up(self, **overrides: Any) -> Backup:
+    def create_backup(self, **overrides: Any) -> Backup:
         """Create a cluster, back it up and return the backup."""
         cluster = self.healthy(**overrides)
-        self.ask(services.back_up_cluster, cluster)
+        self.request_change(services.back_up_cluster, cluster)
         self.run(cluster)
         return Backup.objects.get(cluster=cluster)
 
     def run(self, cluster: Cluster) -> Cluster:
         """Reconcile the cluster until nothing is left to do."""
-        for result in turns(cluster, self.patience_seconds):
-            if is_over(result, cluster):
+        for result in reconciliations(cluster, self.timeout_seconds):
+            if is_finished(result, cluster):
                 break
         cluster.refresh_from_db()
         return cluster
 
-    def look(self, operation: Operation) -> read.OperationView:
+    def view(self, operation: Operation) -> read.OperationDetail:
         """Return the operation as the customer sees it."""
         return read.operation(self.person.actor, operation.pk)
 
@@ -77,34 +77,34 @@ class Customer:
 class Customers:
     """The customers and regions of one test. The timeout limits each wait for a cluster to converge."""
 
-    def __init__(self, region: Ground, timeout_seconds: float = MOST_SECONDS) -> None:
+    def __init__(self, region: DirectRegion, timeout_seconds: float = TIMEOUT_SECONDS) -> None:
         self.region = region
         self._timeout_seconds = timeout_seconds
         self._customers: list[Customer] = []
         self._regions: dict[str, KubernetesSettings] = {}
 
-    def offer(self, slug: str, settings: KubernetesSettings) -> None:
+    def add_region(self, slug: str, settings: KubernetesSettings) -> None:
         """Register a region with this slug and these settings."""
         fields = {"name": slug.title(), "backend": slug, "domain": f"{slug}.example", "is_open": True}
         RegionRow.objects.update_or_create(slug=slug, defaults=fields)
         self._regions[slug] = settings
-        serve_with(slug, settings)
+        register_backend(slug, settings)
 
-    def begin_anew(self) -> None:
+    def reset_backends(self) -> None:
         """Recreate all backends, like a newly started worker, so that no connection is shared."""
         for slug, settings in self._regions.items():
-            serve_with(slug, settings)
+            register_backend(slug, settings)
 
     def new(self, slug: str = SLUG) -> Customer:
         self._customers.append(Customer(make_person(), slug, self._timeout_seconds))
         return self._customers[-1]
 
-    def leave(self) -> None:
+    def clean_up(self) -> None:
         """Dequeue the customers' clusters and start deleting them."""
         organizations = [customer.person.organization.pk for customer in self._customers]
         rows = Cluster.objects.filter(organization__in=organizations)
         for row in rows.filter(deleted_at=None):
-            persist(KubernetesBackend(self._direct(row.region_id)).delete, row.pk, epoch=row.lease_epoch + 1000)
+            with_retries(KubernetesBackend(self._direct(row.region_id)).delete, row.pk, epoch=row.fencing_token + 1000)
         rows.update(due_at=None)
         for slug in self._regions:
             RegionRow.objects.filter(slug=slug).update(is_open=False)
@@ -115,11 +115,11 @@ class Customers:
         return self.region.direct if slug == SLUG else self._regions[slug]
 
 
-def turns(cluster: Cluster, seconds: float = MOST_SECONDS) -> Iterator[TurnOutcome]:
+def reconciliations(cluster: Cluster, seconds: float = TIMEOUT_SECONDS) -> Iterator[ReconcileResult]:
     """Reconcile a cluster repeatedly and yield each result. Pause briefly if no action was executed."""
     timer, deadline = threading.Event(), time.monotonic() + seconds
     while time.monotonic() < deadline:
-        result = take_turn(cluster.pk)
+        result = reconcile_next(cluster.pk)
         yield result
         if not result.executed:
             timer.wait(PAUSE_SECONDS)
@@ -128,13 +128,13 @@ def turns(cluster: Cluster, seconds: float = MOST_SECONDS) -> Iterator[TurnOutco
 
 def desired_of(cluster_id: UUID) -> DesiredCluster:
     """Return a cluster's current desired state."""
-    return read.turn_subject(cluster_id).desired
+    return read.load_reconcile_input(cluster_id).desired
 
 
-def loop_until(predicate: Callable[[], bool], *, seconds: float = MOST_SECONDS) -> None:
+def loop_until(predicate: Callable[[], bool], *, seconds: float = TIMEOUT_SECONDS) -> None:
     """Process due clusters like a worker until the predicate is true."""
     timer, deadline = threading.Event(), time.monotonic() + seconds
     while not predicate():
         assert time.monotonic() < deadline, "timed out waiting for the condition"
-        reconciler.serve(seconds=1.0)
+        reconciler.process_due(seconds=1.0)
         timer.wait(0.1)

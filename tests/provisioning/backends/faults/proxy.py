@@ -27,7 +27,7 @@ HOP_BY_HOP = frozenset({"connection", "transfer-encoding", "content-length", "ho
 
 
 @dataclass(frozen=True)
-class Asked:
+class ProxiedRequest:
     """A request that the proxy received, with its arrival time."""
 
     method: str
@@ -49,7 +49,7 @@ class Asked:
 
 
 @dataclass(frozen=True)
-class Said:
+class ProxiedResponse:
     """A complete response from the API server."""
 
     status: int
@@ -58,11 +58,11 @@ class Said:
 
 
 Event = dict[str, Any]
-Deed = Callable[["Passage"], None]
+Behaviour = Callable[["Passage"], None]
 
 
 @dataclass
-class Trouble:
+class Fault:
     """A behaviour that applies to matching requests.
 
     Attributes:
@@ -70,13 +70,13 @@ class Trouble:
         hits: the requests affected so far.
     """
 
-    is_for: Callable[[Asked], bool]
-    deed: Deed
+    matches: Callable[[ProxiedRequest], bool]
+    behaviour: Behaviour
     times: int | None = None
-    met: list[Asked] = field(default_factory=list)
+    hits: list[ProxiedRequest] = field(default_factory=list)
 
-    def takes(self, request: Asked) -> bool:
-        return (self.times is None or len(self.met) < self.times) and self.is_for(request)
+    def applies_to(self, request: ProxiedRequest) -> bool:
+        return (self.times is None or len(self.hits) < self.times) and self.matches(request)
 
 
 class Proxy(ThreadingHTTPServer):
@@ -87,28 +87,32 @@ class Proxy(ThreadingHTTPServer):
     request_queue_size = 128
 
     def __init__(self, upstream: Path) -> None:
-        super().__init__(("127.0.0.1", 0), Passage)
+        super().__init__(("127.0.0.1", 0), ProxyHandler)
         content = yaml.safe_load(upstream.read_text())
         cluster = content["clusters"][0]["cluster"]
         self.host = urlsplit(cluster["server"]).netloc
         authority = base64.b64decode(cluster["certificate-authority-data"]).decode()
         self.trust = ssl.create_default_context(cadata=authority)
-        self.asked: list[Asked] = []
-        self.is_over = threading.Event()
-        self.passages: set[Passage] = set()
+        self.requests: list[ProxiedRequest] = []
+        self.stopped = threading.Event()
+        self.handlers: set[ProxyHandler] = set()
         self._lock = threading.Lock()
-        self._faults: list[Trouble] = []
+        self._faults: list[Fault] = []
 
     @property
     def port(self) -> int:
         return int(self.server_address[1])
 
     @contextmanager
-    def trouble(
-        self, behaviour: Deed, matches: Callable[[Asked], bool] = lambda _: True, *, times: int | None = None
-    ) -> Iterator[Trouble]:
+    def inject(
+        self,
+        behaviour: Behaviour,
+        matches: Callable[[ProxiedRequest], bool] = lambda _: True,
+        *,
+        times: int | None = None,
+    ) -> Iterator[Fault]:
         """Inject a fault for the duration of the block."""
-        fault = Trouble(matches, behaviour, times)
+        fault = Fault(matches, behaviour, times)
         with self._lock:
             self._faults.append(fault)
         try:
@@ -118,47 +122,47 @@ class Proxy(ThreadingHTTPServer):
                 self._faults.remove(fault)
 
     @contextmanager
-    def away(self) -> Iterator[Trouble]:
+    def outage(self) -> Iterator[Fault]:
         """Drop all open connections, and all new requests for the duration of the block."""
-        with self.trouble(cut) as fault:
-            for handler in tuple(self.passages):
-                handler.cut()
+        with self.inject(disconnect) as fault:
+            for handler in tuple(self.handlers):
+                handler.disconnect()
             yield fault
 
-    def note(self, request: Asked) -> Deed:
+    def route(self, request: ProxiedRequest) -> Behaviour:
         """Record a request and return the behaviour that applies to it."""
         with self._lock:
-            self.asked.append(request)
+            self.requests.append(request)
             for fault in self._faults:
-                if fault.takes(request):
-                    fault.met.append(request)
-                    return fault.deed
-        return pass_on
+                if fault.applies_to(request):
+                    fault.hits.append(request)
+                    return fault.behaviour
+        return forward
 
 
-class Passage(BaseHTTPRequestHandler):
+class ProxyHandler(BaseHTTPRequestHandler):
     """Handles one client connection."""
 
     protocol_version = "HTTP/1.1"
     server: Proxy
-    asked: Asked
+    current_request: ProxiedRequest
 
     def setup(self) -> None:
         """Register the connection."""
         super().setup()
-        self.server.passages.add(self)
+        self.server.handlers.add(self)
 
     def finish(self) -> None:
         """Unregister the connection and flush it, unless the client has disconnected."""
-        self.server.passages.discard(self)
+        self.server.handlers.discard(self)
         with suppress(OSError):
             super().finish()
 
     def _handle(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        self.asked = Asked(self.command, self.path, body, time.monotonic())
+        self.current_request = ProxiedRequest(self.command, self.path, body, time.monotonic())
         try:
-            self.server.note(self.asked)(self)
+            self.server.route(self.current_request)(self)
         except (OSError, http.client.HTTPException):
             # The client or the upstream server has disconnected.
             self.close_connection = True
@@ -171,17 +175,19 @@ class Passage(BaseHTTPRequestHandler):
         connection = http.client.HTTPSConnection(self.server.host, timeout=HANG_SECONDS, context=self.server.trust)
         headers = {name: value for name, value in self.headers.items() if name.lower() not in HOP_BY_HOP}
         try:
-            connection.request(self.asked.method, self.asked.path, self.asked.body or None, headers)
+            connection.request(
+                self.current_request.method, self.current_request.path, self.current_request.body or None, headers
+            )
             yield connection.getresponse()
         finally:
             connection.close()
 
-    def fetch(self) -> Said:
+    def fetch(self) -> ProxiedResponse:
         """Send the request upstream and return the complete response."""
         with self.upstream() as response:
-            return Said(response.status, dict(response.getheaders()), response.read())
+            return ProxiedResponse(response.status, dict(response.getheaders()), response.read())
 
-    def say(self, response: Said) -> None:
+    def respond(self, response: ProxiedResponse) -> None:
         """Send a complete response to the client."""
         self.send_response(response.status)
         for name, value in response.headers.items():
@@ -195,7 +201,7 @@ class Passage(BaseHTTPRequestHandler):
         """Stream a watch's events to the client through `transform`."""
         with self.upstream() as response:
             if response.status >= 400:
-                self.say(Said(response.status, dict(response.getheaders()), response.read()))
+                self.respond(ProxiedResponse(response.status, dict(response.getheaders()), response.read()))
                 return
             self.send_response(response.status)
             self.send_header("Content-Type", "application/json")
@@ -208,7 +214,7 @@ class Passage(BaseHTTPRequestHandler):
                 self.wfile.flush()
             self.wfile.write(b"0\r\n\r\n")
 
-    def cut(self) -> None:
+    def disconnect(self) -> None:
         """Close the connection without a response."""
         self.close_connection = True
         with suppress(OSError):  # the client closed it first
@@ -221,77 +227,77 @@ class Passage(BaseHTTPRequestHandler):
 # --- Behaviours -------------------------------------------------------------------------------------------------------
 
 
-def pass_on(handler: Passage) -> None:
+def forward(handler: ProxyHandler) -> None:
     """Forward the request unchanged."""
-    if handler.asked.is_watch:
+    if handler.current_request.is_watch:
         handler.stream(iter)
     else:
-        handler.say(handler.fetch())
+        handler.respond(handler.fetch())
 
 
-def late(seconds: float) -> Deed:
+def delay(seconds: float) -> Behaviour:
     """Forward the request after a delay."""
 
-    def behaviour(handler: Passage) -> None:
-        handler.server.is_over.wait(seconds)
-        pass_on(handler)
+    def behaviour(handler: ProxyHandler) -> None:
+        handler.server.stopped.wait(seconds)
+        forward(handler)
 
     return behaviour
 
 
-def refuse(status: int, reason: str = "", **headers: str) -> Deed:
+def refuse(status: int, reason: str = "", **headers: str) -> Behaviour:
     """Return an error without forwarding the request."""
     status_object = {"kind": "Status", "apiVersion": "v1", "code": status, "reason": reason, "message": reason}
     named = {name.replace("_", "-"): value for name, value in headers.items()}
-    return lambda handler: handler.say(Said(status, named, json.dumps(status_object).encode()))
+    return lambda handler: handler.respond(ProxiedResponse(status, named, json.dumps(status_object).encode()))
 
 
-def lose_answer(handler: Passage) -> None:
+def drop_response(handler: ProxyHandler) -> None:
     """Forward the request, but drop the response."""
     handler.fetch()
-    handler.cut()
+    handler.disconnect()
 
 
-def hang(handler: Passage) -> None:
+def hang(handler: ProxyHandler) -> None:
     """Accept the request and never respond."""
-    handler.server.is_over.wait(HANG_SECONDS)
-    handler.cut()
+    handler.server.stopped.wait(HANG_SECONDS)
+    handler.disconnect()
 
 
-def cut(handler: Passage) -> None:
+def disconnect(handler: ProxyHandler) -> None:
     """Close the connection without forwarding the request."""
-    handler.cut()
+    handler.disconnect()
 
 
-def mute(handler: Passage) -> None:
+def mute(handler: ProxyHandler) -> None:
     """Keep a watch open without sending any events."""
-    handler.stream(lambda _: _no_events(handler.server.is_over))
+    handler.stream(lambda _: _no_events(handler.server.stopped))
 
 
-def sift(transform: Callable[[Iterable[Event]], Iterable[Event]]) -> Deed:
+def transform_events(transform: Callable[[Iterable[Event]], Iterable[Event]]) -> Behaviour:
     """Pass a watch's events through a function."""
     return lambda handler: handler.stream(transform)
 
 
-def remember(responses: dict[str, Said]) -> Deed:
+def record(responses: dict[str, ProxiedResponse]) -> Behaviour:
     """Forward the request and store the response by path."""
 
-    def behaviour(handler: Passage) -> None:
-        responses[handler.asked.path] = handler.fetch()
-        handler.say(responses[handler.asked.path])
+    def behaviour(handler: ProxyHandler) -> None:
+        responses[handler.current_request.path] = handler.fetch()
+        handler.respond(responses[handler.current_request.path])
 
     return behaviour
 
 
-def say_again(responses: Mapping[str, Said]) -> Deed:
+def replay(responses: Mapping[str, ProxiedResponse]) -> Behaviour:
     """Replay the stored response for the path, or forward the request if there is none."""
 
-    def behaviour(handler: Passage) -> None:
-        old = responses.get(handler.asked.path)
+    def behaviour(handler: ProxyHandler) -> None:
+        old = responses.get(handler.current_request.path)
         if old is None:
-            pass_on(handler)
+            forward(handler)
         else:
-            handler.say(old)
+            handler.respond(old)
 
     return behaviour
 
@@ -313,13 +319,13 @@ def proxied(upstream: Path) -> Iterator[Proxy]:
     try:
         yield proxy
     finally:
-        proxy.is_over.set()
+        proxy.stopped.set()
         proxy.shutdown()
         proxy.server_close()
         thread.join()
 
 
-def through(proxy: Proxy, upstream: Path, path: Path) -> Path:
+def write_proxy_kubeconfig(proxy: Proxy, upstream: Path, path: Path) -> Path:
     """Write a kubeconfig that points to the proxy and uses the upstream kubeconfig's credentials."""
     content = yaml.safe_load(upstream.read_text())
     content["clusters"] = [

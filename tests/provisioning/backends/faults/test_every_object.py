@@ -13,11 +13,11 @@ from typing import Any
 import pytest
 
 from provisioning.backends.kubernetes.kinds import INGRESS, OWNED
-from provisioning.planner import StartEngine, plan
+from provisioning.planner import StartEngine, next_action
 from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes
-from tests.provisioning.backends.contract import await_sight, persist
-from tests.provisioning.backends.faults.stage import Ground
+from tests.provisioning.backends.contract import await_observed, with_retries
+from tests.provisioning.backends.faults.region import DirectRegion
 from tests.provisioning.backends.kubernetes_stage import make_settings
 
 pytestmark = [pytest.mark.kubernetes]
@@ -26,38 +26,40 @@ OWNERSHIP_LABELS = ("app.kubernetes.io/managed-by", "flowplane.dev/cluster")
 
 
 @pytest.fixture(scope="module")
-def direct_region(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Ground:
+def direct_region(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> DirectRegion:
     """A region whose clusters have every kind of object that the testbed serves."""
     settings = make_settings(kubernetes, tmp_path_factory.mktemp("by-hand"))
-    return Ground(kubernetes, replace(settings, values={**settings.values, "edge": {"kind": "ingress"}}))
+    return DirectRegion(kubernetes, replace(settings, values={**settings.values, "edge": {"kind": "ingress"}}))
 
 
 @pytest.fixture(scope="module")
-def cluster(direct_region: Ground) -> Iterator[DesiredCluster]:
+def cluster(direct_region: DirectRegion) -> Iterator[DesiredCluster]:
     """A cluster behind an Ingress. Each test leaves it converged."""
     desired = direct_region.desired()
-    direct_region.judge.start(desired)
+    direct_region.stage.start(desired)
     yield desired
     direct_region.remove(desired)
 
 
 @pytest.fixture(autouse=True)
-def steady(direct_region: Ground, cluster: DesiredCluster) -> Iterator[None]:
+def steady(direct_region: DirectRegion, cluster: DesiredCluster) -> Iterator[None]:
     """Assert that the cluster is converged before and after each test, and still has the same pod."""
     direct_region.await_steady(cluster)
-    before = direct_region.judge.pod_uids(cluster)
+    before = direct_region.stage.pod_uids(cluster)
     yield
     direct_region.await_steady(cluster)
-    assert direct_region.judge.pod_uids(cluster) == before
+    assert direct_region.stage.pod_uids(cluster) == before
 
 
-def repair(direct_region: Ground, cluster: DesiredCluster) -> None:
+def repair(direct_region: DirectRegion, cluster: DesiredCluster) -> None:
     """Wait until drift is detected, then repair it. A fresh backend avoids the repair limit."""
-    await_sight(direct_region.judge.backend, cluster, lambda observed: plan(cluster, observed) == StartEngine(()))
-    persist(direct_region.judge.another_backend().start, cluster, (), epoch=direct_region.next_epoch())
+    await_observed(
+        direct_region.stage.backend, cluster, lambda observed: next_action(cluster, observed) == StartEngine(())
+    )
+    with_retries(direct_region.stage.another_backend().start, cluster, (), epoch=direct_region.next_token())
 
 
-def test_the_cluster_has_objects_of_every_kind(direct_region: Ground, cluster: DesiredCluster) -> None:
+def test_the_cluster_has_objects_of_every_kind(direct_region: DirectRegion, cluster: DesiredCluster) -> None:
     """This ensures that a kind added to the chart is also covered here."""
     kinds = {name.partition("/")[0] for name in direct_region.rendered(cluster)}
 
@@ -65,23 +67,23 @@ def test_the_cluster_has_objects_of_every_kind(direct_region: Ground, cluster: D
 
 
 @pytest.mark.chaos
-def test_each_deleted_object_is_recreated(direct_region: Ground, cluster: DesiredCluster) -> None:
+def test_each_deleted_object_is_recreated(direct_region: DirectRegion, cluster: DesiredCluster) -> None:
     """No other object is recreated."""
     for name in direct_region.rendered(cluster):
         before = direct_region.uids(cluster)
-        direct_region.place(cluster).kubectl("delete", name, "--cascade=orphan", "--wait=true")
+        direct_region.namespace(cluster).kubectl("delete", name, "--cascade=orphan", "--wait=true")
         repair(direct_region, cluster)
         after = direct_region.uids(cluster)
 
         assert after.keys() == before.keys()
         assert {key for key, uid in after.items() if uid != before[key]} == {name}
-        assert direct_region.judge.backend.observe(cluster).entrance is None
+        assert direct_region.stage.backend.observe(cluster).proxy is None
 
 
-def test_removed_ownership_labels_are_restored(direct_region: Ground, cluster: DesiredCluster) -> None:
+def test_removed_ownership_labels_are_restored(direct_region: DirectRegion, cluster: DesiredCluster) -> None:
     """An object without its labels is relabelled, not duplicated or deleted."""
     before = direct_region.uids(cluster)
-    direct_region.place(cluster).kubectl(
+    direct_region.namespace(cluster).kubectl(
         "label", *direct_region.rendered(cluster), *(f"{label}-" for label in OWNERSHIP_LABELS)
     )
     repair(direct_region, cluster)
@@ -91,16 +93,16 @@ def test_removed_ownership_labels_are_restored(direct_region: Ground, cluster: D
 
 @pytest.mark.chaos
 def test_third_party_additions_are_not_drift_and_survive_a_repair(
-    direct_region: Ground, cluster: DesiredCluster
+    direct_region: DirectRegion, cluster: DesiredCluster
 ) -> None:
-    namespace, names = direct_region.place(cluster), direct_region.rendered(cluster)
+    namespace, names = direct_region.namespace(cluster), direct_region.rendered(cluster)
     namespace.kubectl("annotate", *names, f"{THIRD_PARTY_KEY}=kept")
     namespace.kubectl("label", *names, f"{THIRD_PARTY_KEY}=kept")
     for name in names:
         direct_region.patch(cluster, name, {"metadata": {"finalizers": ["somebody.example/x"]}})
     direct_region.patch(cluster, "configmap/token-keys", {"data": {"theirs": "kept"}})
     try:
-        assert direct_region.judge.backend.observe(cluster).entrance is None
+        assert direct_region.stage.backend.observe(cluster).proxy is None
         namespace.edit("service/gateway", lambda obj: obj["spec"]["selector"].update(nobody="here"))
         namespace.edit("networkpolicy/default-deny", lambda obj: obj["spec"].update(ingress=[{}]))
         repair(direct_region, cluster)
@@ -132,11 +134,11 @@ ADDITIONS: dict[str, tuple[str, tuple[str | int, ...], dict[str, Any]]] = {
 @pytest.mark.chaos
 @pytest.mark.parametrize("addition", ADDITIONS)
 def test_entries_added_to_a_managed_list_are_removed(
-    direct_region: Ground, cluster: DesiredCluster, addition: str
+    direct_region: DirectRegion, cluster: DesiredCluster, addition: str
 ) -> None:
     """One repair must be enough, although server-side apply alone keeps other managers' entries."""
     name, path, added = ADDITIONS[addition]
-    namespace = direct_region.place(cluster)
+    namespace = direct_region.namespace(cluster)
     before = namespace.get(name)
     namespace.edit(name, lambda obj: part_of(obj, path).append(added))
     repair(direct_region, cluster)
@@ -144,7 +146,7 @@ def test_entries_added_to_a_managed_list_are_removed(
 
     assert part_of(after, path) == part_of(before, path)
     assert after["metadata"]["uid"] == before["metadata"]["uid"]
-    assert direct_region.judge.backend.observe(cluster).entrance is None
+    assert direct_region.stage.backend.observe(cluster).proxy is None
 
 
 def part_of(found: Any, path: tuple[str | int, ...]) -> Any:
@@ -160,9 +162,9 @@ def part_of(found: Any, path: tuple[str | int, ...]) -> Any:
     ],
 )
 def test_edit_of_an_optional_kind_is_reverted(
-    direct_region: Ground, cluster: DesiredCluster, name: str, change: Callable[[Any], object]
+    direct_region: DirectRegion, cluster: DesiredCluster, name: str, change: Callable[[Any], object]
 ) -> None:
-    namespace = direct_region.place(cluster)
+    namespace = direct_region.namespace(cluster)
     before = namespace.get(name)
     namespace.edit(name, change)
     repair(direct_region, cluster)
@@ -180,7 +182,7 @@ def test_edit_of_an_optional_kind_is_reverted(
     ids=["opened", "without", "others"],
 )
 def test_changed_namespace_labels_are_restored(
-    direct_region: Ground, cluster: DesiredCluster, labels: dict[str, str | None]
+    direct_region: DirectRegion, cluster: DesiredCluster, labels: dict[str, str | None]
 ) -> None:
     """These labels set the pod security level, so Flowplane manages them. Third-party labels are kept."""
     name = f"fp-{cluster.cluster_id}"

@@ -15,33 +15,33 @@ from django.db.models.functions import Now
 from provisioning import reconciler, services
 from provisioning import selectors as read
 from provisioning.backends.kubernetes.backend import KubernetesBackend
-from provisioning.backends.kubernetes.budget import FAILURES_TO_OPEN, MAX_OPEN_SECONDS
+from provisioning.backends.kubernetes.throttle import FAILURES_TO_OPEN, MAX_OPEN_SECONDS
+from provisioning.enums import OPEN_STATES, OperationState
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Cluster, Operation
 from provisioning.reconciler import MAX_BACKOFF_SECONDS
-from provisioning.states import OPEN_STATES, OperationState
 from tenants.paging import Page
 from tests.kubernetes import Kubernetes
-from tests.provisioning.backends.faults import bed
+from tests.provisioning.backends.faults import control_plane
 from tests.provisioning.backends.faults.customers import (
-    MOST_SECONDS,
+    TIMEOUT_SECONDS,
     Customer,
     Customers,
     desired_of,
     loop_until,
-    serve_with,
+    register_backend,
 )
-from tests.provisioning.backends.faults.proxy import Passage, Proxy, proxied, through
-from tests.provisioning.backends.faults.stage import Region, reached_by
+from tests.provisioning.backends.faults.proxy import Proxy, ProxyHandler, proxied, write_proxy_kubeconfig
+from tests.provisioning.backends.faults.region import ProxiedRegion, with_kubeconfig
 from tests.provisioning.backends.kubernetes_stage import make_settings
-from tests.provisioning.kills import take_turn
+from tests.provisioning.kills import reconcile_next
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(1800)]
 CLUSTERS = 12
 # Higher than any real fencing token, so that only authentication can reject a write.
 MAX_TOKEN = 2**62
 # Recovery waits for each cluster's backoff and the circuit breaker. No clock process runs here to shorten that.
-RECOVERY_TIMEOUT_SECONDS = MAX_BACKOFF_SECONDS + MAX_OPEN_SECONDS + MOST_SECONDS
+RECOVERY_TIMEOUT_SECONDS = MAX_BACKOFF_SECONDS + MAX_OPEN_SECONDS + TIMEOUT_SECONDS
 
 
 def are_finished(operations: Sequence[Operation]) -> bool:
@@ -60,12 +60,12 @@ def max_requests(seconds: float) -> float:
 
 def peak_requests(proxy: Proxy, since: float, seconds: float) -> int:
     """Return the highest number of requests in any window of this length."""
-    times = sorted(request.at for request in proxy.asked if request.at >= since)
+    times = sorted(request.at for request in proxy.requests if request.at >= since)
     return max((bisect_right(times, at + seconds) - index for index, at in enumerate(times)), default=0)
 
 
 def test_clusters_converge_after_an_api_server_outage(
-    region: Region, customers: Customers, request: pytest.FixtureRequest
+    region: ProxiedRegion, customers: Customers, request: pytest.FixtureRequest
 ) -> None:
     """Changes are accepted during the outage and show the cause. Recovery stays within the request budget."""
     budget, seconds = region.settings.budget, request.config.getoption("outage_seconds")
@@ -73,22 +73,22 @@ def test_clusters_converge_after_an_api_server_outage(
     creations = [owner.create() for owner in owners]
     loop_until(lambda: are_finished(creations))
     before = [region.uids(desired_of(operation.cluster_id)) for operation in creations]
-    with bed.without_api_server():
+    with control_plane.without_api_server():
         started_at = time.monotonic()
         new = [(owner, owner.create(name="second")) for owner in owners]
         stops = [
-            (owner, owner.ask(services.suspend_cluster, first.cluster))
+            (owner, owner.request_change(services.suspend_cluster, first.cluster))
             for owner, first in zip(owners, creations, strict=True)
         ]
         timer = threading.Event()
         while time.monotonic() - started_at < seconds:
-            reconciler.serve(seconds=1.0)
+            reconciler.process_due(seconds=1.0)
             timer.wait(0.2)
         for customer, operation in (*new, *stops):
-            shown = customer.look(operation)
+            shown = customer.view(operation)
             assert shown.state in OPEN_STATES
             assert (shown.error_code, shown.error_message) == ("region_unreachable", "The region is not responding.")
-        sent = sum(entry.at >= started_at for entry in region.proxy.asked)
+        sent = sum(entry.at >= started_at for entry in region.proxy.requests)
         assert sent <= max_requests(seconds)
     recovered_at = time.monotonic()
     operations = [operation for _, operation in (*new, *stops)]
@@ -101,7 +101,7 @@ def test_clusters_converge_after_an_api_server_outage(
     for length in (1.0, 5.0, 20.0):
         assert peak_requests(region.proxy, recovered_at, length) <= budget.burst + budget.per_second * length
     for operation in (operation for _, operation in new):
-        region.settle(desired_of(operation.cluster_id))
+        region.await_converged(desired_of(operation.cluster_id))
     for operation, objects in zip(creations, before, strict=True):
         left = region.uids(desired_of(operation.cluster_id))
         assert left == {name: uid for name, uid in objects.items() if not name.startswith("Pod/")}
@@ -114,34 +114,34 @@ def test_clusters_converge_after_an_api_server_outage(
 
 
 @pytest.fixture
-def second(customers: Customers, tmp_path: Path) -> Iterator[Region]:
+def second(customers: Customers, tmp_path: Path) -> Iterator[ProxiedRegion]:
     """A region with the slug "second", behind its own proxy."""
-    with bed.second_region() as plane:
+    with control_plane.second_region() as plane:
         cluster = Kubernetes(plane.kubeconfig, plane.domain)
         direct = replace(make_settings(cluster, tmp_path), region="second")
         assert direct.kubeconfig is not None
         with proxied(direct.kubeconfig) as proxy:
-            path = through(proxy, direct.kubeconfig, tmp_path / "second.yaml")
-            region = Region(cluster, direct, proxy, reached_by(direct, path))
-            customers.offer("second", region.settings)
+            path = write_proxy_kubeconfig(proxy, direct.kubeconfig, tmp_path / "second.yaml")
+            region = ProxiedRegion(cluster, direct, proxy, with_kubeconfig(direct, path))
+            customers.add_region("second", region.settings)
             yield region
             # The whole region is about to be removed, so its clusters need no cleanup.
             Cluster.objects.filter(region_id="second").update(due_at=None, deleted_at=Now())
 
 
-def test_outage_of_one_region_does_not_affect_another(customers: Customers, second: Region) -> None:
+def test_outage_of_one_region_does_not_affect_another(customers: Customers, second: ProxiedRegion) -> None:
     """Only the unreachable region's operations wait and report it. Clusters of both regions can still be listed."""
     near, far = customers.new(), Customer(customers.new().person, "second")
     creations = [near.create(), far.create()]
     loop_until(lambda: are_finished(creations))
-    with second.proxy.away() as fault:
-        cut_off = far.ask(services.suspend_cluster, creations[1].cluster)
+    with second.proxy.outage() as fault:
+        cut_off = far.request_change(services.suspend_cluster, creations[1].cluster)
         others = [
-            near.ask(services.suspend_cluster, creations[0].cluster),
+            near.request_change(services.suspend_cluster, creations[0].cluster),
             *(customers.new().create() for _ in range(5)),
         ]
-        loop_until(lambda: are_finished(others) and len(fault.met) >= 6)
-        shown = far.look(cut_off)
+        loop_until(lambda: are_finished(others) and len(fault.hits) >= 6)
+        shown = far.view(cut_off)
         assert (shown.state in OPEN_STATES, shown.error_code) == (True, "region_unreachable")
         for customer, operation in ((near, creations[0]), (far, creations[1])):
             listed = read.clusters_of(customer.person.actor, Page())
@@ -155,44 +155,46 @@ def test_outage_of_one_region_does_not_affect_another(customers: Customers, seco
 
 
 def test_credentials_of_one_region_are_rejected_by_another(
-    region: Region, customers: Customers, second: Region, tmp_path: Path
+    region: ProxiedRegion, customers: Customers, second: ProxiedRegion, tmp_path: Path
 ) -> None:
     """They allow no reads, changes or deletions there."""
     far = Customer(customers.new().person, "second")
     cluster = far.healthy()
     desired = desired_of(cluster.pk)
-    second.settle(desired)
+    second.await_converged(desired)
     before = second.uid(desired), second.uids(desired)
     assert region.direct.kubeconfig is not None
-    foreign = reached_by(second.settings, through(second.proxy, region.direct.kubeconfig, tmp_path / "foreign.yaml"))
+    foreign = with_kubeconfig(
+        second.settings, write_proxy_kubeconfig(second.proxy, region.direct.kubeconfig, tmp_path / "foreign.yaml")
+    )
     statuses: list[int] = []
 
-    def record_status(handler: Passage) -> None:
+    def record_status(handler: ProxyHandler) -> None:
         response = handler.fetch()
         statuses.append(response.status)
-        handler.say(response)
+        handler.respond(response)
 
     def refused(call: Callable[[KubernetesBackend], object]) -> None:
         with pytest.raises(RegionUnreachable, match="rejected Flowplane's credentials"):
             call(KubernetesBackend(foreign))
 
-    with second.proxy.trouble(record_status):
+    with second.proxy.inject(record_status):
         refused(lambda backend: backend.observe(desired))
-        refused(lambda backend: backend.start(desired, desired.nodes, epoch=MAX_TOKEN))
-        refused(lambda backend: backend.stop(desired, desired.nodes, epoch=MAX_TOKEN))
-        refused(lambda backend: backend.delete(desired.cluster_id, epoch=MAX_TOKEN))
-        refused(lambda backend: backend.write_register({"beat": MAX_TOKEN}))
+        refused(lambda backend: backend.start(desired, desired.node_ids, fencing_token=MAX_TOKEN))
+        refused(lambda backend: backend.stop(desired, desired.node_ids, fencing_token=MAX_TOKEN))
+        refused(lambda backend: backend.delete(desired.cluster_id, fencing_token=MAX_TOKEN))
+        refused(lambda backend: backend.write_region_record({"beat": MAX_TOKEN}))
         refused(lambda backend: list(backend.inventory()))
-        serve_with("second", foreign)
-        operation = far.ask(services.request_deletion, cluster, purge=True)
-        take_turn(cluster.pk)
+        register_backend("second", foreign)
+        operation = far.request_change(services.request_deletion, cluster, purge=True)
+        reconcile_next(cluster.pk)
     assert set(statuses) == {401}
-    shown = far.look(operation)
+    shown = far.view(operation)
     assert (shown.state in OPEN_STATES, shown.error_code) == (True, "region_unreachable")
     assert "rejected Flowplane's credentials" in shown.waits_for
     assert (second.uid(desired), second.uids(desired)) == before
 
-    serve_with("second", second.settings)
+    register_backend("second", second.settings)
     far.run(cluster)
-    assert far.look(operation).state == OperationState.SUCCEEDED
+    assert far.view(operation).state == OperationState.SUCCEEDED
     assert second.uid(desired) == ""

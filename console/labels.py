@@ -1,0 +1,288 @@
+"""Display labels and hues for states, shared by all pages.
+
+Hues: good, busy (in progress), slow, bad, you (the user must act), calm (neutral).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from provisioning.catalogue import version_order
+from provisioning.enums import (
+    BackupReason,
+    BackupState,
+    Condition,
+    ConditionStatus,
+    ConditionType,
+    OperationKind,
+    OperationState,
+    Phase,
+    StepState,
+)
+from provisioning.errors import InMaintenance
+from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail
+from provisioning.verdicts import Verdict
+from tenants.roles import Permission, Role
+
+
+@dataclass(frozen=True, slots=True)
+class Label:
+    """Display text and its hue."""
+
+    text: str
+    hue: str = "calm"
+
+
+# Keyed by value, so a stored string works like its enum member. Members with the same value share a label, such as a
+# failed backup and a failed operation.
+LABELS: dict[str, Label] = {
+    Phase.CREATING: Label("Creating", "busy"),
+    Phase.UPDATING: Label("Updating", "busy"),
+    Phase.HEALTHY: Label("Healthy", "good"),
+    Phase.UNHEALTHY: Label("Unhealthy", "bad"),
+    Phase.SUSPENDING: Label("Suspending", "busy"),
+    Phase.SUSPENDED: Label("Suspended", "calm"),
+    Phase.RESUMING: Label("Resuming", "busy"),
+    Phase.DELETION_SCHEDULED: Label("Deletion scheduled", "slow"),
+    Phase.DELETING: Label("Deleting", "bad"),
+    Phase.DELETED: Label("Deleted", "calm"),
+    Verdict.PROGRESSING: Label("In progress", "busy"),
+    Verdict.SLOW: Label("Slower than usual", "slow"),
+    Verdict.STUCK: Label("Stuck", "bad"),
+    Verdict.NEEDS_YOU: Label("Action required", "you"),
+    Verdict.NEEDS_US: Label("Waiting for operator", "bad"),
+    OperationState.PENDING: Label("Queued", "busy"),
+    OperationState.RUNNING: Label("In progress", "busy"),
+    OperationState.SUCCEEDED: Label("Completed", "good"),
+    OperationState.FAILED: Label("Failed", "bad"),
+    OperationState.CANCELLED: Label("Cancelled", "calm"),
+    OperationKind.CREATE: Label("Create"),
+    OperationKind.UPDATE: Label("Update"),
+    OperationKind.SUSPEND: Label("Suspend"),
+    OperationKind.RESUME: Label("Resume"),
+    OperationKind.DELETE: Label("Delete"),
+    OperationKind.UNDO_DELETION: Label("Undo deletion"),
+    OperationKind.REVOKE_ACCESS: Label("Revoke access"),
+    OperationKind.RESIZE: Label("Resize"),
+    OperationKind.UPGRADE: Label("Upgrade"),
+    OperationKind.BACK_UP: Label("Back up"),
+    OperationKind.RESTORE_BACKUP: Label("Restore backup"),
+    OperationKind.START_NEW_ENGINE: Label("Start on the new engine"),
+    OperationKind.STOP_FORMER: Label("Stop the former engine"),
+    OperationKind.DELETE_FORMER: Label("Delete old data"),
+    BackupState.PENDING: Label("In progress", "busy"),
+    BackupState.COMPLETED: Label("Completed", "good"),
+    BackupState.REMOVING: Label("Deleting", "slow"),
+    BackupState.REMOVED: Label("Deleted", "calm"),
+    BackupReason.MANUAL: Label("Manual"),
+    BackupReason.SCHEDULED: Label("Scheduled"),
+    BackupReason.BEFORE_UPGRADE: Label("Before upgrade"),
+    Role.OWNER: Label("Owner"),
+    Role.ADMIN: Label("Admin"),
+    Role.DEVELOPER: Label("Developer"),
+    Role.BILLING: Label("Billing"),
+    Role.VIEWER: Label("Viewer"),
+    Permission.ORGANIZATION_READ: Label("View the organization"),
+    Permission.MEMBERS_READ: Label("View members"),
+    Permission.CLUSTERS_READ: Label("View clusters"),
+    Permission.CLUSTERS_WRITE: Label("Create and change clusters"),
+    Permission.CLUSTERS_DELETE: Label("Delete clusters and their data"),
+    Permission.CREDENTIALS_READ: Label("View credentials"),
+    Permission.CREDENTIALS_WRITE: Label("Manage cluster credentials"),
+    Permission.AUDIT_READ: Label("View the audit trail"),
+}
+
+# Step states have their own labels, because they share values with operation states but are shown differently.
+_STEPS: dict[StepState, Label] = {
+    StepState.PENDING: Label("Queued"),
+    StepState.RUNNING: Label("In progress", "busy"),
+    StepState.DONE: Label("Completed", "good"),
+    StepState.FAILED: Label("Failed", "bad"),
+    StepState.SKIPPED: Label("Skipped"),
+}
+
+# Titles for the operations on a restore test's temporary copy.
+_DRILLS = {OperationKind.CREATE: "Restore test", OperationKind.DELETE: "Clean up restore test"}
+
+# Cluster fields whose changes are shown. The others are ids or are derived from these.
+_FIELDS = {
+    "name": "Name",
+    "stage": "Stage",
+    "plan_type": "Size",
+    "release": "Engine release",
+    "is_protected": "Protected",
+    "backup_every_hours": "Hours between backups",
+    "backups_kept": "Scheduled backups kept",
+    "drill_every_days": "Days between restore tests",
+}
+
+_EMPTY: tuple[object, ...] = (None, "", [])
+
+ROLE_DESCRIPTIONS = {
+    Role.OWNER: "Full access, including transferring ownership. Each organization has exactly one owner.",
+    Role.ADMIN: "Full access, except transferring ownership.",
+    Role.DEVELOPER: "Manages clusters and their credentials. Cannot delete clusters or manage members.",
+    Role.BILLING: "Manages the plan and invoices. Can view clusters and members.",
+    Role.VIEWER: "Read-only access to clusters, credentials and members.",
+}
+
+STAGE_LABELS = {
+    "dev": "Development",
+    "test": "Testing",
+    "stage": "Staging",
+    "prod": "Production",
+}
+
+
+def label_for(value: Any) -> Label:
+    """Return the label of a state, verdict, kind, role or scope. Unknown values are capitalized.
+
+    For a cluster, operation or backup, return the label of its status.
+    """
+    if isinstance(value, ClusterDetail):
+        is_planned = value.phase is Phase.UNHEALTHY and value.row.region.maintenance_since is not None
+        return Label("In maintenance", "slow") if is_planned else label_for(value.phase)
+    if isinstance(value, OperationDetail):
+        is_planned = waits_for_maintenance(value)
+        return Label("Paused for maintenance", "slow") if is_planned else label_for(value.verdict or value.state)
+    if isinstance(value, BackupDetail):
+        return label_for(OperationState.CANCELLED if value.is_cancelled else value.row.state)
+    if isinstance(value, StepState):
+        return _STEPS[value]
+    return LABELS.get(str(value)) or Label(str(value).replace("_", " ").capitalize())
+
+
+def waits_for_maintenance(operation: OperationDetail) -> bool:
+    """Return whether an operation is paused until its region's maintenance ends."""
+    return operation.is_open and operation.error_code == InMaintenance.code
+
+
+def rollback_title(kind: OperationKind, changes: Mapping[str, Sequence[Any]]) -> str:
+    """Return the title of the operation that follows a cancelled upgrade or restore, or "" for any other.
+
+    That operation has the same kind as the cancelled one. No other operation moves a release or timeline backwards.
+    """
+    if kind is OperationKind.UPGRADE and "release" in changes:
+        before, after = map(version_order, changes["release"])
+        return "Roll back the cancelled upgrade" if after < before else ""
+    if kind is OperationKind.RESTORE_BACKUP and "data_epoch" in changes:
+        timelines = changes["data_epoch"]
+        return "Roll back the cancelled restore" if int(timelines[1]) < int(timelines[0]) else ""
+    return ""
+
+
+def title_of(kind: OperationKind, *, is_drill: bool) -> str:
+    """Return the title for an operation kind."""
+    return _DRILLS[kind] if is_drill and kind in _DRILLS else label_for(kind).text
+
+
+def changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, str]]:
+    """Return the title and "before → after" of each changed cluster field."""
+    return [(title, _before_and_after(*changes[name])) for name, title in _FIELDS.items() if name in changes]
+
+
+def audited_changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, str]]:
+    """Return the title and "before → after" of each audit event field that had or has a value."""
+    return [
+        (_FIELDS.get(name) or name.removeprefix("is_").replace("_", " ").capitalize(), _before_and_after(*pair))
+        for name, pair in changes.items()
+        if any(value not in _EMPTY for value in pair)
+    ]
+
+
+def _before_and_after(before: Any, after: Any) -> str:
+    return _format_value(after) if before is None else f"{_format_value(before)} → {_format_value(after)}"
+
+
+def _format_value(value: Any) -> str:
+    if value in _EMPTY:
+        return "none"
+    if isinstance(value, list):
+        return ", ".join(label_for(item).text if item in list(Permission) else str(item) for item in value)
+    return ("yes" if value else "no") if isinstance(value, bool) else str(value)
+
+
+def format_hour_interval(hours: int) -> str:
+    """Format a backup interval, such as "Every day" or "Every 6 hours"."""
+    return _format_interval(hours, {0: "Manual only", 1: "Every hour", 24: "Every day", 168: "Every week"}, "hours")
+
+
+def format_day_interval(days: int) -> str:
+    """Format a restore test interval."""
+    return _format_interval(days, {0: "Manual only", 1: "Every day", 7: "Every week"}, "days")
+
+
+def _format_interval(count: int, named: Mapping[int, str], unit: str) -> str:
+    return named.get(count) or f"Every {count} {unit}"
+
+
+def format_layout(nodes: int, partitions: int, replication_factor: int) -> str:
+    """Format a layout, such as "3 nodes, 3 partitions, replication factor 3"."""
+    parts = [_pluralize(nodes, "node"), _pluralize(partitions, "partition")]
+    return ", ".join(parts if replication_factor == 1 else [*parts, f"replication factor {replication_factor}"])
+
+
+def _pluralize(count: int, noun: str) -> str:
+    return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
+
+
+def format_duration(seconds: float) -> str:
+    """Format seconds as 0.4 s, 12 s, 2 min 5 s, 1 h 3 min or 2 days."""
+    if seconds < 10:
+        return f"{seconds:.1f} s"
+    whole = round(seconds)
+    if whole < 60:
+        return f"{whole} s"
+    minutes, rest = divmod(whole, 60)
+    if minutes < 60:
+        return f"{minutes} min {rest} s" if rest else f"{minutes} min"
+    hours, minutes = divmod(minutes, 60)
+    if hours < 48:
+        return f"{hours} h {minutes} min" if minutes else f"{hours} h"
+    return f"{hours // 24} days"
+
+
+@dataclass(frozen=True, slots=True)
+class ConditionRow:
+    """A condition prepared for display."""
+
+    title: str
+    value: str
+    hue: str
+    detail: str
+    since: str
+
+
+# The title, then the display text for True, False and Unknown.
+_CONDITION_TEXTS: dict[ConditionType, tuple[str, str, str, str]] = {
+    ConditionType.ACCEPTED: ("Request", "Accepted", "Rejected", "Unknown"),
+    ConditionType.APPLIED: ("Configuration", "Applied", "Pending", "Unknown"),
+    ConditionType.AVAILABLE: ("Engine", "Available", "Unavailable", "Unknown"),
+    ConditionType.UP_TO_DATE: ("Up to date", "Yes", "No", "Unknown"),
+    ConditionType.STALLED: ("Stalled", "Yes", "No", "Unknown"),
+    ConditionType.DELETING: ("Deletion", "Requested", "Not requested", "Unknown"),
+}
+_NEGATIVE = (ConditionType.STALLED, ConditionType.DELETING)
+
+
+def condition_rows(conditions: Sequence[Condition], already_shown: Collection[str] = ()) -> list[ConditionRow]:
+    """Return display rows for conditions, omitting messages that are already shown."""
+    rows, shown = [], set(already_shown)
+    for row in map(_condition_row, conditions):
+        rows.append(replace(row, detail="") if row.detail in shown else row)
+        shown.add(row.detail)
+    return rows
+
+
+def _condition_row(condition: Condition) -> ConditionRow:
+    title, yes, no, unknown = _CONDITION_TEXTS[condition.type]
+    is_ok = (condition.status is ConditionStatus.TRUE) != (condition.type in _NEGATIVE)
+    value = {ConditionStatus.TRUE: yes, ConditionStatus.FALSE: no, ConditionStatus.UNKNOWN: unknown}[condition.status]
+    hue = "good" if is_ok and condition.type not in _NEGATIVE else "calm"
+    if condition.status is ConditionStatus.UNKNOWN:
+        hue = "slow"
+    if condition.type is ConditionType.STALLED and condition.status is ConditionStatus.TRUE:
+        hue = "bad"
+    return ConditionRow(title, value, hue, condition.message, condition.last_transition_at)

@@ -1,0 +1,133 @@
+"""Helpers shared by all views: resolving the actor and showing service errors as messages.
+
+Errors that no form or button handles become error pages in `config.problems`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import wraps
+from typing import Any, Concatenate, ParamSpec, TypeVar
+
+from django.contrib import messages
+from django.contrib.auth.decorators import login_required
+from django.forms import BaseForm
+from django.http import HttpRequest, HttpResponse, QueryDict
+from django.shortcuts import redirect
+from django.utils.cache import patch_cache_control
+
+from common.errors import ControlPlaneError, NotFound, NotPermitted
+from console.views.links import follow_form, follow_link
+from provisioning import services
+from tenants.actor import Actor
+from tenants.auth import actor_of
+
+_P = ParamSpec("_P")
+_T = TypeVar("_T")
+
+ActorView = Callable[Concatenate[HttpRequest, Actor, _P], HttpResponse]
+PlainView = Callable[Concatenate[HttpRequest, _P], HttpResponse]
+
+# The status of a form that is shown again with errors.
+UNPROCESSABLE = 422
+
+
+def user_page(view: ActorView[_P]) -> PlainView[_P]:
+    """Decorate a view that requires a signed-in user, with or without an organization."""
+
+    @wraps(view)
+    def wrapper(request: HttpRequest, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
+        response = view(request, actor_of(request), *args, **kwargs)
+        if not response.has_header("Cache-Control"):
+            patch_cache_control(response, private=True, no_cache=True)
+        return response
+
+    return login_required(wrapper)
+
+
+def organization_page(view: ActorView[_P]) -> PlainView[_P]:
+    """Decorate a view that requires an organization. Users without one are redirected to create one."""
+
+    @user_page
+    @wraps(view)
+    def wrapper(request: HttpRequest, actor: Actor, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
+        actor = follow_form(request, actor)
+        if request.method == "POST" and actor.organization_id and "in_organization" not in request.POST:
+            # Button views show errors instead of raising them, so resolve the organization up front.
+            return view(request, follow_link(request, actor, kwargs) or actor, *args, **kwargs)
+        if actor.organization_id is None:
+            switched = follow_link(request, actor, kwargs)
+            return view(request, switched, *args, **kwargs) if switched else redirect("console:organization_new")
+        try:
+            return view(request, actor, *args, **kwargs)
+        except (NotFound, NotPermitted):
+            if (switched := follow_link(request, actor, kwargs)) is None:
+                raise
+        return view(request, switched, *args, **kwargs)
+
+    return wrapper
+
+
+def no_store(view: PlainView[_P]) -> PlainView[_P]:
+    """Decorate a view that shows secrets, so that browsers and proxies do not store the response."""
+
+    @wraps(view)
+    def wrapper(request: HttpRequest, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
+        response = view(request, *args, **kwargs)
+        response.headers["Cache-Control"] = "no-store"
+        return response
+
+    return wrapper
+
+
+def call_service(form: BaseForm, service: Callable[[], _T]) -> _T | None:
+    """Call a service. If it rejects the request, add the error to the matching form field and return None."""
+    try:
+        return service()
+    except NotFound:
+        raise
+    except ControlPlaneError as error:
+        field = str(error.details.get("field"))
+        if field in form.fields:
+            # Services use the REST field name, but users only see the label.
+            form.add_error(
+                field, error.message.replace(field, f"“{form[field].label}”") if "_" in field else error.message
+            )
+        else:
+            form.add_error(None, error.message)
+        return None
+
+
+def call_and_redirect(
+    request: HttpRequest, service: Callable[[], Any], success: str, page: str, *args: Any
+) -> HttpResponse:
+    """Call a button's service, add a success or error message, and redirect to `page`."""
+    try:
+        service()
+    except NotFound:
+        raise
+    except ControlPlaneError as error:
+        messages.error(request, error.message)
+    else:
+        messages.success(request, success)
+    return redirect(page, *args)
+
+
+def preview_change(change: Callable[..., Any], **arguments: Any) -> tuple[services.Preview | None, str]:
+    """Return the preview of a change, or the reason it would be rejected."""
+    try:
+        return services.preview(change, **arguments), ""
+    except NotFound:
+        raise
+    except ControlPlaneError as error:
+        return None, error.message
+
+
+def renew_generation(form: BaseForm, generation: int) -> None:
+    """Update the generation of a rejected form, because the page now shows the user the latest state."""
+    form.data = {**form.data.dict(), "generation": str(generation)} if isinstance(form.data, QueryDict) else form.data
+
+
+def status_of(form: BaseForm) -> int:
+    """Return the HTTP status for a form page: 422 if the form has errors."""
+    return UNPROCESSABLE if form.is_bound and form.errors else 200

@@ -1,0 +1,174 @@
+"""Read a cluster's observed state with as few requests as possible.
+
+A cluster that is being deleted takes one request. A starting cluster takes four, plus one once its node is running. A
+steady cluster is also checked for drift, with one request per kind.
+"""
+
+from __future__ import annotations
+
+import random
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from uuid import UUID
+
+from provisioning.backends.engine.node import Node, NodeStatus
+from provisioning.backends.engine.tls import Authority, is_reusable
+from provisioning.backends.kubernetes import apply, copies, fence, system
+from provisioning.backends.kubernetes.api import Api
+from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
+from provisioning.backends.kubernetes.drift import Key, first_difference, key_of
+from provisioning.backends.kubernetes.errors import explaining_unserved
+from provisioning.backends.kubernetes.kinds import (
+    CONFIG_MAP,
+    EVENT,
+    NAMESPACE,
+    SECRET,
+    SERVICE,
+    Kind,
+    Object,
+    annotations_in,
+    kind_of,
+    labels,
+    meta,
+    name_in,
+)
+from provisioning.backends.kubernetes.names import (
+    GATEWAY,
+    KEYS_DIGEST,
+    MANAGED_BY,
+    MANAGER,
+    TLS,
+    TOKEN_KEYS,
+    namespace_of,
+    selector_of,
+)
+from provisioning.backends.kubernetes.namespaces import extra_metadata
+from provisioning.backends.kubernetes.node_client import PodProxyClient
+from provisioning.backends.kubernetes.observation import SERVICE_EDGES, Observation, ObservedObjects
+from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.workload import read_workload
+from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
+
+# A cluster that fails to start is observed every second. Its drift check takes a dozen requests, so it runs less often
+# and backs off: when a machine fails, all engines on it are late at once.
+COMPARE_LATE_SECONDS = 10.0
+MAX_COMPARE_LATE_SECONDS = 300.0
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterObserver:
+    """Observes the clusters of one region. Thread-safe."""
+
+    api: Api
+    charts: Charts
+    settings: KubernetesSettings
+    authority: Callable[[], Authority]
+    _drift_checks: dict[UUID, tuple[float, float]] = field(default_factory=dict)
+
+    def observe(self, desired: DesiredCluster) -> ObservedCluster:
+        """Return a cluster's observed state.
+
+        Raises:
+            Temporary: the region is not responding. The cluster is never reported as absent in that case.
+            Permanent: a namespace has the cluster's name but does not belong to it.
+        """
+        name = namespace_of(desired.cluster_id)
+        namespace = self.api.get(NAMESPACE, "", name)
+        if namespace is None:
+            return Observation(desired, ObservedObjects(), self.settings).report()
+        fence.require_owned(namespace, desired.cluster_id)
+        if desired.lifecycle is Lifecycle.DELETED:
+            # The contents do not matter: they are deleted with the namespace.
+            return Observation(desired, ObservedObjects(namespace=namespace), self.settings).report()
+        objects = ObservedObjects(
+            namespace=namespace,
+            workload=read_workload(self.api, desired.cluster_id),
+            service=self._read_service(name) if self.settings.edge in SERVICE_EDGES else None,
+            now=self.api.now,
+        )
+        return Observation(desired, self._read_details(desired, objects), self.settings).report()
+
+    def _read_details(self, desired: DesiredCluster, objects: ObservedObjects) -> ObservedObjects:
+        """Add warnings, node state and drift where the initial read shows that they are needed."""
+        initial = Observation(desired, objects, self.settings)
+        namespace = objects.namespace
+        assert namespace is not None
+        name = name_in(namespace)
+        if initial.needs_warnings:
+            objects = replace(objects, warnings=self.api.find(EVENT, name, fields="type=Warning").items)
+        objects = _query_node(PodProxyClient(self.api, name), desired, objects)
+        is_terminating = bool(meta(namespace).get("deletionTimestamp"))
+        if desired.lifecycle is Lifecycle.RUNNING and not is_terminating and self._is_drift_check_due(desired, initial):
+            objects = replace(objects, drift=self._find_drift(desired, objects, name))
+        return objects
+
+    def _read_service(self, namespace: str) -> Object | None:
+        """Return the gateway Service. Flowplane's service account may list Services but not get them."""
+        return next(iter(self.api.find(SERVICE, namespace, fields=f"metadata.name={GATEWAY}").items), None)
+
+    def _is_drift_check_due(self, desired: DesiredCluster, initial: Observation) -> bool:
+        if initial.is_steady or not initial.is_late:
+            self._drift_checks.pop(desired.cluster_id, None)
+            return initial.is_steady
+        now = time.monotonic()
+        soon = now + random.uniform(0, COMPARE_LATE_SECONDS)  # noqa: S311 - jitter, not a secret
+        due_at, pause = self._drift_checks.setdefault(desired.cluster_id, (soon, COMPARE_LATE_SECONDS))
+        if now < due_at:
+            return False
+        self._drift_checks[desired.cluster_id] = (now + pause, min(2 * pause, MAX_COMPARE_LATE_SECONDS))
+        return True
+
+    def _find_drift(self, desired: DesiredCluster, objects: ObservedObjects, namespace: str) -> str:
+        """Describe the first object that differs from the current rendering, or return "" if all match."""
+        assert objects.namespace is not None
+        self.settings.require_image()
+        workload = objects.workload
+        inputs = workload.render_input(desired)
+        # The set of kinds does not depend on cluster-specific values.
+        kinds = {kind_of(obj) for obj in self.charts.render_placeholders(inputs)}
+        extra = extra_metadata(self.settings.values, desired.cluster_id)
+        is_annotated = extra["annotations"].items() <= annotations_in(objects.namespace).items()
+        if fence.missing_labels(desired.cluster_id, objects.namespace, extra["labels"]) or not is_annotated:
+            return "the namespace lacks labels or annotations"
+        live = {key: obj for kind in kinds for key, obj in self._list_owned(kind, namespace, desired).items()}
+        secret, keys = live.get((SECRET.name, TLS)), live.get((CONFIG_MAP.name, TOKEN_KEYS))
+        pair = apply.key_pair_in(secret)
+        if not is_reusable(pair, self.authority(), apply.names_in_certificate(desired)):
+            return "the certificate must be reissued"
+        document = str(((keys or {}).get("data") or {}).get("certs", ""))
+        if keys is None or annotations_in(keys).get(KEYS_DIGEST) != system.digest_of(document):
+            return "the token keys differ from the published ones"
+        rendered = self.charts.render(inputs, ClusterSecrets(pair, document))
+        finalized = apply.finalize(rendered, workload, starts=workload.starts)
+        copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
+        return first_difference((*copied, *map(apply.without_version, finalized)), live)
+
+    def _list_owned(self, kind: Kind, namespace: str, desired: DesiredCluster) -> dict[Key, Object]:
+        """Return this cluster's Flowplane-managed objects of a kind, without those that Kubernetes derived."""
+        with explaining_unserved(kind):
+            items = self.api.find(kind, namespace, selector=selector_of(desired.cluster_id)).items
+        return {
+            key_of(obj, kind.name): obj
+            for obj in items
+            if labels(obj).get(MANAGED_BY) == MANAGER and not meta(obj).get("ownerReferences")
+        }
+
+
+def _query_node(client: PodProxyClient, desired: DesiredCluster, objects: ObservedObjects) -> ObservedObjects:
+    """Add the state that the node reports, if its process is running."""
+    pod = objects.workload.live_pod
+    if pod is None or pod.is_stopping or not pod.is_engine_up:
+        return objects
+    report = Node(client).report()
+    objects = replace(objects, status=report.status, keeps_previous=report.keeps_previous)
+    if not pod.is_ready and report.status in {NodeStatus.NO_RESPONSE, NodeStatus.STARTING}:
+        # The node is not serving and may be about to exit again. Its replacement fetches the desired data at startup.
+        return objects
+    if not pod.has_data(desired.data):
+        # A lost response must not cause a serving node to be stopped before the backup is known to be good.
+        node = Node(replace(client, must_respond=pod.is_ready))
+        objects = replace(objects, fetch=node.restore_state(desired.data))
+    if desired.backup is not None:
+        objects = replace(objects, backup=Node(client).backup_state(desired.backup))
+    return objects

@@ -1,0 +1,80 @@
+"""Stop a cluster's processes and delete its files."""
+
+from __future__ import annotations
+
+import fcntl
+import signal
+import time
+from contextlib import suppress
+from pathlib import Path
+
+from provisioning.backends.local.files import open_lock, remove
+from provisioning.backends.local.layout import ClusterFolder, RegionFolder
+from provisioning.backends.local.process import ProcessId, find_holders
+from provisioning.backends.local.record import EngineRecord, find_running
+from provisioning.errors import RegionUnreachable
+from provisioning.spec import STOP_GRACE_SECONDS
+
+# A killed process is gone within milliseconds unless the disk hangs.
+KILL_WAIT_SECONDS = 5.0
+# Killing a lock holder may leave behind a child that inherited the lock.
+MAX_KILLS = 5
+
+
+def request_stop(cluster: ClusterFolder) -> None:
+    """Send SIGTERM to a cluster's engine, or SIGKILL once `STOP_GRACE_SECONDS` have passed since the first call."""
+    record = find_running(cluster)
+    if record is None:
+        return
+    seconds = record.stopping_seconds(cluster)
+    if seconds is None:
+        record.mark_stopping(cluster)
+        record.process.signal(signal.SIGTERM)
+    elif seconds >= STOP_GRACE_SECONDS:
+        record.process.signal(signal.SIGKILL)
+
+
+def kill_cluster(cluster: ClusterFolder) -> None:
+    """Kill all processes of a cluster, including unrecorded ones: deletion must work in any state.
+
+    Raises:
+        RegionUnreachable: a process did not exit.
+    """
+    with suppress(RegionUnreachable):
+        record = EngineRecord.read(cluster)
+        if record is not None:
+            _kill(record.process)
+    if cluster.lock.exists():
+        kill_lock_holders(cluster.lock)
+
+
+def kill_lock_holders(lock: Path) -> None:
+    """Kill the processes that hold a lock until it is free."""
+    with open_lock(lock) as descriptor:
+        for _ in range(MAX_KILLS):
+            try:
+                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                for holder in find_holders(lock):
+                    _kill(holder)
+            else:
+                return
+    raise RegionUnreachable("The engine's processes did not exit after being killed.", internal=str(lock))
+
+
+def _kill(process: ProcessId) -> None:
+    process.signal(signal.SIGKILL)
+    if not process.wait(KILL_WAIT_SECONDS):
+        raise RegionUnreachable("The engine did not exit after being killed.", internal=f"pid {process.pid}")
+
+
+def remove_cluster(cluster: ClusterFolder, region: RegionFolder) -> None:
+    """Delete the files of a cluster whose processes have exited, except the fence and the lock (docs/adr/0004).
+
+    The folder is moved to the trash first, so it disappears atomically. After an interruption the cluster is still
+    observed to exist, so the next call finishes the deletion.
+    """
+    if cluster.path.exists() or cluster.path.is_symlink():
+        cluster.path.rename(region.trash / f"{cluster.cluster_id}.{time.monotonic_ns()}")
+    for path in region.trash_of(cluster.cluster_id):
+        remove(path)

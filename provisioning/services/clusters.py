@@ -1,0 +1,570 @@
+"""Change a cluster's desired state.
+
+Each change is one transaction: validate it, update the row, create an operation and an audit event, and enqueue the
+cluster.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models.functions import Now
+
+from common.errors import NotFound
+from provisioning import selectors as read
+from provisioning import workqueue
+from provisioning.enums import (
+    OPEN_STATES,
+    BackupReason,
+    OperationKind,
+    OperationState,
+    StepKind,
+    StepState,
+    label_of,
+)
+from provisioning.errors import (
+    AlreadyDeleting,
+    NotCancellable,
+    NotForceable,
+    NotRetryable,
+    StaleGeneration,
+    TemporaryCluster,
+    Unmanaged,
+)
+from provisioning.models import Cluster, Operation
+from provisioning.services import drills, former_validation, orphans
+from provisioning.services.backups import delete_backup, purge_backups, request_backup
+from provisioning.services.operations import Changes, make_due, open_operation, supersede_operations
+from provisioning.services.rollouts import ROLLOUT_TIMEOUT
+from provisioning.services.undo import (
+    DRILL_UNDO_TEXT,
+    FORMER_ENGINE_KINDS,
+    REVERTIBLE_KINDS,
+    describe_undo,
+    is_reversible,
+    soft_delete_cluster,
+    validate_rollback,
+)
+from provisioning.services.validation import (
+    ChangeValidator,
+    Schedule,
+    ValidatedChange,
+    simulate_creation,
+    validate_backup,
+    validate_creation,
+    validate_deletion,
+    validate_resize,
+    validate_restore,
+    validate_resume,
+    validate_revoke_access,
+    validate_suspend,
+    validate_undo_deletion,
+    validate_update,
+    validate_upgrade,
+)
+from provisioning.spec import ClusterRequest, Lifecycle, is_managed
+from provisioning.sql import insert
+from tenants import audit
+from tenants import services as tenancy
+from tenants.actor import Actor
+from tenants.roles import Permission
+
+# Steps during which clients cannot reach the engine.
+INTERRUPTING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.STOP_FORMER, StepKind.REMOVE})
+
+
+@dataclass(frozen=True, slots=True)
+class Preview:
+    """The result of a dry run.
+
+    Attributes:
+        interrupts_engine: whether clients will be disconnected.
+        expected_seconds: the sum of the steps' typical durations.
+        how_to_undo: how the change can be undone and until when; "" if nothing would change.
+        waits_for: what would delay the steps.
+    """
+
+    steps: Sequence[StepKind]
+    changes: Changes
+    is_reversible: bool
+    interrupts_engine: bool = False
+    expected_seconds: float = 0.0
+    how_to_undo: str = ""
+    waits_for: str = ""
+
+
+def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
+    """Run a change in a transaction, roll it back, and describe its effect. Raises the same errors as the change."""
+    with transaction.atomic():
+        operation = change(**arguments)
+        steps = [StepKind(step.kind) for step in operation.steps.all()]
+        is_drill = operation.cluster.drill_of_id is not None and is_managed(operation.cluster.release_id)
+        transaction.set_rollback(True)
+    kind = OperationKind(operation.kind)
+    if (stored := Operation.objects.filter(pk=operation.pk).first()) is not None:
+        if stored.state == operation.state:
+            # A no-op may return an earlier operation, whose steps do not belong in this preview.
+            return Preview((), {}, is_reversible=True)
+        state_change = {"state": [stored.state, operation.state]}
+        return Preview(
+            (),
+            state_change,
+            is_reversible=False,
+            how_to_undo="Request the operation again. Its partial results are deleted.",
+        )
+    if not steps and not operation.changes:
+        return Preview((), {}, is_reversible=True)
+    usual = read.paces_of(operation.organization_id)
+    paces = [usual[step] for step in steps]
+    return Preview(
+        steps=steps,
+        changes=operation.changes,
+        is_reversible=is_reversible(kind, steps),
+        interrupts_engine=not is_drill and not INTERRUPTING_STEPS.isdisjoint(steps),
+        expected_seconds=sum(pace.median for pace in paces if pace),
+        how_to_undo=DRILL_UNDO_TEXT if is_drill else describe_undo(kind, steps),
+        waits_for=_blocked_reason(operation.cluster) if steps else "",
+    )
+
+
+def _blocked_reason(row: Cluster) -> str:
+    """Return why the reconciler would not act on this cluster now, or "" if it would."""
+    region = row.region
+    if region.maintenance_since is not None:
+        message = f"The region “{region.name}” is in maintenance. This change waits until an operator ends it."
+        return f"{message} {region.maintenance_note}".rstrip()
+    if region.unreachable_since is not None:
+        return f"The region “{region.name}” is unreachable. This change waits until it responds again."
+    return "Changes to this cluster are paused until an operator has reviewed it." if row.pause_reason else ""
+
+
+def preview_backup_deletion(*, actor: Actor, backup_id: UUID) -> Preview:
+    """Preview a backup's deletion, which has no operation. Raises the same errors as `delete_backup`."""
+    with transaction.atomic():
+        backup = delete_backup(actor=actor, backup_id=backup_id)
+        transaction.set_rollback(True)
+    changes = {"backup": [backup.number, None]}
+    return Preview((), changes, is_reversible=False, how_to_undo="The backup’s data is permanently deleted.")
+
+
+@transaction.atomic
+def create_cluster(*, actor: Actor, request: ClusterRequest) -> Operation:
+    """Save a new cluster and return its create operation. The reconciler provisions it.
+
+    Raises:
+        InvalidName, NameTaken, InvalidSpec: the name cannot be used, or a requested option is not available.
+        LimitReached: the plan's cluster limit is reached.
+        NoRegionAvailable: the region is full, or no region matches.
+        NotAvailableYet: the size has several nodes or partitions.
+    """
+    row = validate_creation(actor, request)
+    row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)
+    insert(row)
+    visible = ("name", "stage", "region", "size", "release")
+    changes = {audit.key_of(row, name): [None, row.serializable_value(name)] for name in visible}
+    if row.data_source_id is not None:
+        changes["data_source"] = [None, str(row.data_source_id)]
+    return _record_operation(actor, row, OperationKind.CREATE, simulate_creation(row), changes)
+
+
+def update_cluster(
+    *,
+    actor: Actor,
+    cluster_id: UUID,
+    expected_generation: int | None = None,
+    name: str | None = None,
+    stage: str | None = None,
+    is_protected: bool | None = None,
+    backup_every_hours: int | None = None,
+    backups_kept: int | None = None,
+    drill_every_days: int | None = None,
+) -> Operation:
+    """Change a cluster's name, stage, deletion protection or backup schedule."""
+    schedule = Schedule(backup_every_hours, backups_kept, drill_every_days)
+    validator = validate_update(name, stage, is_protected, schedule)
+    needs_engine = bool(backup_every_hours or drill_every_days)
+    return _apply_change(
+        actor, cluster_id, expected_generation, validator, former_validator=None if needs_engine else validator
+    )
+
+
+def suspend_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
+    """Stop the engine and keep its data."""
+    return _apply_change(actor, cluster_id, expected_generation, validate_suspend)
+
+
+def resume_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
+    """Start a suspended cluster's engine with its existing data."""
+    return _apply_change(actor, cluster_id, expected_generation, validate_resume)
+
+
+def revoke_access(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
+    """Invalidate all tokens issued so far by changing the audience. The engine restarts to pick it up."""
+    return _apply_change(actor, cluster_id, expected_generation, validate_revoke_access)
+
+
+def resize_cluster(*, actor: Actor, cluster_id: UUID, size: str, expected_generation: int | None = None) -> Operation:
+    """Change a cluster to another size with the same partitions.
+
+    Raises:
+        UnsupportedChange: the size has different partitions, which are fixed at creation.
+        OperationInProgress: an upgrade must finish first.
+    """
+    return _apply_change(actor, cluster_id, expected_generation, validate_resize(size))
+
+
+def upgrade_cluster(
+    *,
+    actor: Actor,
+    cluster_id: UUID,
+    release: str,
+    expected_generation: int | None = None,
+    without_backup: bool = False,
+) -> Operation:
+    """Back up a cluster and upgrade it. It rolls back if the new release does not become healthy.
+
+    Raises:
+        UnsupportedChange: the release does not support upgrades from the current one.
+        NotAvailable: the engine is not healthy.
+        OperationInProgress: an upgrade or restore must finish first.
+    """
+    validator = validate_upgrade(release, without_backup=without_backup)
+    return _apply_change(actor, cluster_id, expected_generation, validator)
+
+
+def back_up_cluster(
+    *,
+    actor: Actor,
+    cluster_id: UUID,
+    expected_generation: int | None = None,
+    reason: BackupReason = BackupReason.MANUAL,
+) -> Operation:
+    """Take a backup now.
+
+    Raises:
+        NotAvailable: the engine is not healthy.
+        OperationInProgress: another operation must finish first.
+    """
+    return _apply_change(actor, cluster_id, expected_generation, validate_backup(reason))
+
+
+def restore_backup(
+    *, actor: Actor, cluster_id: UUID, backup_id: UUID, expected_generation: int | None = None
+) -> Operation:
+    """Replace a cluster's data with a backup. The current data is kept until the engine is healthy again.
+
+    Raises:
+        NotFound: no such backup in the organization.
+        BackupNotUsable: the backup is not complete, or its partitions or release are incompatible.
+    """
+    validator = validate_restore(backup_id)
+    return _apply_change(actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE)
+
+
+def request_deletion(
+    *, actor: Actor, cluster_id: UUID, expected_generation: int | None = None, purge: bool = False
+) -> Operation:
+    """Stop the engine now and remove everything when the undo window closes; `purge` skips the window.
+
+    Raises:
+        DeletionProtected: the protection must be turned off first.
+        AlreadyDeleting: the deletion was already requested.
+    """
+    validator, former_validator = validate_deletion(purge), former_validation.validate_deletion(purge)
+    return _apply_change(
+        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=former_validator
+    )
+
+
+def undo_deletion(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
+    """Undo a deletion while its undo window is open. The plan's cluster limit is checked again."""
+    validator, former_validator = validate_undo_deletion, former_validation.validate_undo_deletion
+    return _apply_change(
+        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=former_validator
+    )
+
+
+def start_on_new_engine(
+    *, actor: Actor, cluster_id: UUID, size: str = "", expected_generation: int | None = None
+) -> Operation:
+    """Stop the former engine permanently, and start an empty new engine at its endpoint. The old data is kept.
+
+    Raises:
+        NoFormerEngine: the cluster never had one.
+        InvalidSpec: the new engine does not run this size.
+        LimitReached: the plan's cluster limit is reached.
+    """
+    validator = former_validation.validate_new_engine_start(size)
+    return _apply_change(
+        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=validator
+    )
+
+
+def stop_former_engine(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
+    """Stop the former engine permanently and keep its data. Raises `NoFormerEngine` if the cluster never had one."""
+    validator = former_validation.validate_stop
+    return _apply_change(
+        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=validator
+    )
+
+
+def delete_former_data(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
+    """Delete the former engine's folder or volumes. The cluster and its backups are kept.
+
+    Raises:
+        NoFormerEngine: the cluster never had one.
+        FormerEngineRunning: the former engine must be stopped first.
+        DeletionProtected: the protection must be turned off first.
+        OperationInProgress: an operation on the new engine must finish first.
+    """
+    validator = former_validation.validate_data_deletion
+    return _apply_change(
+        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=validator
+    )
+
+
+@transaction.atomic
+def cancel_operation(*, actor: Actor, operation_id: UUID) -> Operation:
+    """Cancel an operation by requesting the opposite change.
+
+    Returns the operation that undoes it, or the cancelled operation if there is nothing to undo.
+
+    Raises:
+        NotCancellable: the operation has finished, or is past the point where it can be rolled back.
+    """
+    operation = _operation_for_update(actor, operation_id)
+    _require_permission_for(actor, operation)
+    if not read.can_cancel(operation):
+        raise NotCancellable("This operation can no longer be cancelled: it has finished or is too far along.")
+    kind, cluster_id = OperationKind(operation.kind), operation.cluster_id
+    if operation.cluster.drill_of_id is not None:
+        audit.record(actor, action="operation.cancelled", target=operation)
+        return drills.delete_copy(operation.cluster, error_code="cancelled", message="The restore test was cancelled.")
+    if kind is OperationKind.CREATE:
+        return request_deletion(actor=actor, cluster_id=cluster_id, purge=True)
+    if kind is OperationKind.BACK_UP:
+        return _cancel_backup(actor, operation)
+    if kind in REVERTIBLE_KINDS:
+        return _apply_change(actor, cluster_id, None, validate_rollback(operation, read.started_steps(operation)))
+    opposite = {
+        OperationKind.SUSPEND: resume_cluster,
+        OperationKind.RESUME: suspend_cluster,
+        OperationKind.DELETE: undo_deletion,
+    }[kind]
+    return opposite(actor=actor, cluster_id=cluster_id)
+
+
+def _cancel_backup(actor: Actor, operation: Operation) -> Operation:
+    """Cancel a backup. The engine is unchanged, so only the partial backup has to be removed from the store."""
+    supersede_operations(operation.cluster, error_code="cancelled", message="The backup was cancelled.")
+    audit.record(actor, action="operation.cancelled", target=operation)
+    operation.refresh_from_db()
+    return operation
+
+
+@transaction.atomic
+def force_operation(*, actor: Actor, operation_id: UUID) -> Operation:
+    """Finish a deletion without the region's confirmation. Any remaining resources go on the orphan list.
+
+    Raises:
+        NotForceable: the operation is not a deletion, or is still making progress.
+    """
+    actor.require(Permission.CLUSTERS_DELETE)
+    operation = _operation_for_update(actor, operation_id)
+    if not read.can_force(operation):
+        raise NotForceable("Only a stuck or failed deletion can be forced. Cancel or retry other operations.")
+    row = operation.cluster
+    orphans.record_force_delete(row, by=actor.label)
+    # This locks the region row to update its cluster count. Lock it before the backups, as cluster creation does.
+    soft_delete_cluster(row)
+    if row.drill_of_id is None and not operation.steps.filter(kind=StepKind.UNDO_WINDOW).exists():
+        purge_backups(row)
+    message = "Force deleted. Any remaining resources are recorded, and removed when the region allows."
+    operation.steps.exclude(state=StepState.DONE).update(state=StepState.SKIPPED, waits_for="")
+    operation.state = OperationState.SUCCEEDED
+    operation.finished_at = Now()
+    operation.error_code, operation.error_message = "forced", message
+    operation.save()
+    audit.record(actor, action="cluster.deletion_forced", target=row)
+    operation.refresh_from_db()
+    return operation
+
+
+@transaction.atomic
+def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
+    """Retry a failed operation, or skip the backoff of one that is waiting to retry.
+
+    Raises:
+        NotRetryable: the operation did not fail, or a later change superseded it.
+    """
+    actor.require(Permission.CLUSTERS_WRITE)
+    operation = _operation_for_update(actor, operation_id)
+    _require_permission_for(actor, operation)
+    if not read.can_retry(operation):
+        raise NotRetryable("There is nothing to retry: this operation did not fail, or a later change replaced it.")
+    row = operation.cluster
+    if operation.state == OperationState.FAILED and _lacks_backup(operation):
+        is_manual = operation.kind == OperationKind.BACK_UP
+        request_backup(row, BackupReason.MANUAL if is_manual else BackupReason.BEFORE_UPGRADE)
+    had_deadline = row.rollout_deadline is not None
+    make_due(row)
+    if had_deadline:
+        Cluster.objects.filter(pk=row.pk).update(rollout_deadline=Now() + ROLLOUT_TIMEOUT)
+    retried_steps = operation.steps.filter(state__in=(StepState.FAILED, StepState.RUNNING))
+    # A rolling restart keeps its attempts: the number of replaced nodes decides whether it can be rolled back.
+    retried_steps.exclude(kind=StepKind.ROLLING_RESTART).update(attempts=0)
+    retried_steps.update(state=StepState.PENDING)
+    operation.state = OperationState.RUNNING
+    operation.attempts += 1
+    operation.error_code = operation.error_message = ""
+    operation.finished_at = None
+    operation.save()
+    audit.record(
+        actor, action="operation.retry_requested", target=operation, changes={"attempts": [None, operation.attempts]}
+    )
+    workqueue.notify_on_commit(operation.cluster_id)
+    return operation
+
+
+def _require_permission_for(actor: Actor, operation: Operation) -> None:
+    """Require the same permission to cancel or retry an operation as to start it."""
+    if operation.kind in KINDS_NEEDING_DELETE_PERMISSION and operation.cluster.drill_of_id is None:
+        actor.require(Permission.CLUSTERS_DELETE)
+
+
+KINDS_NEEDING_DELETE_PERMISSION = frozenset(
+    {OperationKind.DELETE, OperationKind.UNDO_DELETION, OperationKind.RESTORE_BACKUP, *FORMER_ENGINE_KINDS}
+)
+
+
+def _lacks_backup(operation: Operation) -> bool:
+    """Return whether the operation has a backup step that did not complete."""
+    return operation.steps.filter(kind=StepKind.TAKE_BACKUP).exclude(state=StepState.DONE).exists()
+
+
+@transaction.atomic
+def _apply_change(
+    actor: Actor,
+    cluster_id: UUID,
+    expected_generation: int | None,
+    validator: ChangeValidator,
+    permission: Permission = Permission.CLUSTERS_WRITE,
+    *,
+    former_validator: ChangeValidator | None = None,
+) -> Operation:
+    """Validate a change under the row lock and save it.
+
+    For a cluster on a former engine, `former_validator` replaces `validator`. Without one, the change is rejected.
+    """
+    actor.require(permission)
+    row = _lock_cluster(actor, cluster_id, expected_generation)
+    change = _validate(row, validator, former_validator)
+    if not change.changes:
+        return _operation_for_noop(actor, row, change.kind)
+    for name, value in change.fields.items():
+        setattr(row, name, value)
+    row.spec_generation += 1
+    if change.kind is OperationKind.UPDATE:
+        # An update needs nothing from the region, so it neither clears a stall nor fences off a reconciliation.
+        Cluster.objects.filter(pk=row.pk).update(due_at=Now())
+    else:
+        make_due(row)
+    row.save(update_fields=[*change.fields, "spec_generation"])
+    operation = _record_operation(actor, row, change.kind, change.steps, change.changes)
+    if change.backup is not None:
+        request_backup(row, change.backup)
+    return operation
+
+
+def _validate(row: Cluster, validator: ChangeValidator, former_validator: ChangeValidator | None) -> ValidatedChange:
+    is_undo = validator is validate_undo_deletion
+    if not row.release.is_managed:
+        if former_validator is None:
+            raise Unmanaged.of(row.release_id)
+        validator = former_validator
+    elif row.drill_of_id is not None:
+        raise TemporaryCluster(
+            "This is a temporary copy for a restore test and is deleted automatically. To delete it sooner, cancel "
+            "the test."
+        )
+    if row.lifecycle != Lifecycle.DELETED or is_undo:
+        return validator(row)
+    if not row.is_deletion_paused:
+        raise AlreadyDeleting("This cluster is being deleted. You can undo the deletion while its undo window is open.")
+    change = validator(row)
+    if change.kind is not OperationKind.DELETE:
+        raise AlreadyDeleting(
+            "This cluster’s deletion is paused. Undo the deletion first, or delete the cluster again."
+        )
+    return change
+
+
+def _operation_for_noop(actor: Actor, row: Cluster, kind: OperationKind) -> Operation:
+    """Return the unfinished operation that already targets the requested state, or a completed one without changes."""
+    current = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation).order_by("-created_at")
+    unfinished = current.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).exclude(kind=OperationKind.BACK_UP)
+    if kind is not OperationKind.UPDATE and (found := unfinished.first()):
+        return found
+    # A tool that repeatedly applies the same state must not flood the history.
+    earlier = current.filter(kind=OperationKind.UPDATE, changes={}, actor_label=actor.label).first()
+    return earlier or open_operation(actor, row, OperationKind.UPDATE, (), {}, **_completion_fields())
+
+
+def _completion_fields() -> dict[str, Any]:
+    return {"state": OperationState.SUCCEEDED.value, "started_at": Now(), "finished_at": Now()}
+
+
+def _lock_cluster(actor: Actor, cluster_id: UUID, expected_generation: int | None) -> Cluster:
+    rows = Cluster.objects.for_organization(actor.organization).live().select_for_update(of=("self",), no_key=True)
+    related = rows.select_related(
+        "audience", "region", "size", "release", "previous_release", "channel", "data_source"
+    ).annotate(now=Now())
+    row = related.filter(pk=cluster_id).first()
+    if row is None:
+        raise NotFound("There is no such cluster in this organization.")
+    if expected_generation is not None and expected_generation != row.spec_generation:
+        raise StaleGeneration(
+            f"The cluster has changed since you read it: it is at generation {row.spec_generation}, "
+            f"not {expected_generation}. Read it again and repeat your change.",
+            spec_generation=row.spec_generation,
+        )
+    return row
+
+
+def _record_operation(
+    actor: Actor, row: Cluster, kind: OperationKind, steps: Sequence[StepKind], changes: Changes
+) -> Operation:
+    """Create the operation and the audit event for an accepted change."""
+    # An update needs nothing from the region. It completes immediately, and any open operation continues.
+    completion = _completion_fields() if kind is OperationKind.UPDATE or row.is_observe_only else {}
+    if kind is OperationKind.UPDATE:
+        ongoing = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation - 1)
+        ongoing.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).update(spec_generation=row.spec_generation)
+    elif kind is not OperationKind.CREATE:  # a new cluster has no operations to supersede
+        message = f"Superseded by a later change ({label_of(kind).lower()})."
+        supersede_operations(row, error_code="superseded", message=message)
+    operation = open_operation(actor, row, kind, steps, changes, **completion)
+    audit.record(actor, action=f"cluster.{kind.value}_requested", target=row, changes=changes)
+    return operation
+
+
+def _operation_for_update(actor: Actor, operation_id: UUID) -> Operation:
+    """Lock and return an operation. Its cluster is locked first, in the same order as changes and reconciliations.
+
+    Raises:
+        NotFound: no such operation in the organization.
+        Unmanaged: the cluster is only observed, not managed.
+    """
+    actor.require(Permission.CLUSTERS_WRITE)
+    rows = Operation.objects.for_organization(actor.organization).filter(pk=operation_id)
+    clusters = Cluster.objects.for_organization(actor.organization).filter(pk__in=rows.values("cluster_id"))
+    if not clusters.select_for_update(no_key=True).values_list("pk", flat=True):
+        raise NotFound("There is no such operation in this organization.")
+    operation = rows.select_for_update(of=("self",), no_key=True).select_related("cluster__audience").get()
+    if operation.cluster.is_observe_only:
+        raise Unmanaged.of(operation.cluster.release_id)
+    return operation

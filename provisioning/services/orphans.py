@@ -1,0 +1,385 @@
+"""The orphan list: record, adopt and remove resources that belong to no known cluster, and track missing clusters."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from datetime import timedelta
+from typing import Any
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models import F, Q
+from django.db.models.functions import Now
+
+from common.errors import Conflict, NotFound
+from provisioning.backends.base import FoundCluster
+from provisioning.enums import BackupReason, BackupState, OrphanKind, OrphanState, PauseReason
+from provisioning.errors import Unmanaged
+from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Orphan, Region, Release, Size
+from provisioning.spec import Lifecycle, is_managed
+from tenants import audit
+from tenants import services as tenancy
+from tenants.actor import Actor
+from tenants.models import Organization
+
+# The engine may keep writing an abandoned backup for 15 minutes. Data written after the removal would leak.
+FAILED_BACKUP_GRACE = timedelta(minutes=20)
+MAX_BACKOFF_SECONDS = 3600
+
+# A running inventory can miss a cluster that was created after it started.
+NEW_CLUSTER_GRACE = timedelta(minutes=2)
+
+# The delay between checks of a removal that is making progress.
+PROGRESS_POLL_INTERVAL = timedelta(seconds=5)
+
+# The text that inventories report for backups. It is also stored in orphan rows, so it must not change.
+IN_STORE = "Backups in the region's store."
+
+
+def record_force_delete(row: Cluster, *, by: str) -> None:
+    """Schedule the cleanup of a cluster that was force deleted before the region confirmed its removal."""
+    _schedule_removal(row, OrphanKind.CLUSTER, reason=f"The cluster was force deleted by {by}.")
+
+
+def record_failed_backup(row: Cluster, number: int) -> None:
+    """Schedule the cleanup of a failed or cancelled backup, which the engine may have partly written."""
+    _schedule_removal(
+        row,
+        OrphanKind.BACKUP,
+        reason="The backup failed or was cancelled.",
+        reference=str(number),
+        due_at=Now() + FAILED_BACKUP_GRACE,
+    )
+
+
+def queue_backup_removal(backup: Backup, message: str = "") -> None:
+    """Add a backup to the orphan list after its first removal attempt, so that the removal is retried with backoff.
+
+    An empty `message` means that the attempt did not fail: the backup is too large to remove in one call.
+    """
+    _schedule_removal(
+        backup.cluster,
+        OrphanKind.BACKUP,
+        reason="The backup was deleted or has expired.",
+        reference=str(backup.number),
+        due_at=Now() + (_backoff(1) if message else PROGRESS_POLL_INTERVAL),
+        error_message=message,
+        attempts=1 if message else 0,
+    )
+
+
+def _schedule_removal(
+    row: Cluster, kind: OrphanKind, *, reason: str, reference: str = "", due_at: Any = None, **fields: Any
+) -> None:
+    _create_entry(
+        row.region_id,
+        kind,
+        row.pk,
+        reference,
+        organization_id=row.organization_id,
+        state=OrphanState.REMOVING.value,
+        reason=reason,
+        due_at=due_at or Now(),
+        **fields,
+    )
+
+
+def _create_entry(region_id: str, kind: OrphanKind, cluster_id: UUID, reference: str = "", **content: Any) -> bool:
+    """Create an entry unless an open one exists for the same resource. Return whether it was created."""
+    _, is_new = Orphan.objects.get_or_create(
+        region_id=region_id,
+        kind=kind.value,
+        cluster_id=cluster_id,
+        reference=reference,
+        ended_at=None,
+        defaults=content,
+    )
+    return is_new
+
+
+def record_missing(region: Region, inventory: Iterable[FoundCluster]) -> int:
+    """Record clusters that were once healthy and should exist but were not found, and resolve outdated entries.
+
+    Returns the number of new entries. Three statements when nothing is missing.
+    """
+    present = {item.cluster_id for item in inventory if set(item.parts) != {IN_STORE}}
+    expected = Cluster.objects.managed().filter(
+        region=region,
+        was_healthy=True,
+        lifecycle__in=(Lifecycle.RUNNING, Lifecycle.SUSPENDED),
+        created_at__lt=Now() - NEW_CLUSTER_GRACE,
+    )
+    organizations = dict(expected.exclude(pk__in=present).values_list("pk", "organization_id"))
+    entries = Orphan.objects.filter(region=region, kind=OrphanKind.MISSING_CLUSTER, ended_at=None)
+    entries.exclude(cluster_id__in=organizations).update(state=OrphanState.RESOLVED, ended_at=Now())
+    known = set(entries.values_list("cluster_id", flat=True))
+    return sum(
+        _create_entry(
+            region.pk,
+            OrphanKind.MISSING_CLUSTER,
+            cluster_id,
+            organization_id=organizations[cluster_id],
+            state=OrphanState.MISSING.value,
+            reason="The cluster has run in this region and should still exist, but none of its resources were found.",
+        )
+        for cluster_id in organizations.keys() - known
+    )
+
+
+def record_found(region: Region, inventory: Iterable[FoundCluster]) -> int:
+    """Update a region's orphan list from its inventory. Return the number of new entries."""
+    found = {item.cluster_id: item for item in inventory}
+    expected = set(Cluster.objects.live().filter(pk__in=found).values_list("pk", flat=True))
+    stored = _with_known_backups(cluster_id for cluster_id, item in found.items() if set(item.parts) == {IN_STORE})
+    found = {cluster_id: item for cluster_id, item in found.items() if cluster_id not in expected | stored}
+    entries = {entry.cluster_id: entry for entry in _open_entries(region, OrphanKind.CLUSTER)}
+    created = 0
+    for cluster_id, item in found.items():
+        content: dict[str, Any] = {
+            "manifest": dict(item.manifest) | {"epoch": str(item.fencing_token)},
+            "found": list(item.parts),
+            "since": item.since,
+        }
+        if cluster_id in entries:
+            Orphan.objects.filter(pk=entries[cluster_id].pk, ended_at=None).update(**content)
+            continue
+        created += _create_entry(
+            region.pk,
+            OrphanKind.CLUSTER,
+            cluster_id,
+            organization_id=_known_organization_id(item.manifest),
+            state=OrphanState.FOUND.value,
+            reason="These resources were found in the region but belong to no known cluster.",
+            **content,
+        )
+    vanished = Orphan.objects.filter(pk__in=[entry.pk for key, entry in entries.items() if key not in found])
+    vanished.filter(state=OrphanState.FOUND).update(state=OrphanState.GONE, ended_at=Now(), due_at=None)
+    # Only the removal call may close these entries, because it also fences the cluster off permanently.
+    vanished.filter(state=OrphanState.REMOVING).exclude(found=[]).update(found=[], due_at=Now())
+    return created
+
+
+def _is_unmanaged(manifest: Mapping[str, Any]) -> bool:
+    """Return whether a manifest names a release that Flowplane does not manage."""
+    return "release" in manifest and not is_managed(str(manifest["release"]))
+
+
+def has_former_engine(entry: Orphan) -> bool:
+    """Return whether an orphan may include a former engine, which must be stopped before the rest is removed."""
+    rows = Cluster.objects.filter(~IS_MANAGED | ~Q(former_engine_release=""), pk=entry.cluster_id)
+    return _is_unmanaged(entry.manifest) or rows.exists()
+
+
+def _with_known_backups(cluster_ids: Iterable[UUID]) -> set[UUID]:
+    """Return the ids of those clusters that have a stored backup or one being removed. Two queries."""
+    ids = list(cluster_ids)
+    kept = Backup.objects.filter(cluster__in=ids).exclude(state=BackupState.REMOVED)
+    removing = Orphan.objects.filter(kind=OrphanKind.BACKUP, cluster_id__in=ids, ended_at=None)
+    return {*kept.values_list("cluster_id", flat=True), *removing.values_list("cluster_id", flat=True)}
+
+
+def has_unknown_backups(entry: Orphan) -> bool:
+    """Return whether an orphan has backups with unknown numbers. A backup can only be removed by its number."""
+    return IN_STORE in entry.found and not _with_known_backups([entry.cluster_id])
+
+
+def _open_entries(region: Region, kind: OrphanKind) -> list[Orphan]:
+    return list(Orphan.objects.filter(region=region, kind=kind, ended_at=None))
+
+
+def _known_organization_id(manifest: Mapping[str, Any]) -> UUID | None:
+    try:
+        organization_id = UUID(str(manifest.get("organization", "")))
+    except ValueError:
+        return None
+    return organization_id if Organization.objects.filter(pk=organization_id).exists() else None
+
+
+def claim_due(limit: int, *, ttl: timedelta, excluded_regions: Collection[str] = ()) -> list[Orphan]:
+    """Claim due removals for `ttl`, skipping the given regions. Safe to call from several clock processes."""
+    claimed = []
+    due = Orphan.objects.filter(state=OrphanState.REMOVING, due_at__lte=Now()).select_related("region")
+    for entry in due.exclude(region__in=excluded_regions).order_by("due_at")[:limit]:
+        if Orphan.objects.filter(pk=entry.pk, due_at=entry.due_at).update(due_at=Now() + ttl):
+            claimed.append(entry)
+    return claimed
+
+
+@transaction.atomic
+def record_removed(entry: Orphan) -> None:
+    """Close an entry after the region has confirmed its removal."""
+    if entry.kind == OrphanKind.BACKUP:
+        removed = Backup.objects.filter(cluster=entry.cluster_id, number=int(entry.reference))
+        removed.filter(state=BackupState.REMOVING).update(state=BackupState.REMOVED)
+    Orphan.objects.filter(pk=entry.pk).update(
+        state=OrphanState.GONE, ended_at=Now(), due_at=None, error_message="", attempts=F("attempts") + 1
+    )
+
+
+def record_removal_failure(entry: Orphan, message: str) -> None:
+    """Record a failed removal attempt, and schedule a retry with backoff."""
+    wait = _backoff(entry.attempts + 1)
+    Orphan.objects.filter(pk=entry.pk).update(due_at=Now() + wait, error_message=message, attempts=F("attempts") + 1)
+
+
+def record_removal_progress(entry: Orphan) -> None:
+    """Record a partial removal, and schedule the next check soon."""
+    message = "Removal is in progress."
+    Orphan.objects.filter(pk=entry.pk).update(due_at=Now() + PROGRESS_POLL_INTERVAL, error_message=message)
+
+
+def _backoff(attempts: int) -> timedelta:
+    return timedelta(seconds=min(MAX_BACKOFF_SECONDS, 2 ** min(attempts, 12)))
+
+
+@transaction.atomic
+def remove(*, actor: Actor, orphan_id: UUID) -> Orphan:
+    """Schedule an orphan's removal, which stops its engine and permanently deletes its data. For operators.
+
+    Raises:
+        NotFound, Conflict: the orphan no longer exists, or is already being removed.
+    """
+    entry = _lock_found_orphan(orphan_id)
+    entry.state, entry.due_at = OrphanState.REMOVING.value, Now()
+    entry.save(update_fields=["state", "due_at"])
+    audit.record(actor, action="operator.leftover.removal_requested", target=entry)
+    return entry
+
+
+@transaction.atomic
+def adopt(*, actor: Actor, orphan_id: UUID) -> Cluster:
+    """Recreate an orphaned cluster's row from its manifest, without touching the engine. For operators.
+
+    The manifest dates from the engine's last start and may be outdated. The cluster is therefore paused until a
+    reconciliation finds nothing to do, or an operator unpauses it.
+
+    Raises:
+        NotFound, Conflict: the orphan no longer exists, its manifest is incomplete, or the cluster was deleted.
+    """
+    entry = _lock_found_orphan(orphan_id)
+    row = _build_cluster(entry)
+    row.audience = tenancy.open_audience(
+        organization_id=row.organization_id, audience_id=row.pk, token_version=_token_version_of(entry.manifest)
+    )
+    row.save(force_insert=True)
+    if row.data_source is not None and row.data_source._state.adding:
+        row.data_source.save(force_insert=True)
+    entry.state, entry.ended_at, entry.due_at = OrphanState.ADOPTED.value, Now(), None
+    entry.organization_id = row.organization_id
+    entry.save(update_fields=["state", "ended_at", "due_at", "organization_id"])
+    audit.record(actor, action="operator.leftover.adopted", target=row)
+    return row
+
+
+def preview_adoption(entry: Orphan) -> tuple[Cluster | None, str]:
+    """Return the unsaved row that adoption would create, or the reason it would fail. A few queries, no writes."""
+    try:
+        return _build_cluster(entry), ""
+    except Conflict as error:
+        return None, error.message
+
+
+def _lock_found_orphan(orphan_id: UUID) -> Orphan:
+    entry = Orphan.objects.select_for_update(of=("self",), no_key=True).filter(pk=orphan_id).first()
+    if entry is None:
+        raise NotFound("There is no such entry in the orphan list.")
+    if entry.state == OrphanState.MISSING:
+        raise Conflict("This cluster is missing from its region, so there is nothing to adopt or delete.")
+    if entry.state != OrphanState.FOUND:
+        raise Conflict("This orphan has already been handled: it is being deleted, was adopted, or no longer exists.")
+    return entry
+
+
+def _build_cluster(entry: Orphan) -> Cluster:
+    manifest = entry.manifest
+    if Cluster.objects.filter(pk=entry.cluster_id).exists():
+        raise Conflict("The cluster with this id was deleted. Its remaining resources cannot be adopted, only deleted.")
+    if _is_unmanaged(manifest):
+        raise Unmanaged.of(manifest["release"])
+    if manifest.get("drill"):
+        raise Conflict("This is a temporary copy from a restore test. It can only be deleted.")
+    organization_id = _known_organization_id(manifest)
+    organization = Organization.objects.filter(pk=organization_id).first() if organization_id else None
+    if organization is None:
+        raise Conflict("The manifest names no known organization. This orphan can only be deleted.")
+    try:
+        row = Cluster(
+            pk=entry.cluster_id,
+            organization=organization,
+            name=_free_name(organization, str(manifest["name"])),
+            stage=manifest["stage"],
+            region_id=entry.region_id,
+            size=Size.objects.get(pk=manifest["plan_type"]),
+            channel=Channel.objects.get(pk=manifest["channel"]),
+            release=Release.objects.get(pk=manifest["release"]),
+            partitions=int(manifest["partitions"]),
+            timeline=int(manifest["data_epoch"]),
+            spec_generation=int(manifest.get("spec_generation", 0)) + 1,
+            fencing_token=int(manifest.get("epoch", 0)) + 1,
+            was_healthy=True,
+            lifecycle=_adopted_lifecycle(manifest),
+            pause_reason=PauseReason.STALE_DATABASE.value,
+        )
+    except (KeyError, ValueError, Size.DoesNotExist, Channel.DoesNotExist, Release.DoesNotExist) as error:
+        raise Conflict(
+            f"The cluster cannot be adopted because its manifest is incomplete or invalid ({error!r})."
+        ) from error
+    row.data_source = _source_backup(manifest, row) if row.timeline else None
+    return row
+
+
+def _adopted_lifecycle(manifest: Mapping[str, Any]) -> str:
+    """Return the lifecycle to adopt with. A deleted cluster becomes suspended: its deletion must be requested again."""
+    is_stopped = manifest.get("lifecycle") in (Lifecycle.SUSPENDED, Lifecycle.DELETED)
+    return Lifecycle.SUSPENDED.value if is_stopped else Lifecycle.RUNNING.value
+
+
+def _source_backup(manifest: Mapping[str, Any], row: Cluster) -> Backup:
+    """Return the backup that the cluster's data came from. With any other, the data would not match the desired state.
+
+    If the backup's row was lost too, return an unsaved replacement marked as failed, because it may be incomplete.
+
+    Raises:
+        Conflict: the manifest names no backup, or the backup belongs to an unknown cluster.
+    """
+    try:
+        source_id, number = str(manifest.get("data_source", "")).split("/")
+        cluster_id, backup_number = UUID(source_id), int(number)
+    except ValueError as error:
+        raise Conflict(
+            "The manifest does not name the backup that the data was restored from, so the data cannot be "
+            "identified. The engine is not affected."
+        ) from error
+    rows = Backup.objects.for_organization(row.organization_id)
+    known = rows.filter(cluster=cluster_id, number=backup_number).first()
+    if known is not None:
+        return known
+    clusters = Cluster.objects.for_organization(row.organization_id)
+    cluster = row if cluster_id == row.pk else clusters.filter(pk=cluster_id).first()
+    if cluster is None:
+        raise Conflict(
+            f"The data was restored from a backup of the unknown cluster {cluster_id}. Adopt that cluster first. The "
+            "engine is not affected."
+        )
+    return Backup(
+        organization_id=row.organization_id,
+        cluster=cluster,
+        number=backup_number,
+        reason=BackupReason.MANUAL.value,
+        state=BackupState.FAILED.value,
+        release=row.release,
+        nodes=row.size.nodes,
+        partitions=row.partitions,
+        replication_factor=row.size.replication_factor,
+        finished_at=Now(),
+        error_message="The record of this backup was lost, so the backup may be incomplete.",
+    )
+
+
+def _free_name(organization: Organization, name: str) -> str:
+    taken = Cluster.objects.for_organization(organization.pk).named().filter(name=name).exists()
+    return f"{name[:40]} (adopted)" if taken else name
+
+
+def _token_version_of(manifest: Mapping[str, Any]) -> int:
+    return int(str(manifest.get("audience", "/1")).rpartition("/")[2] or 1)

@@ -1,0 +1,298 @@
+"""Record the result of a reconciliation: the cluster's observed state and its operation's progress."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Any
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models import F
+from django.db.models.functions import Now
+
+from provisioning import planner
+from provisioning import selectors as read
+from provisioning.backends.former import FormerEngine
+from provisioning.conditions import derive, from_json, to_json, with_transitions
+from provisioning.enums import (
+    OPEN_STATES,
+    PASSED_STEPS,
+    ConditionType,
+    OperationKind,
+    OperationState,
+    PauseReason,
+    StepKind,
+    StepState,
+    is_true,
+)
+from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced, FormerEngineRestarted
+from provisioning.models import Cluster, Operation, OperationStep
+from provisioning.services import backups, drills, former_engines
+from provisioning.services.rollouts import ROLLOUT_TIMEOUT, rolled_back_fields
+from provisioning.spec import Lifecycle, ObservedCluster, TaskState
+from tenants import audit
+from tenants import services as tenancy
+from tenants.actor import SYSTEM
+
+
+@dataclass(frozen=True, slots=True)
+class ReconcileResult:
+    """The result of one reconciliation.
+
+    Attributes:
+        observed: the observed state; None if the region did not respond.
+        action: the next action; None if the cluster has converged.
+        executed: whether this reconciliation executed `action`.
+        error_code, error_message: the failure; "" if there was none.
+        is_permanent: the failure needs manual intervention.
+        is_stall: the cluster is not reconciled further without that intervention.
+        finishes_deletion: the region confirmed during this reconciliation that no resources remain.
+        is_rolled_back: the failure ends the current operation and reverts the desired state.
+        waits_for: a user-facing description of what the operation is waiting for, or "".
+        due_in_seconds: the delay until the next reconciliation; None means not until something changes.
+        former: the former engine's state, if this reconciliation completed the owner's request for it.
+    """
+
+    observed: ObservedCluster | None
+    action: planner.Action | None
+    executed: bool = False
+    error_code: str = ""
+    error_message: str = ""
+    is_permanent: bool = False
+    is_rolled_back: bool = False
+    waits_for: str = ""
+    due_in_seconds: float | None = None
+    former: FormerEngine | None = None
+
+    @property
+    def is_stall(self) -> bool:
+        if self.error_code == FormerEngineRestarted.code:
+            return False
+        # A failed backup does not affect the engine or its health.
+        return self.is_permanent and (self.action is None or self.action.step is not StepKind.TAKE_BACKUP)
+
+    @property
+    def finishes_deletion(self) -> bool:
+        return isinstance(self.action, planner.FinishDeletion) and not self.error_code
+
+
+def record_reconciliation(subject: read.ReconcileInput, result: ReconcileResult) -> None:
+    """Save a reconciliation's result and release its lease. One statement when no operation is open.
+
+    Raises:
+        Fenced: another reconciliation has taken the lease, and nothing was written.
+    """
+    if subject.open_operation_id is None and not result.finishes_deletion:
+        _write_observed(subject, result)
+        return
+    with transaction.atomic():
+        _write_observed(subject, result)
+        _write_backup(subject, result)
+        operation = None
+        if subject.open_operation_id is not None:
+            operation = _write_progress(subject.open_operation_id, subject, result)
+        if result.finishes_deletion:
+            _finish_deletion(subject, operation)
+        if operation is not None and operation.state == OperationState.SUCCEEDED:
+            _handle_success(subject, operation)
+
+
+def _write_backup(subject: read.ReconcileInput, result: ReconcileResult) -> None:
+    """Update the pending backup's row from the state that the engine reports."""
+    if subject.desired.backup is None:
+        return
+    if result.observed is not None and result.observed.backup is TaskState.DONE:
+        backups.complete_pending(subject.row)
+    elif result.is_permanent or result.is_rolled_back:
+        backups.fail_pending(subject.row, result.error_message)
+
+
+def _finish_deletion(subject: read.ReconcileInput, operation: Operation | None) -> None:
+    tenancy.close_audience(subject.row.audience_id)
+    has_window = operation is None or operation.steps.filter(kind=StepKind.UNDO_WINDOW).exists()
+    if not has_window and subject.row.drill_of_id is None:
+        backups.purge_backups(subject.row)
+
+
+def _handle_success(subject: read.ReconcileInput, operation: Operation) -> None:
+    """Finish the rollout or restore test of an operation that succeeded."""
+    row = subject.row
+    if row.is_rolling_out or row.previous_release_id is not None:
+        Cluster.objects.filter(pk=row.pk).update(previous_release=None, is_rolling_out=False, rollout_deadline=None)
+    # During maintenance the recovery time is unknown. The test is cancelled when the maintenance ends.
+    is_measured = row.drill_of_id is not None and row.region.maintenance_since is None
+    if operation.kind == OperationKind.CREATE and is_measured:
+        drills.record_success(row, subject.now)
+
+
+def _write_observed(subject: read.ReconcileInput, result: ReconcileResult) -> None:
+    """Write only the fields that changed since the claim. Most reconciliations find no change."""
+    row = subject.row
+    changed = {name: value for name, value in _observed_fields(subject, result).items() if value != getattr(row, name)}
+    if result.former is not None:
+        changed |= former_engines.completed_fields(subject, result.former)
+    elif result.error_code == FormerEngineRestarted.code:
+        changed |= former_engines.RESTARTED_FIELDS
+    due = result.due_in_seconds
+    if not Cluster.objects.release_lease(row, due_in_seconds=due, is_closed=result.finishes_deletion, **changed):
+        raise Fenced("Another reconciliation took over.")
+
+
+def _observed_fields(subject: read.ReconcileInput, result: ReconcileResult) -> dict[str, Any]:
+    row, observed = subject.row, result.observed
+    previous = from_json(row.conditions)
+    derived = derive(
+        subject.desired,
+        observed,
+        result.action,
+        deletion_requested=row.lifecycle == Lifecycle.DELETED,
+        stalled_reason=result.error_code if result.is_stall else "",
+        unobserved_reason=result.error_code,
+        message=result.error_message or result.waits_for,
+    )
+    conditions = with_transitions(derived, previous, now=subject.now.isoformat())
+    fields: dict[str, Any] = {
+        "conditions": to_json(conditions),
+        "was_healthy": row.was_healthy or is_true(conditions, ConditionType.AVAILABLE),
+        "failures": row.failures + 1 if result.error_code else 0,
+        "worker_crashes": row.worker_crashes if result.error_code == ClusterQuarantined.code else 0,
+        "observed_at": subject.now,
+    }
+    if not result.error_code:
+        fields["observed_generation"] = row.spec_generation
+    if observed is not None and observed.endpoint is not None:
+        fields |= {"endpoint_grpc": observed.endpoint.grpc, "endpoint_rest": observed.endpoint.rest}
+    is_start = isinstance(result.action, planner.StartEngine) and bool(result.action.node_ids) and result.executed
+    if is_start:
+        fields |= _start_backoff_fields(subject)
+    elif _should_reset_start_attempts(subject, result):
+        fields |= {"start_attempts": 0, "start_after": None}
+    if row.is_rolling_out and row.rollout_deadline is None and (is_start or _runs_desired_state(subject, observed)):
+        fields["rollout_deadline"] = subject.now + ROLLOUT_TIMEOUT
+    if result.error_code == Fenced.code:
+        # This worker holds the lease, so the region's higher fencing token came from a newer database.
+        fields["pause_reason"] = PauseReason.STALE_DATABASE.value
+    elif result.error_code == DeletionLimitReached.code:
+        fields["pause_reason"] = PauseReason.DELETION_LIMIT.value
+    elif row.pause_reason and result.action is None and not result.error_code and row.lifecycle != Lifecycle.DELETED:
+        # The observed state matches the desired state, so unpausing is safe.
+        fields["pause_reason"] = PauseReason.NONE.value
+    if result.finishes_deletion:
+        fields |= {"deleted_at": subject.now, "endpoint_grpc": "", "endpoint_rest": ""}
+    return fields
+
+
+def _should_reset_start_attempts(subject: read.ReconcileInput, result: ReconcileResult) -> bool:
+    """Return whether the engine was stopped deliberately, or is steady after its backoff has expired."""
+    if isinstance(result.action, planner.StopEngine) and result.executed:
+        return True
+    after, observed = subject.row.start_after, result.observed
+    has_passed = after is not None and after <= subject.now
+    return has_passed and observed is not None and planner.is_steady(subject.desired, observed)
+
+
+def _start_backoff_fields(subject: read.ReconcileInput) -> dict[str, Any]:
+    attempts = subject.row.start_attempts + 1
+    return {"start_attempts": attempts, "start_after": subject.now + timedelta(seconds=min(300, 2**attempts))}
+
+
+def _runs_desired_state(subject: read.ReconcileInput, observed: ObservedCluster | None) -> bool:
+    """Return whether a node runs the release and data being rolled out, regardless of what started it.
+
+    The worker that started it may have crashed before recording that, or the region may have restarted it. Until an
+    upgrade's backup completes, the desired state is still the previous one and does not count.
+    """
+    if observed is None or subject.awaits_upgrade_backup:
+        return False
+    digest = subject.desired.digest
+    return any(node.running and node.digest == digest and node.has_desired_data for node in observed.nodes)
+
+
+def _write_progress(operation_id: UUID, subject: read.ReconcileInput, result: ReconcileResult) -> Operation | None:
+    """Derive the step states from the planner's next action. States are not accumulated, so repeating this is safe."""
+    operation = Operation.objects.select_for_update().get(pk=operation_id)
+    if operation.state not in OPEN_STATES or operation.spec_generation != subject.row.spec_generation:
+        return None
+    steps = _steps_of(operation, result)
+    current = _current_position(steps, subject, result)
+    for index, step in enumerate(steps):
+        _update_step(step, index - current, result, subject.now)
+    OperationStep.objects.bulk_update(steps, ["state", "waits_for", "started_at", "finished_at", "attempts"])
+    operation.started_at = operation.started_at or subject.now
+    operation.error_code, operation.error_message = result.error_code, result.error_message
+    operation.state = OperationState.RUNNING
+    if result.is_permanent or result.is_rolled_back:
+        operation.state, operation.finished_at = OperationState.FAILED, subject.now
+    elif current == len(steps) and _is_converged(result) and not subject.awaits_upgrade_backup:
+        operation.state, operation.finished_at = OperationState.SUCCEEDED, subject.now
+    operation.save()
+    if result.is_rolled_back:
+        _roll_back(operation)
+    if result.is_permanent and subject.row.drill_of_id is not None and operation.kind == OperationKind.CREATE:
+        drills.record_failure(subject.row, result.error_message)
+    return operation
+
+
+def _roll_back(operation: Operation) -> None:
+    """Revert the desired state to before the operation, and make the cluster due immediately."""
+    fields = rolled_back_fields(operation) | {"start_attempts": 0, "start_after": None, "failures": 0}
+    Cluster.objects.filter(pk=operation.cluster_id).update(
+        spec_generation=F("spec_generation") + 1, due_at=Now(), **fields
+    )
+    audit.record(SYSTEM, action=f"cluster.{operation.kind}_withdrawn", target=operation.cluster)
+
+
+def _steps_of(operation: Operation, result: ReconcileResult) -> list[OperationStep]:
+    """Return the operation's steps, prepending one if the release unexpectedly has to be prepared again."""
+    steps = list(operation.steps.order_by("position"))
+    kind = StepKind.PREPARE_RELEASE
+    if result.action is None or result.action.step is not kind or any(step.kind == kind for step in steps):
+        return steps
+    first = OperationStep.objects.create(
+        organization_id=operation.organization_id, operation=operation, position=0, kind=kind.value
+    )
+    return [first, *steps]
+
+
+def _is_converged(result: ReconcileResult) -> bool:
+    """Return whether no action remains. Even an operation without steps must wait for this."""
+    return result.finishes_deletion or (not result.error_code and result.action is None)
+
+
+def _current_position(steps: Sequence[OperationStep], subject: read.ReconcileInput, result: ReconcileResult) -> int:
+    """Return the index of the current step, or `len(steps)` when all are done."""
+    if result.observed is None and result.action is None:
+        return next((i for i, step in enumerate(steps) if step.state not in PASSED_STEPS), 0)
+    kind = result.action.step if result.action else None
+    if kind is None and subject.desired.lifecycle is not Lifecycle(subject.row.lifecycle):
+        kind = StepKind.UNDO_WINDOW
+    if kind is StepKind.FINISH_DELETION:
+        kind = None
+    first_open = next((i for i, step in enumerate(steps) if step.state not in PASSED_STEPS), len(steps))
+    position = next((index for index, step in enumerate(steps) if step.kind == kind), first_open)
+    if kind is None:
+        position = first_open + 1 if subject.awaits_upgrade_backup else len(steps)
+    # The start step is complete when the call returns. Waiting for the engine is the next step.
+    return position + 1 if result.executed and kind is StepKind.START_ENGINE else position
+
+
+def _update_step(step: OperationStep, ahead: int, result: ReconcileResult, now: datetime) -> None:
+    """Update one step. `ahead` is its offset from the current step."""
+    acted = result.executed and result.action is not None and step.kind == result.action.step
+    step.attempts += 1 if acted else 0
+    if ahead < 0:
+        if step.state not in PASSED_STEPS or acted:
+            step.started_at = step.started_at or (now if acted else None)
+            step.state = StepState.DONE if step.started_at else StepState.SKIPPED
+            step.finished_at, step.waits_for = now, ""
+        return
+    if ahead > 0:
+        step.state, step.started_at, step.finished_at, step.waits_for = StepState.PENDING, None, None, ""
+        return
+    has_failed = result.is_permanent or result.is_rolled_back
+    step.state = StepState.FAILED if has_failed else StepState.RUNNING
+    step.started_at = step.started_at or now
+    step.finished_at = now if has_failed else None
+    step.waits_for = result.error_message or result.waits_for

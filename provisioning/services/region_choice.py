@@ -1,0 +1,112 @@
+"""Choose the region for a new cluster, and lock its row until the cluster is saved, so that its limit holds."""
+
+from __future__ import annotations
+
+from functools import cache
+from typing import Any
+from uuid import UUID
+
+from provisioning import placement, sql
+from provisioning import selectors as read
+from provisioning.errors import InvalidSpec, NoRegionAvailable
+from provisioning.models import Backup, Channel, Region, Release, Size
+from provisioning.spec import ClusterRequest
+
+_CATALOGUE_MODELS = (("region", Region), ("size", Size), ("channel", Channel), ("release", Release))
+
+
+@cache
+def _lookup_statement() -> str:
+    return sql.catalogue_statement(sql.columns_of(_CATALOGUE_MODELS))
+
+
+def resolve_request(request: ClusterRequest, organization_id: UUID) -> list[Any]:
+    """Return the locked region and the requested size, channel and release.
+
+    An unknown size, channel or release is None, and the caller reports the error. One prepared statement, or two when
+    the request names no region.
+
+    The lock order is organization, region, cluster. A reconciliation that finishes a deletion locks in the opposite
+    order.
+
+    Raises:
+        InvalidSpec: a label is malformed, or the region is unknown, lacks a label, or accepts no new clusters.
+        NoRegionAvailable: the region is full, or no region matches.
+    """
+    _require_labels(request)
+    if request.region:
+        found = _resolve_in_region(request, request.region)
+        _require_eligible(found[0], request)
+        return found
+    source = _region_of(request.from_backup, organization_id) if request.from_backup and not request.labels else None
+    if source is not None:
+        found = _resolve_in_region(request, source)
+        if not placement.exclusion_reason(found[0].place):
+            return found
+    return _resolve_in_best_region(request)
+
+
+def _resolve_in_best_region(request: ClusterRequest) -> list[Any]:
+    """Resolve the request in the least utilized region. Choose again if it filled up before it was locked."""
+    while True:
+        capacities = [region.capacity for region in read.regions()]
+        best = placement.choose_region(capacities, request.labels)
+        if best is None:
+            raise NoRegionAvailable(placement.explain_no_region(capacities, request.labels), field="region")
+        found = _resolve_in_region(request, best.slug)
+        if not placement.exclusion_reason(found[0].place, request.labels):
+            return found
+
+
+def _resolve_in_region(request: ClusterRequest, slug: str) -> list[Any]:
+    requested = {name: getattr(request, name) for name, _ in _CATALOGUE_MODELS} | {"region": slug}
+    # PostgreSQL rejects NUL in parameters, and no name contains one.
+    values = sql.fetch(_lookup_statement(), {key: name.replace("\0", "\ufffd") for key, name in requested.items()})
+    assert values is not None
+    columns = iter(values)
+    return [sql.read_instance(model, columns) for _, model in _CATALOGUE_MODELS]
+
+
+def _require_eligible(region: Region | None, request: ClusterRequest) -> None:
+    if region is None or (reason := placement.refusal_reason(region.capacity, request.labels)):
+        available = ", ".join(
+            other.slug for other in read.regions() if not placement.refusal_reason(other.capacity, request.labels)
+        )
+        is_full = False
+        if region is None:
+            reason = f"Unknown region “{request.region}”."
+        else:
+            reason = f"The region “{region.slug}” cannot accept this cluster: {reason}."
+            is_full = region.is_open and region.draining_since is None and not region.capacity.has_room
+        error = NoRegionAvailable if is_full else InvalidSpec
+        raise error(f"{reason} Available: {available or 'none at present'}.", field="region")
+
+
+def require_capacity(region_id: str) -> Region:
+    """Lock a region and check that it has capacity for one more cluster. One query; needs the organization's lock.
+
+    Raises:
+        NoRegionAvailable: the region is full.
+    """
+    region = Region.objects.select_for_update(no_key=True).get(pk=region_id)
+    if not region.capacity.has_room:
+        raise NoRegionAvailable(
+            f"The region “{region_id}” is full.",
+            field="region",
+            internal=f"{region.cluster_count} of {region.max_clusters}",
+        )
+    return region
+
+
+def _require_labels(request: ClusterRequest) -> None:
+    if len(request.labels) > placement.MAX_LABELS:
+        raise InvalidSpec(f"Specify at most {placement.MAX_LABELS} labels.", field="labels")
+    for label in request.labels:
+        if not placement.LABEL.fullmatch(label):
+            raise InvalidSpec(f"“{label}” is not a valid label. Use name=value, such as country=de.", field="labels")
+
+
+def _region_of(backup_id: UUID, organization_id: UUID) -> str | None:
+    """Return the region of the backup's cluster, which already has the backup's release."""
+    rows = Backup.objects.for_organization(organization_id).filter(pk=backup_id)
+    return rows.values_list("cluster__region_id", flat=True).first()

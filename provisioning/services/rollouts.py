@@ -1,0 +1,93 @@
+"""Rollouts: upgrades and restores, which can be rolled back until the engine is healthy."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import timedelta
+from typing import Any
+
+from provisioning import selectors as read
+from provisioning.enums import OperationKind, OperationState
+from provisioning.errors import Fenced, OperationInProgress
+from provisioning.models import Cluster, Operation
+
+# A rollout that is not healthy within this time is rolled back. Half a minute is typical, but replaying a long log
+# takes minutes.
+ROLLOUT_TIMEOUT = timedelta(minutes=15)
+
+# Start attempts are reset, so that only failures during this rollout count against it.
+START_FIELDS: Mapping[str, Any] = {
+    "is_rolling_out": True,
+    "rollout_deadline": None,
+    "start_attempts": 0,
+    "start_after": None,
+}
+
+_END_FIELDS: Mapping[str, Any] = {"is_rolling_out": False, "rollout_deadline": None}
+
+
+def require_no_rollout(row: Cluster) -> None:
+    """Reject a change during a rollout, so that the state to roll back to stays known.
+
+    Raises:
+        OperationInProgress: an upgrade or restore must finish first.
+    """
+    if row.previous_release_id is not None:
+        raise OperationInProgress(
+            f"The upgrade from {row.previous_release_id} to {row.release_id} is in progress. Wait for it to finish, or "
+            "cancel it first."
+        )
+    if row.is_rolling_out:
+        raise OperationInProgress(
+            "A backup is being restored to this cluster. Wait for the restore to finish, or cancel it first."
+        )
+
+
+def has_failed_irreversibly(row: Cluster) -> bool:
+    """Return whether an upgrade failed and cannot be rolled back, so that the owner may restore a backup instead."""
+    upgrade = _latest_rollout(row) if row.previous_release_id is not None else None
+    return upgrade is not None and upgrade.state == OperationState.FAILED and not read.can_cancel(upgrade)
+
+
+def rolled_back_fields(operation: Operation) -> dict[str, Any]:
+    """Return the cluster's field values from before an operation, based on its recorded changes."""
+    before = {name: pair[0] for name, pair in operation.changes.items()}
+    match OperationKind(operation.kind):
+        case OperationKind.UPGRADE:
+            return {"release_id": before["release"], "previous_release_id": None, **_END_FIELDS}
+        case OperationKind.RESTORE_BACKUP:
+            # Only changed fields are recorded. The source is absent if the same backup was restored twice.
+            names = {"data_epoch": "timeline", "data_source": "data_source_id", "lifecycle": "lifecycle"}
+            return {**{field: before[name] for name, field in names.items() if name in before}, **_END_FIELDS}
+        case _:
+            return {"size_id": before["plan_type"]}
+
+
+def fields_before_deletion(row: Cluster) -> dict[str, Any]:
+    """Return the fields that end a rollout before a deletion, so that an undo yields a consistent cluster.
+
+    The rollout is rolled back if possible. Otherwise the new state is kept.
+    """
+    if not row.is_rolling_out and row.previous_release_id is None:
+        return {}
+    operation = _latest_rollout(row)
+    if operation is None or not read.can_undo(operation):
+        return {"previous_release_id": None, **_END_FIELDS}
+    return rolled_back_fields(operation)
+
+
+def commit_rollout(row: Cluster) -> None:
+    """Make a rollout final before its rollback data is deleted. The caller must hold the cluster's lease.
+
+    Raises:
+        Fenced: another reconciliation or a new change has taken over.
+    """
+    if row.is_rolling_out and not Cluster.objects.filter(pk=row.pk, fencing_token=row.fencing_token).update(
+        **_END_FIELDS
+    ):
+        raise Fenced("A newer change superseded this reconciliation.")
+
+
+def _latest_rollout(row: Cluster) -> Operation | None:
+    operations = Operation.objects.filter(cluster=row, kind__in=read.ROLLOUT_KINDS).select_related("cluster")
+    return operations.order_by("-created_at").first()

@@ -1,0 +1,125 @@
+"""Roll back changes, describe how a change can be undone, and soft-delete clusters."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from django.db.models import F
+from django.db.models.functions import Now
+
+from provisioning import planner
+from provisioning import selectors as read
+from provisioning.enums import OperationKind, StepKind
+from provisioning.models import Cluster, Operation
+from provisioning.services.rollouts import rolled_back_fields
+from provisioning.services.validation import ChangeValidator, ValidatedChange
+from provisioning.spec import Lifecycle
+from tenants import services as tenancy
+
+# Changes that can be rolled back, because their previous state is recorded and still exists.
+REVERTIBLE_KINDS = frozenset({OperationKind.RESIZE, OperationKind.UPGRADE, OperationKind.RESTORE_BACKUP})
+
+FORMER_ENGINE_KINDS = frozenset(
+    {OperationKind.START_NEW_ENGINE, OperationKind.STOP_FORMER, OperationKind.DELETE_FORMER}
+)
+
+# Changes that cannot be undone once completed.
+_IRREVERSIBLE_KINDS = frozenset(
+    {OperationKind.REVOKE_ACCESS, OperationKind.UPGRADE, OperationKind.RESTORE_BACKUP, *FORMER_ENGINE_KINDS}
+)
+
+_UNDO_TEXTS: dict[OperationKind, str] = {
+    OperationKind.CREATE: "Delete the cluster.",
+    OperationKind.UPDATE: "Change the settings back.",
+    OperationKind.SUSPEND: "Resume the cluster. Its data is kept.",
+    OperationKind.RESUME: "Suspend the cluster again.",
+    OperationKind.UNDO_DELETION: "Delete the cluster again.",
+    OperationKind.REVOKE_ACCESS: "Revoked tokens stay invalid.",
+    OperationKind.RESIZE: "Resize the cluster to its previous size. Its data is kept.",
+    OperationKind.BACK_UP: "Cancel the backup, or delete it later. The engine and its data are not affected.",
+    OperationKind.RESTORE_BACKUP: (
+        "The current data is kept until the engine is healthy on the backup’s data. Until then you can cancel the "
+        "restore, and the cluster rolls back automatically if it is not healthy in time. After that, everything "
+        "since the backup is permanently lost."
+    ),
+    OperationKind.START_NEW_ENGINE: (
+        "Flowplane cannot start the former engine again. The new engine starts empty: running instances are not "
+        "migrated, and you must redeploy your processes. The old data and backups are kept until you delete them."
+    ),
+    OperationKind.STOP_FORMER: (
+        "Flowplane cannot start the former engine again. Its data and backups are kept until you delete them."
+    ),
+    OperationKind.DELETE_FORMER: "The former engine’s data is permanently deleted. Its backups are kept.",
+}
+_UPGRADE_UNDO_TEXT = (
+    "You can cancel the upgrade until the engine is healthy on the new release. If it is not healthy in time, the "
+    "cluster rolls back automatically to the previous release and data. A completed upgrade cannot be undone, "
+    "because engine data cannot be downgraded."
+)
+_ROLLING_UPGRADE_UNDO_TEXT = (
+    "You can cancel the upgrade until the first node has been replaced. After that it cannot be rolled back. If a "
+    "node is not healthy on the new release, the other nodes keep serving and you can retry."
+)
+_UPGRADE_BACKUP_TEXT = " You can create a new cluster on the previous release from the backup taken before the upgrade."
+
+DRILL_UNDO_TEXT = (
+    "Cancel the restore test. The temporary copy is always deleted automatically, and nothing else is affected."
+)
+
+_ENGINE_CHANGING_STEPS = frozenset(
+    {StepKind.STOP_ENGINE, StepKind.START_ENGINE, StepKind.ROLLING_RESTART, StepKind.RESCALE}
+)
+
+
+def validate_rollback(operation: Operation, started: Sequence[StepKind]) -> ChangeValidator:
+    """Return a validator that reverts an operation. The result has no steps if the engine is still untouched."""
+
+    def validate(row: Cluster) -> ValidatedChange:
+        before = read.last_observed(row)
+        fields = rolled_back_fields(operation)
+        changes = {name: [pair[1], pair[0]] for name, pair in operation.changes.items()}
+        for name, value in fields.items():
+            setattr(row, name, value)
+        steps: tuple[StepKind, ...] = ()
+        if not _ENGINE_CHANGING_STEPS.isdisjoint(started):
+            steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
+        fields |= {"start_attempts": 0, "start_after": None}
+        return ValidatedChange(OperationKind(operation.kind), fields, changes, steps)
+
+    return validate
+
+
+def is_reversible(kind: OperationKind, steps: Sequence[StepKind]) -> bool:
+    """Return whether a change can be undone after it has completed."""
+    is_final = kind in _IRREVERSIBLE_KINDS or StepKind.STOP_FORMER in steps
+    return not is_final and (kind is not OperationKind.DELETE or StepKind.UNDO_WINDOW in steps)
+
+
+def describe_undo(kind: OperationKind, steps: Sequence[StepKind]) -> str:
+    """Return the user-facing text that explains how a change can be undone, and until when."""
+    match kind:
+        case OperationKind.DELETE if StepKind.UNDO_WINDOW in steps and StepKind.STOP_FORMER in steps:
+            return "Flowplane cannot start the former engine again. To keep its data, undo the deletion in time."
+        case OperationKind.DELETE if StepKind.UNDO_WINDOW in steps:
+            return "Undo the deletion while its undo window is open."
+        case OperationKind.DELETE:
+            return "The cluster’s data and all its backups are deleted immediately."
+        case OperationKind.UPGRADE:
+            text = _ROLLING_UPGRADE_UNDO_TEXT if StepKind.ROLLING_RESTART in steps else _UPGRADE_UNDO_TEXT
+            return text + (_UPGRADE_BACKUP_TEXT if StepKind.TAKE_BACKUP in steps else "")
+        case _:
+            return _UNDO_TEXTS[kind]
+
+
+def soft_delete_cluster(row: Cluster) -> None:
+    """Mark a cluster's row as deleted, and fence off any reconciliation in progress."""
+    tenancy.close_audience(row.audience_id)
+    Cluster.objects.filter(pk=row.pk).update(
+        deleted_at=Now(),
+        due_at=None,
+        lease_expires_at=None,
+        fencing_token=F("fencing_token") + 1,
+        endpoint_grpc="",
+        endpoint_rest="",
+        pause_reason="",
+    )

@@ -1,0 +1,535 @@
+"""Validate cluster changes. Each validator runs under the row lock and returns the fields to write."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import asdict, dataclass, replace
+from datetime import datetime, timedelta
+from typing import Any, cast
+from uuid import UUID
+
+from django.conf import settings
+from django.db.models import Count, Max, Model, Q
+
+from billing import entitlements
+from common.errors import NotFound
+from provisioning import planner
+from provisioning import selectors as read
+from provisioning.conditions import from_json
+from provisioning.enums import (
+    OPEN_STATES,
+    BackupReason,
+    BackupState,
+    ConditionType,
+    FormerState,
+    OperationKind,
+    Stage,
+    StepKind,
+    is_true,
+    label_of,
+)
+from provisioning.errors import (
+    AlreadyDeleting,
+    BackupNotUsable,
+    DeletionProtected,
+    InvalidSpec,
+    NotAvailable,
+    NotAvailableYet,
+    NotCancellable,
+    OperationInProgress,
+    UnsupportedChange,
+)
+from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Operation, Region, Release, Size
+from provisioning.services import region_choice, rollouts
+from provisioning.spec import ClusterRequest, Lifecycle, ObservedCluster, ReleaseState, TaskState, is_managed
+from tenants import audit
+from tenants import services as tenancy
+from tenants.actor import Actor
+from tenants.db_time import database_now
+from tenants.errors import NameTaken
+from tenants.naming import clean_name
+from tenants.roles import Permission
+from tenants.services.organizations import lock_organization
+
+Changes = Mapping[str, Sequence[Any]]
+
+
+@dataclass(frozen=True, slots=True)
+class ValidatedChange:
+    """A validated change to one cluster, ready to be written. Empty `changes` means that there is nothing to do.
+
+    `backup` is the reason for the backup that accompanies the change, or None if there is none.
+    """
+
+    kind: OperationKind
+    fields: Mapping[str, Any]
+    changes: Changes
+    steps: tuple[StepKind, ...]
+    backup: BackupReason | None = None
+
+
+ChangeValidator = Callable[[Cluster], ValidatedChange]
+
+# Reconciler bookkeeping, which is left out of an operation's `changes`.
+_INTERNAL_FIELDS = frozenset(
+    {"previous_release", "is_rolling_out", "rollout_deadline", "start_attempts", "start_after"}
+)
+
+# Field -> (minimum, maximum). Backups run at most hourly, and restore tests at most daily.
+SCHEDULE_BOUNDS = {"backup_every_hours": (0, 24 * 31), "backups_kept": (1, 100), "drill_every_days": (0, 366)}
+
+
+@dataclass(frozen=True, slots=True)
+class Schedule:
+    """A cluster's backup interval, retention count and restore test interval. None leaves a value unchanged."""
+
+    backup_every_hours: int | None = None
+    backups_kept: int | None = None
+    drill_every_days: int | None = None
+
+
+def validate_creation(actor: Actor, request: ClusterRequest) -> Cluster:
+    """Validate a request and return the unsaved cluster. Locks the organization and region, so limits are exact."""
+    actor.require(Permission.CLUSTERS_WRITE)
+    # Lock the organization before any region or backup, in the same order as restore tests.
+    lock_organization(actor.organization)
+    region, size, channel, release = region_choice.resolve_request(request, actor.organization)
+    row = Cluster(
+        organization_id=actor.organization,
+        name=clean_name(request.name),
+        stage=_parse_stage(request.stage),
+        region=region,
+        size=size or _get_catalogue_row(Size, request.size, "plan_type", is_offered=True),
+        channel=channel or _get_catalogue_row(Channel, request.channel, "channel"),
+    )
+    row.partitions = row.size.partitions
+    _require_size(row.size, region)
+    if request.from_backup is None:
+        row.release = release or _get_release(row.channel, request.release)
+    else:
+        _set_source_backup(row, _lock_usable_backup(actor.organization, request.from_backup), request.release)
+    require_managed_release(row.release, row.channel)
+    _require_quota_and_name(row)
+    return row
+
+
+def _require_size(size: Size, region: Region) -> None:
+    if not read.supports_size(region, size):
+        raise NotAvailableYet("Sizes with several nodes or partitions are not available yet.", feature="several_nodes")
+
+
+def require_managed_release(release: Release, channel: Channel) -> None:
+    """Reject a former engine's release, which an old channel may still contain."""
+    if not release.is_managed:
+        raise InvalidSpec(
+            f"Flowplane does not run engine release {release.pk}. Choose another release. If the channel "
+            f"“{channel.slug}” has none, ask an operator to add one.",
+            field="release",
+        )
+
+
+def _set_source_backup(row: Cluster, backup: Backup, version: str) -> None:
+    """Set up a new cluster to start from a backup, with the same partitions and a compatible release.
+
+    Choosing a later release tests an upgrade. All regions share one backup store, so any region works.
+    """
+    row.release = _get_release(row.channel, version or backup.release_id)
+    _require_readable(backup, row.release)
+    _require_layout(backup, row.size)
+    row.timeline, row.data_source = 1, backup
+
+
+def _lock_usable_backup(organization_id: UUID, backup_id: UUID) -> Backup:
+    # The lock prevents the backup from being deleted before the change that needs it is saved.
+    rows = Backup.objects.for_organization(organization_id).select_related("cluster", "release")
+    backup = rows.select_for_update(of=("self",), no_key=True).filter(pk=backup_id).first()
+    if backup is None:
+        raise NotFound("There is no such backup in this organization.")
+    if backup.state != BackupState.COMPLETED:
+        raise BackupNotUsable("This backup is not complete or was deleted. Choose another one.")
+    require_managed_backup(backup)
+    return backup
+
+
+def require_managed_backup(backup: Backup) -> None:
+    """Raise `BackupNotUsable` for a backup written by a former engine."""
+    if not is_managed(backup.release_id):
+        raise BackupNotUsable(
+            f"The backup was taken with engine release {backup.release_id}, which Flowplane does not run any more. "
+            "The new engine cannot read it. It stays in the store until you delete it."
+        )
+
+
+def _require_readable(backup: Backup, release: Release) -> None:
+    """Require the release that wrote the backup, or one that upgrades from it."""
+    if backup.release_id not in (release.pk, *release.upgrades_from):
+        raise BackupNotUsable(
+            f"The backup was taken with release {backup.release_id}, and {release.pk} cannot read it. Choose the same "
+            "release or one that upgrades from it.",
+            field="release",
+        )
+
+
+def _require_layout(backup: Backup, size: Size) -> None:
+    """Require the backup's partition count, which is fixed. The node count may differ."""
+    if backup.partitions != size.partitions:
+        raise BackupNotUsable(
+            f"The backup has {_pluralize(backup.partitions, 'partition')}, but the size “{size.slug}” has "
+            f"{_pluralize(size.partitions, 'partition')}. Choose a size with the same number of partitions.",
+            field="plan_type",
+        )
+
+
+def _describe_layout(nodes: int, partitions: int, replication_factor: int) -> str:
+    replicas = _pluralize(replication_factor, "replica")
+    return f"{_pluralize(nodes, 'node')} with {_pluralize(partitions, 'partition')}, {replicas} of each"
+
+
+def _pluralize(number: int, noun: str) -> str:
+    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
+
+
+def _parse_stage(value: str) -> Stage:
+    try:
+        return Stage(value)
+    except ValueError as error:
+        raise InvalidSpec(f"Unknown stage “{value}”. Choose one of: {', '.join(Stage)}.", field="stage") from error
+
+
+def _get_catalogue_row(model: type[Any], slug: str, field: str, **filters: Any) -> Any:
+    row = model.objects.filter(pk=slug, **filters).first() if "\0" not in slug else None
+    if row is None:
+        available = ", ".join(model.objects.filter(**filters).order_by("pk").values_list("pk", flat=True))
+        noun = model._meta.verbose_name
+        raise InvalidSpec(f"Unknown {noun} “{slug}”. Available: {available or 'none at present'}.", field=field)
+    return row
+
+
+def _get_release(channel: Channel, version: str) -> Release:
+    if not version:
+        return channel.default_release
+    releases = {release.version: release for release in channel.releases.filter(is_offered=True)}
+    if version not in releases:
+        raise InvalidSpec(
+            f"There is no release “{version}” on the channel “{channel.slug}”. "
+            f"Available: {', '.join(sorted(releases)) or 'none at present'}.",
+            field="release",
+        )
+    return releases[version]
+
+
+def _require_quota_and_name(row: Cluster) -> None:
+    """Check the plan's cluster limit and that the name is unused. Two queries; needs the organization's lock."""
+    others = Cluster.objects.for_organization(row.organization_id).named()
+    counts = others.aggregate(used=Count("pk", filter=IS_MANAGED), same_name=Count("pk", filter=Q(name=row.name)))
+    limit = entitlements.plan_of(row.organization_id).max_clusters
+    entitlements.require_below(limit, used=counts["used"], resource="clusters")
+    if counts["same_name"]:
+        raise _name_taken(row.name)
+
+
+def require_free_name(organization_id: UUID, name: str) -> None:
+    if Cluster.objects.for_organization(organization_id).named().filter(name=name).exists():
+        raise _name_taken(name)
+
+
+def _name_taken(name: str) -> NameTaken:
+    return NameTaken(f"You already have a cluster named “{name}”. Choose another name.", field="name")
+
+
+def simulate_creation(row: Cluster) -> tuple[StepKind, ...]:
+    observed = ObservedCluster(
+        release=_guess_release_state(row.region, row.release), data=TaskState.ABSENT if row.timeline else TaskState.DONE
+    )
+    return planner.simulate(read.desired_of(row, lifecycle=Lifecycle.RUNNING), observed)
+
+
+def _guess_release_state(region: Region, release: Release) -> ReleaseState:
+    """Guess whether a region has a release. Local regions always do; others probably do if it has run there."""
+    if region.backend == "local":
+        return ReleaseState.READY
+    known = Cluster.objects.filter(region=region, release=release, was_healthy=True).exists()
+    return ReleaseState.READY if known else ReleaseState.ABSENT
+
+
+def validate_update(
+    name: str | None,
+    stage: str | None,
+    is_protected: bool | None,
+    schedule: Schedule = Schedule(),
+) -> ChangeValidator:
+    def validate(row: Cluster) -> ValidatedChange:
+        fields: dict[str, Any] = _schedule_fields(row, schedule)
+        if name is not None and (cleaned := clean_name(name)) != row.name:
+            lock_organization(row.organization_id)
+            require_free_name(row.organization_id, cleaned)
+            fields["name"] = cleaned
+        if stage is not None and _parse_stage(stage) != row.stage:
+            fields["stage"] = _parse_stage(stage).value
+        if is_protected is not None:
+            fields["is_protected"] = is_protected
+        return ValidatedChange(OperationKind.UPDATE, fields, describe_changes(row, fields), steps=())
+
+    return validate
+
+
+def _schedule_fields(row: Cluster, schedule: Schedule) -> dict[str, Any]:
+    """Return the fields for a new schedule. The first backup is due now, the first restore test after one interval."""
+    fields: dict[str, Any] = {}
+    for field, value in asdict(schedule).items():
+        if value is not None and value != getattr(row, field):
+            low, high = SCHEDULE_BOUNDS[field]
+            if not low <= value <= high:
+                raise InvalidSpec(f"{field} must be between {low} and {high}, not {value}.", field=field)
+            fields[field] = value
+    if "backup_every_hours" in fields:
+        fields["backup_due_at"] = _now_of(row) if fields["backup_every_hours"] else None
+    if (days := fields.get("drill_every_days")) is not None:
+        fields["drill_due_at"] = _now_of(row) + timedelta(days=days) if days else None
+    return fields
+
+
+def validate_suspend(row: Cluster) -> ValidatedChange:
+    if row.former_engine_state == FormerState.STOPPING:
+        raise OperationInProgress("The former engine may still be serving. Complete the start on the new engine first.")
+    rollouts.require_no_rollout(row)
+    fields = {"lifecycle": Lifecycle.SUSPENDED.value}
+    return ValidatedChange(
+        OperationKind.SUSPEND, fields, describe_changes(row, fields), _simulate_lifecycle(row, Lifecycle.SUSPENDED)
+    )
+
+
+def validate_resume(row: Cluster) -> ValidatedChange:
+    rollouts.require_no_rollout(row)
+    fields = {"lifecycle": Lifecycle.RUNNING.value, "start_attempts": 0, "start_after": None}
+    return ValidatedChange(
+        OperationKind.RESUME, fields, describe_changes(row, fields), _simulate_lifecycle(row, Lifecycle.RUNNING)
+    )
+
+
+def validate_revoke_access(row: Cluster) -> ValidatedChange:
+    rollouts.require_no_rollout(row)
+    before = read.last_observed(row)
+    version = tenancy.increment_token_version(row.audience_id)
+    row.audience.token_version = version
+    lifecycle = Lifecycle(row.lifecycle)
+    steps = planner.simulate(read.desired_of(row, lifecycle=lifecycle), before)
+    return ValidatedChange(OperationKind.REVOKE_ACCESS, {}, {"access_epoch": [version - 1, version]}, steps)
+
+
+def validate_resize(size_slug: str) -> ChangeValidator:
+    """Return a validator for a resize. The node count and memory may change, but not the partitions."""
+
+    def validate(row: Cluster) -> ValidatedChange:
+        rollouts.require_no_rollout(row)
+        size: Size = _get_catalogue_row(Size, size_slug, "plan_type", is_offered=True)
+        before = read.last_observed(row)
+        previous = row.size
+        if size.pk != previous.pk:
+            _require_size(size, row.region)
+            _require_same_partitions(row, size)
+        row.size = size
+        steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
+        row.size = previous
+        fields = {"size": size, "start_attempts": 0, "start_after": None}
+        return ValidatedChange(OperationKind.RESIZE, fields, describe_changes(row, fields), steps)
+
+    return validate
+
+
+def _require_same_partitions(row: Cluster, size: Size) -> None:
+    kept = (row.partitions, row.size.replication_factor)
+    if kept == (size.partitions, size.replication_factor):
+        return
+    raise UnsupportedChange(
+        f"The size “{size.slug}” has {_describe_layout(size.nodes, size.partitions, size.replication_factor)}, "
+        f"but this cluster has {_describe_layout(row.size.nodes, *kept)}. The numbers of partitions and "
+        "replicas are fixed when a cluster is created. "
+        + (
+            "To change the number of replicas, create a cluster of that size from a backup of this one."
+            if row.partitions == size.partitions
+            else "Create a new cluster of that size and move your processes to it."
+        ),
+        field="plan_type",
+    )
+
+
+def validate_upgrade(version: str, *, without_backup: bool) -> ChangeValidator:
+    """Return a validator for an upgrade, which starts with a backup and can be rolled back until it is healthy."""
+
+    def validate(row: Cluster) -> ValidatedChange:
+        if version == row.release_id and row.previous_release_id is None:
+            return ValidatedChange(OperationKind.UPGRADE, {}, {}, steps=())
+        rollouts.require_no_rollout(row)
+        release = _get_release(row.channel, version)
+        _require_upgrade_path(row.release, release)
+        _require_available(row, "Only a healthy cluster can be upgraded")
+        before, previous = (
+            replace(read.last_observed(row), release=_guess_release_state(row.region, release)),
+            row.release,
+        )
+        row.release = release
+        steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle.RUNNING), before)
+        row.release = previous
+        fields = {"release": release, "previous_release": previous, **rollouts.START_FIELDS}
+        changes = describe_changes(row, {"release": release})
+        if without_backup:
+            return ValidatedChange(OperationKind.UPGRADE, fields, changes, steps)
+        return ValidatedChange(
+            OperationKind.UPGRADE, fields, changes, (StepKind.TAKE_BACKUP, *steps), BackupReason.BEFORE_UPGRADE
+        )
+
+    return validate
+
+
+def _require_upgrade_path(current: Release, target: Release) -> None:
+    if current.pk in target.upgrades_from:
+        return
+    paths = ", ".join(sorted(target.upgrades_from))
+    support = f"only supports upgrades from {paths}" if paths else "supports no upgrades from other releases"
+    raise UnsupportedChange(
+        f"This cluster runs {current.pk}, and {target.pk} {support}. Engine data cannot be downgraded.",
+        field="release",
+    )
+
+
+def _require_available(row: Cluster, requirement: str) -> None:
+    conditions = from_json(row.conditions)
+    if row.lifecycle != Lifecycle.RUNNING or not is_true(conditions, ConditionType.AVAILABLE):
+        raise NotAvailable(f"{requirement}. Resume this cluster, or wait until it is healthy.")
+
+
+def validate_backup(reason: BackupReason) -> ChangeValidator:
+    """Return a validator for taking a backup now."""
+
+    def validate(row: Cluster) -> ValidatedChange:
+        rollouts.require_no_rollout(row)
+        _require_available(row, "Only a healthy cluster can be backed up")
+        _require_idle(row)
+        number = next_backup_number(row)
+        return ValidatedChange(OperationKind.BACK_UP, {}, {"backup": [None, number]}, (StepKind.TAKE_BACKUP,), reason)
+
+    return validate
+
+
+def _require_idle(row: Cluster) -> None:
+    """Reject a backup while an operation is open, because a backup must not supersede another change."""
+    current = Operation.objects.filter(cluster=row, state__in=OPEN_STATES).first()
+    if current is None:
+        return
+    if current.kind == OperationKind.BACK_UP:
+        raise OperationInProgress("A backup of this cluster is in progress. Wait for it to finish, or cancel it first.")
+    raise OperationInProgress(
+        f"Another operation ({label_of(current.kind).lower()}) is in progress. Take the backup when it has finished."
+    )
+
+
+def next_backup_number(row: Cluster) -> int:
+    """Return the next backup number: the Unix time, or the last number plus one if that is higher.
+
+    Numbers must increase, and a failed backup's number cannot be reused. Using the database server's clock keeps them
+    increasing even after the database is restored from an older copy.
+    """
+    last = Backup.objects.filter(cluster=row).aggregate(last=Max("number"))["last"] or 0
+    return max(int(database_now().timestamp()), last + 1)
+
+
+def validate_restore(backup_id: UUID) -> ChangeValidator:
+    """Return a validator for restoring a backup. The current data is kept until the engine is healthy again."""
+
+    def validate(row: Cluster) -> ValidatedChange:
+        if not rollouts.has_failed_irreversibly(row):
+            rollouts.require_no_rollout(row)
+        backup = _lock_usable_backup(row.organization_id, backup_id)
+        _require_layout(backup, row.size)
+        _require_readable(backup, row.release)
+        before = read.last_observed(row)
+        stale = tuple(replace(node, has_desired_data=False) for node in before.nodes)
+        fields = {
+            # After a restore of Flowplane's database, the timeline may be ahead of the generation.
+            "timeline": max(row.spec_generation, row.timeline) + 1,
+            "data_source": backup,
+            "lifecycle": Lifecycle.RUNNING.value,
+            "previous_release": None,
+            **rollouts.START_FIELDS,
+        }
+        steps = planner.simulate(
+            read.desired_of(row, lifecycle=Lifecycle.RUNNING), replace(before, data=TaskState.ABSENT, nodes=stale)
+        )
+        return ValidatedChange(OperationKind.RESTORE_BACKUP, fields, describe_changes(row, fields), steps)
+
+    return validate
+
+
+def require_unprotected(row: Cluster) -> None:
+    if row.is_protected:
+        raise DeletionProtected("This cluster is protected against deletion. Turn off the protection first.")
+
+
+def validate_deletion(purge: bool) -> ChangeValidator:
+    def validate(row: Cluster) -> ValidatedChange:
+        require_unprotected(row)
+        window = timedelta(seconds=0 if purge else settings.UNDO_WINDOW_SECONDS)
+        deletion = {"lifecycle": Lifecycle.DELETED.value, "delete_after": _now_of(row) + window}
+        steps: tuple[StepKind, ...] = (StepKind.REMOVE, StepKind.FINISH_DELETION)
+        if window:
+            steps = (*_simulate_lifecycle(row, Lifecycle.SUSPENDED), StepKind.UNDO_WINDOW, *steps)
+        if row.release.is_managed and row.former_engine_state == FormerState.STOPPING:
+            steps = (StepKind.STOP_FORMER, *steps)
+        rollback = rollouts.fields_before_deletion(row)
+        changes = dict(describe_changes(row, deletion))
+        if "lifecycle" in rollback:
+            changes["lifecycle"] = [rollback["lifecycle"], Lifecycle.DELETED.value]
+        return ValidatedChange(OperationKind.DELETE, rollback | deletion, changes, steps)
+
+    return validate
+
+
+def require_undo_window(row: Cluster) -> None:
+    """Refuse unless the cluster's deletion can still be undone."""
+    if row.lifecycle != Lifecycle.DELETED:
+        raise NotCancellable("This cluster is not being deleted, so there is nothing to undo.")
+    if row.delete_after is None or row.delete_after <= _now_of(row):
+        raise AlreadyDeleting("The undo window has closed, and the cluster’s data is being deleted.")
+
+
+def validate_undo_deletion(row: Cluster) -> ValidatedChange:
+    require_undo_window(row)
+    lock_organization(row.organization_id)
+    _require_quota_and_name(row)
+    before = _lifecycle_before_deletion(row)
+    fields = {"lifecycle": before.value, "delete_after": None, "start_attempts": 0, "start_after": None}
+    return ValidatedChange(
+        OperationKind.UNDO_DELETION, fields, describe_changes(row, fields), _simulate_lifecycle(row, before)
+    )
+
+
+def _lifecycle_before_deletion(row: Cluster) -> Lifecycle:
+    """Return the lifecycle from before the deletion, so that a suspended cluster comes back suspended."""
+    deletion = Operation.objects.filter(cluster=row, kind=OperationKind.DELETE).latest("created_at")
+    return Lifecycle(deletion.changes["lifecycle"][0])
+
+
+def _simulate_lifecycle(row: Cluster, lifecycle: Lifecycle) -> tuple[StepKind, ...]:
+    return planner.simulate(read.desired_of(row, lifecycle=lifecycle), read.last_observed(row))
+
+
+def describe_changes(row: Cluster, fields: Mapping[str, Any]) -> Changes:
+    """Return JSON-ready [before, after] pairs for the customer-visible fields that change."""
+    pairs = {
+        audit.key_of(row, name): [_to_json_value(getattr(row, name)), _to_json_value(value)]
+        for name, value in fields.items()
+        if name not in _INTERNAL_FIELDS
+    }
+    return {key: pair for key, pair in pairs.items() if pair[0] != pair[1]}
+
+
+def _to_json_value(value: Any) -> Any:
+    if isinstance(value, Model):
+        return str(value.pk)
+    return value.isoformat() if isinstance(value, datetime) else value
+
+
+def _now_of(row: Cluster) -> datetime:
+    """Return the database time that was annotated on the locked row."""
+    return cast(datetime, row.now)  # type: ignore[attr-defined]

@@ -1,0 +1,149 @@
+"""Display labels and formatting."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from console.labels import (
+    LABELS,
+    audited_changes_of,
+    changes_of,
+    condition_rows,
+    format_day_interval,
+    format_duration,
+    format_hour_interval,
+    format_layout,
+    label_for,
+    rollback_title,
+    title_of,
+)
+from provisioning.enums import (
+    STEP_TITLES,
+    BackupReason,
+    BackupState,
+    Condition,
+    ConditionStatus,
+    ConditionType,
+    OperationKind,
+    OperationState,
+    Phase,
+    StepKind,
+    StepState,
+)
+from provisioning.verdicts import PRIORS, Verdict
+from tenants.roles import API_SCOPES, Role
+
+HUES = {"good", "busy", "slow", "bad", "you", "calm"}
+
+
+STATES = [*Phase, *Verdict, *OperationState, *OperationKind, *StepState, *BackupState, *BackupReason, *Role]
+
+
+@pytest.mark.parametrize("value", STATES)
+def test_every_state_has_a_readable_label_and_a_known_hue(value: object) -> None:
+    label = label_for(value)
+    assert label.text[0].isupper()
+    assert "_" not in label.text
+    assert label.hue in HUES
+
+
+def test_a_stored_value_has_the_same_label_as_its_enum_member() -> None:
+    assert label_for("deletion_scheduled") == label_for(Phase.DELETION_SCHEDULED)
+
+
+def test_every_state_has_an_explicit_label() -> None:
+    known = {str(value) for value in STATES if not isinstance(value, StepState)}
+    assert known | API_SCOPES == set(LABELS)
+
+
+@pytest.mark.parametrize("step", list(StepKind))
+def test_every_step_has_a_title_and_an_expected_duration(step: StepKind) -> None:
+    assert STEP_TITLES[step][0].isupper()
+    assert step in PRIORS or step is StepKind.UNDO_WINDOW
+
+
+def test_restore_test_operations_have_their_own_titles() -> None:
+    assert title_of(OperationKind.CREATE, is_drill=True) == "Restore test"
+    assert title_of(OperationKind.DELETE, is_drill=True) == "Clean up restore test"
+    assert title_of(OperationKind.CREATE, is_drill=False) == "Create"
+    assert title_of(OperationKind.RESIZE, is_drill=True) == "Resize"
+
+
+def test_changes_show_the_values_before_and_after() -> None:
+    changes: dict[str, Any] = {
+        "data_epoch": [0, 4],
+        "release": ["1.0.0", "1.0.1"],
+        "name": [None, "orders"],
+        "is_protected": [False, True],
+    }
+    assert changes_of(changes) == [
+        ("Name", "orders"), ("Engine release", "1.0.0 → 1.0.1"), ("Protected", "no → yes"),
+    ]  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (format_hour_interval(0), "Manual only"),
+        (format_hour_interval(1), "Every hour"),
+        (format_hour_interval(5), "Every 5 hours"),
+        (format_hour_interval(24), "Every day"),
+        (format_day_interval(7), "Every week"),
+        (format_day_interval(30), "Every 30 days"),
+        (format_layout(1, 1, 1), "1 node, 1 partition"),
+        (format_layout(1, 3, 1), "1 node, 3 partitions"),
+        (format_layout(3, 3, 3), "3 nodes, 3 partitions, replication factor 3"),
+    ],
+)
+def test_intervals_and_layouts_are_formatted(text: str, expected: str) -> None:
+    assert text == expected
+
+
+def test_an_unknown_value_is_capitalized() -> None:
+    assert label_for("half_full").text == "Half full"
+
+
+@pytest.mark.parametrize(
+    ("seconds", "text"),
+    [
+        (0.42, "0.4 s"),
+        (12.4, "12 s"),
+        (60, "1 min"),
+        (125, "2 min 5 s"),
+        (3600, "1 h"),
+        (3780, "1 h 3 min"),
+        (200_000, "2 days"),
+    ],
+)
+def test_durations_are_short_and_have_units(seconds: float, text: str) -> None:
+    assert format_duration(seconds) == text
+
+
+@pytest.mark.parametrize(
+    ("kind", "status", "hue"),
+    [
+        (ConditionType.AVAILABLE, ConditionStatus.TRUE, "good"),
+        (ConditionType.AVAILABLE, ConditionStatus.FALSE, "calm"),
+        (ConditionType.AVAILABLE, ConditionStatus.UNKNOWN, "slow"),
+        (ConditionType.STALLED, ConditionStatus.TRUE, "bad"),
+        (ConditionType.STALLED, ConditionStatus.FALSE, "calm"),
+    ],
+)
+def test_conditions_become_display_rows(kind: ConditionType, status: ConditionStatus, hue: str) -> None:
+    (row,) = condition_rows([Condition(kind, status, "Reason", "a message")])
+    assert (row.hue, row.detail) == (hue, "a message")
+    assert row.title
+    assert row.value
+
+
+def test_audited_changes_show_no_raw_names() -> None:
+    assert audited_changes_of({"is_protected": [True, False], "scopes": [None, []]}) == [("Protected", "yes → no")]
+    assert audited_changes_of({"scopes": [None, ["clusters:read"]]}) == [("Scopes", "View clusters")]
+
+
+@pytest.mark.parametrize("versions", [["1.9.0", "1.10.0"], ["1.1.0-rc.1", "1.1.0"], ["1.1.0-beta.2", "1.1.0-rc.1"]])
+def test_only_a_change_to_an_earlier_release_is_a_rollback(versions: list[str]) -> None:
+    assert not rollback_title(OperationKind.UPGRADE, {"release": versions})
+    assert rollback_title(OperationKind.UPGRADE, {"release": versions[::-1]})

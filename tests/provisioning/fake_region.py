@@ -1,0 +1,351 @@
+"""An in-memory region with fault injection, for testing the reconciler.
+
+It behaves as the contract suite requires of every backend, without running an engine.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+from uuid import UUID
+
+from provisioning.backends.base import FoundCluster
+from provisioning.backends.former import FormerEngine
+from provisioning.errors import Fenced
+from provisioning.spec import (
+    BackupRef,
+    DesiredCluster,
+    DesiredRelease,
+    Endpoint,
+    ObservedCluster,
+    ObservedNode,
+    ReleaseState,
+    TaskState,
+)
+
+
+@dataclass
+class FakeNode:
+    """One node: a process and its data."""
+
+    running: bool = False
+    stopping: bool = False
+    digest: str = ""
+    release: str = ""
+    healthy: bool = False
+    timeline: int = 0
+    # (release, timeline) of the rollback data.
+    previous: tuple[str, int] | None = None
+
+
+@dataclass
+class FakeCluster:
+    """One engine cluster."""
+
+    nodes: dict[int, FakeNode] = field(default_factory=dict)
+    members: tuple[int, ...] = ()
+    is_balanced: bool = True
+    restored: dict[int, TaskState] = field(default_factory=dict)
+    backups: dict[int, TaskState] = field(default_factory=dict)
+    endpoint: Endpoint | None = None
+    starts: int = 0
+    last_exit: str = ""
+    manifest: Mapping[str, str] = field(default_factory=dict)
+    proxy: bool | None = None
+    damage: str = ""
+
+
+@dataclass
+class FakeRegion:
+    """A backend whose engines are entries in a dictionary.
+
+    Attributes:
+        calls: every call, in order, as `(verb, fencing token)`.
+        faults: verb -> errors to raise before the call takes effect, one per call.
+        faults_after: verb -> errors to raise after the call took effect, as when a response is lost.
+        slow: starts, stops, backups, restores and releases stay in progress until `finish()`.
+        crash_on_start: engines exit right after they start.
+        crashing_release: engines of this release exit right after they start.
+        damaged: the timeline whose data is unreadable. Engines on it report damage and never become healthy.
+        failing: the tasks that fail: "backup", "restore".
+        age_seconds: the age of every observation.
+    """
+
+    clusters: dict[UUID, FakeCluster] = field(default_factory=dict)
+    release: ReleaseState = ReleaseState.ABSENT
+    release_detail: str = ""
+    fencing_tokens: dict[UUID, int] = field(default_factory=dict)
+    calls: list[tuple[str, int]] = field(default_factory=list)
+    faults: dict[str, list[Exception]] = field(default_factory=dict)
+    faults_after: dict[str, list[Exception]] = field(default_factory=dict)
+    slow: bool = False
+    crash_on_start: bool = False
+    crashing_release: str = ""
+    damaged: int | None = None
+    failing: set[str] = field(default_factory=set)
+    age_seconds: float = 0.0
+    jwks: Mapping[str, Any] | None = None
+    region_record: Mapping[str, Any] = field(default_factory=dict)
+    dropped: list[BackupRef] = field(default_factory=list)
+    orphans: list[FoundCluster] = field(default_factory=list)
+    former_engines: dict[UUID, FormerEngine] = field(default_factory=dict)
+
+    @property
+    def former(self) -> FakeFormerEngines:
+        return FakeFormerEngines(self)
+
+    @property
+    def starts(self) -> int:
+        """How often any engine was started."""
+        return sum(cluster.starts for cluster in self.clusters.values())
+
+    def observe(self, desired: DesiredCluster) -> ObservedCluster:
+        self._raise("observe", self.faults)
+        base = ObservedCluster(release=self.release, release_detail=self.release_detail)
+        cluster = self.clusters.get(desired.cluster_id)
+        if cluster is None:
+            data = TaskState.ABSENT if desired.data.timeline else TaskState.DONE
+            return replace(base, data=data)
+        nodes = tuple(self._observe_node(node_id, node, desired) for node_id, node in sorted(cluster.nodes.items()))
+        members = cluster.members if any(node.running for node in nodes) else ()
+        member_nodes = [node for node in nodes if node.node_id in (members or desired.node_ids)]
+        return replace(
+            base,
+            exists=True,
+            nodes=nodes,
+            available=bool(member_nodes) and sum(node.healthy for node in member_nodes) > len(member_nodes) // 2,
+            members=members,
+            is_balanced=cluster.is_balanced,
+            data=self._data_of(cluster, desired),
+            data_detail="The backup cannot be read." if "restore" in self.failing else "",
+            backup=cluster.backups.get(desired.backup.number, TaskState.ABSENT) if desired.backup else TaskState.ABSENT,
+            backup_detail="The store does not answer." if "backup" in self.failing else "",
+            keeps_previous=any(node.previous for node in cluster.nodes.values()),
+            endpoint=cluster.endpoint,
+            age_seconds=self.age_seconds,
+            restarts=cluster.starts,
+            last_exit=cluster.last_exit,
+            damage=cluster.damage
+            if all(node.timeline == desired.data.timeline for node in cluster.nodes.values())
+            else "",
+            proxy=cluster.proxy,
+        )
+
+    @staticmethod
+    def _observe_node(node_id: int, node: FakeNode, desired: DesiredCluster) -> ObservedNode:
+        return ObservedNode(
+            node_id=node_id,
+            running=node.running,
+            stopping=node.stopping,
+            digest=node.digest,
+            release=node.release,
+            responds=node.running and not node.stopping,
+            healthy=node.running and node.healthy,
+            has_desired_data=node.timeline == desired.data.timeline,
+        )
+
+    @staticmethod
+    def _data_of(cluster: FakeCluster, desired: DesiredCluster) -> TaskState:
+        timelines = {node.timeline for node in cluster.nodes.values()}
+        previous_timelines = {node.previous[1] for node in cluster.nodes.values() if node.previous}
+        if desired.data.timeline in timelines | previous_timelines or (not timelines and not desired.data.timeline):
+            return TaskState.DONE
+        return cluster.restored.get(desired.data.timeline, TaskState.ABSENT)
+
+    def prepare(self, release: DesiredRelease) -> None:
+        self._enter("prepare", 0)
+        self.release = ReleaseState.PREPARING if self.slow else ReleaseState.READY
+        self._raise("prepare", self.faults_after)
+
+    def check_move(self, desired: DesiredCluster) -> None:
+        self.prepare(desired.release)
+
+    def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
+        assert not self.former.observe(desired.cluster_id).is_running, "the former engine still has the endpoint"
+        cluster = self._enter_cluster("start", desired.cluster_id, fencing_token)
+        for node_id in nodes:
+            node = cluster.nodes.setdefault(node_id, FakeNode(timeline=desired.data.timeline))
+            if not node.running:
+                self._launch(cluster, node, desired)
+        cluster.endpoint = Endpoint(f"{desired.host_name}:26500")
+        cluster.proxy = None if cluster.proxy is None else True
+        cluster.manifest = desired.manifest
+        cluster.members = cluster.members or tuple(sorted(cluster.nodes))
+        self._raise("start", self.faults_after)
+
+    def _launch(self, cluster: FakeCluster, node: FakeNode, desired: DesiredCluster) -> None:
+        previous = (node.release, node.timeline)
+        current = (desired.release.version, desired.data.timeline)
+        if node.previous == current:
+            node.previous = None
+        elif node.release and previous != current:
+            node.previous = previous
+        crashes = self.crash_on_start or self.crashing_release == desired.release.version
+        node.release, node.timeline = current
+        node.digest, node.running, node.stopping = desired.digest, not crashes, False
+        is_damaged = node.timeline == self.damaged
+        node.healthy = not crashes and not self.slow and not is_damaged
+        cluster.damage = "Files are damaged." if is_damaged else ""
+        cluster.starts += 1
+        cluster.last_exit = "The engine exited right after it started." if crashes else cluster.last_exit
+        cluster.is_balanced = len(cluster.nodes) == 1
+
+    def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
+        cluster = self._enter_cluster("stop", desired.cluster_id, fencing_token)
+        cluster.manifest = desired.manifest
+        cluster.damage = ""
+        for node_id in nodes:
+            node = cluster.nodes[node_id]
+            node.running, node.stopping, node.healthy = self.slow, self.slow, False
+        self._raise("stop", self.faults_after)
+
+    def rescale(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        cluster = self._enter_cluster("rescale", desired.cluster_id, fencing_token)
+        cluster.members = tuple(desired.node_ids)
+        for node in cluster.nodes.values():
+            node.healthy = node.running
+        self._raise("rescale", self.faults_after)
+
+    def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
+        cluster = self._enter_cluster("retire", desired.cluster_id, fencing_token)
+        for node_id in nodes:
+            assert node_id not in cluster.members, "a node was retired while it was still a member"
+            cluster.nodes.pop(node_id, None)
+        self._raise("retire", self.faults_after)
+
+    def rebalance(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        self._enter_cluster("rebalance", desired.cluster_id, fencing_token).is_balanced = True
+        self._raise("rebalance", self.faults_after)
+
+    def back_up(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        cluster = self._enter_cluster("back_up", desired.cluster_id, fencing_token)
+        assert desired.backup is not None
+        final_state = TaskState.FAILED if "backup" in self.failing else TaskState.DONE
+        cluster.backups.setdefault(desired.backup.number, TaskState.RUNNING if self.slow else final_state)
+        self._raise("back_up", self.faults_after)
+
+    def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        cluster = self._enter_cluster("restore", desired.cluster_id, fencing_token)
+        final_state = TaskState.FAILED if "restore" in self.failing else TaskState.DONE
+        cluster.restored[desired.data.timeline] = TaskState.RUNNING if self.slow else final_state
+        self._raise("restore", self.faults_after)
+
+    def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        for node in self._enter_cluster("let_go", desired.cluster_id, fencing_token).nodes.values():
+            node.previous = None
+        self._raise("let_go", self.faults_after)
+
+    def delete(self, cluster_id: UUID, *, fencing_token: int) -> bool:
+        self._fence(cluster_id, fencing_token)
+        self._enter("delete", fencing_token)
+        self.clusters.pop(cluster_id, None)
+        self.former_engines.pop(cluster_id, None)
+        self._raise("delete", self.faults_after)
+        return True
+
+    def list_resources(self, cluster_id: UUID) -> tuple[str, ...]:
+        self._raise("belongings", self.faults)
+        nodes = self.clusters.get(cluster_id, FakeCluster()).nodes
+        return (*(f"Broker {node_id}" for node_id in sorted(nodes)), *self.former.observe(cluster_id).locations)
+
+    def drop_backup(self, backup: BackupRef) -> bool:
+        self._enter("drop_backup", 0)
+        self.dropped.append(backup)
+        return True
+
+    def publish_keys(self, jwks: Mapping[str, Any]) -> None:
+        self._enter("publish_keys", 0)
+        self.jwks = jwks
+
+    def write_region_record(self, record: Mapping[str, Any]) -> None:
+        self.region_record = record
+
+    def read_region_record(self) -> Mapping[str, Any]:
+        self._raise("read_register", self.faults)
+        return self.region_record
+
+    def inventory(self) -> Iterator[FoundCluster]:
+        self._raise("inventory", self.faults)
+        for cluster_id, cluster in self.clusters.items():
+            yield FoundCluster(
+                cluster_id,
+                manifest=cluster.manifest,
+                parts=("an engine",),
+                fencing_token=self.fencing_tokens.get(cluster_id, 0),
+            )
+        yield from self.orphans
+
+    def changes(self, report_age: Callable[[float], None]) -> Iterator[UUID]:
+        report_age(0.0)
+        yield from list(self.clusters)
+
+    def finish(self) -> None:
+        """Complete all tasks in progress."""
+        if self.release is ReleaseState.PREPARING:
+            self.release = ReleaseState.READY
+        for cluster in self.clusters.values():
+            for node in cluster.nodes.values():
+                node.running = node.running and not node.stopping
+                node.stopping, node.healthy = False, node.running
+            for tasks in (cluster.backups, cluster.restored):
+                tasks.update({key: TaskState.DONE for key, state in tasks.items() if state is TaskState.RUNNING})
+
+    def kill(self, cluster_id: UUID, node: int = 0) -> None:
+        """Simulate a node crash."""
+        target = self.clusters[cluster_id].nodes[node]
+        target.running, target.healthy = False, False
+
+    def is_running(self, cluster_id: UUID) -> bool:
+        """Return whether any node of the cluster is running."""
+        return any(node.running for node in self.clusters[cluster_id].nodes.values())
+
+    def verbs(self) -> list[str]:
+        """Return the verbs of all calls, in order."""
+        return [verb for verb, _ in self.calls]
+
+    def _enter_cluster(self, verb: str, cluster_id: UUID, fencing_token: int) -> FakeCluster:
+        self._fence(cluster_id, fencing_token)
+        self._enter(verb, fencing_token)
+        return self.clusters.setdefault(cluster_id, FakeCluster())
+
+    def _enter(self, verb: str, fencing_token: int) -> None:
+        self.calls.append((verb, fencing_token))
+        self._raise(verb, self.faults)
+
+    def _fence(self, cluster_id: UUID, fencing_token: int) -> None:
+        if fencing_token < self.fencing_tokens.get(cluster_id, 0):
+            raise Fenced("A newer reconciliation has taken over.")
+        self.fencing_tokens[cluster_id] = fencing_token
+
+    @staticmethod
+    def _raise(verb: str, planned: dict[str, list[Exception]]) -> None:
+        if planned.get(verb):
+            raise planned[verb].pop(0)
+
+
+@dataclass
+class FakeFormerEngines:
+    """The region's former engines. In a `slow` region, their actions never complete."""
+
+    region: FakeRegion
+
+    def observe(self, cluster_id: UUID) -> FormerEngine:
+        self.region._raise("look", self.region.faults)
+        return self.region.former_engines.get(cluster_id, FormerEngine())
+
+    def stop(self, cluster_id: UUID, *, fencing_token: int) -> bool:
+        return self._change(
+            "stop_former", cluster_id, fencing_token, replace(self.observe(cluster_id), is_running=False)
+        )
+
+    def delete_data(self, cluster_id: UUID, *, fencing_token: int) -> bool:
+        return self._change("delete_former", cluster_id, fencing_token, FormerEngine())
+
+    def _change(self, verb: str, cluster_id: UUID, fencing_token: int, after: FormerEngine) -> bool:
+        self.region._fence(cluster_id, fencing_token)
+        self.region._enter(verb, fencing_token)
+        if not self.region.slow:
+            self.region.former_engines[cluster_id] = after
+        self.region._raise(verb, self.region.faults_after)
+        return self.observe(cluster_id) == after

@@ -1,0 +1,109 @@
+"""Destroying a testbed stops all its processes and leaves the host unchanged.
+
+These tests already run inside a testbed, so the testbeds that they create are nested.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import sys
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import pytest
+
+from testbed.bed import Bed
+from tests.kubernetes import eventually
+from tests.testbed.machines import groups, machine
+
+pytestmark = [pytest.mark.kubernetes]
+
+
+def command(home: Path, *arguments: str) -> list[str]:
+    return [sys.executable, "-m", "testbed", "--home", str(home), *arguments]
+
+
+def run_testbed(home: Path, *arguments: str) -> str:
+    """Run `python -m testbed` and return its output."""
+    return subprocess.run(command(home, *arguments), check=True, capture_output=True, text=True).stdout
+
+
+def list_processes(home: Path) -> tuple[str, list[tuple[str, str]]]:
+    """Return the record of the testbed's init process, and its components with their PIDs."""
+    status = run_testbed(home, "status")
+    return Bed(home).init_file.read_text(), re.findall(r"^  (\S+) +process +(\d+)", status, re.MULTILINE)
+
+
+def diff_lines(lines: list[str], others: list[str]) -> list[str]:
+    """Return the lines that occur more often in one list than in the other."""
+    more, less = Counter(lines), Counter(others)
+    return sorted([*(more - less), *(less - more)])
+
+
+@pytest.fixture
+def home() -> Iterator[Path]:
+    """A short path for a testbed with a node. Socket paths are limited to 107 characters, and a pod's are deep."""
+    with TemporaryDirectory(prefix="bed-") as folder:
+        yield Path(folder, "bed")
+
+
+@pytest.mark.parametrize(
+    ("tier", "is_killed"), [("all", False), ("node", True), pytest.param("control", True, marks=pytest.mark.chaos)]
+)
+def test_a_testbed_leaves_nothing_behind(home: Path, tier: str, is_killed: bool) -> None:
+    group = Bed(home).control_group
+    with machine() as host:
+        processes, network, state = host.processes(), host.network(), host.state()
+        try:
+            host.run(*command(home, "up", tier))
+            assert "kube-apiserver" in host.run(*command(home, "status"))
+            assert len(host.processes()) > len(processes)
+            assert bool(groups(group))
+            # The host is also unchanged while the testbed runs.
+            assert diff_lines(host.network(), network) == []
+            assert diff_lines(host.state(), state) == []
+            if is_killed:
+                host.run("kill", "-KILL", str(json.loads(Bed(home).init_file.read_text())["pid"]))
+                assert eventually(lambda: host.processes() == processes), "only files are left to remove"
+        finally:
+            host.run(*command(home, "down"))
+        assert host.processes() == processes
+        assert diff_lines(host.network(), network) == []
+        assert diff_lines(host.state(), state) == []
+        assert not groups(group)
+        assert not home.exists()
+        # `down` is idempotent.
+        host.run(*command(home, "down"))
+
+
+def test_a_second_control_plane_runs_beside_the_first(tmp_path: Path) -> None:
+    home = tmp_path / "bed"
+    try:
+        run_testbed(home, "up", "control")
+        first = list_processes(home)
+        assert "kube-apiserver" in dict(first[1])
+        # `up` is idempotent.
+        run_testbed(home, "up", "control")
+        assert list_processes(home) == first
+        run_testbed(home, "up", "simulated", "--name", "second", "--nodes", "1")
+        output = run_testbed(home, "run", "--name", "second", "--", "kubectl", "get", "nodes", "-o", "name")
+        assert "node/simulated-0" in output
+        run_testbed(home, "down", "--name", "second")
+        status = run_testbed(home, "status")
+        assert "'default'" in status
+        assert "'second'" not in status
+    finally:
+        run_testbed(home, "down")
+
+
+def test_folder_without_the_marker_is_not_deleted(tmp_path: Path) -> None:
+    (tmp_path / "precious").touch()
+    argv = [sys.executable, "-m", "testbed", "--home", str(tmp_path), "down"]
+    result = subprocess.run(argv, check=False, capture_output=True, text=True)
+    assert result.returncode == 1
+    assert "Refusing to delete" in result.stderr
+    assert (tmp_path / "precious").exists()
