@@ -184,7 +184,7 @@ def _paused_clusters() -> Iterator[Metric]:
         .values("pause_reason")
         .annotate(count=Count("pk"))
     )
-    counts = {row["hold"]: row["count"] for row in rows}
+    counts = {row["pause_reason"]: row["count"] for row in rows}
     for reason in PauseReason:
         if reason is not PauseReason.NONE:
             family.add_metric([reason.value], counts.get(reason.value, 0))

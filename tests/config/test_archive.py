@@ -135,10 +135,10 @@ def test_memory_does_not_grow_with_the_dump(tmp_path: Path) -> None:
     script = (
         "import resource\n"
         "from pathlib import Path\n"
-        "from tests.config.test_archive import write, read, exhaust, ME, archive\n"
+        "from tests.config.test_archive import write, read, exhaust, KEY, archive\n"
         "def peak(): return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1024\n"
         "before = peak()\n"
-        "block = bytes(archive.PIECE_BYTES)\n"
+        "block = bytes(archive.CHUNK_BYTES)\n"
         f"write(Path({str(tmp_path / 'large.age')!r}), (block for _ in range(75)))\n"
         "print(peak() - before)\n"
     )

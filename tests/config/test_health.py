@@ -199,7 +199,7 @@ def test_recent_backup_of_one_cluster_does_not_hide_overdue_clusters(
         ({"every_hours": 0, "created_hours_ago": 100}, 0),  # no schedule
         ({"every_hours": 24, "created_hours_ago": 1}, 0),  # the first backup is not overdue yet
         ({"every_hours": 24, "created_hours_ago": 100}, 1),
-        ({"every_hours": 24, "created_hours_ago": 100, "hold": "set_back"}, 1),  # paused, so not backed up
+        ({"every_hours": 24, "created_hours_ago": 100, "pause_reason": "set_back"}, 1),  # paused: no backups
         ({"every_hours": 24, "created_hours_ago": 100, "lifecycle": "suspended"}, 0),  # its data does not change
         ({"every_hours": 24, "created_hours_ago": 100, "deleted_at": Now()}, 0),
     ],

@@ -825,11 +825,11 @@ import time
 from django.db import connection
 from config import restore
 from config.database_server import database_server
-with database_server() as server, server.database_beside():
-    with restore._use_database(server.beside), connection.cursor() as cursor:
+with database_server() as server, server.new_database():
+    with restore._use_database(server.new_name), connection.cursor() as cursor:
         cursor.execute("CREATE TABLE much AS SELECT generate_series(1, 300000) AS n")
     cleaning = "SELECT 1 FROM pg_stat_activity WHERE datname = %s AND usename IS NULL"
-    while not server.connection.execute(cleaning, [server.beside]).fetchone():
+    while not server.connection.execute(cleaning, [server.new_name]).fetchone():
         time.sleep(0.02)
 print("gone")
 """
@@ -852,7 +852,7 @@ INTERRUPTED = """
 import django; django.setup()
 from contextlib import suppress
 from config.database_server import database_server
-with suppress(KeyboardInterrupt), database_server() as server, server.database_beside():
+with suppress(KeyboardInterrupt), database_server() as server, server.new_database():
     server.connection.pgconn.{call}
     raise KeyboardInterrupt
 print("gone")
@@ -877,8 +877,8 @@ def test_error_in_after_restore_aborts_the_restore(
         "import django; django.setup()\n"
         "from pathlib import Path\n"
         "from config import restore\n"
-        "from config.archive import Refusal\n"
-        "def reject(connection, manifest): raise Refusal('Rejected.')\n"
+        "from config.archive import InstallationBackupError\n"
+        "def reject(connection, manifest): raise InstallationBackupError('Rejected.')\n"
         "restore.after_restore = reject\n"
         f"restore.restore(Path({str(saved)!r}), Path({str(installation.identity)!r}))\n"
     )

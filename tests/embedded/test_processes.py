@@ -48,9 +48,9 @@ def test_an_interrupted_run_leaves_no_process(tmp_path: Path, number: signal.Sig
     # A background test run ignores SIGINT, and the child would inherit that.
     program = (
         "import signal\n"
-        "from embedded.processes import interruptible, run\n"
+        "from embedded.processes import install_interrupt_handlers, run\n"
         "signal.signal(signal.SIGINT, signal.default_int_handler)\n"
-        "interruptible()\n"
+        "install_interrupt_handlers()\n"
         "run(['sh', '-c', 'sleep 61 & echo $! > child; wait'], purpose='Waiting')\n"
     )
     env = {**os.environ, "PYTHONPATH": str(CHECKOUT)}
