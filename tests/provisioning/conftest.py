@@ -141,7 +141,7 @@ def cluster_request(**overrides: Any) -> ClusterRequest:
         "name": "orders",
         "stage": "dev",
         "region": "pretend",
-        "plan_type": "small",
+        "size": "small",
         "channel": "stable",
         "release": "",
         **overrides,

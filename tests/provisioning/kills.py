@@ -69,9 +69,9 @@ class Owner(Protocol):
 
 
 def from_healthy(
-    service: Callable[..., Operation], size: str = "small", **arguments: Any
+    service: Callable[..., Operation], initial_size: str = "small", **arguments: Any
 ) -> Callable[[Owner], Operation]:
-    return lambda owner: owner.request_change(service, owner.healthy(plan_type=size), **arguments)
+    return lambda owner: owner.request_change(service, owner.healthy(size=initial_size), **arguments)
 
 
 def request_resume(owner: Owner) -> Operation:
@@ -87,12 +87,12 @@ def deletion_after_window(owner: Owner) -> Operation:
 
 
 def request_scale_down(owner: Owner) -> Operation:
-    return owner.request_change(services.resize_cluster, owner.healthy(plan_type="resilient-4"), plan_type="resilient")
+    return owner.request_change(services.resize_cluster, owner.healthy(size="resilient-4"), size="resilient")
 
 
 def restore_scenario(size: str) -> Callable[[Owner], Operation]:
     def start(owner: Owner) -> Operation:
-        backup = owner.create_backup(plan_type=size)
+        backup = owner.create_backup(size=size)
         return owner.request_change(services.restore_backup, backup.cluster, backup_id=backup.pk)
 
     return start
@@ -115,10 +115,10 @@ def region_state_of(region: SharedRegion, cluster_id: UUID) -> dict[str, Any]:
         return former
     kept = {field.name: getattr(cluster, field.name) for field in fields(cluster) if field.name not in _HISTORY}
     nodes = {node_id: (node.running, node.release, node.previous) for node_id, node in cluster.nodes.items()}
-    return {**kept, **former, "brokers": nodes, "endpoint": bool(cluster.endpoint), "restored": len(cluster.restored)}
+    return {**kept, **former, "nodes": nodes, "endpoint": bool(cluster.endpoint), "restored": len(cluster.restored)}
 
 
-_HISTORY = ("starts", "last_exit", "backups", "card")
+_HISTORY = ("starts", "last_exit", "backups", "manifest")
 
 
 NO_RESULT = services.ReconcileResult(None, None)

@@ -64,18 +64,18 @@ class Worker(NamedTuple):
     """A worker's local state. `is_current` means that no change was accepted since its claim."""
 
     stage: Stage = Stage.IDLE
-    epoch: int = 0
-    turn: int = 0
-    wish: Desired = Desired.RUNNING
+    token: int = 0
+    claim: int = 0
+    desired: Desired = Desired.RUNNING
     is_current: bool = False
     saw_engine: bool = False
     was_refused: bool = False
-    has_begun: bool = False
+    has_acted: bool = False
 
     @property
     def saw_desired_state(self) -> bool:
-        """Whether its observation matches the desired state. For a deleted cluster, it then closes the row."""
-        return self.saw_engine == (self.wish is Desired.RUNNING)
+        """Whether its observation matches the desired state. For a deleted cluster, it then soft-deletes the row."""
+        return self.saw_engine == (self.desired is Desired.RUNNING)
 
 
 class State(NamedTuple):
@@ -83,19 +83,19 @@ class State(NamedTuple):
 
     due: Due = Due.NOW
     lease: Lease = Lease.FREE
-    epoch: int = 1
-    wish: Desired = Desired.RUNNING
-    is_closed: bool = False
+    token: int = 1
+    desired: Desired = Desired.RUNNING
+    is_deleted: bool = False
     is_done: bool = False
     engines: int = 0
     fence: int = 0
     messages: int = 0
-    is_ringing: bool = False
-    is_unseen_change: bool = False
+    is_pending: bool = False
+    has_watch_event: bool = False
     workers: tuple[Worker, ...] = (Worker(), Worker())
-    wishes_left: int = 1
-    deaths_left: int = 1
-    turns: int = 0
+    changes_left: int = 1
+    crashes_left: int = 1
+    claims: int = 0
     acted: int = 0
     recorded: int = 0
     broken: str = ""
@@ -108,15 +108,15 @@ class State(NamedTuple):
     @property
     def is_claimable(self) -> bool:
         """The claim's condition."""
-        return self.is_due and self.lease is not Lease.HELD and not self.is_closed
+        return self.is_due and self.lease is not Lease.HELD and not self.is_deleted
 
     @property
     def has_converged(self) -> bool:
         """Whether the engine is as desired, the operation is completed, and the watch has no event pending."""
-        is_as_desired = self.engines == int(self.wish is Desired.RUNNING) and self.is_closed == (
-            self.wish is Desired.DELETED
+        is_as_desired = self.engines == int(self.desired is Desired.RUNNING) and self.is_deleted == (
+            self.desired is Desired.DELETED
         )
-        return self.is_done and is_as_desired and not self.is_unseen_change
+        return self.is_done and is_as_desired and not self.has_watch_event
 
 
 @dataclass(frozen=True)
@@ -126,14 +126,14 @@ class Rules:
     has_broker: bool = False
     has_fence: bool = True
     checks_fence_under_lock: bool = True
-    looks_for_engine_under_lock: bool = True
-    claim_raises_epoch: bool = True
-    claim_comes_back: bool = True
-    record_checks_epoch: bool = True
-    record_keeps_wake_ups: bool = True
-    record_keeps_what_is_due: bool = True
-    bell_falls_before_look: bool = True
-    closing_raises_fence: bool = True
+    checks_engine_under_lock: bool = True
+    claim_raises_token: bool = True
+    claim_sets_due_time: bool = True
+    record_checks_token: bool = True
+    record_keeps_enqueue: bool = True
+    record_keeps_overdue: bool = True
+    clears_flag_before_poll: bool = True
+    deletion_raises_fence: bool = True
 
 
 class Step(NamedTuple):
@@ -163,30 +163,30 @@ def steps(state: State, rules: Rules) -> Iterator[Step]:
 
 
 def _environment_steps(state: State, rules: Rules) -> Iterator[Step]:
-    if state.wishes_left and not state.is_closed:
-        for wish in Desired:
-            if wish is not state.wish:
-                yield Step("person", True, _accept(state, wish, rules))
-    if state.deaths_left and state.engines:
-        crashed = state._replace(engines=state.engines - 1, deaths_left=state.deaths_left - 1, is_unseen_change=True)
+    if state.changes_left and not state.is_deleted:
+        for desired in Desired:
+            if desired is not state.desired:
+                yield Step("person", True, _accept(state, desired, rules))
+    if state.crashes_left and state.engines:
+        crashed = state._replace(engines=state.engines - 1, crashes_left=state.crashes_left - 1, has_watch_event=True)
         yield Step("engine", True, crashed)
-    if state.is_unseen_change:
-        yield Step("watch", False, _enqueue(state._replace(is_unseen_change=False), rules))
+    if state.has_watch_event:
+        yield Step("watch", False, _enqueue(state._replace(has_watch_event=False), rules))
     if state.due is Due.LATER:
         yield Step("time", False, state._replace(due=Due.NOW))
     if state.lease is Lease.HELD:
-        is_stalled = any(w.stage > Stage.POLLING and w.epoch == state.epoch for w in state.workers)
+        is_stalled = any(w.stage > Stage.POLLING and w.token == state.token for w in state.workers)
         yield Step("time", is_stalled, state._replace(lease=Lease.EXPIRED))
 
 
-def _accept(state: State, wish: Desired, rules: Rules) -> State:
+def _accept(state: State, desired: Desired, rules: Rules) -> State:
     workers = tuple(worker._replace(is_current=False) for worker in state.workers)
     changed = state._replace(
-        wish=wish,
+        desired=desired,
         is_done=False,
-        wishes_left=state.wishes_left - 1,
+        changes_left=state.changes_left - 1,
         due=Due.NOW,
-        epoch=state.epoch + 1,
+        token=state.token + 1,
         lease=Lease.FREE,
         workers=workers,
     )
@@ -195,7 +195,7 @@ def _accept(state: State, wish: Desired, rules: Rules) -> State:
 
 def _enqueue(state: State, rules: Rules) -> State:
     """Set the due time to now, unless it is earlier. The end of an expired lease is earlier."""
-    if state.is_closed:
+    if state.is_deleted:
         return state
     return _notify(state if state.is_due else state._replace(due=Due.NOW), rules)
 
@@ -204,9 +204,9 @@ def _enqueue(state: State, rules: Rules) -> State:
 
 
 def _notify(state: State, rules: Rules) -> State:
-    if state.is_ringing or not rules.has_broker:
+    if state.is_pending or not rules.has_broker:
         return state
-    return state._replace(is_ringing=True, messages=min(MAX_MESSAGES, state.messages + 1))
+    return state._replace(is_pending=True, messages=min(MAX_MESSAGES, state.messages + 1))
 
 
 def _message_steps(state: State) -> Iterator[Step]:
@@ -214,8 +214,8 @@ def _message_steps(state: State) -> Iterator[Step]:
         yield Step("broker", True, state._replace(messages=state.messages - 1))
         if state.messages < MAX_MESSAGES:
             yield Step("broker", True, state._replace(messages=state.messages + 1))
-    if state.is_ringing:
-        yield Step("flag", True, state._replace(is_ringing=False))  # the flag may expire at any time
+    if state.is_pending:
+        yield Step("flag", True, state._replace(is_pending=False))  # the flag may expire at any time
 
 
 # --- Workers ---
@@ -232,8 +232,8 @@ def _worker_steps(state: State, index: int, worker: Worker, rules: Rules) -> Ite
                 )
                 return
             if state.messages:
-                flag = state.is_ringing and not rules.bell_falls_before_look
-                received = state._replace(messages=state.messages - 1, is_ringing=flag)
+                flag = state.is_pending and not rules.clears_flag_before_poll
+                received = state._replace(messages=state.messages - 1, is_pending=flag)
                 yield actor, _with_worker(received, index, Worker(Stage.POLLING))
             if state.is_claimable:
                 yield "clock", _with_worker(state, index, Worker(Stage.POLLING))
@@ -249,79 +249,77 @@ def _worker_steps(state: State, index: int, worker: Worker, rules: Rules) -> Ite
         case Stage.ACTED:
             yield actor, _record(state, index, worker, rules)
         case Stage.LEAVING:
-            yield actor, _with_worker(state._replace(is_ringing=False), index, Worker())
+            yield actor, _with_worker(state._replace(is_pending=False), index, Worker())
 
 
 def _claim(state: State, index: int, rules: Rules) -> State:
     if not state.is_claimable:
-        return _with_worker(state, index, Worker(Stage.IDLE if rules.bell_falls_before_look else Stage.LEAVING))
-    epoch = state.epoch + 1 if rules.claim_raises_epoch else state.epoch
+        return _with_worker(state, index, Worker(Stage.IDLE if rules.clears_flag_before_poll else Stage.LEAVING))
+    token = state.token + 1 if rules.claim_raises_token else state.token
     claimed = state._replace(
-        epoch=epoch,
+        token=token,
         lease=Lease.HELD,
-        due=Due.LEASE_END if rules.claim_comes_back else Due.NEVER,
-        turns=state.turns + 1,
+        due=Due.LEASE_END if rules.claim_sets_due_time else Due.NEVER,
+        claims=state.claims + 1,
     )
-    worker = Worker(Stage.CLAIMED, epoch, claimed.turns, state.wish, is_current=True)
+    worker = Worker(Stage.CLAIMED, token, claimed.claims, state.desired, is_current=True)
     return _with_worker(claimed, index, worker)
 
 
 def _plan(state: State, index: int, worker: Worker, rules: Rules) -> State:
     """Plan from the observation, then act. Acting is atomic unless the fence is checked outside the lock."""
-    if worker.saw_desired_state and not (worker.wish is Desired.DELETED and rules.closing_raises_fence):
+    if worker.saw_desired_state and not (worker.desired is Desired.DELETED and rules.deletion_raises_fence):
         return _with_worker(state, index, worker._replace(stage=Stage.ACTED))
     if not rules.has_fence or rules.checks_fence_under_lock:
         return _act(state, index, worker, rules)
-    if worker.epoch < state.fence:
+    if worker.token < state.fence:
         return _with_worker(state, index, worker._replace(stage=Stage.ACTED, was_refused=True))
-    return _with_worker(state._replace(fence=worker.epoch), index, worker._replace(stage=Stage.CHECKED))
+    return _with_worker(state._replace(fence=worker.token), index, worker._replace(stage=Stage.CHECKED))
 
 
 def _act(state: State, index: int, worker: Worker, rules: Rules) -> State:
     if rules.has_fence and rules.checks_fence_under_lock:
-        if worker.epoch < state.fence:
+        if worker.token < state.fence:
             return _with_worker(state, index, worker._replace(stage=Stage.ACTED, was_refused=True))
-        state = state._replace(fence=worker.epoch)
-    if worker.turn < state.acted:
+        state = state._replace(fence=worker.token)
+    if worker.claim < state.acted:
         state = state._replace(broken="an older claim acted after a newer one")
     engines = state.engines
-    if worker.wish is not Desired.RUNNING:
+    if worker.desired is not Desired.RUNNING:
         engines = 0
-    elif not engines or not rules.looks_for_engine_under_lock:
+    elif not engines or not rules.checks_engine_under_lock:
         engines += 1
     if engines > 1:
         state = state._replace(broken="two engines")
-    if engines and state.is_closed:
+    if engines and state.is_deleted:
         state = state._replace(broken="an engine of a cluster that is gone")
     acted = state._replace(
         engines=engines,
-        acted=max(worker.turn, state.acted),
+        acted=max(worker.claim, state.acted),
         # A running watch sees every change, whatever caused it.
-        is_unseen_change=state.is_unseen_change or engines != state.engines,
+        has_watch_event=state.has_watch_event or engines != state.engines,
     )
-    return _with_worker(acted, index, worker._replace(stage=Stage.ACTED, has_begun=not worker.saw_desired_state))
+    return _with_worker(acted, index, worker._replace(stage=Stage.ACTED, has_acted=not worker.saw_desired_state))
 
 
 def _record(state: State, index: int, worker: Worker, rules: Rules) -> State:
     """Release the lease and poll again. A worker continues until nothing is due."""
     polling = Worker(Stage.POLLING)
-    if rules.record_checks_epoch and worker.epoch != state.epoch:
+    if rules.record_checks_token and worker.token != state.token:
         return _with_worker(state, index, polling)
-    if worker.turn < state.recorded or worker.epoch != state.epoch:
+    if worker.claim < state.recorded or worker.token != state.token:
         state = state._replace(broken="a result of an older claim was recorded")
-    is_finished = not worker.has_begun and not worker.was_refused
+    is_finished = not worker.has_acted and not worker.was_refused
     # Once the lease has expired, the row is already due, so enqueuing leaves no trace.
-    is_enqueued = rules.record_keeps_wake_ups and (
-        state.is_due if rules.record_keeps_what_is_due else state.due is Due.NOW
-    )
-    is_closed = is_finished and worker.wish is Desired.DELETED
+    is_enqueued = rules.record_keeps_enqueue and (state.is_due if rules.record_keeps_overdue else state.due is Due.NOW)
+    is_deleted = is_finished and worker.desired is Desired.DELETED
     recorded = state._replace(
-        due=Due.NEVER if is_closed else Due.NOW if is_enqueued else Due.NEVER if is_finished else Due.LATER,
+        due=Due.NEVER if is_deleted else Due.NOW if is_enqueued else Due.NEVER if is_finished else Due.LATER,
         lease=Lease.FREE,
-        is_closed=state.is_closed or is_closed,
+        is_deleted=state.is_deleted or is_deleted,
         is_done=state.is_done or (is_finished and worker.is_current),
-        is_unseen_change=state.is_unseen_change and not is_closed,
-        recorded=max(worker.turn, state.recorded),
+        has_watch_event=state.has_watch_event and not is_deleted,
+        recorded=max(worker.claim, state.recorded),
     )
     return _with_worker(recorded, index, polling)
 
@@ -333,21 +331,21 @@ def _with_worker(state: State, index: int, worker: Worker) -> State:
 
 def _canonical(state: State, workers: tuple[Worker, ...]) -> State:
     """Sort the workers and minimize the numbers, because neither order nor magnitude matters."""
-    return state._replace(**_renumbered(workers, state.epoch, state.fence, state.turns, state.acted, state.recorded))
+    return state._replace(**_renumbered(workers, state.token, state.fence, state.claims, state.acted, state.recorded))
 
 
 @cache  # millions of steps share few distinct arguments
-def _renumbered(workers: tuple[Worker, ...], epoch: int, fence: int, turns: int, acted: int, recorded: int) -> dict:
-    epoch_rank = sorted({0, epoch, fence, *(worker.epoch for worker in workers)}).index
-    turn_rank = sorted({0, turns, acted, recorded, *(worker.turn for worker in workers)}).index
-    ranked = (worker._replace(epoch=epoch_rank(worker.epoch), turn=turn_rank(worker.turn)) for worker in workers)
+def _renumbered(workers: tuple[Worker, ...], token: int, fence: int, claims: int, acted: int, recorded: int) -> dict:
+    token_rank = sorted({0, token, fence, *(worker.token for worker in workers)}).index
+    claim_rank = sorted({0, claims, acted, recorded, *(worker.claim for worker in workers)}).index
+    ranked = (worker._replace(token=token_rank(worker.token), claim=claim_rank(worker.claim)) for worker in workers)
     return {
         "workers": tuple(sorted(ranked)),
-        "epoch": epoch_rank(epoch),
-        "fence": epoch_rank(fence),
-        "turns": turn_rank(turns),
-        "acted": turn_rank(acted),
-        "recorded": turn_rank(recorded),
+        "token": token_rank(token),
+        "fence": token_rank(fence),
+        "claims": claim_rank(claims),
+        "acted": claim_rank(acted),
+        "recorded": claim_rank(recorded),
     }
 
 

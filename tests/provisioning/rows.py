@@ -41,7 +41,7 @@ def make_healthy(cluster: Cluster) -> Cluster:
 
 
 def put_on_former_engine(cluster: Cluster, /, **fields: Any) -> Cluster:
-    """Turn a cluster into one that an earlier Flowplane release created."""
+    """Convert a cluster into one that an earlier Flowplane release created."""
     release, _ = Release.objects.get_or_create(version="8.5.8", licence="zeebe-community-1.1", is_offered=False)
     Cluster.objects.filter(pk=cluster.pk).update(release=release, **fields)
     cluster.refresh_from_db()
@@ -56,7 +56,7 @@ def make_backup(cluster: Cluster, /, **overrides: Any) -> Backup:
         "reason": BackupReason.MANUAL.value,
         "state": BackupState.COMPLETED.value,
         "release_id": cluster.release_id,
-        "brokers": cluster.size.nodes,
+        "nodes": cluster.size.nodes,
         "partitions": cluster.partitions,
         "replication_factor": cluster.size.replication_factor,
         "finished_at": Now(),

@@ -109,7 +109,7 @@ class SharedRegion:
             with self.opened() as region:
                 return getattr(region.former, verb)(*arguments, **kwargs)
 
-        return SimpleNamespace(**{verb: partial(call, verb) for verb in ("look", "stop", "delete_data")})
+        return SimpleNamespace(**{verb: partial(call, verb) for verb in ("observe", "stop", "delete_data")})
 
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
         time.sleep(self.plan.slow_seconds)

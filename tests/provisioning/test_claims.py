@@ -166,7 +166,7 @@ def test_releasing_a_lease_writes_only_changed_columns(cluster: Cluster) -> None
     assert len(queries) == 1
     row = Cluster.objects.get(pk=cluster.pk)
     assert (row.failures, row.endpoint_rest, row.lease_expires_at) == (3, "as it was", None)
-    assert not Cluster.objects.release_lease(claimed.__class__(pk=claimed.pk, lease_epoch=0), due_in_seconds=5)
+    assert not Cluster.objects.release_lease(claimed.__class__(pk=claimed.pk, fencing_token=0), due_in_seconds=5)
 
 
 def test_processing_continues_until_nothing_is_due(acorn: Organization, birch: Organization) -> None:

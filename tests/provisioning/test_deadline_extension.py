@@ -40,7 +40,7 @@ def rolling_out(alice: Person, region: FakeRegion) -> Cluster:
 def has_minutes_left(cluster: Cluster, minutes: int) -> bool:
     """Return whether the time until the rollout deadline rounds up to `minutes`."""
     latest = Now() + timedelta(minutes=minutes)
-    bounds = {"trial_ends_at__gt": latest - timedelta(minutes=1), "trial_ends_at__lte": latest}
+    bounds = {"rollout_deadline__gt": latest - timedelta(minutes=1), "rollout_deadline__lte": latest}
     return Cluster.objects.filter(pk=cluster.pk, **bounds).exists()
 
 
@@ -52,7 +52,7 @@ def test_maintenance_extends_the_rollout_deadline(rolling_out: Cluster) -> None:
 
 
 def test_an_outage_extends_the_rollout_deadline_once(rolling_out: Cluster) -> None:
-    update_region(silent_since=Now() - timedelta(hours=1), silence="No answer.")
+    update_region(unreachable_since=Now() - timedelta(hours=1), unreachable_reason="No response.")
     snapshot = Region.objects.get(pk="pretend")
     regions.record_reachable(snapshot)
     regions.record_reachable(snapshot)
@@ -61,7 +61,7 @@ def test_an_outage_extends_the_rollout_deadline_once(rolling_out: Cluster) -> No
 
 def test_a_rollout_started_during_an_outage_is_extended_only_by_its_elapsed_time(rolling_out: Cluster) -> None:
     Cluster.objects.filter(pk=rolling_out.pk).update(rollout_deadline=Now() + ROLLOUT_TIMEOUT - timedelta(minutes=10))
-    update_region(silent_since=Now() - timedelta(days=2), silence="No answer.")
+    update_region(unreachable_since=Now() - timedelta(days=2), unreachable_reason="No response.")
     regions.record_reachable(Region.objects.get(pk="pretend"))
     assert has_minutes_left(rolling_out, 15)
 
@@ -72,7 +72,7 @@ def test_the_overlap_of_an_outage_and_maintenance_counts_once(
     rolling_out: Cluster, outage: int, maintenance: int, *, responds_first: bool
 ) -> None:
     update_region(
-        silent_since=Now() - timedelta(minutes=outage), maintenance_since=Now() - timedelta(minutes=maintenance)
+        unreachable_since=Now() - timedelta(minutes=outage), maintenance_since=Now() - timedelta(minutes=maintenance)
     )
     if responds_first:
         regions.record_reachable(Region.objects.get(pk="pretend"))

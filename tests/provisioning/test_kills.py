@@ -133,14 +133,14 @@ def from_former(service: Callable[..., Operation], *, is_stopped: bool = False) 
 
 SCENARIOS = [
     Scenario("create", lambda harness: harness.create()),
-    Scenario("create three nodes", lambda harness: harness.create(plan_type="resilient")),
+    Scenario("create three nodes", lambda harness: harness.create(size="resilient")),
     Scenario("suspend", from_healthy(services.suspend_cluster)),
     Scenario("resume", request_resume),
     Scenario("revoke access", from_healthy(services.revoke_access)),
     Scenario("revoke access node by node", from_healthy(services.revoke_access, "resilient")),
-    Scenario("add a node", from_healthy(services.resize_cluster, "resilient", plan_type="resilient-4")),
+    Scenario("add a node", from_healthy(services.resize_cluster, "resilient", size="resilient-4")),
     Scenario("remove a node", request_scale_down),
-    Scenario("more memory", from_healthy(services.resize_cluster, plan_type="small-plus")),
+    Scenario("more memory", from_healthy(services.resize_cluster, size="small-plus")),
     Scenario("upgrade", from_healthy(services.upgrade_cluster, release="1.0.1")),
     Scenario("upgrade three nodes", from_healthy(services.upgrade_cluster, "resilient", release="1.0.1")),
     Scenario("rolled-back upgrade", request_failing_upgrade),
@@ -379,4 +379,4 @@ def assert_rolled_back(harness: Harness, cluster: Cluster) -> None:
         assert (state, cluster.deleted_at is not None) == ({}, True)
         return
     assert (cluster.release_id, cluster.previous_release_id) == ("1.0.0", None)
-    assert set(state["brokers"].values()) == {(True, "1.0.0", None)}
+    assert set(state["nodes"].values()) == {(True, "1.0.0", None)}

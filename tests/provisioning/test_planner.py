@@ -142,8 +142,8 @@ def test_a_healthy_engine_is_left_alone_when_its_release_folder_is_gone() -> Non
     [
         (replace(NOTHING, release=ReleaseState.READY), StartEngine(NODES)),
         (observed_cluster(), None),
-        (observed_cluster(entrance=True), None),
-        (observed_cluster(entrance=False), StartEngine(())),
+        (observed_cluster(proxy=True), None),
+        (observed_cluster(proxy=False), StartEngine(())),
         (observed_cluster(up(0), down(1), up(2)), StartEngine((1,))),
         (observed_cluster(up(0), up(1, healthy=False), up(2)), Wait(StepKind.AWAIT_HEALTHY)),
         (observed_cluster(available=False), Wait(StepKind.AWAIT_HEALTHY)),
@@ -248,13 +248,13 @@ LATER = of_three(release=ROLLING)
 @pytest.mark.parametrize(
     ("target", "observed"),
     [
-        (LATER, observed_cluster(entrance=False, release=ReleaseState.PREPARING)),
-        (LATER, observed_cluster(entrance=False)),
-        (of_three(release=NEXT), observed_cluster(entrance=False)),
-        (of_three(), observed_cluster(up(0), down(1), up(2), entrance=False)),
-        (of_three(), observed_cluster(up(0), down(1), up(2), entrance=False, release=ReleaseState.ABSENT)),
-        (of_three(), observed_cluster(up(0), up(1), up(2, stopping=True), entrance=False)),
-        (of_three(data=DesiredData(5, BACKUP)), observed_cluster(entrance=False, data=TaskState.RUNNING)),
+        (LATER, observed_cluster(proxy=False, release=ReleaseState.PREPARING)),
+        (LATER, observed_cluster(proxy=False)),
+        (of_three(release=NEXT), observed_cluster(proxy=False)),
+        (of_three(), observed_cluster(up(0), down(1), up(2), proxy=False)),
+        (of_three(), observed_cluster(up(0), down(1), up(2), proxy=False, release=ReleaseState.ABSENT)),
+        (of_three(), observed_cluster(up(0), up(1), up(2, stopping=True), proxy=False)),
+        (of_three(data=DesiredData(5, BACKUP)), observed_cluster(proxy=False, data=TaskState.RUNNING)),
     ],
 )
 def test_a_missing_proxy_is_restarted_before_any_other_action(
@@ -265,7 +265,7 @@ def test_a_missing_proxy_is_restarted_before_any_other_action(
 
 
 def test_the_proxy_is_not_started_while_all_nodes_are_stopping() -> None:
-    stopping = observed_cluster(*(up(node_id, stopping=True) for node_id in NODES), entrance=False)
+    stopping = observed_cluster(*(up(node_id, stopping=True) for node_id in NODES), proxy=False)
     assert next_action(of_three(release=NEXT), stopping) == Wait(StepKind.STOP_ENGINE)
 
 
@@ -273,7 +273,7 @@ def test_a_new_node_starts_before_it_joins() -> None:
     target = of_three(size=FOUR)
     assert next_action(target, observed_cluster()) == StartEngine((3,))
     joined = [up(node_id) for node_id in NODES]
-    assert next_action(target, observed_cluster(*joined, up(3, answers=False, healthy=False))) == Wait(
+    assert next_action(target, observed_cluster(*joined, up(3, responds=False, healthy=False))) == Wait(
         StepKind.AWAIT_HEALTHY
     )
     assert next_action(target, observed_cluster(*joined, up(3, healthy=False))) == Rescale()
@@ -310,7 +310,7 @@ RESTORED = of_three(data=DesiredData(5, BACKUP))
 
 def stale(**overrides: Any) -> ObservedCluster:
     """Return three nodes that still run on the data from before a restore."""
-    return observed_cluster(*(up(node_id, has_wished_data=False) for node_id in NODES), **overrides)
+    return observed_cluster(*(up(node_id, has_desired_data=False) for node_id in NODES), **overrides)
 
 
 def test_previous_data_is_served_until_the_restored_data_is_ready() -> None:
@@ -319,20 +319,22 @@ def test_previous_data_is_served_until_the_restored_data_is_ready() -> None:
     assert next_action(RESTORED, stale(data=TaskState.FAILED)) == RestoreData()
     assert next_action(RESTORED, stale(data=TaskState.ABSENT, release=ReleaseState.ABSENT)) == PrepareRelease()
     assert next_action(RESTORED, stale()) == StopEngine(NODES)
-    stopped = observed_cluster(*(down(node_id, has_wished_data=False) for node_id in NODES), available=False)
+    stopped = observed_cluster(*(down(node_id, has_desired_data=False) for node_id in NODES), available=False)
     assert next_action(RESTORED, stopped) == StartEngine(NODES, StepKind.START_ENGINE)
 
 
 def test_nodes_on_different_timelines_never_run_together() -> None:
-    mixed = observed_cluster(up(0), up(1, has_wished_data=False), down(2))
+    mixed = observed_cluster(up(0), up(1, has_desired_data=False), down(2))
     action = next_action(RESTORED, mixed)
     assert isinstance(action, StopEngine)
     assert 1 in action.node_ids
 
 
 def test_rollback_data_is_discarded_once_the_cluster_is_healthy() -> None:
-    assert next_action(of_three(), observed_cluster(keeps_former=True)) == DiscardPrevious()
-    assert next_action(of_three(), observed_cluster(keeps_former=True, available=False)) == Wait(StepKind.AWAIT_HEALTHY)
+    assert next_action(of_three(), observed_cluster(keeps_previous=True)) == DiscardPrevious()
+    assert next_action(of_three(), observed_cluster(keeps_previous=True, available=False)) == Wait(
+        StepKind.AWAIT_HEALTHY
+    )
 
 
 def test_a_backup_is_taken_by_a_healthy_engine() -> None:
@@ -422,23 +424,23 @@ def worlds(draw: st.DrawFn) -> tuple[DesiredCluster, ObservedCluster]:
     target = draw(DESIRED_STATES)
     any_node = st.builds(
         ObservedNode,
-        node=st.just(0),
+        node_id=st.just(0),
         running=st.booleans(),
         stopping=st.booleans(),
         stopping_seconds=st.floats(0, 100),
         digest=st.sampled_from(["", "old", target.digest]),
         release=st.sampled_from(["", "1.0.0", "1.0.1"]),
-        answers=st.booleans(),
+        responds=st.booleans(),
         healthy=st.booleans(),
-        has_wished_data=st.booleans(),
+        has_desired_data=st.booleans(),
     )
     node_ids = draw(st.sets(st.integers(0, MAX_NODES - 1)))
     nodes = tuple(replace(draw(any_node), node_id=node_id) for node_id in sorted(node_ids))
     observed = st.builds(
         ObservedCluster,
         exists=st.just(bool(node_ids)),
-        brokers=st.just(nodes),
-        entrance=st.sampled_from([None, True, False]),
+        nodes=st.just(nodes),
+        proxy=st.sampled_from([None, True, False]),
         available=st.booleans(),
         members=st.sampled_from([(), *{tuple(sorted(node_ids)), tuple(target.node_ids)}]),
         is_rescaling=st.booleans(),
@@ -446,7 +448,7 @@ def worlds(draw: st.DrawFn) -> tuple[DesiredCluster, ObservedCluster]:
         release=st.sampled_from(ReleaseState),
         data=st.sampled_from(TaskState),
         backup=st.sampled_from(TaskState),
-        keeps_former=st.booleans(),
+        keeps_previous=st.booleans(),
     )
     return target, draw(observed)
 
@@ -460,12 +462,12 @@ def world_after(action: Action, target: DesiredCluster, observed: ObservedCluste
                 node_id: ObservedNode(node_id, running=True, digest=target.digest, release=target.release.version)
                 for node_id in node_ids
             }
-            entrance = None if observed.proxy is None else True
-            return with_nodes(observed, nodes, exists=True, entrance=entrance, available=False)
+            proxy = None if observed.proxy is None else True
+            return with_nodes(observed, nodes, exists=True, proxy=proxy, available=False)
         case StopEngine(node_ids):
             nodes |= {node_id: replace(nodes[node_id], running=False, stopping=False) for node_id in node_ids}
-            entrance = observed.proxy and any(node.running for node in nodes.values())
-            return with_nodes(observed, nodes, available=False, entrance=entrance)
+            proxy = observed.proxy and any(node.running for node in nodes.values())
+            return with_nodes(observed, nodes, available=False, proxy=proxy)
         case RetireNodes(node_ids):
             return with_nodes(observed, {node_id: node for node_id, node in nodes.items() if node_id not in node_ids})
         case Rescale() | Wait(StepKind.RESCALE):

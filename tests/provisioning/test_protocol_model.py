@@ -23,7 +23,7 @@ THREE = (Worker(),) * 3
 
 # A change was just accepted and its notification sent. From here on, no message is lost and no clock process helps.
 WITH_BROKER = Rules(has_broker=True)
-NOTIFIED = State(messages=1, is_ringing=True)
+NOTIFIED = State(messages=1, is_pending=True)
 
 
 @pytest.fixture(autouse=True)
@@ -54,7 +54,7 @@ def test_two_workers_that_crash_or_stall_at_any_point() -> None:
 
 
 def test_three_workers_and_a_newer_change() -> None:
-    explored = explore(State(workers=THREE, deaths_left=0), RULES)
+    explored = explore(State(workers=THREE, crashes_left=0), RULES)
     require_sound(explored)
     assert len(explored.steps) == 154_381
 
@@ -71,10 +71,10 @@ def test_messages_alone_suffice_when_none_is_lost(start: State, states: int) -> 
     [
         ("has_fence", "an older claim acted after a newer one"),
         ("checks_fence_under_lock", "an older claim acted after a newer one"),
-        ("claim_raises_epoch", "an older claim acted after a newer one"),
-        ("record_checks_epoch", "a result of an older claim was recorded"),
-        ("looks_for_engine_under_lock", "two engines"),
-        ("closing_raises_fence", "an engine of a cluster that is gone"),
+        ("claim_raises_token", "an older claim acted after a newer one"),
+        ("record_checks_token", "a result of an older claim was recorded"),
+        ("checks_engine_under_lock", "two engines"),
+        ("deletion_raises_fence", "an engine of a cluster that is gone"),
     ],
 )
 def test_a_faulty_protocol_violates_an_invariant(rule: str, violation: str) -> None:
@@ -83,7 +83,7 @@ def test_a_faulty_protocol_violates_an_invariant(rule: str, violation: str) -> N
     assert broken.broken == violation
 
 
-@pytest.mark.parametrize("rule", ["claim_comes_back", "record_keeps_wake_ups", "record_keeps_what_is_due"])
+@pytest.mark.parametrize("rule", ["claim_sets_due_time", "record_keeps_enqueue", "record_keeps_overdue"])
 def test_a_protocol_that_loses_due_times_cannot_converge(rule: str) -> None:
     explored = explore(State(), replace(RULES, **{rule: False}))
     assert cannot_converge(explored)
@@ -91,5 +91,5 @@ def test_a_protocol_that_loses_due_times_cannot_converge(rule: str) -> None:
 
 
 def test_clearing_the_pending_flag_after_polling_loses_a_notification() -> None:
-    explored = explore(NOTIFIED, replace(WITH_BROKER, bell_falls_before_look=False), allows=is_normal_operation)
+    explored = explore(NOTIFIED, replace(WITH_BROKER, clears_flag_before_poll=False), allows=is_normal_operation)
     assert cannot_converge(explored)

@@ -19,7 +19,7 @@ from tests.provisioning.fake_region import FakeRegion
 
 @pytest.fixture(autouse=True)
 def empty_queue() -> Iterator[None]:
-    """Purge the queue before and after each test. A leftover pending flag would suppress the next test's message."""
+    """Purge the queue before and after each test. A stale pending flag would suppress the next test's message."""
     purge_queue()
     yield
     purge_queue()
