@@ -151,14 +151,14 @@ def _region_notice(region: Any) -> str:
 
 def size_choices(sizes: Iterable[Any]) -> list[tuple[str, str]]:
     """Return size choices in ascending order: single nodes first, then by memory."""
-    ordered = sorted(sizes, key=lambda row: (row.brokers > 1, row.brokers * row.memory_mib, row.partitions, row.slug))
+    ordered = sorted(sizes, key=lambda row: (row.nodes > 1, row.nodes * row.memory_mib, row.partitions, row.slug))
     return [(row.slug, size_label(row)) for row in ordered]
 
 
 def size_label(row: Any) -> str:
     """Describe a size: its layout, and the memory and disk of each node."""
-    suffix = " per node" if row.brokers > 1 else ""
-    shape = format_layout(row.brokers, row.partitions, row.replication_factor)
+    suffix = " per node" if row.nodes > 1 else ""
+    shape = format_layout(row.nodes, row.partitions, row.replication_factor)
     return f"{row.name}: {shape}, {row.memory_mib} MiB memory and {row.disk_mib} MiB disk{suffix}"
 
 
@@ -220,6 +220,10 @@ class ResizeForm(ChoiceForm):
 
     choice_field = "plan_type"
     plan_type = forms.ChoiceField(label="Size", widget=forms.RadioSelect)
+
+    def service_arguments(self) -> dict[str, Any]:
+        """Pass the `plan_type` field as the service's `size` argument."""
+        return {"size": super().service_arguments()["plan_type"]}
 
 
 class UpgradeForm(ChoiceForm):

@@ -23,7 +23,7 @@ urlpatterns = [
     path("mailbox", mailbox.mailbox, name="mailbox"),
     path("clusters", clusters.cluster_list, name="clusters"),
     path("clusters/new", clusters.cluster_new, name="cluster_new"),
-    path("clusters/new/plan", clusters.cluster_preview, name="cluster_plan"),
+    path("clusters/new/plan", clusters.cluster_preview, name="cluster_preview"),
     path(_CLUSTER, clusters.cluster_page, name="cluster"),
     path(f"{_CLUSTER}/live", clusters.cluster_live, name="cluster_live"),
     path(f"{_CLUSTER}/settings", clusters.cluster_settings, name="cluster_settings"),
@@ -42,7 +42,7 @@ urlpatterns = [
             f"{_CLUSTER}/{name}/plan",
             changes.cluster_choice_preview,
             {"choice_name": name},
-            name=f"cluster_{name}_plan",
+            name=f"cluster_{name}_preview",
         )
         for name in changes.CHOICES
     ),

@@ -129,7 +129,7 @@ class BrowserUser:
         """Fill in the new cluster form and wait for its preview."""
         self.page.get_by_role("link", name="Create your first cluster").click()
         self.page.get_by_label("Name").fill(name)
-        expect(self.page.locator("#plan")).to_contain_text("Start the engine")
+        expect(self.page.locator("#preview")).to_contain_text("Start the engine")
 
     def create_cluster(self) -> str:
         """Create the previewed cluster and return its id."""

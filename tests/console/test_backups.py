@@ -217,7 +217,7 @@ def test_the_cluster_form_is_prefilled_from_a_backup(browser: Browser, alice: Pe
     assert form.initial["release"] == "stable/1.0.0"
     form_data = {"name": "copy", "stage": "dev", "region": "nowhere", "plan_type": "small", "release": "stable/1.0.0"}
     form_data |= {"from_backup": str(backup.pk)}
-    preview = session.post(page("cluster_plan"), form_data).content.decode()
+    preview = session.post(page("cluster_preview"), form_data).content.decode()
     assert "Fetch the backup’s data" in preview
     session.post(page("cluster_new"), form_data)
     copy = clusters(alice).get(name="copy")
@@ -234,7 +234,7 @@ def test_a_backup_without_a_compatible_size_shows_a_warning(browser: Browser, al
 def test_creating_from_an_unknown_backup_returns_404(browser: Browser, alice: Person, backup_id: str) -> None:
     session = browser(alice)
     assert session.get(f"{page('cluster_new')}?from_backup={backup_id}").status_code == 404
-    assert session.post(page("cluster_plan"), {"from_backup": backup_id}).status_code == 404
+    assert session.post(page("cluster_preview"), {"from_backup": backup_id}).status_code == 404
 
 
 def test_creating_from_another_organizations_backup_returns_404(

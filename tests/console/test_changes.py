@@ -66,7 +66,7 @@ def test_an_upgrade_shows_a_preview_first(browser: Browser, alice: Person, healt
     assert "goes back by itself to the former release" in text
     assert operations(alice).count() == 1
     without_backup = {"generation": 1, "release": "1.0.1", "without_backup": "on"}
-    preview = session.post(page("cluster_upgrade_plan", healthy.pk), without_backup).content.decode()
+    preview = session.post(page("cluster_upgrade_preview", healthy.pk), without_backup).content.decode()
     assert "Take a backup" not in preview
     assert "<title>" not in preview
     full_page = session.post(url, {**without_backup, "foresee": "yes"}).content.decode()

@@ -100,7 +100,7 @@ def region_choices(session: WebClient) -> list[str]:
     ("fields", "message"),
     [
         ({"maintenance_since": Now(), "maintenance_note": "Until noon."}, "UTC. Until noon. Changes are accepted"),
-        ({"silent_since": Now()}, "“Nowhere” has been unreachable since"),
+        ({"unreachable_since": Now()}, "“Nowhere” has been unreachable since"),
         ({"draining_since": Now()}, "“Nowhere” is draining"),
     ],
 )
@@ -134,7 +134,7 @@ def test_exceeding_the_plan_limit_shows_an_error(
 
 
 def test_the_preview_writes_nothing(browser: Browser, alice: Person, form_data: dict[str, str]) -> None:
-    text = browser(alice).post(page("cluster_plan"), form_data).content.decode()
+    text = browser(alice).post(page("cluster_preview"), form_data).content.decode()
     assert "Make the engine release ready" in text
     assert "Usually takes about" in text
     assert not operations(alice).exists()
