@@ -17,7 +17,7 @@ _REGION = (
     "`manage.py check_regions` names the value."
 )
 _SIZE = "this cluster's size. An operator has to correct it in the catalogue, or offer another."
-_RELEASE = "this cluster's release. An operator has to withdraw it in the catalogue, and offer another."
+_RELEASE = "this cluster's release. An operator must make it unavailable in the catalogue and offer another."
 # The source of each value, unless the region overrides it.
 _SOURCES = {
     "size.memoryMiB": f"the memory of {_SIZE}",

@@ -20,7 +20,7 @@ POD_SECURITY = {f"pod-security.kubernetes.io/{mode}": "restricted" for mode in (
 # Selects the objects of all clusters, whether Flowplane applied them or Kubernetes derived them.
 MANAGED_SELECTOR = f"{MANAGED_BY}={MANAGER},{CLUSTER}"
 
-FENCING_TOKEN = "flowplane.dev/epoch"
+FENCING_TOKEN = "flowplane.dev/epoch"  # noqa: S105
 # Set on a cluster's namespace when Flowplane starts deleting it.
 REMOVING = "flowplane.dev/removing"
 MANIFEST = "flowplane.dev/card"

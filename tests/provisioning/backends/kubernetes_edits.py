@@ -14,7 +14,7 @@ EDITS: dict[str, Callable[[Any], None]] = {
     "configmap/token-keys": lambda obj: obj["data"].__setitem__("certs", '{"keys": []}'),
     # Any addition changes what a policy means: this one allows all traffic.
     "networkpolicy/clients": lambda obj: obj["spec"]["ingress"].append({}),
-    "service/gateway": lambda obj: obj["spec"]["selector"].__setitem__("nobody", "here"),
+    "service/gateway": lambda obj: obj["spec"]["selector"].__setitem__("matches", "nothing"),
     "service/engines": lambda obj: obj["spec"].__setitem__("publishNotReadyAddresses", False),
     "statefulset/engine": lambda obj: obj["spec"]["template"]["spec"].__setitem__("terminationGracePeriodSeconds", 1),
 }

@@ -14,7 +14,7 @@ CLAIM_GIB = 3
 
 
 def create_former_objects(
-    namespace: Namespace, desired: DesiredCluster, *, brokers: int, gateways: int, service_type: str
+    namespace: Namespace, desired: DesiredCluster, *, nodes: int, gateways: int, service_type: str
 ) -> None:
     """Apply the objects as Flowplane did, and wait until the pods are ready."""
     make = _Objects(desired)
@@ -24,7 +24,7 @@ def create_former_objects(
         {"name": "rest", "port": 8080, "targetPort": "rest"},
     ]
     headless = {"clusterIP": "None", "selector": make.selector("broker"), "ports": [{"port": 26502}]}
-    quota = {"pods": 2 * brokers + gateways, "persistentvolumeclaims": brokers}
+    quota = {"pods": 2 * nodes + gateways, "persistentvolumeclaims": nodes}
     limits = [{"type": "PersistentVolumeClaim", "max": {"storage": f"{CLAIM_GIB}Gi"}}]
     objects = [
         make.namespace(),
@@ -41,7 +41,7 @@ def create_former_objects(
         make.build(
             "v1/Service", "gateway", "gateway", spec={"type": service_type, "selector": serving, "ports": ports}
         ),
-        make.brokers(brokers),
+        make.stateful_set(nodes),
     ]
     if gateways:
         budget = {"maxUnavailable": 1, "selector": {"matchLabels": make.selector("broker")}}
@@ -57,7 +57,7 @@ def create_former_objects(
     def is_up() -> bool:
         statuses = [obj["status"] for obj in namespace.get("statefulsets,deployments,jobs")["items"]]
         done = sum(status.get("availableReplicas", 0) + ("completionTime" in status) for status in statuses)
-        return bool(done == brokers + gateways + bool(gateways))
+        return bool(done == nodes + gateways + bool(gateways))
 
     assert eventually(is_up)
 
@@ -114,7 +114,7 @@ class _Objects:
             "template": self.pod(component),
         }
 
-    def brokers(self, replicas: int) -> dict[str, Any]:
+    def stateful_set(self, replicas: int) -> dict[str, Any]:
         claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": f"{CLAIM_GIB}Gi"}}}
         spec = self.workload("broker", replicas) | {
             "serviceName": "brokers",

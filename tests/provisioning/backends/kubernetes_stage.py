@@ -84,7 +84,7 @@ class KubernetesStage:
 
     def start(self, desired: DesiredCluster) -> ObservedCluster:
         """Start a cluster and wait until it is healthy."""
-        with_retries(self.backend.start, desired, desired.node_ids, epoch=self.next_token())
+        with_retries(self.backend.start, desired, desired.node_ids, fencing_token=self.next_token())
         self.await_serving(desired)
         return await_observed(self.backend, desired, is_healthy(desired))
 
@@ -96,7 +96,7 @@ class KubernetesStage:
             annotations = self.cluster.get("namespace", self.namespace(desired).name)["metadata"]["annotations"]
             # The test's own reconciler may do this first.
             with suppress(Fenced):
-                with_retries(self.another_backend().start, desired, (), epoch=int(annotations[FENCING_TOKEN]))
+                with_retries(self.another_backend().start, desired, (), fencing_token=int(annotations[FENCING_TOKEN]))
 
     def namespace(self, desired: DesiredCluster) -> Namespace:
         """Return a kubectl wrapper for the cluster's namespace."""

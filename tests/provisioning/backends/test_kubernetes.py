@@ -29,7 +29,7 @@ def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
     """A cluster for this test only, deleted afterwards."""
     desired = stage.desired()
     yield desired
-    with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
+    with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
 
 
 # --- Lifecycle --------------------------------------------------------------------------------------------------------
@@ -41,7 +41,7 @@ def test_resources_are_listed_before_a_deletion_and_gone_after_it(
     assert with_retries(stage.backend.list_resources, cluster.cluster_id) == ()
     stage.start(cluster)
     resources = set(with_retries(stage.backend.list_resources, cluster.cluster_id))
-    with_retries(stage.backend.delete, cluster.cluster_id, epoch=stage.next_token())
+    with_retries(stage.backend.delete, cluster.cluster_id, fencing_token=stage.next_token())
     gone = await_observed(stage.backend, cluster, lambda observed: not observed.exists)
 
     assert {f"Namespace fp-{cluster.cluster_id}", "Pod engine-0", "StatefulSet engine"} <= resources
@@ -65,7 +65,7 @@ def test_deleted_pod_is_replaced_without_flowplane(stage: KubernetesStage, clust
 def test_pod_without_a_stateful_set_is_stopped(stage: KubernetesStage, cluster: DesiredCluster) -> None:
     stage.start(cluster)
     stage.namespace(cluster).kubectl("delete", "statefulset/engine", "--cascade=orphan")
-    with_retries(stage.backend.stop, cluster, cluster.node_ids, epoch=stage.next_token())
+    with_retries(stage.backend.stop, cluster, cluster.node_ids, fencing_token=stage.next_token())
 
     assert await_observed(stage.backend, cluster, lambda observed: not observed.running).nodes
 
@@ -101,14 +101,14 @@ def test_older_reconciliation_is_fenced_between_two_requests(stage: KubernetesSt
     apply_all = slow_backend._apply_all
 
     def apply_late(*args: Any, **options: Any) -> Any:
-        with_retries(stage.backend.start, replace(cluster, audience="newer"), cluster.node_ids, epoch=new)
+        with_retries(stage.backend.start, replace(cluster, audience="newer"), cluster.node_ids, fencing_token=new)
         return apply_all(*args, **options)
 
     slow_backend._apply_all = apply_late  # type: ignore[method-assign]
     with pytest.raises((Temporary, Fenced)):
         slow_backend.start(replace(cluster, audience="older"), cluster.node_ids, fencing_token=old)
     annotations = stage.namespace(cluster).get("statefulset/engine")["spec"]["template"]["metadata"]["annotations"]
-    with_retries(stage.backend.start, cluster, (), epoch=stage.next_token())
+    with_retries(stage.backend.start, cluster, (), fencing_token=stage.next_token())
 
     assert annotations["flowplane.dev/digest"] == replace(cluster, audience="newer").digest
 
@@ -118,7 +118,7 @@ def test_older_reconciliation_is_fenced_between_two_requests(stage: KubernetesSt
 
 def test_unschedulable_pod_is_reported(stage: KubernetesStage, cluster: DesiredCluster) -> None:
     huge = replace(cluster, size=replace(cluster.size, memory_mib=900_000))
-    with_retries(stage.backend.start, huge, huge.node_ids, epoch=stage.next_token())
+    with_retries(stage.backend.start, huge, huge.node_ids, fencing_token=stage.next_token())
     observed = await_observed(stage.backend, huge, lambda observed: "cannot be scheduled" in observed.waits_for)
 
     assert observed.waits_for.endswith(".")
@@ -127,20 +127,20 @@ def test_unschedulable_pod_is_reported(stage: KubernetesStage, cluster: DesiredC
 
 def test_blocked_namespace_deletion_reports_the_cause(stage: KubernetesStage) -> None:
     desired = stage.desired()
-    with_retries(stage.backend.start, replace(desired), (), epoch=stage.next_token())
+    with_retries(stage.backend.start, replace(desired), (), fencing_token=stage.next_token())
     namespace = stage.namespace(desired)
     namespace.kubectl("create", "configmap", "stuck")
     namespace.kubectl(
-        "patch", "configmap/stuck", "--type=merge", "-p", '{"metadata":{"finalizers":["somebody.example/x"]}}'
+        "patch", "configmap/stuck", "--type=merge", "-p", '{"metadata":{"finalizers":["other.example/x"]}}'
     )
     try:
-        assert not with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
-        observed = await_observed(stage.backend, desired, lambda observed: "somebody.example/x" in observed.waits_for)
+        assert not with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
+        observed = await_observed(stage.backend, desired, lambda observed: "other.example/x" in observed.waits_for)
     finally:
         namespace.kubectl("patch", "configmap/stuck", "--type=merge", "-p", '{"metadata":{"finalizers":null}}')
 
     assert "cannot be deleted yet" in observed.waits_for
     assert eventually(
-        lambda: with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token()),
+        lambda: with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token()),
         seconds=TIMEOUT_SECONDS,
     )

@@ -309,8 +309,8 @@ def test_watch_age_becomes_infinite_when_the_region_stops_responding(
         if len(ages) > 1 and ages[-2] < ages[-1] == math.inf:
             raise ContactLost
 
-    silent, change = Reply(lines=(), hangs=True), {"type": "MODIFIED", "object": make_object("b", "7")}
-    with scripted(list_reply("5", "a"), silent, Reply(lines=(change,), hangs=True)) as server:
+    idle, change = Reply(lines=(), hangs=True), {"type": "MODIFIED", "object": make_object("b", "7")}
+    with scripted(list_reply("5", "a"), idle, Reply(lines=(change,), hangs=True)) as server:
         watch = KubernetesWatch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE,), report_age)
         assert watch.age_seconds == math.inf
         changes = watch.run()

@@ -37,7 +37,7 @@ def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
 
 def test_a_missing_image_is_named(stage: KubernetesStage) -> None:
     with new_cluster(stage, release=BROKEN) as desired:
-        with_retries(stage.backend.start, desired, desired.node_ids, epoch=stage.next_token())
+        with_retries(stage.backend.start, desired, desired.node_ids, fencing_token=stage.next_token())
         observed = await_observed(
             stage.backend, desired, lambda observed: "is waiting for its image" in observed.waits_for
         )
@@ -54,7 +54,7 @@ def test_clients_can_connect_again_after_drift_is_repaired(stage: KubernetesStag
 
     before = stage.pod_uids(cluster)
     assert eventually(is_reached)
-    stage.namespace(cluster).edit("service/gateway", lambda obj: obj["spec"]["selector"].update(nobody="here"))
+    stage.namespace(cluster).edit("service/gateway", lambda obj: obj["spec"]["selector"].update(matches="nothing"))
     assert eventually(lambda: not is_reached())
 
     repair(stage, cluster)
@@ -99,4 +99,4 @@ def test_deleted_claim_is_reported_and_a_backup_restores_the_data(stage: Kuberne
 
 def repair(stage: KubernetesStage, cluster: DesiredCluster) -> None:
     await_observed(stage.backend, cluster, lambda observed: observed.proxy is False)
-    with_retries(stage.backend.start, cluster, (), epoch=stage.next_token())
+    with_retries(stage.backend.start, cluster, (), fencing_token=stage.next_token())

@@ -54,24 +54,24 @@ def read_claims(namespace: Namespace) -> dict[str, object]:
 
 @pytest.mark.engine
 @pytest.mark.parametrize(
-    ("brokers", "gateways", "edge"), [pytest.param(1, 0, "none", marks=pytest.mark.chaos), (3, 2, "nodePort")]
+    ("nodes", "gateways", "edge"), [pytest.param(1, 0, "none", marks=pytest.mark.chaos), (3, 2, "nodePort")]
 )
 def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
-    kubernetes: Kubernetes, region: KubernetesSettings, brokers: int, gateways: int, edge: str
+    kubernetes: Kubernetes, region: KubernetesSettings, nodes: int, gateways: int, edge: str
 ) -> None:
     stage = KubernetesStage(replace(region, values={**region.values, "edge": {"kind": edge}}), kubernetes)
-    desired = stage.desired(card={"release": "1.0.0"})
+    desired = stage.desired(manifest={"release": "1.0.0"})
     namespace, former, cluster_id = stage.namespace(desired), stage.backend.former, desired.cluster_id
     create_former_objects(
-        namespace, desired, brokers=brokers, gateways=gateways, service_type="NodePort" if gateways else "ClusterIP"
+        namespace, desired, nodes=nodes, gateways=gateways, service_type="NodePort" if gateways else "ClusterIP"
     )
     try:
         port, claims = namespace.get("service/gateway")["spec"]["ports"][0].get("nodePort", 443), read_claims(namespace)
         check_untouched(stage, desired)
         locations = with_retries(former.observe, cluster_id).locations
-        assert [location.split()[1] for location in locations] == [f"data-broker-{number}" for number in range(brokers)]
+        assert [location.split()[1] for location in locations] == [f"data-broker-{number}" for number in range(nodes)]
 
-        assert eventually(lambda: with_retries(former.stop, cluster_id, epoch=stage.next_token()))
+        assert eventually(lambda: with_retries(former.stop, cluster_id, fencing_token=stage.next_token()))
         assert namespace.get("pods")["items"] == []
         check_new_engine(stage, desired, port)
         rendered = {
@@ -81,16 +81,16 @@ def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
         assert set(versions(namespace)) == {*rendered, *claims, "Pod/engine-0", "PersistentVolumeClaim/data-engine-0"}
 
         pods = stage.pod_uids(desired)
-        with_retries(stage.backend.start, desired, (), epoch=stage.next_token())
-        assert with_retries(former.stop, cluster_id, epoch=stage.next_token())
+        with_retries(stage.backend.start, desired, (), fencing_token=stage.next_token())
+        assert with_retries(former.stop, cluster_id, fencing_token=stage.next_token())
         with pytest.raises(Fenced):
-            with_retries(former.delete_data, cluster_id, epoch=1)
+            with_retries(former.delete_data, cluster_id, fencing_token=1)
         assert claims.items() <= read_claims(namespace).items()
         assert with_retries(former.observe, cluster_id) == FormerEngine(
             is_running=False, locations=locations, has_successor=True
         )
 
-        assert eventually(lambda: with_retries(former.delete_data, cluster_id, epoch=stage.next_token()))
+        assert eventually(lambda: with_retries(former.delete_data, cluster_id, fencing_token=stage.next_token()))
         reconcile_fully(stage, desired)
         assert with_retries(former.observe, cluster_id) == FormerEngine(has_successor=True)
         assert list(read_claims(namespace)) == ["PersistentVolumeClaim/data-engine-0"]
@@ -117,7 +117,7 @@ def check_untouched(stage: KubernetesStage, desired: DesiredCluster) -> None:
     with pytest.raises(Temporary, match="has to be stopped"):
         backend.former.delete_data(desired.cluster_id, fencing_token=token)
     with pytest.raises(Fenced):
-        with_retries(backend.former.stop, desired.cluster_id, epoch=0)
+        with_retries(backend.former.stop, desired.cluster_id, fencing_token=0)
     assert with_retries(backend.former.observe, desired.cluster_id).is_running
     assert desired.cluster_id in [found.cluster_id for found in with_retries(lambda: list(backend.inventory()))]
     with_retries(backend.publish_keys, stage.issuer.jwks())
@@ -143,18 +143,18 @@ def test_a_stopped_former_cluster_is_deleted_like_any_other(kubernetes: Kubernet
     stage = KubernetesStage(region, kubernetes)
     desired, former = stage.desired(), stage.backend.former
     cluster_id = desired.cluster_id
-    create_former_objects(stage.namespace(desired), desired, brokers=1, gateways=0, service_type="ClusterIP")
+    create_former_objects(stage.namespace(desired), desired, nodes=1, gateways=0, service_type="ClusterIP")
     # The engine counts as running until it is stopped, even while its evicted pod cannot be replaced.
     stage.namespace(desired).kubectl("delete", "serviceaccount/engine", "pod/broker-0")
     assert with_retries(former.observe, cluster_id).is_running
 
-    assert eventually(lambda: with_retries(former.stop, cluster_id, epoch=stage.next_token()))
+    assert eventually(lambda: with_retries(former.stop, cluster_id, fencing_token=stage.next_token()))
     assert any("data-broker-0" in resource for resource in with_retries(stage.backend.list_resources, cluster_id))
-    assert eventually(lambda: with_retries(stage.backend.delete, cluster_id, epoch=stage.next_token()))
+    assert eventually(lambda: with_retries(stage.backend.delete, cluster_id, fencing_token=stage.next_token()))
 
     assert with_retries(former.observe, cluster_id) == FormerEngine()
-    assert with_retries(former.stop, cluster_id, epoch=stage.next_token())
-    assert with_retries(former.delete_data, cluster_id, epoch=stage.next_token())
+    assert with_retries(former.stop, cluster_id, fencing_token=stage.next_token())
+    assert with_retries(former.delete_data, cluster_id, fencing_token=stage.next_token())
 
 
 def test_refused_values_are_found_before_a_former_engine_is_stopped(

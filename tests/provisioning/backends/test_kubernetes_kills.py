@@ -45,7 +45,7 @@ pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(360
 
 TIMEOUT_SECONDS = 300.0
 # A broken release never becomes healthy, so a longer deadline would only slow the test.
-SHORT_ROLLOUT_DEADLINE = timedelta(seconds=15)
+SHORT_ROLLOUT_TIMEOUT = timedelta(seconds=15)
 
 
 def cancel_upgrade(customer: Customer) -> Operation:
@@ -98,7 +98,7 @@ def customers(region: DirectRegion, django_db_setup: None, django_db_blocker: Dj
 @pytest.fixture
 def broken_release(customers: Customers, monkeypatch: pytest.MonkeyPatch) -> None:
     """Make the next release fail to start."""
-    monkeypatch.setattr(recording, "ROLLOUT_TIMEOUT", SHORT_ROLLOUT_DEADLINE)
+    monkeypatch.setattr(recording, "ROLLOUT_TIMEOUT", SHORT_ROLLOUT_TIMEOUT)
     customers.add_region(SLUG, replace(customers.region.direct, tags={"1.0.1": "missing"}))
 
 
@@ -121,7 +121,7 @@ def test_an_owner_moves_a_former_cluster_and_deletes_its_old_data(customers: Cus
     customer = customers.new()
     cluster = make_healthy(customer.create().cluster)
     namespace = kubernetes.inside(f"fp-{cluster.pk}")
-    create_former_objects(namespace, desired_of(cluster.pk), brokers=1, gateways=0, service_type="ClusterIP")
+    create_former_objects(namespace, desired_of(cluster.pk), nodes=1, gateways=0, service_type="ClusterIP")
     assert customer.run(put_on_former_engine(cluster)).former_engine_runs
 
     for request, claims in (

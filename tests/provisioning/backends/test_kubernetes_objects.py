@@ -46,7 +46,7 @@ def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
     desired = stage.desired()
     stage.start(desired)
     yield desired
-    with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
+    with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
 
 
 def test_a_first_start_costs_about_one_request_for_each_object(stage: KubernetesStage) -> None:
@@ -72,7 +72,7 @@ def test_a_first_start_costs_about_one_request_for_each_object(stage: Kubernetes
     observe_requests = with_retries(count_requests)
     print(f"\n{requests} requests for {objects} objects in {applied_seconds:.2f} s; ready after {ready_seconds:.1f} s")
     print(f"observing a steady cluster: {observe_requests} requests")
-    with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
+    with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
 
     assert requests / objects <= 1.5
     assert observe_requests == OBSERVE_REQUESTS
@@ -103,7 +103,7 @@ def test_manual_change_to_an_object_is_reverted(
     )
 
     assert observed.proxy is False
-    with_retries(stage.backend.start, cluster, (), epoch=stage.next_token())
+    with_retries(stage.backend.start, cluster, (), fencing_token=stage.next_token())
     await_observed(
         stage.backend,
         cluster,
@@ -119,7 +119,7 @@ def test_third_party_additions_are_kept_and_extra_managed_objects_are_pruned(
     stage: KubernetesStage, cluster: DesiredCluster
 ) -> None:
     namespace = stage.namespace(cluster)
-    namespace.kubectl("annotate", "service/gateway", "somebody.example/note=kept")
+    namespace.kubectl("annotate", "service/gateway", "other.example/note=kept")
     assert with_retries(stage.backend.observe, cluster).proxy is None
     labels = ("app.kubernetes.io/managed-by=flowplane", f"flowplane.dev/cluster={cluster.cluster_id}")
     namespace.kubectl("create", "configmap", "left-over")
@@ -127,12 +127,12 @@ def test_third_party_additions_are_kept_and_extra_managed_objects_are_pruned(
     namespace.kubectl("create", "configmap", "foreign")
     await_observed(stage.backend, cluster, lambda observed: observed.proxy is False)
 
-    with_retries(stage.backend.start, cluster, (), epoch=stage.next_token())
+    with_retries(stage.backend.start, cluster, (), fencing_token=stage.next_token())
 
     names = {obj["metadata"]["name"] for obj in namespace.get("configmap")["items"]}
     assert "left-over" not in names
     assert "foreign" in names
-    assert "somebody.example/note" in namespace.get("service/gateway")["metadata"]["annotations"]
+    assert "other.example/note" in namespace.get("service/gateway")["metadata"]["annotations"]
     assert with_retries(stage.backend.observe, cluster).proxy is None
 
 
@@ -152,15 +152,15 @@ def test_watch_reports_a_pod_change(stage: KubernetesStage, cluster: DesiredClus
 def test_policy_repair_keeps_third_party_annotations(stage: KubernetesStage, cluster: DesiredCluster) -> None:
     namespace = stage.namespace(cluster)
     before = namespace.get("networkpolicy/default-deny")
-    namespace.kubectl("annotate", "networkpolicy/default-deny", "somebody.example/note=kept")
+    namespace.kubectl("annotate", "networkpolicy/default-deny", "other.example/note=kept")
     patch = {"spec": {"podSelector": {"matchLabels": {"a": "b"}}}}
     namespace.kubectl("patch", "networkpolicy/default-deny", "--type=merge", "-p", json.dumps(patch))
 
-    with_retries(stage.another_backend().start, cluster, (), epoch=stage.next_token())
+    with_retries(stage.another_backend().start, cluster, (), fencing_token=stage.next_token())
 
     after = namespace.get("networkpolicy/default-deny")
     assert after["spec"] == before["spec"]
-    assert after["metadata"]["annotations"]["somebody.example/note"] == "kept"
+    assert after["metadata"]["annotations"]["other.example/note"] == "kept"
     assert after["metadata"]["uid"] == before["metadata"]["uid"]
 
 
@@ -169,7 +169,7 @@ def test_edge_objects_are_created_watched_and_pruned(stage: KubernetesStage) -> 
     desired = unschedulable_cluster(stage)
     namespace = stage.namespace(desired)
     labels = {"app.kubernetes.io/managed-by": "flowplane", "flowplane.dev/cluster": str(desired.cluster_id)}
-    with_retries(backend.start, desired, (), epoch=stage.next_token())
+    with_retries(backend.start, desired, (), fencing_token=stage.next_token())
     try:
         ingress = namespace.get("ingress/grpc")
         left_over = {**ingress, "metadata": {"name": "left-over", "labels": labels}}
@@ -178,7 +178,7 @@ def test_edge_objects_are_created_watched_and_pruned(stage: KubernetesStage) -> 
         namespace.kubectl("create", "-f", "-", objects=json.dumps(left_over))
         assert next(changes) == desired.cluster_id
         changes.close()
-        with_retries(backend.start, desired, (), epoch=stage.next_token())
+        with_retries(backend.start, desired, (), fencing_token=stage.next_token())
 
         assert ingress["spec"]["rules"][0]["host"] == desired.host_name
         assert [obj["metadata"]["name"] for obj in namespace.get("ingress")["items"]] == ["grpc"]
@@ -186,10 +186,10 @@ def test_edge_objects_are_created_watched_and_pruned(stage: KubernetesStage) -> 
         # has to detect this although it does not list disabled kinds.
         after = with_edge(stage, "none")
         await_observed(after, desired, lambda observed: next_action(desired, observed) == StartEngine(()))
-        with_retries(after.start, desired, (), epoch=stage.next_token())
+        with_retries(after.start, desired, (), fencing_token=stage.next_token())
         assert namespace.get("ingress")["items"] == []
     finally:
-        with_retries(backend.delete, desired.cluster_id, epoch=stage.next_token())
+        with_retries(backend.delete, desired.cluster_id, fencing_token=stage.next_token())
 
 
 def with_edge(stage: KubernetesStage, edge: str) -> KubernetesBackend:
@@ -205,12 +205,12 @@ def unschedulable_cluster(stage: KubernetesStage) -> DesiredCluster:
 def test_node_port_edge_gives_each_cluster_its_own_port(stage: KubernetesStage) -> None:
     desired = stage.desired()
     backend = with_edge(stage, "nodePort")
-    with_retries(backend.start, desired, desired.node_ids, epoch=stage.next_token())
+    with_retries(backend.start, desired, desired.node_ids, fencing_token=stage.next_token())
     try:
         observed = await_observed(backend, desired, is_healthy(desired))
         ports = stage.namespace(desired).get("service/gateway")["spec"]["ports"]
     finally:
-        with_retries(backend.delete, desired.cluster_id, epoch=stage.next_token())
+        with_retries(backend.delete, desired.cluster_id, fencing_token=stage.next_token())
 
     assert observed.endpoint is not None
     host, _, port = observed.endpoint.grpc.partition(":")
@@ -222,7 +222,7 @@ def test_missing_objects_of_an_unready_engine_are_recreated(stage: KubernetesSta
     """A missing object may be why the engine is down, and without the policy its network is open."""
     desired = unschedulable_cluster(stage)
     namespace = stage.namespace(desired)
-    with_retries(stage.backend.start, desired, desired.node_ids, epoch=stage.next_token())
+    with_retries(stage.backend.start, desired, desired.node_ids, fencing_token=stage.next_token())
     try:
         await_observed(
             stage.backend, desired, lambda observed: next_action(desired, observed) == Wait(StepKind.AWAIT_HEALTHY)
@@ -230,10 +230,10 @@ def test_missing_objects_of_an_unready_engine_are_recreated(stage: KubernetesSta
         namespace.kubectl("delete", "networkpolicy/default-deny", "service/engines", "--wait=true")
         await_observed(stage.backend, desired, lambda observed: next_action(desired, observed) == StartEngine(()))
         backend = stage.another_backend()
-        with_retries(backend.start, desired, (), epoch=stage.next_token())
+        with_retries(backend.start, desired, (), fencing_token=stage.next_token())
         # The first observation compares all objects. An unready pod alone must not count as drift.
         assert with_retries(backend.observe, desired).proxy is None
         assert namespace.get("networkpolicy/default-deny")["spec"]["podSelector"] == {}
         assert namespace.get("service/engines")["spec"]["clusterIP"] == "None"
     finally:
-        with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
+        with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())

@@ -362,8 +362,8 @@ def test_damage_is_reported_until_the_node_runs_again() -> None:
     [
         ([], "The cluster's namespace is being deleted."),
         (
-            [{"type": "NamespaceFinalizersRemaining", "status": "True", "message": "somebody.example/x in 1 instance"}],
-            "The cluster's namespace cannot be deleted yet: somebody.example/x in 1 instance.",
+            [{"type": "NamespaceFinalizersRemaining", "status": "True", "message": "other.example/x in 1 instance"}],
+            "The cluster's namespace cannot be deleted yet: other.example/x in 1 instance.",
         ),
         (
             [

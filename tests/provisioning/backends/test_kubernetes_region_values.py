@@ -165,4 +165,4 @@ def test_a_version_of_tls_route_that_is_not_served_is_named(stage: KubernetesSta
     with pytest.raises(Permanent, match=r"set edge\.tlsRoute\.apiVersion"):
         with_retries(backend.check_configuration)
     with pytest.raises(Permanent, match=r"set edge\.tlsRoute\.apiVersion"):
-        with_retries(backend.start, cluster, (), epoch=stage.next_token())
+        with_retries(backend.start, cluster, (), fencing_token=stage.next_token())

@@ -104,7 +104,9 @@ class Customers:
         organizations = [customer.person.organization.pk for customer in self._customers]
         rows = Cluster.objects.filter(organization__in=organizations)
         for row in rows.filter(deleted_at=None):
-            with_retries(KubernetesBackend(self._direct(row.region_id)).delete, row.pk, epoch=row.fencing_token + 1000)
+            with_retries(
+                KubernetesBackend(self._direct(row.region_id)).delete, row.pk, fencing_token=row.fencing_token + 1000
+            )
         rows.update(due_at=None)
         for slug in self._regions:
             RegionRow.objects.filter(slug=slug).update(is_open=False)

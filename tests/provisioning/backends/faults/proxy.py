@@ -58,7 +58,7 @@ class ProxiedResponse:
 
 
 Event = dict[str, Any]
-Behaviour = Callable[["Passage"], None]
+Behaviour = Callable[["ProxyHandler"], None]
 
 
 @dataclass

@@ -45,7 +45,7 @@ class DirectRegion:
     def healthy(self, **overrides: object) -> DesiredCluster:
         """Create a cluster and wait until it has converged."""
         desired = self.desired(**overrides)
-        with_retries(self.stage.backend.start, desired, desired.node_ids, epoch=self.next_token())
+        with_retries(self.stage.backend.start, desired, desired.node_ids, fencing_token=self.next_token())
         self.await_converged(desired)
         return desired
 
@@ -91,7 +91,7 @@ class DirectRegion:
 
     def remove(self, desired: DesiredCluster) -> None:
         """Start deleting a cluster without waiting."""
-        with_retries(self.stage.backend.delete, desired.cluster_id, epoch=self.next_token())
+        with_retries(self.stage.backend.delete, desired.cluster_id, fencing_token=self.next_token())
 
     def patch(self, desired: DesiredCluster, name: str, change: Any, *options: str) -> None:
         """Patch an object with kubectl."""

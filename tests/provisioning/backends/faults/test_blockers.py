@@ -59,8 +59,8 @@ def test_partly_labelled_namespace_is_neither_used_nor_deleted(region: ProxiedRe
     before = region.cluster.get("namespace", name)["metadata"]
     for call in (
         lambda: with_retries(region.backend.observe, desired),
-        lambda: with_retries(region.backend.start, desired, desired.node_ids, epoch=region.next_token()),
-        lambda: with_retries(region.backend.delete, desired.cluster_id, epoch=region.next_token()),
+        lambda: with_retries(region.backend.start, desired, desired.node_ids, fencing_token=region.next_token()),
+        lambda: with_retries(region.backend.delete, desired.cluster_id, fencing_token=region.next_token()),
     ):
         with pytest.raises(Permanent, match="not labelled as this cluster's"):
             call()
@@ -119,7 +119,7 @@ def test_deletion_catches_a_namespace_created_by_an_older_reconciliation(
     assert not is_deleted
     assert region.uid(desired)
     assert eventually(
-        lambda: with_retries(region.backend.delete, desired.cluster_id, epoch=region.next_token()),
+        lambda: with_retries(region.backend.delete, desired.cluster_id, fencing_token=region.next_token()),
         seconds=TIMEOUT_SECONDS,
     )
     assert not region.uid(desired)
@@ -182,11 +182,11 @@ def test_deletion_records_are_created_on_demand(
 def test_foreign_finalizer_blocks_one_deletion_and_is_not_stripped(region: ProxiedRegion) -> None:
     """The status names the finalizer, and other clusters can still be created and deleted."""
     stuck, other = region.healthy(), region.desired()
-    finalizers = {"metadata": {"finalizers": ["somebody.example/x"]}}
+    finalizers = {"metadata": {"finalizers": ["other.example/x"]}}
     region.patch(stuck, "service/gateway", finalizers)
     try:
         region.backend.delete(stuck.cluster_id, fencing_token=region.next_token())
-        observed = await_observed(region.backend, stuck, lambda observed: "somebody.example/x" in observed.waits_for)
+        observed = await_observed(region.backend, stuck, lambda observed: "other.example/x" in observed.waits_for)
         assert "cannot be deleted yet" in observed.waits_for
         for _ in range(3):
             assert not region.backend.delete(stuck.cluster_id, fencing_token=region.next_token())
@@ -194,11 +194,11 @@ def test_foreign_finalizer_blocks_one_deletion_and_is_not_stripped(region: Proxi
         region.await_converged(other)
         region.backend.delete(other.cluster_id, fencing_token=region.next_token())
         assert eventually(lambda: region.uid(other) == "", seconds=60)
-        assert region.namespace(stuck).get("service/gateway")["metadata"]["finalizers"] == ["somebody.example/x"]
+        assert region.namespace(stuck).get("service/gateway")["metadata"]["finalizers"] == ["other.example/x"]
     finally:
         region.patch(stuck, "service/gateway", {"metadata": {"finalizers": None}})
     assert eventually(
-        lambda: with_retries(region.backend.delete, stuck.cluster_id, epoch=region.next_token()),
+        lambda: with_retries(region.backend.delete, stuck.cluster_id, fencing_token=region.next_token()),
         seconds=TIMEOUT_SECONDS,
     )
 
@@ -213,13 +213,13 @@ def test_blocked_deletion_reports_the_cause_and_completes_once_unblocked(
     resources = {
         f"{name.replace('/', ' ')}" for name in region.names(desired) if not name.startswith("PersistentVolumeClaim")
     }
-    region.patch(desired, "service/gateway", {"metadata": {"finalizers": ["somebody.example/x"]}})
+    region.patch(desired, "service/gateway", {"metadata": {"finalizers": ["other.example/x"]}})
     operation = customer.request_change(services.request_deletion, cluster, purge=True)
     try:
         for _ in reconciliations(cluster):
             shown = customer.view(operation)
             assert (shown.state, shown.error_code) == (OperationState.RUNNING, "")
-            if "somebody.example/x" in shown.waits_for:
+            if "other.example/x" in shown.waits_for:
                 break
         assert "cannot be deleted yet" in shown.waits_for
         for _ in range(4):
@@ -231,7 +231,7 @@ def test_blocked_deletion_reports_the_cause_and_completes_once_unblocked(
         reconcile_next(cluster.pk)
         shown = customer.view(operation)
         assert (shown.state, shown.verdict) == (OperationState.RUNNING, Verdict.STUCK)
-        assert "somebody.example/x" in shown.waits_for
+        assert "other.example/x" in shown.waits_for
         assert shown.deletion_report is not None
         assert {f"Namespace fp-{cluster.pk}", *resources} <= set(shown.deletion_report["removed"])
     finally:
@@ -254,7 +254,7 @@ BROKEN_API = {
         "groupPriorityMinimum": 100,
         "versionPriority": 100,
         "insecureSkipTLSVerify": True,
-        "service": {"name": "nobody", "namespace": "kube-system"},
+        "service": {"name": "missing", "namespace": "kube-system"},
     },
 }
 
@@ -274,7 +274,7 @@ def test_broken_api_extension_blocks_only_deletions(region: ProxiedRegion) -> No
     finally:
         region.cluster.kubectl("delete", "apiservice", "v1.broken.example")
     assert eventually(
-        lambda: with_retries(region.backend.delete, stuck.cluster_id, epoch=region.next_token()), seconds=120
+        lambda: with_retries(region.backend.delete, stuck.cluster_id, fencing_token=region.next_token()), seconds=120
     )
     region.remove(other)
 
@@ -320,7 +320,7 @@ def without_node(customers: Customers) -> None:
 
 def without_volume(customers: Customers) -> None:
     """Select a storage class that does not exist."""
-    _values(customers, storage={"className": "nobodys"})
+    _values(customers, storage={"className": "missing"})
 
 
 def _values(customers: Customers, **values: object) -> None:
@@ -430,8 +430,8 @@ def test_cluster_without_namespace_labels_is_left_untouched(region: ProxiedRegio
         ]
         for call in (
             lambda: with_retries(region.backend.observe, healthy),
-            lambda: with_retries(region.backend.start, healthy, healthy.node_ids, epoch=region.next_token()),
-            lambda: with_retries(region.backend.delete, healthy.cluster_id, epoch=region.next_token()),
+            lambda: with_retries(region.backend.start, healthy, healthy.node_ids, fencing_token=region.next_token()),
+            lambda: with_retries(region.backend.delete, healthy.cluster_id, fencing_token=region.next_token()),
         ):
             with pytest.raises(Permanent, match="restore its labels"):
                 call()

@@ -21,7 +21,7 @@ from tests.provisioning.backends.faults.region import DirectRegion
 from tests.provisioning.backends.kubernetes_stage import make_settings
 
 pytestmark = [pytest.mark.kubernetes]
-THIRD_PARTY_KEY = "somebody.example/note"
+THIRD_PARTY_KEY = "other.example/note"
 OWNERSHIP_LABELS = ("app.kubernetes.io/managed-by", "flowplane.dev/cluster")
 
 
@@ -56,7 +56,7 @@ def repair(direct_region: DirectRegion, cluster: DesiredCluster) -> None:
     await_observed(
         direct_region.stage.backend, cluster, lambda observed: next_action(cluster, observed) == StartEngine(())
     )
-    with_retries(direct_region.stage.another_backend().start, cluster, (), epoch=direct_region.next_token())
+    with_retries(direct_region.stage.another_backend().start, cluster, (), fencing_token=direct_region.next_token())
 
 
 def test_the_cluster_has_objects_of_every_kind(direct_region: DirectRegion, cluster: DesiredCluster) -> None:
@@ -99,18 +99,18 @@ def test_third_party_additions_are_not_drift_and_survive_a_repair(
     namespace.kubectl("annotate", *names, f"{THIRD_PARTY_KEY}=kept")
     namespace.kubectl("label", *names, f"{THIRD_PARTY_KEY}=kept")
     for name in names:
-        direct_region.patch(cluster, name, {"metadata": {"finalizers": ["somebody.example/x"]}})
+        direct_region.patch(cluster, name, {"metadata": {"finalizers": ["other.example/x"]}})
     direct_region.patch(cluster, "configmap/token-keys", {"data": {"theirs": "kept"}})
     try:
         assert direct_region.stage.backend.observe(cluster).proxy is None
-        namespace.edit("service/gateway", lambda obj: obj["spec"]["selector"].update(nobody="here"))
+        namespace.edit("service/gateway", lambda obj: obj["spec"]["selector"].update(matches="nothing"))
         namespace.edit("networkpolicy/default-deny", lambda obj: obj["spec"].update(ingress=[{}]))
         repair(direct_region, cluster)
         found = namespace.get(*names)["items"]
         for obj in found:
             metadata = obj["metadata"]
             assert metadata["annotations"][THIRD_PARTY_KEY] == metadata["labels"][THIRD_PARTY_KEY] == "kept"
-            assert "somebody.example/x" in metadata["finalizers"]
+            assert "other.example/x" in metadata["finalizers"]
         assert namespace.get("configmap/token-keys")["data"]["theirs"] == "kept"
     finally:
         for name in names:

@@ -39,7 +39,7 @@ SCENARIOS: dict[str, Callable[[Customer], Operation]] = {
     "suspend": from_healthy(services.suspend_cluster),
     "resume": request_resume,
     "revoke access": from_healthy(services.revoke_access),
-    "more memory": from_healthy(services.resize_cluster, plan_type="small-plus"),
+    "more memory": from_healthy(services.resize_cluster, size="small-plus"),
     "delete": deletion_after_window,
     "delete at once": from_healthy(services.request_deletion, purge=True),
     "undelete": undo_deletion,

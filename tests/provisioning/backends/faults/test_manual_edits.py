@@ -21,7 +21,7 @@ from tests.provisioning.backends.faults.region import ProxiedRegion
 from tests.provisioning.backends.kubernetes_edits import EDITS
 
 pytestmark = [pytest.mark.kubernetes]
-THIRD_PARTY_KEY = "somebody.example/note"
+THIRD_PARTY_KEY = "other.example/note"
 # The certificate is reissued rather than restored.
 REISSUED = ("secret/engine-tls",)
 
@@ -51,7 +51,7 @@ def test_each_kind_is_repaired_in_place_and_keeps_third_party_metadata(region: P
         namespace.edit(name, partial(tamper, name))
     assert next_action(desired, with_retries(region.backend.observe, desired)) == StartEngine(())
 
-    with_retries(region.backend.start, desired, (), epoch=region.next_token())
+    with_retries(region.backend.start, desired, (), fencing_token=region.next_token())
 
     region.await_converged(desired)
     assert region.uids(desired) == uids

@@ -91,7 +91,7 @@ def test_delete_with_a_lost_response_affects_only_its_cluster(region: ProxiedReg
     before = region.uids(other)
     with region.proxy.inject(drop_response, lambda request: request.method == "DELETE", times=1) as lost:
         # The retry hits a newer version because the namespace is already terminating. The next read sees that.
-        with_retries(region.backend.delete, desired.cluster_id, epoch=region.next_token())
+        with_retries(region.backend.delete, desired.cluster_id, fencing_token=region.next_token())
 
     assert len(lost.hits) == 1
     assert region.stage.backend.observe(desired).waits_for or not region.stage.backend.observe(desired).exists
@@ -230,7 +230,7 @@ def test_stale_read_does_not_recreate_or_stop_a_running_cluster(region: ProxiedR
     desired, responses = region.desired(), dict[str, ProxiedResponse]()
     with region.proxy.inject(record(responses), lambda request: not request.is_write):
         with_retries(region.backend.observe, desired)
-        with_retries(region.backend.start, desired, desired.node_ids, epoch=region.next_token())
+        with_retries(region.backend.start, desired, desired.node_ids, fencing_token=region.next_token())
     region.await_converged(desired)
     before, namespace = region.uids(desired), region.uid(desired)
 

@@ -104,7 +104,7 @@ def await_opened(region: ProxiedRegion, plural: str, number: int, *, seconds: fl
 
 
 def touch(region: ProxiedRegion, desired: DesiredCluster, name: str, value: str) -> None:
-    region.patch(desired, name, {"metadata": {"annotations": {"somebody.example/note": value}}})
+    region.patch(desired, name, {"metadata": {"annotations": {"other.example/note": value}}})
 
 
 # --- Idle watches -----------------------------------------------------------------------------------------------------
