@@ -25,7 +25,7 @@ class BareCluster(serializers.ModelSerializer[Cluster]):
     """The columns that the real API also returns. The caller sets the first six."""
 
     region = serializers.PrimaryKeyRelatedField(queryset=Region.objects.filter(is_open=True))
-    plan_type = serializers.PrimaryKeyRelatedField(queryset=Size.objects.filter(is_offered=True))
+    plan_type = serializers.PrimaryKeyRelatedField(source="size", queryset=Size.objects.filter(is_offered=True))
     release = serializers.PrimaryKeyRelatedField(queryset=Release.objects.filter(is_offered=True))
 
     class Meta:
@@ -80,7 +80,7 @@ class BareClusters(BareView, generics.ListCreateAPIView[Cluster]):
         """Insert the cluster and its required audience."""
         scope: dict[str, Any] = {"organization_id": actor_in(self.request).organization}
         chosen: dict[str, Any] = serializer.validated_data
-        serializer.save(audience=Audience.objects.create(**scope), partitions=chosen["plan_type"].partitions, **scope)
+        serializer.save(audience=Audience.objects.create(**scope), partitions=chosen["size"].partitions, **scope)
 
 
 class BareClusterView(BareView, generics.RetrieveAPIView[Cluster]):

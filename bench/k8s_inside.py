@@ -374,10 +374,8 @@ def fleet(context: BenchContext) -> None:
             product.await_idle()
         results.append(_idle(context))
         # Print immediately: the run may be stopped before a large fleet is finished.
-        print(
-            f"At {size}: {_format_counts(Counter(f'{request.verb} {request.kind}' for request in results[-1].requests))}.",
-            flush=True,
-        )
+        counted = Counter(f"{request.verb} {request.kind}" for request in results[-1].requests)
+        print(f"At {size}: {_format_counts(counted)}.", flush=True)
         creations.append(
             [_run_when_idle(product, lambda: product.provision(1), pause=False).seconds for _ in range(EXTRA_TENANTS)]
         )
@@ -644,7 +642,7 @@ def fair(context: BenchContext) -> None:
     waiting = options.tenants - sum(1 for request in context.audit.since(0, FLOWPLANE) if request.completes_tenant)
     _head(f"While {options.tenants} tenants of one organization wait", f"{waiting} were left at the end")
     print(
-        f"Another organization's change → the first request for it: {format_percentiles(durations, 's', 2)} (goal: p99 ≤ 2).",
+        f"Another organization's change → its first request: {format_percentiles(durations, 's', 2)} (goal: p99 ≤ 2).",
         flush=True,
     )
 

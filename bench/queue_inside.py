@@ -238,7 +238,7 @@ def latency(probes: int) -> None:
     print("| from … to the reconciliation's (task's) first line | |\n|---|---|")
     print(f"| the change's commit (goal: p50 ≤ 20, p99 ≤ 100) | {format_percentiles(latencies.from_commit, 'ms')} |")
     print(
-        f"| the call that writes the change, its transaction included | {format_percentiles(latencies.from_call, 'ms')} |"
+        f"| the call that writes the change, with its transaction | {format_percentiles(latencies.from_call, 'ms')} |"
     )
     print(f"| bare Celery: `delay()` | {format_percentiles(latencies.bare_start, 'ms')} |")
     print(
@@ -428,9 +428,8 @@ def _show_throughput(figures: dict[str, Figures]) -> None:
     print("|---|---|---|---|---|")
     for name, result in figures.items():
         cpu = f"{format_median(result.worker_ms, digits=2)} + {format_median(result.server_ms, digits=2)}"
-        print(
-            f"| {name} | {format_median(result.concurrent)} | {format_median(result.submitted)} | {format_median(result.drained)} | {cpu} |"
-        )
+        rates = " | ".join(map(format_median, (result.concurrent, result.submitted, result.drained)))
+        print(f"| {name} | {rates} | {cpu} |")
     operation, reconciliation, bare, job = figures.values()
     print("\n| ratio | concurrent | drain only |\n|---|---|---|")
     for title, measured, other in (
@@ -439,9 +438,8 @@ def _show_throughput(figures: dict[str, Figures]) -> None:
         ("operation : bare Celery", operation, bare),
         ("operation : procrastinate", operation, job),
     ):
-        print(
-            f"| {title} | {ratio_of(measured.concurrent, other.concurrent)} | {ratio_of(measured.drained, other.drained)} |"
-        )
+        concurrent = ratio_of(measured.concurrent, other.concurrent)
+        print(f"| {title} | {concurrent} | {ratio_of(measured.drained, other.drained)} |")
     print(flush=True)
 
 

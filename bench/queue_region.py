@@ -74,10 +74,10 @@ class ConvergedBackend:
             age_seconds=OBSERVED_AGE_SECONDS,
         )
 
-    def read_register(self) -> Mapping[str, Any]:
+    def read_region_record(self) -> Mapping[str, Any]:
         return {}
 
-    def write_register(self, register: Mapping[str, Any]) -> None:
+    def write_region_record(self, record: Mapping[str, Any]) -> None:
         pass
 
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:

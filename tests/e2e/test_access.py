@@ -30,7 +30,7 @@ def variables(stack, customer):
     cluster_id = created["cluster"]["id"]
     assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
     nodes = stack.engines(cluster_id)
-    yield customer.credential(cluster_id)
+    yield customer.create_credential(cluster_id)
     assert stack.engines(cluster_id) == nodes, "nothing here may restart an engine"
     customer.wait_for_operation(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
 
@@ -73,7 +73,7 @@ def test_the_api_examples_of_console_and_manual_run(customer, tmp_path):
     assert json.loads(run_script(manual, tmp_path, CURL_CA_BUNDLE="flowplane-ca-bundle.pem"))["items"] == []
 
 
-def test_tokens_survive_key_rotation_but_not_withdrawal(stack, variables):
+def test_tokens_survive_key_rotation_unless_the_old_key_is_revoked(stack, variables):
     old = stack.access_token(variables)
     (keys,) = stack.home.region.glob("*/keys/**/certs")
     before = keys.read_bytes()

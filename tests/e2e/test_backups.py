@@ -63,7 +63,7 @@ def running_cluster(stack, customer, **overrides):
     cluster_id = created["cluster"]["id"]
     try:
         assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
-        variables = customer.credential(cluster_id)
+        variables = customer.create_credential(cluster_id)
         roots = Path(variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"])
         with EngineClient(variables["ZEEBE_ADDRESS"], roots, stack.access_token(variables)) as client:
             yield Cluster(stack, customer, cluster_id, client)
@@ -119,7 +119,7 @@ def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cl
 
 
 def test_a_failed_upgrade_rolls_back_and_a_successful_one_leaves_a_backup(stack, customer, cluster):
-    assert "goes back to 1.0.0" in cluster.fail("upgrade", release="1.0.2", without_backup=True)
+    assert "is rolled back to 1.0.0" in cluster.fail("upgrade", release="1.0.2", without_backup=True)
     assert cluster.healthy()["release"] == "1.0.0"
     assert cluster.client.list_waiting() == {1, 2}
 

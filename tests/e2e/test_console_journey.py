@@ -66,7 +66,7 @@ def assert_selection_survives_refresh(newcomer: BrowserUser) -> None:
 def assert_error_clears_on_typing(newcomer: BrowserUser) -> None:
     newcomer.open("/clusters/new")
     page, errors = newcomer.page, newcomer.page.locator(".invalid-feedback, .is-invalid")
-    page.get_by_role("button", name="Create the cluster").click()
+    page.get_by_role("button", name="Create cluster").click()
     expect(errors).to_have_count(2)
     page.wait_for_load_state()
     page.get_by_label("Name").fill("payments")

@@ -63,13 +63,13 @@ def clock_and_stack(monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[DatabaseC
     with temporary_machine() as machine:
         clock, original_command = DatabaseClock(machine.home), database.server_command
 
-        def wrapped_command(home: Home, parts: Binaries) -> list[str]:
-            return clock.wrap(original_command(home, parts))
+        def wrapped_command(home: Home, binaries: Binaries) -> list[str]:
+            return clock.wrap(original_command(home, binaries))
 
-        def without_idle_timeout(home: Home, parts: Binaries) -> None:
+        def without_idle_timeout(home: Home, binaries: Binaries) -> None:
             # libfaketime shows the true time to a signal handler that interrupts epoll_wait. With the clock an hour
             # behind, any alarm would then treat this timeout as expired and abort a transaction that just started.
-            provide_roles(home, parts)
+            provide_roles(home, binaries)
             with psycopg.connect(superuser_address(home)) as admin:
                 for role in ("flowplane_app", "flowplane_system"):
                     admin.execute(f"ALTER ROLE {role} RESET idle_in_transaction_session_timeout")

@@ -211,7 +211,7 @@ def test_workers_without_a_connection_lose_no_change_and_neither_crash_nor_spin(
             customer.api("PATCH", f"/clusters/{new}", {"name": name})
             for engine in stack.engines(cluster["id"]):
                 os.kill(engine, signal.SIGKILL)  # the watch process notices this
-            outage = "the database does not answer"
+            outage = "database unavailable"
             wait_for(lambda: logs.lines("watch", outage) or None, seconds=60, what="The watch's log line")
             wait_for(lambda: logs.lines("worker", outage) or None, seconds=60, what="The worker's log line")
             wait_for(lambda: is_lease_expired(stack, new), seconds=60, what="The end of the lease")
@@ -292,7 +292,7 @@ def test_a_worker_with_an_expired_lease_does_no_harm(stack: Stack, customer: Cus
 
     def is_fenced() -> bool | None:
         lines = log.read_bytes()[written:].decode().splitlines()
-        return any("turn was overtaken" in line and cluster["id"] in line for line in lines) or None
+        return any("reconciliation was superseded" in line and cluster["id"] in line for line in lines) or None
 
     wait_for(is_fenced, seconds=60, what="The fencing of the stale worker")
     assert stack.engines(cluster["id"]) == [], "the stale worker's desired state is still running"

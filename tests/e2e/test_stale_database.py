@@ -22,7 +22,7 @@ from tests.e2e.traffic import Traffic
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
-ORPHANS = "/operator/provisioning/leftover/"
+ORPHANS = "/operator/provisioning/orphan/"
 
 
 @pytest.fixture
@@ -97,7 +97,7 @@ def test_a_stale_database_stops_no_engine_and_reports_the_differences(stack: Sta
         wait_for(lambda: are_recorded(stack, variables.values()), seconds=120, what="The region record's update")
         output = command(stack, "restore", "--from", backup_file)
         entry = wait_for(lambda: find_orphan(customer, newer["id"]), seconds=150, what="The orphan entry")
-    assert "nothing is removed in any region" in output
+    assert "nothing is deleted in any region" in output
     assert unchanged_traffic.counts.failed == newer_traffic.counts.failed == []
     assert {cluster_id: stack.engines(cluster_id) for cluster_id in engines} == engines
 
@@ -105,7 +105,7 @@ def test_a_stale_database_stops_no_engine_and_reports_the_differences(stack: Sta
     assert customer.wait_for_phase(unchanged["id"], "healthy")["id"] == unchanged["id"]
     assert stack.engines(suspended["id"]) == []
     report = customer.page("/operator/provisioning/installation/1/change/")
-    assert "Set back" in report
+    assert "Stale: " in report
     for lost in variables.values():
         assert lost["ZEEBE_CLIENT_ID"] in report
 

@@ -25,9 +25,9 @@ def node_of(cluster: ClusterFolder) -> Node:
 class _SocketClient:
     path: Path
 
-    def ask(self, method: str, path: str, *, limits: RequestTimeouts) -> NodeResponse | None:
+    def request(self, method: str, path: str, *, timeouts: RequestTimeouts) -> NodeResponse | None:
         try:
-            with closing(_UnixConnection(self.path, limits.read)) as connection:
+            with closing(_UnixConnection(self.path, timeouts.read)) as connection:
                 connection.request(method, f"/{path}")
                 response = connection.getresponse()
                 return NodeResponse(response.status, response.read(MAX_RESPONSE_BYTES))

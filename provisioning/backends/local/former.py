@@ -2,9 +2,9 @@
 
 Earlier Flowplane releases used this layout in `engines/<cluster id>/`:
 
-    engine.json, ports.json, data/    the first node
-    broker-N/                         the same for each additional node
-    entrance/                         the proxy in front of several nodes, which listens on the client port
+- `engine.json`, `ports.json`, `data/`: the first node
+- `broker-N/`: the same for each additional node
+- `entrance/`: the proxy in front of several nodes, which listens on the client port
 
 Each process holds a lock `guards/<cluster id>*.lock`; so does a restore program, which has no record.
 """

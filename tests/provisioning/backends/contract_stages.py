@@ -58,7 +58,7 @@ def new_cluster(stage: Stage, **overrides: object) -> Iterator[DesiredCluster]:
     try:
         yield desired
     finally:
-        with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
+        with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
 
 
 def reconcile_fully(stage: Stage, desired: DesiredCluster) -> ObservedCluster:

@@ -42,7 +42,7 @@ pytestmark = [pytest.mark.engine, pytest.mark.timeout(600)]
 START_AND_DIE = """
 import os, pickle, signal, sys
 backend, settings, desired, token = pickle.load(sys.stdin.buffer)
-backend(settings).start(desired, desired.nodes, epoch=token)
+backend(settings).start(desired, desired.node_ids, fencing_token=token)
 os.kill(os.getpid(), signal.SIGKILL)
 """
 
@@ -110,14 +110,14 @@ def test_stopping_or_deleting_a_missing_cluster_succeeds(stage: Stage) -> None:
         observed = with_retries(stage.backend.observe, desired)
         assert (observed.exists, observed.running, observed.endpoint) == (False, False, None)
         assert observed.release is ReleaseState.READY
-        with_retries(stage.backend.stop, desired, desired.node_ids, epoch=stage.next_token())
-        assert with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
+        with_retries(stage.backend.stop, desired, desired.node_ids, fencing_token=stage.next_token())
+        assert with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
 
 
 def test_several_nodes_are_rejected_before_anything_is_created(stage: Stage) -> None:
     desired = stage.desired(size=THREE_NODES)
     with pytest.raises(Permanent, match="one node and one partition"):
-        with_retries(stage.backend.start, desired, desired.node_ids, epoch=stage.next_token())
+        with_retries(stage.backend.start, desired, desired.node_ids, fencing_token=stage.next_token())
     assert not with_retries(stage.backend.observe, desired).exists
 
 
@@ -146,7 +146,7 @@ def test_an_engine_outlives_its_starter_is_listed_and_is_fully_deleted(stage: St
         for resource in with_retries(stage.backend.list_resources, cluster.cluster_id)
     )
 
-    with_retries(stage.backend.delete, cluster.cluster_id, epoch=stage.next_token())
+    with_retries(stage.backend.delete, cluster.cluster_id, fencing_token=stage.next_token())
     gone = await_observed(stage.backend, cluster, lambda observed: not observed.exists)
     assert (gone.nodes, gone.endpoint, find(stage, cluster), find_nodes(cluster)) == ((), None, None, [])
     assert not with_retries(stage.backend.list_resources, cluster.cluster_id)
@@ -212,7 +212,7 @@ def test_the_last_written_region_record_is_read_back(stage: Stage) -> None:
 def test_start_is_idempotent_and_a_stale_worker_is_fenced(stage: Stage, shared: DesiredCluster) -> None:
     nodes, before = find_nodes(shared), with_retries(stage.backend.observe, shared)
     old, other, backup = stage.next_token(), stage.another_backend(), BackupRef(shared.cluster_id, 99)
-    with_retries(stage.another_backend().start, shared, shared.node_ids, epoch=stage.next_token())
+    with_retries(stage.another_backend().start, shared, shared.node_ids, fencing_token=stage.next_token())
     for call in (
         lambda: other.start(shared, shared.node_ids, fencing_token=old),
         lambda: other.stop(shared, shared.node_ids, fencing_token=old),
@@ -230,10 +230,10 @@ def test_start_is_idempotent_and_a_stale_worker_is_fenced(stage: Stage, shared: 
 
 def test_a_stale_worker_cannot_recreate_a_deleted_cluster(stage: Stage) -> None:
     desired, old = stage.desired(), stage.next_token()
-    with_retries(stage.backend.delete, desired.cluster_id, epoch=stage.next_token())
+    with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
 
     with pytest.raises(Fenced):
-        with_retries(stage.another_backend().start, desired, desired.node_ids, epoch=old)
+        with_retries(stage.another_backend().start, desired, desired.node_ids, fencing_token=old)
     # The worker must undo its partial start, because the cluster is no longer reconciled.
     await_observed(stage.backend, desired, lambda observed: not observed.exists)
     assert find_nodes(desired) == []
@@ -324,7 +324,7 @@ def test_lost_data_is_not_replaced_by_the_source_backup(stage: Stage, shared: De
 def test_deleting_a_backup_keeps_the_others(stage: Stage, shared: DesiredCluster) -> None:
     dropped, kept = back_up(stage, shared, 2), back_up(stage, shared, 20)
     # A worker that missed the backup's completion repeats the request.
-    with_retries(stage.backend.back_up, replace(shared, backup=kept), epoch=stage.next_token())
+    with_retries(stage.backend.back_up, replace(shared, backup=kept), fencing_token=stage.next_token())
     assert (
         await_observed(
             stage.backend,

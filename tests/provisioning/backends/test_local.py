@@ -37,7 +37,7 @@ STARTER = """
 import os, pickle, signal, sys
 from provisioning.backends.local import LocalBackend
 settings, desired, token = pickle.load(sys.stdin.buffer)
-LocalBackend(settings).start(desired, desired.nodes, epoch=token)
+LocalBackend(settings).start(desired, desired.node_ids, fencing_token=token)
 os.kill(os.getpid(), signal.SIGKILL)
 """
 
@@ -100,13 +100,13 @@ def sleeper(folder):
 
 
 def test_the_launched_process_is_recorded_and_detached(folder, sleeper):
-    status = Path(f"/proc/{sleeper.identity.pid}/status").read_text()
+    status = Path(f"/proc/{sleeper.process.pid}/status").read_text()
 
     assert sleeper.is_running()
-    wait_until(lambda: Path(f"/proc/{sleeper.identity.pid}/comm").read_text().strip() == "sleep")
+    wait_until(lambda: Path(f"/proc/{sleeper.process.pid}/comm").read_text().strip() == "sleep")
     assert f"PPid:\t{os.getpid()}\n" not in status
-    assert os.getsid(sleeper.identity.pid) != os.getsid(0)
-    assert Path(f"/proc/{sleeper.identity.pid}/environ").read_bytes() == b""
+    assert os.getsid(sleeper.process.pid) != os.getsid(0)
+    assert Path(f"/proc/{sleeper.process.pid}/environ").read_bytes() == b""
 
 
 def test_a_second_launch_is_blocked_by_the_engine_lock(folder, sleeper):
@@ -148,7 +148,7 @@ def test_a_killed_launcher_releases_the_lock(stage, cluster, folder):
     stuck.start()
     wait_until(lambda: EngineRecord.read(folder) is not None)
     observed = stage.backend.observe(cluster)
-    stage.record(cluster).identity.signal(signal.SIGKILL)
+    stage.record(cluster).process.signal(signal.SIGKILL)
     stuck.join(10)
     folder.console.unlink()
 
@@ -157,7 +157,7 @@ def test_a_killed_launcher_releases_the_lock(stage, cluster, folder):
 
 
 def test_a_reused_pid_counts_as_exited_and_is_never_signalled(sleeper):
-    current = sleeper.identity
+    current = sleeper.process
     for reused in (
         ProcessId(current.pid, current.start_time - 1, current.boot_id),
         ProcessId(current.pid, current.start_time, "another"),
@@ -187,7 +187,7 @@ def test_an_engine_starts_once_stops_and_restarts_at_the_same_address(stage, clu
     first = stage.start(cluster)
     again = stage.start(cluster)
     running = stage.backend.observe(cluster)
-    stage.backend.stop(cluster, cluster.nodes, fencing_token=stage.next_token())
+    stage.backend.stop(cluster, cluster.node_ids, fencing_token=stage.next_token())
     stopped = await_observed(stage.backend, cluster, lambda observed: not observed.running)
     second = stage.start(cluster)
 
@@ -198,7 +198,7 @@ def test_an_engine_starts_once_stops_and_restarts_at_the_same_address(stage, clu
     assert running.endpoint.grpc == f"localhost:{first.ports.grpc}"
     assert stopped.exists
     assert stopped.last_exit == ""
-    assert second.identity != first.identity
+    assert second.process != first.process
     assert (second.ports, second.starts) == (first.ports, 2)
 
 
@@ -212,14 +212,14 @@ def test_an_engine_outlives_the_process_that_started_it(stage, cluster):
 
 def test_an_older_fencing_token_is_rejected_even_after_deletion(stage, cluster):
     old, new = stage.next_token(), stage.next_token()
-    stage.backend.start(cluster, cluster.nodes, fencing_token=new)
+    stage.backend.start(cluster, cluster.node_ids, fencing_token=new)
     for call in (stage.backend.stop, stage.backend.start):
         with pytest.raises(Fenced):
-            call(cluster, cluster.nodes, epoch=old)
+            call(cluster, cluster.node_ids, fencing_token=old)
     stage.backend.delete(cluster.cluster_id, fencing_token=new)
 
     with pytest.raises(Fenced):
-        stage.backend.start(cluster, cluster.nodes, fencing_token=old)
+        stage.backend.start(cluster, cluster.node_ids, fencing_token=old)
     assert not stage.backend.observe(cluster).exists
 
 
@@ -228,7 +228,7 @@ def test_a_missing_release_is_reported_and_nothing_starts(stage, cluster):
 
     observed = backend.observe(cluster)
     with pytest.raises(ReleaseUnavailable, match="is not installed on this machine"):
-        backend.start(cluster, cluster.nodes, fencing_token=1)
+        backend.start(cluster, cluster.node_ids, fencing_token=1)
 
     assert observed.release is ReleaseState.FAILED
     assert "FLOWPLANE_ENGINE_RELEASES" in observed.release_detail
@@ -238,23 +238,23 @@ def test_a_missing_release_is_reported_and_nothing_starts(stage, cluster):
 def test_multi_node_requests_are_rejected(stage, cluster):
     three = replace(cluster, size=THREE_NODES)
     with pytest.raises(Permanent, match="one node and one partition each"):
-        stage.backend.start(three, three.nodes, fencing_token=1)
+        stage.backend.start(three, three.node_ids, fencing_token=1)
     for call in (stage.backend.rescale, stage.backend.rebalance):
         with pytest.raises(Permanent, match="one node"):
-            call(cluster, epoch=1)
+            call(cluster, fencing_token=1)
 
 
 def test_an_engine_that_ignores_sigterm_is_killed_after_the_grace_period(stage, cluster, folder):
     launch(launch_spec(folder, ["/bin/sh", "-c", "trap '' TERM; while :; do /bin/sleep 1; done"]))
-    wait_until(lambda: ignores_termination(stage.record(cluster).identity))
+    wait_until(lambda: ignores_termination(stage.record(cluster).process))
 
-    stage.backend.stop(cluster, cluster.nodes, fencing_token=6)
+    stage.backend.stop(cluster, cluster.node_ids, fencing_token=6)
     after_first = stage.backend.observe(cluster)
-    stage.backend.stop(cluster, cluster.nodes, fencing_token=7)
+    stage.backend.stop(cluster, cluster.node_ids, fencing_token=7)
     after_second = stage.backend.observe(cluster)
     state = json.loads(folder.stopping.read_text())
     folder.stopping.write_text(json.dumps({**state, "at": state["at"] - 31}))
-    stage.backend.stop(cluster, cluster.nodes, fencing_token=8)
+    stage.backend.stop(cluster, cluster.node_ids, fencing_token=8)
     killed = await_observed(stage.backend, cluster, lambda observed: not observed.running)
 
     assert after_first.node(0).stopping
@@ -309,7 +309,7 @@ def test_an_engine_does_not_start_if_its_folder_was_emptied(stage, cluster):
 
 def test_the_watch_reports_exits_and_starts(stage, cluster):
     record = stage.start(cluster)
-    with follow(stage.backend, cluster.cluster_id, lambda: record.identity.signal(signal.SIGKILL)) as changes:
+    with follow(stage.backend, cluster.cluster_id, lambda: record.process.signal(signal.SIGKILL)) as changes:
         await_change(changes, cluster.cluster_id, lambda: not record.is_running())
         stage.start(cluster)
         await_change(changes, cluster.cluster_id, lambda: stage.backend.observe(cluster).running)
@@ -337,7 +337,7 @@ def test_deletion_spares_processes_that_only_have_the_lock_file_open(stage, fold
         reader_status = reader.poll()
         reader.kill()
 
-    assert holders == [sleeper.identity]
+    assert holders == [sleeper.process]
     assert not sleeper.is_running()
     assert reader_status is None
 
@@ -346,7 +346,7 @@ def test_stopping_and_deleting_leave_a_reused_pid_alone(stage, cluster, folder):
     reused = {**process_id_of(os.getpid()).to_record(), "start_time": 1}
     folder.record.write_text(json.dumps({**launch_spec(folder, [])["record"], **reused}))
 
-    stage.backend.stop(cluster, cluster.nodes, fencing_token=6)
+    stage.backend.stop(cluster, cluster.node_ids, fencing_token=6)
     stage.backend.delete(cluster.cluster_id, fencing_token=7)
 
     assert not folder.path.exists()
@@ -382,21 +382,21 @@ def test_an_interrupted_deletion_is_finished_by_the_next_call(stage, cluster, fo
 def test_reserved_memory_counts_before_it_is_used(stage):
     first, second = stage.desired(), stage.desired()
     backend = stage.with_settings(memory_budget_mib=2 * SMALL.memory_mib - 1)
-    backend.start(first, first.nodes, fencing_token=1)
+    backend.start(first, first.node_ids, fencing_token=1)
 
     with pytest.raises(NoCapacity, match=r"needs 640 MiB and the region has 639 MiB free") as caught:
-        backend.start(second, second.nodes, fencing_token=1)
+        backend.start(second, second.node_ids, fencing_token=1)
     assert caught.value.details["resource"] == "memory"
     assert not backend.observe(second).exists
     backend.delete(first.cluster_id, fencing_token=2)
-    backend.start(second, second.nodes, fencing_token=1)
+    backend.start(second, second.node_ids, fencing_token=1)
     assert backend.observe(second).running
 
 
 def test_available_memory_is_the_default_budget(stage):
     cluster = stage.desired(size=replace(SMALL, memory_mib=10**9))
     with pytest.raises(NoCapacity, match="Not enough memory: this engine needs 1000000000 MiB"):
-        stage.with_settings(memory_budget_mib=None).start(cluster, cluster.nodes, fencing_token=1)
+        stage.with_settings(memory_budget_mib=None).start(cluster, cluster.node_ids, fencing_token=1)
 
 
 def test_a_start_requires_the_engines_disk_plus_the_watermark(stage, monkeypatch):
@@ -446,8 +446,8 @@ def test_a_new_cluster_gets_free_ports_and_a_full_range_is_rejected(stage, clust
 
 def test_a_port_taken_by_another_program_is_reported(stage, cluster):
     record = stage.start(cluster)
-    record.identity.signal(signal.SIGKILL)
-    assert record.identity.wait(5)
+    record.process.signal(signal.SIGKILL)
+    assert record.process.wait(5)
 
     with listener(record.ports.grpc), pytest.raises(PortTaken, match=f"Port {record.ports.grpc} belongs to this"):
         stage.start(cluster)
@@ -464,7 +464,7 @@ def listener(port):
 def test_an_engine_inherits_no_environment_and_has_a_private_folder(stage, cluster, monkeypatch):
     monkeypatch.setenv("FLOWPLANE_SECRET_KEY", "do-not-leak")
     record, folder = stage.start(cluster), stage.folder(cluster)
-    path = Path(f"/proc/{record.identity.pid}/environ")
+    path = Path(f"/proc/{record.process.pid}/environ")
     wait_until(lambda: path.with_name("comm").read_text() == "sleep\n" and bool(path.read_bytes()))
     names = {entry.partition("=")[0] for entry in path.read_text().rstrip("\0").split("\0")}
 
@@ -477,8 +477,8 @@ def test_an_engine_inherits_no_environment_and_has_a_private_folder(stage, clust
 def test_a_certificate_is_renewed_in_the_last_third_of_its_lifetime(stage, cluster):
     def restarted():
         record = stage.start(cluster)
-        record.identity.signal(signal.SIGKILL)
-        assert record.identity.wait(5)
+        record.process.signal(signal.SIGKILL)
+        assert record.process.wait(5)
         return x509.load_pem_x509_certificate(KeyPairFiles(stage.folder(cluster).tls).chain.read_bytes())
 
     first, second = restarted(), restarted()
@@ -511,11 +511,11 @@ def test_keys_are_world_readable_and_rewritten_only_when_changed(stage):
 
 
 def test_the_inventory_finds_processes_without_files_and_folders_without_processes(stage):
-    lost, running, removed = stage.desired(), stage.desired(card={"name": "orders"}), stage.desired()
+    lost, running, removed = stage.desired(), stage.desired(manifest={"name": "orders"}), stage.desired()
     record, _, other = (stage.start(cluster) for cluster in (lost, running, removed))
     shutil.rmtree(stage.folder(lost).path)
-    other.identity.signal(signal.SIGKILL)
-    assert other.identity.wait(5)
+    other.process.signal(signal.SIGKILL)
+    assert other.process.wait(5)
     stage.folder(removed).path.rename(stage.region.trash / f"{removed.cluster_id}.1")
     gone = stage.folder(stage.desired())
     gone.lock.touch()
@@ -524,12 +524,12 @@ def test_the_inventory_finds_processes_without_files_and_folders_without_process
     resources = stage.backend.list_resources(running.cluster_id)
 
     assert found.keys() == {lost.cluster_id, running.cluster_id, removed.cluster_id}
-    assert any(f"The process {record.identity.pid}, " in part for part in found[lost.cluster_id].parts)
-    assert found[lost.cluster_id].card == {}
-    assert found[running.cluster_id].card == {
+    assert any(f"The process {record.process.pid}, " in part for part in found[lost.cluster_id].parts)
+    assert found[lost.cluster_id].manifest == {}
+    assert found[running.cluster_id].manifest == {
         "name": "orders", "release": "1.0.0", "spec_generation": 1, "audience": running.audience,
     }  # fmt: skip
-    assert found[running.cluster_id].epoch > 0
+    assert found[running.cluster_id].fencing_token > 0
     assert any("being deleted" in part for part in found[removed.cluster_id].parts)
     assert [resource.split()[0] for resource in resources] == ["Folder", "Ports", "Process"]
 
@@ -538,19 +538,19 @@ def test_the_inventory_tolerates_damaged_state_files(stage):
     damaged, other = stage.desired(), stage.desired()
     for cluster in (damaged, other):
         stage.start(cluster)
-    for path in (stage.folder(damaged).card, stage.folder(damaged).ports):
+    for path in (stage.folder(damaged).manifest, stage.folder(damaged).ports):
         path.write_text("{damaged")
 
     found = {entry.cluster_id: entry for entry in stage.backend.inventory()}
     assert found.keys() == {damaged.cluster_id, other.cluster_id}
-    assert found[damaged.cluster_id].card == {}
+    assert found[damaged.cluster_id].manifest == {}
 
 
 def test_the_region_record_is_private(stage):
-    assert stage.backend.read_register() == {}
-    stage.backend.write_register({"clusters": 3})
+    assert stage.backend.read_region_record() == {}
+    stage.backend.write_region_record({"clusters": 3})
     assert stage.region.region_record.stat().st_mode & 0o777 == 0o600
-    assert stage.backend.read_register() == {"clusters": 3}
+    assert stage.backend.read_region_record() == {"clusters": 3}
 
 
 def test_a_region_without_its_folder_is_unreachable_and_not_empty(stage, cluster):
@@ -597,7 +597,7 @@ def test_an_unmanaged_engine_keeps_running_and_keeps_its_reservations(stage, fol
     """The state files are those of an earlier Flowplane release, which have fewer fields."""
     spec = launch_spec(folder, ["/bin/sleep", "60"])
     spec["record"] = {**spec["record"], "release": "8.5.8", "memory_mib": 9_500}
-    folder.card.write_text(json.dumps({"name": "old", "release": "8.5.8"}))
+    folder.manifest.write_text(json.dumps({"name": "old", "release": "8.5.8"}))
     folder.ports.write_text(json.dumps({"first": stage.settings.ports.start}))
     launch(spec)
     record = EngineRecord.read(folder)
@@ -605,7 +605,7 @@ def test_an_unmanaged_engine_keeps_running_and_keeps_its_reservations(stage, fol
 
     with pytest.raises(NoCapacity, match="500 MiB free"):
         stage.start(cluster)
-    stage.with_settings(memory_budget_mib=20_000).start(cluster, cluster.nodes, fencing_token=stage.next_token())
+    stage.with_settings(memory_budget_mib=20_000).start(cluster, cluster.node_ids, fencing_token=stage.next_token())
     new = stage.record(cluster)
     with follow(stage.backend) as changes:
         reported = {next(changes) for _ in range(2)}

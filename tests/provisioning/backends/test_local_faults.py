@@ -31,7 +31,7 @@ def is_killed_during_stop(stage, cluster, point):
 
     def stop():
         sys.setprofile(watch)
-        stage.backend.stop(cluster, cluster.nodes, fencing_token=token)
+        stage.backend.stop(cluster, cluster.node_ids, fencing_token=token)
 
     worker = get_context("fork").Process(target=stop)
     worker.start()
@@ -44,14 +44,14 @@ def test_an_interrupted_stop_is_finished_by_the_next_and_reports_no_crash(stage)
     cluster = stage.desired()
     folder = stage.folder(cluster)
     for point in count():
-        engine = stage.start(cluster).identity
+        engine = stage.start(cluster).process
         if not is_killed_during_stop(stage, cluster, point):
             break
-        stage.backend.stop(cluster, cluster.nodes, fencing_token=stage.next_token())
+        stage.backend.stop(cluster, cluster.node_ids, fencing_token=stage.next_token())
         # An engine that was marked as stopping but never signalled is killed after the grace period.
         state = json.loads(folder.stopping.read_text())
         folder.stopping.write_text(json.dumps({**state, "at": state["at"] - STOP_GRACE_SECONDS}))
-        stage.backend.stop(cluster, cluster.nodes, fencing_token=stage.next_token())
+        stage.backend.stop(cluster, cluster.node_ids, fencing_token=stage.next_token())
 
         assert engine.wait(60)
         assert stage.backend.observe(cluster).last_exit == ""
@@ -65,7 +65,7 @@ def test_an_unwritable_region_is_unreachable_and_its_engine_keeps_running(stage)
     locks = stage.region.locks.rename(stage.region.path / "away")
 
     with pytest.raises(RegionUnreachable, match="folder cannot be used"):
-        stage.backend.stop(cluster, cluster.nodes, fencing_token=stage.next_token())
+        stage.backend.stop(cluster, cluster.node_ids, fencing_token=stage.next_token())
 
     locks.rename(stage.region.locks)
     assert find_running(stage.folder(cluster)) is not None
@@ -77,7 +77,7 @@ def test_a_missing_store_is_a_permanent_error_and_a_hanging_one_is_temporary(sta
     desired = replace(cluster, backup=backup, data=DesiredData(1, backup))
     for call in (stage.backend.back_up, stage.backend.restore):
         with pytest.raises(Permanent, match="The region has no backup store"):
-            call(desired, epoch=1)
+            call(desired, fencing_token=1)
 
     with socket.create_server(("127.0.0.1", 0)) as hanging:
         store = BackupStore(f"http://127.0.0.1:{hanging.getsockname()[1]}", "local", "backups", "key", "secret")

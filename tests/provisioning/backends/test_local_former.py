@@ -39,22 +39,22 @@ def stop(stage, desired):
 def test_the_new_engine_inherits_the_port_and_gets_a_separate_folder(stage, desired, old):
     before, engines = old.files(), stage.backend.former
     stop_all(stage.region.path)
-    assert engines.look(desired.cluster_id) == FormerEngine(True, (f"Folder {old.folder}",))
+    assert engines.observe(desired.cluster_id) == FormerEngine(True, (f"Folder {old.folder}",))
     assert old.is_untouched()
 
     assert not stop(stage, desired)
     old.wait_for_sigterm()
-    old.end()
+    old.stop()
     assert stop(stage, desired)
-    assert not stage.backend.observe(desired).brokers
+    assert not stage.backend.observe(desired).nodes
     new = stage.start(desired)
     assert new.ports.grpc == old.port
-    assert engines.look(desired.cluster_id) == FormerEngine(False, (f"Folder {old.folder}",), has_successor=True)
+    assert engines.observe(desired.cluster_id) == FormerEngine(False, (f"Folder {old.folder}",), has_successor=True)
     assert old.files() == before
 
     assert stop(stage, desired)
     assert engines.delete_data(desired.cluster_id, fencing_token=stage.next_token())
-    assert engines.look(desired.cluster_id) == FormerEngine(has_successor=True)
+    assert engines.observe(desired.cluster_id) == FormerEngine(has_successor=True)
     assert new.is_running()
     assert [found.cluster_id for found in stage.backend.inventory()] == [desired.cluster_id]
 
@@ -62,7 +62,7 @@ def test_the_new_engine_inherits_the_port_and_gets_a_separate_folder(stage, desi
 def test_processes_with_damaged_records_are_found_and_killed(stage, desired, old, monkeypatch):
     for record in old.folder.rglob("engine.json"):
         record.write_text("{")
-    assert stage.backend.former.look(desired.cluster_id).is_running
+    assert stage.backend.former.observe(desired.cluster_id).is_running
     monkeypatch.setattr(former, "STOP_GRACE_SECONDS", 0.0)
     wait_until(lambda: stop(stage, desired))
     assert {process.wait() for process in old.processes} == {-signal.SIGKILL}
@@ -84,7 +84,7 @@ def test_deleting_the_cluster_kills_all_processes(stage, desired, old):
 
 def test_a_lost_new_folder_never_falls_back_to_the_old_one(stage, desired, old):
     before = old.files()
-    old.end()
+    old.stop()
     stop(stage, desired)
     stage.start(desired)
     stop_all(stage.region.path)
@@ -98,13 +98,13 @@ def test_no_disk_is_reserved_for_a_stopped_former_engine(stage, old):
     (old.folder / "ports.json").write_text(json.dumps({"first": old.port, "disk_mib": 2**40}))
     with pytest.raises(NoCapacity):
         stage.start(stage.desired())
-    old.end()
+    old.stop()
     stage.start(stage.desired())
 
 
 def test_a_new_cluster_has_no_former_engine(stage, desired):
     record = stage.start(desired)
-    assert stage.backend.former.look(desired.cluster_id) == FormerEngine()
+    assert stage.backend.former.observe(desired.cluster_id) == FormerEngine()
     assert stop(stage, desired)
     assert stage.backend.former.delete_data(desired.cluster_id, fencing_token=stage.next_token())
     assert stage.record(desired) == record

@@ -33,7 +33,7 @@ def test_the_watch_reports_when_a_node_serves_hangs_and_recovers(stage, cluster)
     def is_available():
         return stage.backend.observe(cluster).available
 
-    node = stage.start(cluster).identity
+    node = stage.start(cluster).process
     with follow(stage.backend) as changes:
         await_change(changes, cluster.cluster_id, lambda: stage.folder(cluster).status.exists() and is_available())
         node.signal(signal.SIGSTOP)
@@ -101,7 +101,7 @@ def test_unreadable_data_is_reported(stage, cluster, content, cause, is_damaged)
 def test_deleting_kills_a_running_engine_and_leaves_nothing(stage, cluster):
     record = stage.start(cluster)
     await_observed(stage.backend, cluster, lambda observed: observed.available)
-    (log_server,) = psutil.Process(record.identity.pid).children()
+    (log_server,) = psutil.Process(record.process.pid).children()
 
     stage.backend.delete(cluster.cluster_id, fencing_token=stage.next_token())
 
@@ -112,7 +112,7 @@ def test_deleting_kills_a_running_engine_and_leaves_nothing(stage, cluster):
 
 
 def test_deleting_or_stopping_a_missing_cluster_succeeds(stage, cluster):
-    stage.backend.stop(cluster, cluster.nodes, fencing_token=1)
+    stage.backend.stop(cluster, cluster.node_ids, fencing_token=1)
 
     assert stage.backend.delete(cluster.cluster_id, fencing_token=2)
     assert not stage.backend.observe(cluster).exists
