@@ -98,7 +98,7 @@ class RegionAdmin(CatalogueAdmin):
 
     def is_in_use(self, row: Any) -> bool:
         """Also count open orphans, which can only be removed through the same backend."""
-        return super().is_in_use(row) or row.leftovers.filter(ended_at=None).exists()
+        return super().is_in_use(row) or row.orphans.filter(ended_at=None).exists()
 
     def get_urls(self) -> list[URLPattern]:
         """Add the action and relocation URLs ahead of the admin's catch-all pattern."""
@@ -157,12 +157,13 @@ class RegionAdmin(CatalogueAdmin):
         label = label_of(region.state)
         return f"{label} since {format_minute(since)}" if since else label
 
-    @admin.display(description="clusters", ordering="placed")
+    @admin.display(description="clusters", ordering="cluster_count")
     def utilization(self, region: Region) -> str:
         """Return the cluster count, with the limit and percentage if the region has a limit."""
         if region.max_clusters is None:
             return f"{region.cluster_count}"
-        return f"{region.cluster_count} of {region.max_clusters} ({100 * region.cluster_count // max(region.max_clusters, 1)} %)"
+        percent = 100 * region.cluster_count // max(region.max_clusters, 1)
+        return f"{region.cluster_count} of {region.max_clusters} ({percent} %)"
 
     @admin.display(ordering="answered_at")
     def last_response(self, region: Region) -> str:
@@ -176,10 +177,10 @@ class RegionAdmin(CatalogueAdmin):
 class SizeAdmin(CatalogueAdmin):
     """Cluster sizes."""
 
-    list_display = ("name", "slug", "brokers", "partitions", "memory_mib", "disk_mib", "available")
+    list_display = ("name", "slug", "nodes", "partitions", "memory_mib", "disk_mib", "available")
     list_filter = ("is_offered",)
     form = SizeForm
-    fixed_in_use = ("brokers", "partitions", "replication_factor")
+    fixed_in_use = ("nodes", "partitions", "replication_factor")
     available = yes_or_no("is_offered", "available")
 
 

@@ -60,11 +60,11 @@ class SizeForm(AvailabilityForm):
                 label = self.instance._meta.get_field(name).verbose_name
                 self.refuse(name, f"The {label} must be between {minimum:,} and {maximum:,}.")
         factor = "replication_factor"
-        if self.must_check("brokers", factor) and self.value_of(factor) > self.value_of("brokers"):
+        if self.must_check("nodes", factor) and self.value_of(factor) > self.value_of("nodes"):
             self.refuse(factor, "The replication factor cannot exceed the number of nodes: each holds one replica.")
         if any(map(features.runs_several_nodes, BACKEND_NAMES)):
             return
-        for name in ("brokers", "partitions"):
+        for name in ("nodes", "partitions"):
             if self.must_check(name) and self.value_of(name) > 1:
                 self.refuse(name, f"The engine does not run several {name} yet. A size needs exactly 1.")
 

@@ -152,7 +152,7 @@ class ClusterAdmin(OperatorAdmin):
         DeletedFilter,
     )
     search_fields = ("name", "id", "organization__name")
-    list_select_related = ("organization", "region", "plan_type", "release")
+    list_select_related = ("organization", "region", "size", "release")
     ordering = ("-created_at",)
     readonly_fields = (
         "id",
@@ -171,7 +171,7 @@ class ClusterAdmin(OperatorAdmin):
         (None, {"fields": ("id", "organization", "owner", "related", "phase", "condition_table", "former_engine")}),
         (
             "Desired state",
-            {"fields": ("lifecycle", "stage", "region", "plan_type", "channel", "release", "partitions")},
+            {"fields": ("lifecycle", "stage", "region", "size", "channel", "release", "partitions")},
         ),
         (
             "Upgrades and restores",
@@ -180,7 +180,7 @@ class ClusterAdmin(OperatorAdmin):
                     "previous_release",
                     "rolling_out",
                     "rollout_deadline",
-                    "data_epoch",
+                    "timeline",
                     "data_source",
                     "drill_of",
                 )
@@ -199,15 +199,15 @@ class ClusterAdmin(OperatorAdmin):
             },
         ),
         ("Deletion", {"fields": ("protected", "delete_after", "deleted_at")}),
-        ("Observed state", {"fields": ("generations", "seen_at", "has_served", "endpoint_grpc", "endpoint_rest")}),
+        ("Observed state", {"fields": ("generations", "observed_at", "has_served", "endpoint_grpc", "endpoint_rest")}),
         (
             "Reconciliation",
             {
                 "fields": (
-                    "hold",
+                    "pause_reason",
                     "due_at",
                     "claimed_at",
-                    "lease_epoch",
+                    "fencing_token",
                     "lease_expires_at",
                     "worker_crashes",
                     "failures",

@@ -79,7 +79,7 @@ class OperationAdmin(OperatorAdmin):
         "started_at",
         "finished_at",
         "changes",
-        "receipt",
+        "deletion_report",
     )
     inlines = (StepInline,)
 
@@ -114,7 +114,7 @@ class OperationAdmin(OperatorAdmin):
             row,
             partial(services.retry_operation, actor=_operator_in_organization(request, row), operation_id=row.pk),
             title="Retry the operation",
-            explanation="A worker will retry the failed step. The organization’s audit trail will show your name.",
+            explanation="A worker will retry the failed step. The organization’s audit trail will record you as the actor.",
             success="A worker will retry the operation within seconds.",
         )
 
@@ -128,7 +128,7 @@ class OperationAdmin(OperatorAdmin):
             row,
             partial(services.cancel_operation, actor=_operator_in_organization(request, row), operation_id=row.pk),
             title="Cancel the operation",
-            explanation=f"The cluster {effect}. The organization’s audit trail will show your name.",
+            explanation=f"The cluster {effect}. The organization’s audit trail will record you as the actor.",
             success="The operation was cancelled.",
         )
 

@@ -30,14 +30,14 @@ _ADOPTION_FIELDS = (
     "name",
     "stage",
     "region",
-    "plan_type",
+    "size",
     "channel",
     "release",
     "partitions",
-    "data_epoch",
+    "timeline",
     "data_source",
     "lifecycle",
-    "hold",
+    "pause_reason",
     "spec_generation",
 )
 
@@ -89,7 +89,7 @@ class OrphanAdmin(OperatorAdmin):
         """Add the adopt and remove URLs ahead of the admin's catch-all pattern."""
         wrap = self.admin_site.admin_view
         return [
-            path(f"<uuid:orphan_id>/{name}/", wrap(require_POST(view)), name=f"provisioning_leftover_{name}")
+            path(f"<uuid:orphan_id>/{name}/", wrap(require_POST(view)), name=f"provisioning_orphan_{name}")
             for name, view in (("adopt", self.adopt), ("remove", self.remove))
         ] + super().get_urls()
 
@@ -120,7 +120,7 @@ class OrphanAdmin(OperatorAdmin):
             messages.success(
                 request, "The orphan will be deleted as soon as the region allows. This page shows progress."
             )
-            return reverse("admin:provisioning_leftover_change", args=[entry.pk])
+            return reverse("admin:provisioning_orphan_change", args=[entry.pk])
 
         return self._run_action(request, orphan_id, action)
 
@@ -133,7 +133,7 @@ class OrphanAdmin(OperatorAdmin):
             return redirect(action(entry))
         except Conflict as error:
             messages.error(request, error.message)
-            return redirect("admin:provisioning_leftover_change", orphan_id)
+            return redirect("admin:provisioning_orphan_change", orphan_id)
 
     @admin.display(ordering="kind")
     def name(self, entry: Orphan) -> str:
@@ -163,24 +163,24 @@ def _preview_context(entry: Orphan) -> dict[str, Any]:
     return {"adoption": adoption, "adoption_error": error, "resources": entry.found}
 
 
-def _describe_field(row: Cluster, name: str) -> tuple[str | None, object]:
+def _describe_field(row: Cluster, name: str) -> tuple[str, object]:
     """Return a field's label and value, with a choice's label instead of its stored value."""
     display = getattr(row, f"get_{name}_display", None)
-    return capfirst(label_for_field(name, Cluster)), display() if display else getattr(row, name)
+    return capfirst(str(label_for_field(name, Cluster))), display() if display else getattr(row, name)
 
 
 @admin.register(Installation)
 class InstallationAdmin(OperatorAdmin):
     """Shows whether the database is stale, and which clusters and credentials are affected."""
 
-    list_display = ("__str__", "state", "paused_clusters", "lost_credentials", "beat")
+    list_display = ("__str__", "state", "paused_clusters", "credential_count", "sequence")
     fields = readonly_fields = (
         "state",
         "stale_since",
         "paused_clusters",
-        "lost_credentials",
+        "credential_count",
         "credential_table",
-        "beat",
+        "sequence",
     )
 
     def get_urls(self) -> list[URLPattern]:
@@ -217,7 +217,7 @@ class InstallationAdmin(OperatorAdmin):
         return format_html('<a href="{}?hold=any">{}</a>', url, count) if count else "0"
 
     @admin.display(description="credentials that differ")
-    def lost_credentials(self, row: Installation) -> int:
+    def credential_count(self, row: Installation) -> int:
         """Return the number of credentials issued or revoked since the database copy was taken."""
         return len(row.report.get("credentials", ()))
 
@@ -225,8 +225,11 @@ class InstallationAdmin(OperatorAdmin):
     def credential_table(self, row: Installation) -> SafeString | str:
         """List the affected credentials. Lost ones must be replaced, and reactivated ones must be revoked again."""
         names = ("state", "client_id", "secret", "name", "organization", "cluster", "created_at", "revoked_at")
-        lost = row.report.get("credentials", ())
-        return _html_table([[credential.get(name, "") for name in names] for credential in lost], head=names) or "None."
+        affected = row.report.get("credentials", ())
+        return (
+            _html_table([[credential.get(name, "") for name in names] for credential in affected], head=names)
+            or "None."
+        )
 
 
 def _html_list(parts: Iterable[str]) -> SafeString:

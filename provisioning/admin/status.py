@@ -100,19 +100,13 @@ def region_badges(region: Region) -> SafeString:
 
 def _condition_badge(condition: Condition) -> SafeString:
     if_true, if_false = _CONDITIONS[condition.type]
-    return badge(
-        *{ConditionStatus.TRUE: if_true, ConditionStatus.FALSE: if_false}.get(
-            condition.status, (f"{if_true[0]}: unknown", "warning")
-        )
-    )
+    by_status = {ConditionStatus.TRUE: if_true, ConditionStatus.FALSE: if_false}
+    return badge(*by_status.get(condition.status, (f"{if_true[0]}: unknown", "warning")))
 
 
 def _since(condition: Condition) -> str:
-    return (
-        f"since {format_minute(datetime.fromisoformat(condition.last_transition_at))}"
-        if condition.last_transition_at
-        else ""
-    )
+    changed_at = condition.last_transition_at
+    return f"since {format_minute(datetime.fromisoformat(changed_at))}" if changed_at else ""
 
 
 def _join_badges(badges: Iterable[SafeString]) -> SafeString:

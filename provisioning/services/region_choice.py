@@ -41,7 +41,7 @@ def resolve_request(request: ClusterRequest, organization_id: UUID) -> list[Any]
     source = _region_of(request.from_backup, organization_id) if request.from_backup and not request.labels else None
     if source is not None:
         found = _resolve_in_region(request, source)
-        if not placement.exclusion_reason(found[0].place):
+        if not placement.exclusion_reason(found[0].capacity):
             return found
     return _resolve_in_best_region(request)
 
@@ -54,7 +54,7 @@ def _resolve_in_best_region(request: ClusterRequest) -> list[Any]:
         if best is None:
             raise NoRegionAvailable(placement.explain_no_region(capacities, request.labels), field="region")
         found = _resolve_in_region(request, best.slug)
-        if not placement.exclusion_reason(found[0].place, request.labels):
+        if not placement.exclusion_reason(found[0].capacity, request.labels):
             return found
 
 

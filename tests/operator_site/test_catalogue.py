@@ -29,7 +29,7 @@ GOOD = {
     Size: {
         "slug": "new",
         "name": "New",
-        "brokers": 1,
+        "nodes": 1,
         "partitions": 1,
         "replication_factor": 1,
         "memory_mib": 256,
@@ -42,7 +42,7 @@ GOOD = {
 }
 BAD = {
     Size: {
-        "brokers": [0, 3, ""],
+        "nodes": [0, 3, ""],
         "partitions": [0, 2],
         "replication_factor": [0, 5],
         "memory_mib": [255, 2**30],
@@ -91,7 +91,7 @@ def test_size_ranges_match_the_chart_schema():
 
 
 def test_invalid_older_row_can_be_renamed_or_hidden_but_must_be_fixed_to_become_available(site):
-    size = Size.objects.create(**GOOD[Size] | {"brokers": 3, "replication_factor": 5})
+    size = Size.objects.create(**GOOD[Size] | {"nodes": 3, "replication_factor": 5})
     region = Region.objects.create(**GOOD[Region] | {"domain": "https://a.example/"})
     former = Release.objects.create(version="8.5.8", upgrades_from=["8.4.0"])
     channel = Channel.objects.create(slug="old", name="Old", default_release=former)
@@ -102,16 +102,16 @@ def test_invalid_older_row_can_be_renamed_or_hidden_but_must_be_fixed_to_become_
         assert not change(site, row, **{flag: ""})
         assert change(site, row, **{flag: "on"})
 
-    assert not change(site, size, brokers=1, replication_factor=1, is_offered="on")
+    assert not change(site, size, nodes=1, replication_factor=1, is_offered="on")
     assert not change(site, region, domain="a.example", is_open="on")
     assert (Size.objects.get(pk="new").nodes, Region.objects.get(pk="new").domain) == (1, "a.example")
 
 
 def test_a_row_in_use_keeps_its_layout_and_cannot_be_deleted(site, cluster):
     assert "domain" not in initial_form_data(site, page_of(cluster.region))
-    assert "partitions" not in initial_form_data(site, page_of(cluster.plan_type))
-    assert "memory_mib" in change(site, cluster.plan_type, memory_mib=1)
-    for row in (cluster.region, cluster.plan_type, cluster.channel, *Release.objects.all(), *Plan.objects.all()):
+    assert "partitions" not in initial_form_data(site, page_of(cluster.size))
+    assert "memory_mib" in change(site, cluster.size, memory_mib=1)
+    for row in (cluster.region, cluster.size, cluster.channel, *Release.objects.all(), *Plan.objects.all()):
         assert delete(site, row) == 403, row
 
 

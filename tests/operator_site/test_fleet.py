@@ -56,7 +56,7 @@ def test_idle_fleet_needs_no_attention(site, alice, region):
 def test_each_concern_counts_its_clusters_and_links_to_them(site, acorn, region):
     concerns = {
         "Unhealthy": {"was_healthy": True},
-        "Paused": {"hold": PauseReason.STALE_DATABASE},
+        "Paused": {"pause_reason": PauseReason.STALE_DATABASE},
         "Backup overdue": {"backup_every_hours": 1, "created_at": Now() - timedelta(hours=3)},
         "Behind their channel": {"channel": "next"},
         "On a former engine": {"release": Release.objects.create(version="8.5.8")},

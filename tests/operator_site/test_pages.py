@@ -179,7 +179,11 @@ def test_region_list_shows_status_with_a_constant_query_count(site: WebClient, c
     text, count = listed()
     assert "1 of 8 (12 %)" in text
     for number in range(5):
-        fields = {"silent_since": Now(), "silence": "Renew the credentials.", "maintenance_since": Now()}
+        fields = {
+            "unreachable_since": Now(),
+            "unreachable_reason": "Renew the credentials.",
+            "maintenance_since": Now(),
+        }
         Region.objects.create(slug=f"r{number}", name="R", backend="pretend", domain="r.example", **fields)
     text, again = listed()
     assert "Maintenance since 20" in text
@@ -304,12 +308,12 @@ def test_paused_cluster_is_shown_filtered_and_unpaused(site: WebClient, operator
 
 def test_orphan_is_adopted_after_a_preview(site: WebClient, operator: User, alice: Person, region: FakeRegion) -> None:
     entry = make_orphan(alice)
-    text = page(site, "provisioning_leftover_change", entry.pk)
+    text = page(site, "provisioning_orphan_change", entry.pk)
     assert "a running engine" in text
     assert "Adopting recreates this cluster record" in text
     assert "<td>Stale database</td>" in text
     assert not Cluster.objects.filter(pk=entry.cluster_id).exists()
-    adopt = reverse("admin:provisioning_leftover_adopt", args=[entry.pk])
+    adopt = reverse("admin:provisioning_orphan_adopt", args=[entry.pk])
     assert site.get(adopt).status_code == 405
     response = site.post(adopt, follow=True)
     assert "“lost” belongs to Acorn again" in response.content.decode()
@@ -318,7 +322,7 @@ def test_orphan_is_adopted_after_a_preview(site: WebClient, operator: User, alic
     assert event_of("operator.leftover.adopted").actor_label == operator.email
     again = site.post(adopt, follow=True).content.decode()
     assert "has already been handled" in again
-    assert "Adopt cluster" not in page(site, "provisioning_leftover_change", entry.pk)
+    assert "Adopt cluster" not in page(site, "provisioning_orphan_change", entry.pk)
 
 
 @pytest.mark.parametrize(
@@ -333,32 +337,32 @@ def test_orphan_that_cannot_be_adopted_shows_the_reason(
     site: WebClient, alice: Person, region: FakeRegion, manifest: dict[str, str], message: str
 ) -> None:
     entry = make_orphan(alice, **manifest)
-    text = page(site, "provisioning_leftover_change", entry.pk)
+    text = page(site, "provisioning_orphan_change", entry.pk)
     assert message in text
     assert "Adopt cluster" not in text
-    refused = site.post(reverse("admin:provisioning_leftover_adopt", args=[entry.pk]), follow=True)
+    refused = site.post(reverse("admin:provisioning_orphan_adopt", args=[entry.pk]), follow=True)
     assert message in refused.content.decode()
     assert not Cluster.objects.filter(pk=entry.cluster_id).exists()
 
 
 def test_operator_deletes_an_orphan(site: WebClient, operator: User, alice: Person, region: FakeRegion) -> None:
     entry = make_orphan(alice)
-    assert "This cannot be undone" in page(site, "provisioning_leftover_change", entry.pk)
-    response = site.post(reverse("admin:provisioning_leftover_remove", args=[entry.pk]), follow=True)
+    assert "This cannot be undone" in page(site, "provisioning_orphan_change", entry.pk)
+    response = site.post(reverse("admin:provisioning_orphan_remove", args=[entry.pk]), follow=True)
     assert "as soon as the region allows" in response.content.decode()
     entry.refresh_from_db()
     assert entry.state == OrphanState.REMOVING
     assert event_of("operator.leftover.removal_requested").actor_label == operator.email
-    assert site.post(reverse("admin:provisioning_leftover_remove", args=[uuid4()])).status_code == 404
+    assert site.post(reverse("admin:provisioning_orphan_remove", args=[uuid4()])).status_code == 404
 
 
 def test_closed_orphans_are_hidden_by_default(site: WebClient, alice: Person, region: FakeRegion) -> None:
     entry = make_orphan(alice)
     orphans.record_removed(entry)
-    url = reverse("admin:provisioning_leftover_changelist")
+    url = reverse("admin:provisioning_orphan_changelist")
     assert str(entry.cluster_id) not in site.get(url).content.decode()
     assert str(entry.cluster_id) in site.get(f"{url}?ended=yes").content.decode()
-    page(site, "provisioning_leftover_change", entry.pk)
+    page(site, "provisioning_orphan_change", entry.pk)
 
 
 def test_stale_database_is_reported_and_acknowledged(site: WebClient, operator: User, cluster: Cluster) -> None:
@@ -397,7 +401,7 @@ def test_installation_page_works_before_its_row_exists(site: WebClient, region: 
 def test_backups_orphans_and_installation_are_read_only(site: WebClient, alice: Person, cluster: Cluster) -> None:
     for name, row in (
         ("backup", cluster.backups.get()),
-        ("leftover", Orphan.objects.latest("found_at")),
+        ("orphan", Orphan.objects.latest("found_at")),
         ("installation", Installation.objects.get()),
     ):
         assert site.post(reverse(f"admin:provisioning_{name}_change", args=[row.pk]), {"state": "x"}).status_code == 403
@@ -408,15 +412,15 @@ def test_missing_cluster_is_shown_without_actions(site: WebClient, cluster: Clus
     Cluster.objects.filter(pk=cluster.pk).update(was_healthy=True, created_at=Now() - timedelta(days=1))
     orphans.record_missing(cluster.region, [])
     entry = Orphan.objects.get(cluster_id=cluster.pk)
-    assert f"Missing cluster {cluster.pk}" in page(site, "provisioning_leftover_changelist")
-    shown = page(site, "provisioning_leftover_change", entry.pk)
+    assert f"Missing cluster {cluster.pk}" in page(site, "provisioning_orphan_changelist")
+    shown = page(site, "provisioning_orphan_change", entry.pk)
     assert "none of its resources were found" in shown
     assert "Adopt cluster" not in shown
     assert "Delete orphan" not in shown
 
 
 def test_a_clusters_page_shows_its_former_engine(site: WebClient, cluster: Cluster) -> None:
-    put_on_former_engine(cluster, former_engine_runs=True, former_engine_places=["Volume data-broker-0"])
+    put_on_former_engine(cluster, former_engine_runs=True, former_engine_locations=["Volume data-broker-0"])
     text = site.get(reverse("admin:provisioning_cluster_change", args=[cluster.pk])).text
     assert "<th>Running</th><td>yes</td>" in text
     assert "Volume data-broker-0" in text

@@ -50,7 +50,7 @@ PAGE = Page(limit=50)
 @pytest.fixture
 def three_nodes(alice: Person, region: FakeRegion) -> Cluster:
     """A healthy three-node cluster on 1.0.0, in a channel that also has 1.0.1."""
-    return create_healthy(alice, cluster_request(name="three", plan_type="resilient", channel="next", release="1.0.0"))
+    return create_healthy(alice, cluster_request(name="three", size="resilient", channel="next", release="1.0.0"))
 
 
 @pytest.fixture
@@ -89,8 +89,8 @@ def test_scaling_down_rescales_before_removing_the_node(
     ("verb", "change", "arguments"),
     [
         ("delete", services.request_deletion, {"purge": True}),
-        ("retire", services.resize_cluster, {"plan_type": "resilient"}),
-        ("let_go", services.upgrade_cluster, {"release": "1.0.1", "without_backup": True}),
+        ("retire", services.resize_cluster, {"size": "resilient"}),
+        ("discard_previous", services.upgrade_cluster, {"release": "1.0.1", "without_backup": True}),
     ],
 )
 def test_incremental_removal_is_not_stuck_after_many_attempts(
@@ -103,7 +103,7 @@ def test_incremental_removal_is_not_stuck_after_many_attempts(
 ) -> None:
     cluster = create_healthy(
         alice,
-        cluster_request(plan_type="resilient-4" if verb == "retire" else "small", channel="next", release="1.0.0"),
+        cluster_request(size="resilient-4" if verb == "retire" else "small", channel="next", release="1.0.0"),
     )
     monkeypatch.setattr(region, verb, lambda *_, **__: False)
     # Only the attempt count is under test. On a busy machine, the elapsed time alone could give a "slow" verdict.
@@ -145,11 +145,11 @@ def test_slow_removal_is_polled_at_the_removal_interval(
 def test_resize_to_different_partitions_is_rejected_with_a_message(
     alice: Person, three_nodes: Cluster, healthy: Cluster
 ) -> None:
-    error = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, plan_type="medium")
+    error = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, size="medium")
     assert error.code == "path_blocked"
     assert "1 node with 3 partitions" in error.message
     assert "partitions and replicas are fixed" in error.message
-    error = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=three_nodes.pk, plan_type="small")
+    error = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=three_nodes.pk, size="small")
     assert "3 nodes with 3 partitions, 3 replicas of each" in error.message
     assert reloaded(three_nodes).size_id == "resilient"
 
@@ -202,7 +202,7 @@ def test_an_upgrade_takes_a_backup_first(alice: Person, healthy: Cluster, region
     kinds = [StepKind(step.kind) for step in operation.steps.all()]
     assert kinds[0] is StepKind.TAKE_BACKUP
     reconcile_until_idle(healthy)
-    assert region.verbs() == ["back_up", "stop", "start", "let_go"]
+    assert region.verbs() == ["back_up", "stop", "start", "discard_previous"]
     assert region.clusters[healthy.pk].nodes[0].release == "1.0.1"
     row = reloaded(healthy)
     assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.0.1", None, False)
@@ -225,7 +225,7 @@ def test_previous_release_serves_until_the_backup_is_complete(
     assert region.clusters[healthy.pk].nodes[0].release == "1.0.0", "it was upgraded before its backup was complete"
 
 
-@pytest.mark.parametrize("cluster_fixture", ["healthy", "three"])
+@pytest.mark.parametrize("cluster_fixture", ["healthy", "three_nodes"])
 def test_upgrade_rolls_back_when_the_new_release_crashes(
     alice: Person, region: FakeRegion, cluster_fixture: str, request: pytest.FixtureRequest
 ) -> None:
@@ -408,7 +408,7 @@ def test_engine_changes_are_rejected_during_an_upgrade(alice: Person, healthy: C
     services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
     for change in (services.suspend_cluster, services.revoke_access, services.back_up_cluster):
         assert expect_error(change, actor=alice.actor, cluster_id=healthy.pk).code == "change_under_way"
-    resize = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, plan_type="small")
+    resize = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, size="small")
     assert resize.code == "change_under_way"
     services.update_cluster(actor=alice.actor, cluster_id=healthy.pk, name="renamed")
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
@@ -589,7 +589,7 @@ def test_rollout_fails_when_the_region_keeps_restarting_the_engine(alice, health
 
     operation.refresh_from_db()
     assert operation.error_code == "upgrade_failed"
-    assert region.clusters[healthy.pk].brokers[0].release == "1.0.0"
+    assert region.clusters[healthy.pk].nodes[0].release == "1.0.0"
 
 
 def test_clone_starts_from_another_clusters_backup(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
@@ -616,8 +616,8 @@ def test_restore_requires_the_same_partition_count(alice: Person, healthy: Clust
 
 
 def test_clone_can_have_more_nodes_and_replicas(alice: Person, region: FakeRegion) -> None:
-    backup = create_backup(alice, create_healthy(alice, cluster_request(plan_type="medium")))
-    copy = create_healthy(alice, cluster_request(name="copy", plan_type="resilient", from_backup=backup.pk))
+    backup = create_backup(alice, create_healthy(alice, cluster_request(size="medium")))
+    copy = create_healthy(alice, cluster_request(name="copy", size="resilient", from_backup=backup.pk))
     assert sorted(region.clusters[copy.pk].nodes) == [0, 1, 2]
 
 
@@ -741,7 +741,7 @@ def test_nothing_is_removed_until_the_deletion_report_is_written(
     alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
-    region.faults["belongings"] = [RegionUnreachable("The region is unreachable.")]
+    region.faults["list_resources"] = [RegionUnreachable("The region is unreachable.")]
     make_due(healthy)
     reconciler.reconcile_once(healthy.pk)
     assert healthy.pk in region.clusters

@@ -112,7 +112,7 @@ def test_unreachable_region_keeps_the_last_observation(old: Cluster, region: Fak
         (services.suspend_cluster, {}),
         (services.revoke_access, {}),
         (services.back_up_cluster, {}),
-        (services.resize_cluster, {"plan_type": "small-plus"}),
+        (services.resize_cluster, {"size": "small-plus"}),
         (services.upgrade_cluster, {"release": "1.0.0"}),
     ],
 )
@@ -146,7 +146,7 @@ def test_cluster_counts_toward_the_plan_limit_only_on_the_new_engine(alice: Pers
         (services.suspend_cluster, {}, {}),
         (services.revoke_access, {}, {}),
         (services.back_up_cluster, {}, {}),
-        (services.resize_cluster, {"plan_type": "small-plus"}, {}),
+        (services.resize_cluster, {"size": "small-plus"}, {}),
         (services.upgrade_cluster, {"release": "1.0.1"}, {"rollout_deadline": PAST}),
         (services.request_deletion, {}, {"delete_after": PAST}),
         (services.request_deletion, {"purge": True}, {}),
@@ -255,14 +255,14 @@ def test_move_supports_dry_run_preconditions_and_idempotency(
 
 
 def test_cluster_that_was_being_restored_starts_empty(old: Cluster, owner: dict[str, Any], region: FakeRegion) -> None:
-    put_on_former_engine(old, data_epoch=3, data_source=make_backup(old), is_on_trial=True, trial_ends_at=PAST)
+    put_on_former_engine(old, timeline=3, data_source=make_backup(old), is_rolling_out=True, rollout_deadline=PAST)
     run_to_completion(services.start_on_new_engine(**owner))
     assert region.clusters[old.pk].nodes[0].timeline == 0
-    assert not {"restore", "let_go"} & set(region.verbs())
+    assert not {"restore", "discard_previous"} & set(region.verbs())
 
 
 def test_multi_node_cluster_must_choose_a_single_node_size(old: Cluster, owner: dict[str, Any]) -> None:
-    put_on_former_engine(old, region="local", plan_type="resilient", partitions=3)
+    put_on_former_engine(old, region="local", size="resilient", partitions=3)
     with pytest.raises(InvalidSpec, match="Available: micro, small, small-plus, single-4g"):
         services.start_on_new_engine(**owner)
     assert services.start_on_new_engine(**owner, size="small").changes["partitions"] == [3, 1]
@@ -281,7 +281,7 @@ def test_former_engine_keeps_serving_if_the_region_lacks_the_new_release(
     run_to_completion(services.retry_operation(actor=owner["actor"], operation_id=operation.pk))
 
 
-@pytest.mark.parametrize("moment", ["faults", "after"])
+@pytest.mark.parametrize("moment", ["faults", "faults_after"])
 @pytest.mark.parametrize("verb", ["prepare", "stop_former", "start"])
 def test_move_survives_a_worker_crash(
     old: Cluster, owner: dict[str, Any], region: FakeRegion, verb: str, moment: str

@@ -301,7 +301,7 @@ def test_missing_cluster_is_recorded_once_and_resolved_when_it_returns(suspended
     assert (entry.organization_id, entry.ended_at, entry.due_at) == (suspended.organization_id, None, None)
     for action in (orphans.adopt, orphans.remove):
         with pytest.raises(Conflict, match="nothing to adopt or delete"):
-            action(actor=OPERATOR, leftover_id=entry.pk)
+            action(actor=OPERATOR, orphan_id=entry.pk)
     region.clusters[suspended.pk] = resources
     periodic.take_inventories()
     entry.refresh_from_db()
@@ -415,7 +415,7 @@ def test_stale_copy_is_detected_after_catching_up_while_the_region_was_unreachab
     newer = region.region_record
     Installation.objects.update(sequence=copy)
     RegionRow.objects.filter(pk="pretend").update(sequence=sent)
-    region.faults["read_register"] = [RegionUnreachable("The region is unreachable.")] * 3
+    region.faults["read_region_record"] = [RegionUnreachable("The region is unreachable.")] * 3
     services.create_cluster(actor=alice.actor, request=cluster_request(name="beside"))
     for _ in range(3):
         periodic.sync_region_records()
@@ -537,7 +537,7 @@ def test_stale_database_skips_past_lost_fencing_tokens(alice: Person, healthy: C
 
 
 def test_unreachable_region_is_compared_later(healthy: Cluster, region: FakeRegion) -> None:
-    region.faults["read_register"] = [RegionUnreachable("The region is unreachable.")]
+    region.faults["read_region_record"] = [RegionUnreachable("The region is unreachable.")]
     periodic.sync_region_records()
     assert region.region_record == {}
     periodic.sync_region_records()

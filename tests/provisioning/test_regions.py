@@ -360,7 +360,7 @@ def relocation_instructions() -> dict[str, str]:
 
 def test_unreachable_region_is_recorded_with_its_reason_and_recovers(team: Person, region: FakeRegion) -> None:
     cluster = create(team).cluster
-    region.faults["read_register"] = [RegionUnreachable("The region is unreachable.")] * 2
+    region.faults["read_region_record"] = [RegionUnreachable("The region is unreachable.")] * 2
     region.faults["observe"] = [RegionUnreachable("The region is unreachable.")] * 2
     periodic.sync_region_records()
     since = get_region().unreachable_since
@@ -396,7 +396,7 @@ def test_unexpected_error_in_one_region_does_not_affect_others(make_region: Regi
     berlin = make_region("berlin")
     region = executor.backend_of("pretend", "pretend")
     assert isinstance(region, FakeRegion)
-    region.faults["read_register"] = [ValueError("surprise")]
+    region.faults["read_region_record"] = [ValueError("surprise")]
     periodic.sync_region_records()
     assert get_region().unreachable_reason == "Something unexpected went wrong. The clock's log has it."
     assert get_region("berlin").unreachable_since is None
@@ -447,7 +447,7 @@ def test_check_regions_reports_each_regions_status(
     assert capsys.readouterr().out == "berlin: answers\npretend: answers\n"
     region = executor.backend_of("pretend", "pretend")
     assert isinstance(region, FakeRegion)
-    region.faults["read_register"] = [RegionUnreachable("Renew the credentials.")]
+    region.faults["read_region_record"] = [RegionUnreachable("Renew the credentials.")]
     with pytest.raises(CommandError, match="1 of 2 regions cannot be used"):
         check()
     assert capsys.readouterr().out == "berlin: answers\npretend: Renew the credentials.\n"

@@ -40,7 +40,7 @@ def healthy(alice: Person, region: FakeRegion) -> Cluster:
 
 @pytest.fixture
 def three_nodes(alice: Person, region: FakeRegion) -> Cluster:
-    return create_healthy(alice, cluster_request(name="three", plan_type="resilient", channel="next", release="1.0.0"))
+    return create_healthy(alice, cluster_request(name="three", size="resilient", channel="next", release="1.0.0"))
 
 
 def error_code_of(change: Callable[..., Any], **arguments: Any) -> str:
@@ -62,7 +62,7 @@ def test_engine_changes_are_rejected_during_a_restore(alice: Person, healthy: Cl
     arguments: dict[str, Any] = {"actor": alice.actor, "cluster_id": healthy.pk}
     for change in (services.suspend_cluster, services.resume_cluster, services.revoke_access, services.back_up_cluster):
         assert error_code_of(change, **arguments) == "change_under_way"
-    assert error_code_of(services.resize_cluster, **arguments, plan_type="small-plus") == "change_under_way"
+    assert error_code_of(services.resize_cluster, **arguments, size="small-plus") == "change_under_way"
     assert error_code_of(services.upgrade_cluster, **arguments, release="1.0.1") == "change_under_way"
     assert error_code_of(services.restore_backup, **arguments, backup_id=backup.pk) == "change_under_way"
     services.update_cluster(**arguments, name="renamed")
@@ -114,12 +114,12 @@ def test_rollout_cannot_be_cancelled_once_rollback_data_may_be_deleted(
 ) -> None:
     backup = create_backup(alice, healthy)
     # The region deletes the rollback data, but its response is lost.
-    region.faults_after["let_go"] = [Temporary("The response was lost.")]
+    region.faults_after["discard_previous"] = [Temporary("The response was lost.")]
     if kind == "restore":
         services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
     else:
         services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release="1.0.1")
-    while region.faults_after["let_go"]:
+    while region.faults_after["discard_previous"]:
         reconcile_now(healthy)
     operation = Operation.objects.filter(cluster=healthy).latest("created_at")
     assert operation.state == OperationState.RUNNING

@@ -88,13 +88,13 @@ def test_invalid_request_is_rejected_and_writes_nothing(
 
 def test_error_lists_the_available_sizes(alice: Person, region: FakeRegion) -> None:
     with pytest.raises(InvalidSpec, match=r"Unknown size “huge”\. Available: .*small"):
-        services.create_cluster(actor=alice.actor, request=cluster_request(plan_type="huge"))
+        services.create_cluster(actor=alice.actor, request=cluster_request(size="huge"))
 
 
 def test_closed_region_and_unavailable_size_are_rejected(alice: Person, region: FakeRegion) -> None:
     Size.objects.filter(slug="medium").update(is_offered=False)
     with pytest.raises(InvalidSpec):
-        services.create_cluster(actor=alice.actor, request=cluster_request(plan_type="medium"))
+        services.create_cluster(actor=alice.actor, request=cluster_request(size="medium"))
     Region.objects.filter(slug="pretend").update(is_open=False)
     with pytest.raises(InvalidSpec):
         services.create_cluster(actor=alice.actor, request=cluster_request())

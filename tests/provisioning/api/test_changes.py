@@ -90,7 +90,7 @@ def test_rolling_upgrade_preview_warns_that_it_cannot_be_rolled_back(
     api: Api, alice: Person, region: FakeRegion
 ) -> None:
     Release.objects.filter(pk="1.0.1").update(rolls_from=["1.0.0"])
-    request = cluster_request(name="three", plan_type="resilient", channel="next", release="1.0.0")
+    request = cluster_request(name="three", size="resilient", channel="next", release="1.0.0")
     cluster = make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
     url = f"{CLUSTERS}/{cluster.pk}/upgrade?dry_run=true"
     preview = api(alice).post(url, {"release": "1.0.1"}, format="json").json()
@@ -199,7 +199,7 @@ def test_stuck_deletion_can_be_forced(api: Api, alice: Person, healthy: Cluster)
     assert (forced.json()["state"], forced.json()["error"]["code"]) == ("succeeded", "forced")
     assert "recorded, and removed" in forced.json()["error"]["message"]
     assert client.get(f"{CLUSTERS}/{healthy.pk}").status_code == 404
-    entry = healthy.region.leftovers.get(cluster_id=healthy.pk)
+    entry = healthy.region.orphans.get(cluster_id=healthy.pk)
     assert (entry.state, alice.user.email in entry.reason) == (OrphanState.REMOVING, True)
     assert AuditEvent.objects.filter(action="cluster.deletion_forced", target_id=str(healthy.pk)).exists()
     backup.refresh_from_db()

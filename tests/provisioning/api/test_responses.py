@@ -22,7 +22,9 @@ def rest(api, alice, region):
     return api(alice)
 
 
-@pytest.mark.parametrize(("column", "word"), [("maintenance_since", "maintenance"), ("silent_since", "unreachable")])
+@pytest.mark.parametrize(
+    ("column", "word"), [("maintenance_since", "maintenance"), ("unreachable_since", "unreachable")]
+)
 def test_dry_run_reports_what_it_would_wait_for(rest, cluster, column, word):
     url = f"{CLUSTERS}/{cluster.pk}?dry_run=true"
     assert rest.delete(url).json()["waits_for"] == ""
