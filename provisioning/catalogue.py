@@ -11,7 +11,7 @@ from dataclasses import dataclass
 # The ranges that the engine's chart accepts (charts/engine-cluster/values.schema.json). The chart has no maximum for
 # memory or disk. The limits here, 4 and 32 TiB, catch a value that was meant in bytes.
 SIZE_RANGES = {
-    "brokers": (1, 99),
+    "nodes": (1, 99),
     "partitions": (1, 1000),
     "replication_factor": (1, 99),
     "memory_mib": (256, 4 * 2**20),
@@ -106,5 +106,6 @@ SIZES = (
 # Only the former engine used these. The columns may still be written, and the REST fields are still sent.
 UNUSED_FIELDS_WARNING = (
     "These have no effect any more: the columns heap_mib and gateway of sizes; the columns serves_rest, coordinates, "
-    "sha256, main_class and restore_class of releases; the REST fields plan_types[].gateway and releases[].serves_rest."
+    "sha256, main_class and restore_class of releases; the REST fields `plan_types[].gateway` and "
+    "`releases[].serves_rest`."
 )

@@ -11,7 +11,7 @@ from threading import Lock
 
 from provisioning.errors import RegionUnreachable
 
-# By then, the probe that caused a rejection has succeeded or timed out.
+# A rejected caller retries after this delay, by which time the probe has succeeded or timed out.
 RETRY_SECONDS = 10.0
 
 

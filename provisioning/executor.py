@@ -118,11 +118,8 @@ def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *,
         case RetireNodes(node_ids):
             backend.retire(desired, node_ids, fencing_token=fencing_token)
         case RemoveCluster():
-            return (
-                ActionResult.COMPLETED
-                if backend.delete(desired.cluster_id, fencing_token=fencing_token)
-                else ActionResult.STARTED
-            )
+            is_completed = backend.delete(desired.cluster_id, fencing_token=fencing_token)
+            return ActionResult.COMPLETED if is_completed else ActionResult.STARTED
         case FinishDeletion():
             # Nothing is left to delete, but the call gives the region the current fencing token. A soft-deleted row is
             # never reconciled again, so a delayed worker must not be able to start an engine for it.
@@ -130,11 +127,8 @@ def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *,
                 raise Temporary("Some of the cluster’s resources have reappeared. They will be deleted first.")
             return ActionResult.NONE
         case StopFormerEngine() | DeleteFormerData():
-            return (
-                ActionResult.COMPLETED
-                if _retire_former(action, backend, desired, fencing_token)
-                else ActionResult.STARTED
-            )
+            is_completed = _retire_former(action, backend, desired, fencing_token)
+            return ActionResult.COMPLETED if is_completed else ActionResult.STARTED
         case Wait():
             return ActionResult.NONE
         case _:
@@ -149,9 +143,8 @@ def _retire_former(
     former, cluster_id = backend.former, desired.cluster_id
     if isinstance(action, DeleteFormerData):
         # Stop even an engine that has already exited: only `stop` reserves its endpoint for the new engine.
-        return former.stop(cluster_id, fencing_token=fencing_token) and former.delete_data(
-            cluster_id, fencing_token=fencing_token
-        )
+        is_stopped = former.stop(cluster_id, fencing_token=fencing_token)
+        return is_stopped and former.delete_data(cluster_id, fencing_token=fencing_token)
     if desired.lifecycle is Lifecycle.RUNNING:
         # If this raises, the former engine keeps serving.
         backend.check_move(desired)

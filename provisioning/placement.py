@@ -92,7 +92,7 @@ def explain_no_region(regions: Sequence[RegionCapacity], labels: Iterable[str] =
     if not regions:
         return "There is no region yet."
     reasons = "; ".join(
-        f"{region.slug}: {exclusion_reason(region, required)}" for region in sorted(regions, key=lambda p: p.slug)
+        f"{region.slug}: {exclusion_reason(region, required)}" for region in sorted(regions, key=lambda r: r.slug)
     )
     return f"No region can accept this cluster. {reasons}."
 

@@ -81,7 +81,7 @@ RESCALE_RETRY_SECONDS = 10.0
 # A converged cluster is observed this often even without a reported change, because a watch may miss events.
 RESYNC_SECONDS = 300.0
 
-# The same interval for a running engine without a watch. Its exit must still be noticed within half a minute.
+# The resync interval for a running engine without a watch. Its exit must still be noticed within half a minute.
 UNWATCHED_SECONDS = 20.0
 
 # Request budgets for observing all idle clusters of a region that share an API server. The budget is lower with a
@@ -422,8 +422,8 @@ def _check_maintenance(inputs: read.ReconcileInput) -> None:
     if region.maintenance_since is not None:
         note = f" {region.maintenance_note}" if region.maintenance_note else ""
         raise InMaintenance(
-            f"The region “{region.name}” has been in maintenance since {format_minute(region.maintenance_since)}.{note} Your "
-            "changes will be applied when maintenance ends.",
+            f"The region “{region.name}” has been in maintenance since {format_minute(region.maintenance_since)}."
+            f"{note} Your changes will be applied when maintenance ends.",
             retry_after_seconds=PAUSED_SECONDS,
         )
 
@@ -531,7 +531,7 @@ def _check_action(inputs: read.ReconcileInput, observed: ObservedCluster, action
         case RestoreData() if observed.data is TaskState.FAILED and has_tried:
             raise RestoreFailed(observed.data_detail)
         case RestoreData() if not _is_rollout(inputs):
-            # No restore is in progress. This is an old backup, from which the cluster was once cloned or restored.
+            # No restore was requested. The data source is the backup from which the cluster was cloned or restored.
             _check_data_exists(inputs, observed)
         case TakeBackup() if observed.backup is TaskState.FAILED:
             raise BackupFailed(observed.backup_detail)
@@ -553,7 +553,7 @@ def _check_action(inputs: read.ReconcileInput, observed: ObservedCluster, action
 
 
 def _check_no_downgrade(inputs: read.ReconcileInput, observed: ObservedCluster) -> None:
-    """Refuse to stop an engine that runs a later release than the desired one, which could not read its data.
+    """Refuse to stop an engine that is newer than the desired release, because that release cannot read its data.
 
     This happens when the account database was restored from a copy that predates an upgrade.
     """

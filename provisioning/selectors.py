@@ -873,7 +873,7 @@ def can_cancel(row: Operation) -> bool:
 # Operations that are rolled back unless the cluster becomes healthy.
 ROLLOUT_KINDS = frozenset({OperationKind.UPGRADE, OperationKind.RESTORE_BACKUP})
 
-# The operations that can be cancelled, each with the steps that end this possibility.
+# The operations that can be cancelled, each with the steps after whose start it no longer can be.
 _POINTS_OF_NO_RETURN: dict[OperationKind, frozenset[StepKind]] = {
     OperationKind.CREATE: frozenset(),
     OperationKind.SUSPEND: frozenset(),

@@ -2,6 +2,9 @@
 
 As query sets, these statements take 4 ms of CPU per reconciliation to compile. The server needs 2 ms to plan the claim,
 and a tenth of that to run it. Less frequent queries use query sets.
+
+Some columns are named differently from their model fields: `lease_epoch` is `fencing_token`, `deaths` is
+`worker_crashes`, `plan_type_id` is `size_id`, and `former_release_id` is `previous_release_id`.
 """
 
 from __future__ import annotations
@@ -307,7 +310,7 @@ def columns_of(sources: Iterable[tuple[str, type[Model]]]) -> str:
 
 def read_instance(model: type[Model], values: Iterator[Any]) -> Model | None:
     """Consume one model's columns from `values`. Return None if the join found no row."""
-    names, converters = _read_plan(model)
+    names, converters = _field_readers(model)
     columns = list(islice(values, len(names)))
     if all(column is None for column in columns):
         return None
@@ -317,7 +320,7 @@ def read_instance(model: type[Model], values: Iterator[Any]) -> Model | None:
 
 
 @cache
-def _read_plan(model: type[Model]) -> tuple[list[str], list[tuple[int, Callable[..., Any]]]]:
+def _field_readers(model: type[Model]) -> tuple[list[str], list[tuple[int, Callable[..., Any]]]]:
     """Return a model's attribute names, and Django's value converters with their column positions."""
     fields = model._meta.concrete_fields
     converters = [

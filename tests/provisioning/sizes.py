@@ -7,6 +7,7 @@ from dataclasses import asdict
 from provisioning.catalogue import SizeEntry
 from provisioning.models import Size
 
+# The names must match those that migration 0017 looks for.
 LARGER_SIZES = (
     SizeEntry("medium", "Medium", 1, 3, 1, memory_mib=1024, disk_mib=2048),
     SizeEntry("resilient", "Resilient", 3, 3, 3, memory_mib=768, disk_mib=2048),

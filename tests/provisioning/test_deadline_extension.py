@@ -89,7 +89,7 @@ def test_maintenance_cancels_a_drill_instead_of_failing_it(alice: Person, region
     operation = services.drill_backup(actor=alice.actor, backup_id=backup.pk)
     copy = operation.cluster
     regions.start_maintenance(actor=SYSTEM, slug="pretend")
-    with pytest.raises(InMaintenance, match=r"is in maintenance, .* Prove the backup afterwards"):
+    with pytest.raises(InMaintenance, match=r"is in maintenance, .* Run the restore test after the maintenance"):
         services.drill_backup(actor=alice.actor, backup_id=backup.pk)
     Cluster.objects.filter(pk=copy.pk).update(created_at=Now() - timedelta(hours=2))
     regions.end_maintenance(actor=SYSTEM, slug="pretend")

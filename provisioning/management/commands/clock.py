@@ -1,4 +1,4 @@
-"""The clock process, which runs periodic tasks instead of Celery beat. Several instances may run."""
+"""The clock process, which runs periodic tasks instead of `celery beat`. Several instances may run."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ TICK_SECONDS = 1.0
 MAIL_EVERY_SECONDS = 5.0
 KEYS_EVERY_SECONDS = 10.0
 REGION_RECORD_EVERY_SECONDS = 10.0
-STORES_EVERY_SECONDS = 10.0
+CLEANUP_EVERY_SECONDS = 10.0
 SCHEDULES_EVERY_SECONDS = 30.0
 INVENTORY_EVERY_SECONDS = 60.0
 RETENTION_EVERY_SECONDS = 300.0
@@ -51,7 +51,7 @@ class Command(BaseCommand):
             (TICK_SECONDS, lambda: poller.poll(now=time.monotonic())),
             (MAIL_EVERY_SECONDS, tenancy.send_overdue_mail),
             (KEYS_EVERY_SECONDS, publish_keys),
-            (STORES_EVERY_SECONDS, clean_up_regions),
+            (CLEANUP_EVERY_SECONDS, clean_up_regions),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_backups),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_drills),
             (INVENTORY_EVERY_SECONDS, schedules.fail_timed_out_drills),
