@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 import psycopg
-from django.db import connection as our_connection
+from django.db import connection as django_connection
 from psycopg import errors, sql
 from psycopg.pq import TransactionStatus
 
@@ -60,7 +60,7 @@ class DatabaseServer:
         return bool(self._query("SELECT FROM pg_database WHERE datname = %s", self.current_name))
 
     def require_no_connections(self) -> None:
-        """Wait up to 5 s for connections to the current database to close, then raise an error that lists them."""
+        """Raise an error that lists the connections to the current database, if any are still open after 5 s."""
         deadline = time.monotonic() + DISCONNECT_SECONDS
         while connections := self._describe_connections():
             if time.monotonic() < deadline:
@@ -104,7 +104,7 @@ class DatabaseServer:
         if self.connection.info.transaction_status is TransactionStatus.IDLE:
             yield self
             return
-        with _connect(our_connection.settings_dict) as fresh:
+        with _connect(django_connection.settings_dict) as fresh:
             yield replace(self, connection=fresh)
 
     def _create_new_database(self) -> None:
@@ -154,8 +154,7 @@ class DatabaseServer:
     def _drop(self, database: str) -> None:
         """Drop a database, after terminating the connections that a killed restore left in it.
 
-        WITH (FORCE) needs a privilege that the owner lacks to stop an autovacuum. A plain DROP does not (PostgreSQL
-        16).
+        WITH (FORCE) would need an extra privilege to stop an autovacuum. A plain DROP does not (PostgreSQL 16).
         """
         self._query(
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = %s AND usename = current_user",
@@ -178,7 +177,7 @@ def database_server() -> Iterator[DatabaseServer]:
         InstallationBackupError: the connection failed, another restore is running, the server is too old, or the
             database name is too long.
     """
-    address = our_connection.settings_dict
+    address = django_connection.settings_dict
     name = address["NAME"]
     if len(name) > MAX_NAME_LENGTH:
         raise InstallationBackupError(

@@ -91,7 +91,7 @@ class Environment:
         return self._parse(name, None, str, expected, _is_web_address).rstrip("/")
 
     def web_addresses(self, name: str) -> tuple[str, ...]:
-        """Return comma-separated http or https URLs, or () if the variable is not set."""
+        """Parse comma-separated http or https URLs. Return () if the variable is not set."""
 
         def parse(text: str) -> tuple[str, ...]:
             return tuple(address.strip().rstrip("/") for address in text.split(",") if address.strip())
@@ -100,7 +100,7 @@ class Environment:
         return self._parse(name, "", parse, expected, lambda addresses: all(map(_is_web_address, addresses)))
 
     def networks(self, name: str) -> tuple[IPv4Network | IPv6Network, ...]:
-        """Return IP addresses or networks, separated by commas or spaces, or () if the variable is not set."""
+        """Parse IP addresses or networks, separated by commas or spaces. Return () if the variable is not set."""
 
         def parse(text: str) -> tuple[IPv4Network | IPv6Network, ...]:
             return tuple(ip_network(entry, strict=False) for entry in text.replace(",", " ").split())
@@ -108,7 +108,7 @@ class Environment:
         return self._parse(name, "", parse, "IP addresses or networks such as 127.0.0.1,10.0.0.0/8", lambda _: True)
 
     def fernet_keys(self, name: str) -> tuple[str, ...]:
-        """Return comma-separated Fernet keys. Errors never quote the keys."""
+        """Parse comma-separated Fernet keys. Errors never quote the keys."""
         keys = tuple(key.strip() for key in self.text(name).split(","))
         try:
             for key in keys:

@@ -123,8 +123,8 @@ def _check_reconciliation() -> Check:
     if seconds > MAX_OVERDUE_RECONCILE_SECONDS:
         return Check(
             False,
-            f"An engine cluster has waited {seconds:.0f} s to be reconciled (limit: {MAX_OVERDUE_RECONCILE_SECONDS:.0f} "
-            "s). Check that the worker and clock processes are running.",
+            f"An engine cluster has waited {seconds:.0f} s to be reconciled "
+            f"(limit: {MAX_OVERDUE_RECONCILE_SECONDS:.0f} s). Check that the worker and clock processes are running.",
         )
     return Check(
         True, f"No engine cluster has waited more than {MAX_OVERDUE_RECONCILE_SECONDS:.0f} s to be reconciled."

@@ -19,7 +19,7 @@ from prometheus_client import Histogram, disable_created_metrics
 REQUEST_ID_HEADER = "X-Request-Id"
 # The key in `request.META` under which the apps read the id.
 REQUEST_ID_KEY = "flowplane.request_id"
-# The ids of common proxies, among them UUIDs. The audit trail keeps 64 characters.
+# Matches the ids of common proxies, including UUIDs. The audit trail keeps 64 characters.
 _REQUEST_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:=/+-]{0,63}")
 
 logger = logging.getLogger(__name__)

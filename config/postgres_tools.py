@@ -36,7 +36,7 @@ class PostgresTools:
     def stream_dump(self, database: Mapping[str, Any], snapshot: str) -> Iterator[Iterator[bytes]]:
         """Yield the dump of an exported snapshot as an iterator of chunks.
 
-        Never add --enable-row-security: without it, pg_dump fails instead of silently skipping hidden rows.
+        Never add --enable-row-security: pg_dump would then skip hidden rows instead of failing.
         """
         argv = [str(self.dump), "--format=custom", "--no-password", f"--snapshot={snapshot}", _address(database)]
         with _running(argv, _environment(database), stdout=subprocess.PIPE) as child:

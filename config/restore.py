@@ -24,7 +24,7 @@ from config import archive, installation
 from config.archive import ArchiveManifest, InstallationBackupError
 from config.database_server import DatabaseServer, database_server
 from config.postgres_tools import find_tools
-from provisioning.services import stale_database as installation_services
+from provisioning.services import stale_database
 from tenants import audit
 from tenants.actor import SYSTEM
 
@@ -63,8 +63,8 @@ def after_restore(connection: BaseDatabaseWrapper, manifest: ArchiveManifest) ->
         target_id=manifest.archive_id,
         changes={"created_at": (None, manifest.created_at), "age_seconds": (None, age_seconds)},
     )
-    # Mark it here, because no region may be reachable to report that it has seen a newer database.
-    installation_services.mark_stale()
+    # Do not rely on a region to detect this: all regions may be unreachable.
+    stale_database.mark_stale()
 
 
 def restore(path: Path, identity: Path, *, force: bool = False) -> RestoreResult:

@@ -251,7 +251,7 @@ HOME_DIR = Path(env.text("HOME"))
 SETTINGS_WITHOUT_EFFECT = env.accept_without_effect("OFFERING", "CAMUNDA_LICENSE_KEY", "JAVA_HOME", "EDGE_REST_PORT")
 SETTINGS_WITHOUT_EFFECT += () if isinstance(_mail, Path) else _mail.ignored
 # The local region's engine releases: folders, separated by commas, whose names start with the release's version.
-# A bare name is relative to the cache, where `make engine-release` installs them.
+# A bare name is relative to the cache's engine folder, where `make engine-release` installs them.
 _RELEASES_DIR = Path(env.text("CACHE")) / "engine"
 ENGINE_RELEASES = {
     folder.name.partition("-")[0]: _RELEASES_DIR / folder / "flowplane-engine"
@@ -268,7 +268,7 @@ KUBECONFIG_DIR = Path(folder) if (folder := env.text("KUBECONFIG_DIR", "")) else
 REGION_VALUES_DIR = Path(folder) if (folder := env.text("REGION_VALUES_DIR", "")) else None
 CHART = Path(env.text("CHART", str(Path(__file__).resolve().parent.parent / "charts" / "engine-cluster")))
 HELM = env.text("HELM", "helm")
-# The former engine's image was the default, and counts as unset, also in a mirror (config/startup.py).
+# The former engine's image was the default, so it counts as unset, even from a registry mirror (config/startup.py).
 _image = env.text("ENGINE_IMAGE", "")
 FORMER_ENGINE_IMAGE = _image if f"/{_image}".endswith("/camunda/zeebe") else ""
 ENGINE_IMAGE = "" if FORMER_ENGINE_IMAGE else _image

@@ -43,7 +43,7 @@ def server_command(home: Home, binaries: Binaries) -> list[str]:
 
 
 def stop_strays(home: Home) -> None:
-    """Stop a server whose parent process is gone."""
+    """Stop any server that is still running in this state directory."""
     stop(processes_inside(home.redis), lambda process: runs_inside(process, home.redis))
 
 

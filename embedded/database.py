@@ -44,7 +44,7 @@ log_error_verbosity = terse
 
 # A temporary database need not survive a crash, so it does not wait for the disk. Concurrency tests need one connection
 # per client.
-THROWAWAY = """\
+NON_DURABLE = """\
 max_connections = 150
 fsync = off
 synchronous_commit = off
@@ -91,9 +91,9 @@ def _require_same_major_version(home: Home, binaries: Binaries) -> None:
 def configure(home: Home, *, durable: bool = True) -> None:
     """Write the server's configuration, with peer authentication on its socket.
 
-    The service user, which also runs the engines, cannot sign in. So a compromised engine cannot connect.
+    The service user cannot sign in, because it also runs the engines, which must not connect to the database.
     """
-    text = CONFIGURATION.format(socket_folder=home.postgres) + ("" if durable else THROWAWAY)
+    text = CONFIGURATION.format(socket_folder=home.postgres) + ("" if durable else NON_DURABLE)
     peers = "".join(f'us "{invoking_user()}" {role}\n' for role in (SUPERUSER, *ROLES.values()))
     for name, content in (
         ("postgresql.conf", text),
@@ -115,7 +115,7 @@ def server_command(home: Home, binaries: Binaries) -> list[str]:
 
 
 def stop_strays(home: Home) -> None:
-    """Stop a server whose parent process is gone, and delete the lock files of a killed one.
+    """Stop any server that is still running in this state directory, and delete the lock files of a killed one.
 
     PostgreSQL treats a lock file as valid if any process of the same user has reused its pid.
     """

@@ -30,7 +30,7 @@ from embedded.setup import CHECKOUT
 SOURCE = CHECKOUT / "engine"
 LOCK = CHECKOUT / "requirements" / "engine.txt"
 PYTHON = Path(sys.executable).resolve()
-# Half of an installed Python; a node needs none of it.
+# These files make up half of a Python installation, and a node needs none of them.
 EXCLUDED = (
     *("site-packages", "test", "tests", "idlelib", "tkinter", "turtledemo", "lib2to3", "ensurepip"),
     *("__pycache__", "*.a", "config-*"),

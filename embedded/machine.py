@@ -95,7 +95,7 @@ def running(
         with announce("Migrate the database"):
             database.provide_roles(machine.home, machine.binaries)
             machine.manage("owner", "migrate", "--no-input", "--verbosity", "0", SKIP_CHECKS)
-            # These two need the tables and not the catalogue, so they load their code meanwhile.
+            # These two need the tables but not the catalogue, so they can start while `bootstrap` runs.
             supervisor.spawn(("web", "worker"))
             machine.manage("system", "bootstrap", SKIP_CHECKS)
         with announce("Start web, worker, clock and watch"):
@@ -198,7 +198,7 @@ def halt(machine: Machine, supervisor: Supervisor) -> None:
     try:
         stop_engines(machine)
         if supervisor.responds():
-            # Supervisor's own shutdown takes a second for each.
+            # Supervisor's own shutdown takes a second per program.
             supervisor.stop_together(STORES)
     finally:
         _stop_servers(machine.home, supervisor)

@@ -111,7 +111,7 @@ def provide_tools(tools: Sequence[Tool], python: Path) -> None:
     """
     missing = [tool for tool in tools if shutil.which(tool.program) is None]
     packages = [package for tool in missing for package in tool.packages]
-    if not VENV.exists() and not can_make_virtual_environments(python):
+    if not VENV.exists() and not can_create_virtual_environments(python):
         packages.append("python3-venv")
     if not packages:
         return
@@ -125,7 +125,7 @@ def provide_tools(tools: Sequence[Tool], python: Path) -> None:
         raise SetupError(f"After installing {' '.join(packages)}, {' '.join(still_missing)} is still not on the PATH.")
 
 
-def can_make_virtual_environments(python: Path) -> bool:
+def can_create_virtual_environments(python: Path) -> bool:
     """Return whether this interpreter includes pip. Debian ships that separately in python3-venv."""
     return subprocess.run([python, "-c", "import ensurepip, venv"], capture_output=True, check=False).returncode == 0
 
@@ -166,7 +166,7 @@ def install_requirements(purpose: str) -> None:
         "--requirement",
         lock,
     ]
-    # A personal "always --user" would be refused inside a virtual environment.
+    # A user's pip configuration may force --user, which fails inside a virtual environment.
     run(argv, purpose="Installing the locked wheels", cwd=CHECKOUT, env={**os.environ, "PIP_USER": "0"})
     write_atomically(stamp, digest(lock.read_bytes()))
 
@@ -187,7 +187,7 @@ def install_front_end() -> None:
 def compile_sources() -> None:
     """Compile the changed source files, as pip does for a wheel.
 
-    Container images often tell Python to write no bytecode, and then each of our processes would compile it again.
+    Container images often tell Python to write no bytecode, and then every process would compile them again.
     """
     apps = ("billing", "common", "config", "console", "provisioning", "tenants")
     for package in (*apps, "embedded", "engine/flowplane_engine", "examples", "testbed"):

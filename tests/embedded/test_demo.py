@@ -103,7 +103,7 @@ def test_demo_completes_and_a_second_run_reuses_the_engine(laptop: Laptop) -> No
 
     status, second = laptop.finish("demo", "--once")
     assert status == 0, second
-    assert "Bring the engine back" in second
+    assert "Wait for the engine to restart" in second
     assert "Sign up" not in second
     assert laptop.remaining_processes() == []
     assert json.loads((laptop.folder / "home/secrets/demo.json").read_text()) == login
@@ -146,7 +146,7 @@ def test_demo_resumes_its_cluster_and_leaves_a_former_engine_running(laptop: Lap
 
 def test_interrupted_demo_leaves_no_process_and_the_next_one_resumes(laptop: Laptop) -> None:
     with laptop.command("demo", "--once") as demo:
-        read_until(demo, "Found an organization")
+        read_until(demo, "Create an organization")
         time.sleep(0.3)  # while the engine is being created
         demo.send_signal(signal.SIGTERM)
         demo.communicate()

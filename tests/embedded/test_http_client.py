@@ -18,5 +18,5 @@ def test_mail_without_a_link_is_skipped() -> None:
 
 
 def test_wait_times_out_with_a_message() -> None:
-    with pytest.raises(SetupError, match="The mail did not come within 0 s"):
+    with pytest.raises(SetupError, match="The mail did not arrive within 0 s"):
         wait_for(lambda: None, seconds=0, what="The mail")
