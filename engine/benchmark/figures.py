@@ -22,7 +22,7 @@ class Figure:
 
     @property
     def is_met(self) -> bool:
-        """Tell whether the goal is met."""
+        """Return whether the goal is met."""
         return self.value <= self.goal if self.is_at_most else self.value >= self.goal
 
     def row(self) -> str:

@@ -31,7 +31,7 @@ ANSWER = messages.CreateProcessInstanceResponse(processDefinitionKey=1, bpmnProc
 
 
 async def _answer(_request: Any) -> Any:
-    # As in the engine, the answer is ready in a later turn of the event loop.
+    # As in the engine, the response is ready in a later turn of the event loop.
     await asyncio.sleep(0)
     return ANSWER
 

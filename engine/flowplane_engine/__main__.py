@@ -1,4 +1,4 @@
-"""The command `flowplane-engine`: runs one node until it is told to stop."""
+"""The `flowplane-engine` command, which runs one node until it is stopped."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from flowplane_engine.node.settings import Settings, read_settings
 
 
 def main() -> None:
-    """Read the settings, take the folder, and run the node."""
+    """Read the settings, lock the folder, and run the node."""
     settings = read_settings()
     logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s %(message)s", level=logging.INFO)
-    # The engine's state is a large tree that lives long: frequent looks for garbage would only walk it.
+    # The engine state is a large, long-lived tree, so frequent garbage collection would only waste time on it.
     gc.set_threshold(50_000, 20, 100)
     try:
         folder = DataFolder(settings.data)
@@ -29,7 +29,7 @@ def main() -> None:
         else:
             _serve(settings, folder)
     except CannotRun as error:
-        # The code is for a control plane, which is not this process's parent and so never learns its exit status.
+        # Print the code for the control plane, which is not this process's parent and cannot see its exit status.
         sys.stderr.write(f"flowplane-engine: {error} [{error.problem.code}]\n")
         sys.exit(error.problem.exit_code)
 
@@ -45,7 +45,7 @@ def _serve(settings: Settings, folder: DataFolder) -> None:
         # On a full disk the node waits for space, and starts the server then.
         if error.errno != errno.ENOSPC:
             raise CannotRun(Problem.LOG_SERVER_FAILED, f"The log server cannot be started: {error}") from error
-    # These take as long as the log server's start, so both happen side by side.
+    # These imports take as long as the log server's startup, so run both in parallel.
     import uvloop  # noqa: PLC0415
 
     from flowplane_engine.node.process import serve  # noqa: PLC0415

@@ -15,7 +15,7 @@ _PR_SET_PDEATHSIG: Final = 1
 
 
 def end_with_parent() -> Callable[[], None] | None:
-    """Return what a new process does first, so that it ends when this one does, however that ends."""
+    """Return a `preexec_fn` that makes the child exit whenever this process exits."""
     if not sys.platform.startswith("linux"):
         return None
     parent, prctl = os.getpid(), ctypes.CDLL(None).prctl

@@ -31,7 +31,7 @@ def rename_durably(old: Path, new: Path) -> None:
 
 
 def write_durably(path: Path, content: bytes) -> None:
-    """Write a file whole or not at all."""
+    """Write a file atomically."""
     unfinished = path.with_suffix(".new")
     unfinished.write_bytes(content)
     sync(unfinished)

@@ -33,7 +33,7 @@ def _model() -> bytes:
 
 
 async def run_orders(address: str, count: int) -> float:
-    """Deploy the order, run so many of them to their end, and return how many seconds that took."""
+    """Deploy the order, run this many of them to their end, and return how many seconds that took."""
     async with aiohttp.ClientSession(f"{address}/", raise_for_status=True) as session:
         form = aiohttp.FormData({"deployment-name": "order"})
         form.add_field("order.bpmn", _model(), filename="order.bpmn")

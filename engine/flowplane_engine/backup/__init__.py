@@ -1,1 +1,1 @@
-"""Backups in an S3 store: each is a snapshot, the log's records behind it, and a manifest with their checksums."""
+"""Backups in an S3 store: each is a snapshot, the log records after it, and a manifest with their checksums."""

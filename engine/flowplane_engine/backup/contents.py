@@ -1,4 +1,4 @@
-"""What a backup is made of, and why one may not get into its store or out of it."""
+"""The files of a backup, and the reasons why an upload or download can fail."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ class StoredFile(msgspec.Struct, frozen=True):
 
 
 class Manifest(msgspec.Struct):
-    """Describes a backup, without anything of its content.
+    """The metadata of a backup. It contains no workflow data.
 
     Attributes:
-        taken_at: when it was begun, in milliseconds since 1970.
-        position: the last record in it. The log holds those behind `snapshot_position`.
+        taken_at: when the backup started, in milliseconds since 1970.
+        position: the last record in it. The log holds those after `snapshot_position`.
     """
 
     format: int
@@ -40,11 +40,11 @@ class Manifest(msgspec.Struct):
 
     @classmethod
     def read(cls, folder: Path) -> Manifest:
-        """Read it from the folder of a backup's files."""
+        """Read the manifest from a backup folder."""
         return msgspec.json.decode((folder / MANIFEST).read_bytes(), type=cls)
 
     def write(self, folder: Path) -> None:
-        """Write it beside the backup's files."""
+        """Write the manifest to a backup folder."""
         (folder / MANIFEST).write_bytes(msgspec.json.encode(self))
 
 
@@ -65,7 +65,7 @@ class Reason(StrEnum):
 
 
 class TransferFailed(Exception):
-    """A backup was not written or fetched. The node's own data is as it was."""
+    """A backup was not written or fetched. The node's own data is unchanged."""
 
     def __init__(self, reason: Reason) -> None:
         super().__init__(reason.value)

@@ -1,4 +1,4 @@
-"""Where backups lie."""
+"""Backup store settings and backup names."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class BackupName:
         return cls(found[1], int(found[2]))
 
     def key_of(self, file: str) -> str:
-        """Return the object's name for one of its files."""
+        """Return the S3 object key for one of the backup's files."""
         return f"{self.prefix}/{_PARTITION}/{self.number}/{file}"
 
     def __str__(self) -> str:

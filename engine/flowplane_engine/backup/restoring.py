@@ -1,4 +1,4 @@
-"""Fetches a backup beside the node's data, and at a start puts it in that data's place."""
+"""Downloads a backup into the data folder, and switches to it at startup."""
 
 from __future__ import annotations
 
@@ -30,10 +30,10 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# No node makes keys this quickly for long, and a partition's keys last for 70 years of it.
+# No node sustains this rate, and a partition's keys would last 70 years at it.
 _KEYS_PER_MILLISECOND: Final = 1000
-# For clocks of two machines that disagree.
-_LEAST_AGE_MS: Final = 1000
+# Allows for clock skew between machines.
+_MIN_AGE_MS: Final = 1000
 
 _FAILURES: Final = {
     Reason.NO_STORE: (Problem.STORE_UNAVAILABLE, "no store is given (--backup-endpoint)"),
@@ -47,52 +47,52 @@ _FAILURES: Final = {
 }
 
 
-def is_at_hand(versions: DataVersions, wanted: Origin) -> bool:
-    """Tell whether a start on this data needs no store."""
-    return versions.has(wanted) or _is_fetched(versions, wanted)
+def is_available_locally(versions: DataVersions, requested: Origin) -> bool:
+    """Return whether the node can start on this data without the backup store."""
+    return versions.has(requested) or _is_fetched(versions, requested)
 
 
-def _is_fetched(versions: DataVersions, wanted: Origin) -> bool:
-    return versions.fetched.exists() and Origin.read(versions.fetched).is_same_data(wanted)
+def _is_fetched(versions: DataVersions, requested: Origin) -> bool:
+    return versions.fetched.exists() and Origin.read(versions.fetched).is_same_data(requested)
 
 
-async def fetch(versions: DataVersions, settings: Settings, wanted: Origin) -> None:
-    """Fetch the backup that this data begins with, unless it is at hand.
+async def fetch(versions: DataVersions, settings: Settings, requested: Origin) -> None:
+    """Download the backup that the requested timeline starts from, unless the data is available locally.
 
     Raises:
-        TransferFailed, OSError: nothing of it is left on the disk.
+        TransferFailed, OSError: no partial download is left on the disk.
     """
-    if is_at_hand(versions, wanted):
+    if is_available_locally(versions, requested):
         return
-    if versions.is_past(wanted):
+    if versions.is_past(requested):
         raise TransferFailed(Reason.DATA_NOT_KEPT)
     if settings.store is None:
         raise TransferFailed(Reason.NO_STORE)
     versions.delete(versions.fetched)
     folder = versions.make_scratch_folder()
     try:
-        backup = BackupName.parse(wanted.backup)
+        backup = BackupName.parse(requested.backup)
         await Transfer("download", settings.store, backup, str(folder), settings.disk_reserve_bytes).run()
-        wanted.write(folder)
+        requested.write(folder)
         rename_durably(folder, versions.fetched)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-async def restore(versions: DataVersions, settings: Settings, wanted: Origin) -> None:
-    """Make this data from its backup, and keep the present data as a previous version. No node may run meanwhile.
+async def restore(versions: DataVersions, settings: Settings, requested: Origin) -> None:
+    """Restore the requested backup, keeping the current data as a previous version. The node must not be running.
 
     Raises:
-        CannotRun, OSError: the present data is as it was.
+        CannotRun, OSError: the current data is unchanged.
     """
     try:
-        await fetch(versions, settings, wanted)
+        await fetch(versions, settings, requested)
         engine, position = _read(versions.fetched)
     except TransferFailed as error:
         versions.delete(versions.fetched)
-        problem, why = _FAILURES[error.reason]
+        problem, reason = _FAILURES[error.reason]
         raise CannotRun(
-            problem, f"The backup {wanted.backup} cannot be restored: {why}. No data was changed."
+            problem, f"The backup {requested.backup} cannot be restored: {reason}. No data was changed."
         ) from None
     folder = DataFolder(versions.make_scratch_folder())
     folder.open()
@@ -102,10 +102,10 @@ async def restore(versions: DataVersions, settings: Settings, wanted: Origin) ->
         await begin_log(folder, position, state, engine.state.now)
     except LogUnavailable as error:
         raise CannotRun(Problem.LOG_SERVER_FAILED, f"The restored data gets no log: {error}.") from error
-    wanted.write(folder.path)
+    requested.write(folder.path)
     versions.switch_to(folder.path)
     versions.delete(versions.fetched)
-    logger.info("backup_restored backup=%s epoch=%d position=%d", wanted.backup, wanted.epoch, position)
+    logger.info("backup_restored backup=%s epoch=%d position=%d", requested.backup, requested.timeline, position)
 
 
 def _read(folder: Path) -> tuple[Engine, int]:
@@ -118,8 +118,8 @@ def _read(folder: Path) -> tuple[Engine, int]:
             replay.apply(records[replay.position + 1])
     except (SnapshotDamaged, LogDamaged, UnknownRecord, KeyError, ValueError, FileNotFoundError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
-    # Clients still hold keys from the time that is undone. A worker must not complete another job by one of them, also
-    # not when the same backup is restored twice.
-    age_ms = max(time.time_ns() // 1_000_000 - manifest.taken_at, _LEAST_AGE_MS)
+    # Clients still hold keys issued after the backup. Skip past them so that a worker cannot complete the wrong job,
+    # even if the same backup is restored twice.
+    age_ms = max(time.time_ns() // 1_000_000 - manifest.taken_at, _MIN_AGE_MS)
     replay.engine.state.last_key += age_ms * _KEYS_PER_MILLISECOND
     return replay.engine, replay.position

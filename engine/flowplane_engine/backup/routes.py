@@ -1,4 +1,4 @@
-"""The management interface's requests about backups. `POST` begins something, and `GET` tells how far it is."""
+"""Backup routes of the management interface. `POST` starts a task, and `GET` reports its progress."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.backup.contents import Reason, TransferFailed
 from flowplane_engine.backup.location import BackupName
-from flowplane_engine.backup.restoring import fetch, is_at_hand
+from flowplane_engine.backup.restoring import fetch, is_available_locally
 from flowplane_engine.backup.taking import take_backup
 from flowplane_engine.node.failures import describe_failure
-from flowplane_engine.node.management import NOT_READY, Answer, BadRequest, json_answer
+from flowplane_engine.node.management import NOT_READY, BadRequest, HttpResponse, json_response
 from flowplane_engine.node.versions import Origin
 
 if TYPE_CHECKING:
@@ -30,8 +30,8 @@ GIVE_UP_SECONDS: Final = 900.0
 _MAX_DIGITS: Final = 18
 
 
-class _Latest:
-    """The last backup, or the last fetch, that was asked for. A request for another one cancels it."""
+class _LatestTask:
+    """The most recently requested backup or download. A request for a different one cancels it."""
 
     def __init__(self, kind: str) -> None:
         self._kind = kind
@@ -39,7 +39,7 @@ class _Latest:
         self._task: asyncio.Task[Reason | None] | None = None
 
     def begin(self, subject: object, work: Callable[[], Awaitable[None]]) -> None:
-        """Begin, unless the same is under way."""
+        """Start the task, unless the same one is in progress."""
         if self._task is None or self._task.done() or subject != self._subject:
             self.cancel()
             self._subject, self._task = subject, asyncio.create_task(self._run(work))
@@ -49,7 +49,7 @@ class _Latest:
             self._task.cancel()
         self._task = None
 
-    def describe(self, subject: object) -> Answer:
+    def describe(self, subject: object) -> HttpResponse:
         if self._task is None or subject != self._subject:
             return _progress("absent")
         if not self._task.done():
@@ -65,7 +65,7 @@ class _Latest:
             reason = error.reason
         except TimeoutError:
             reason = Reason.TIMED_OUT
-        except Exception as error:  # noqa: BLE001 - whoever asked must hear of it, and the node must go on
+        except Exception as error:  # noqa: BLE001 - report any failure and keep the node running
             logger.error("%s_broke_off reason=%s", self._kind, describe_failure(error))
             is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
             reason = Reason.DISK_FULL if is_full else Reason.NODE_FAILED
@@ -77,53 +77,52 @@ class _Latest:
 
 
 class BackupRoutes:
-    """Answers for one node. It remembers nothing over a restart: every request may be made again."""
+    """The backup routes of a node. Progress is not persisted across restarts, so every request is safe to repeat."""
 
     def __init__(self, node: Node, versions: DataVersions, settings: Settings) -> None:
-        """Back up this node, and fetch beside its data."""
         self._node = node
         self._versions = versions
         self._settings = settings
-        self._backup = _Latest("backup")
-        self._fetch = _Latest("fetch")
+        self._backup = _LatestTask("backup")
+        self._fetch = _LatestTask("fetch")
 
     @property
     def routes(self) -> Routes:
-        """What can be asked, by method and path."""
+        """The handlers, by method and path."""
         return {
             ("POST", "/backup"): self._begin_backup,
-            ("GET", "/backup"): self._tell_backup,
+            ("GET", "/backup"): self._get_backup,
             ("POST", "/restore"): self._begin_fetch,
-            ("GET", "/restore"): self._tell_fetch,
+            ("GET", "/restore"): self._get_fetch,
             ("POST", "/previous/delete"): self._delete_previous,
         }
 
     def cancel(self) -> None:
-        """Give up what is under way."""
+        """Cancel the tasks in progress."""
         self._backup.cancel()
         self._fetch.cancel()
 
-    async def _begin_backup(self, query: Query) -> Answer:
+    async def _begin_backup(self, query: Query) -> HttpResponse:
         number = _read_number(query, "number")
         if self._node.state != "serving":
             return NOT_READY
         self._backup.begin(number, partial(take_backup, self._node, self._versions, self._settings.store, number))
         return self._backup.describe(number)
 
-    async def _tell_backup(self, query: Query) -> Answer:
+    async def _get_backup(self, query: Query) -> HttpResponse:
         return self._backup.describe(_read_number(query, "number"))
 
-    async def _begin_fetch(self, query: Query) -> Answer:
-        wanted = _read_origin(query)
-        self._fetch.begin(wanted, partial(fetch, self._versions, self._settings, wanted))
-        return await self._tell_fetch(query)
+    async def _begin_fetch(self, query: Query) -> HttpResponse:
+        requested = _read_origin(query)
+        self._fetch.begin(requested, partial(fetch, self._versions, self._settings, requested))
+        return await self._get_fetch(query)
 
-    async def _tell_fetch(self, query: Query) -> Answer:
-        wanted = _read_origin(query)
-        return _progress("done") if is_at_hand(self._versions, wanted) else self._fetch.describe(wanted)
+    async def _get_fetch(self, query: Query) -> HttpResponse:
+        requested = _read_origin(query)
+        return _progress("done") if is_available_locally(self._versions, requested) else self._fetch.describe(requested)
 
-    async def _delete_previous(self, _: Query) -> Answer:
-        # Until it serves, nobody knows whether the present data is any good.
+    async def _delete_previous(self, _: Query) -> HttpResponse:
+        # The current data is not known to be usable until the node serves.
         if self._node.state != "serving":
             return NOT_READY
         self._fetch.cancel()
@@ -131,8 +130,8 @@ class BackupRoutes:
         return _progress("done")
 
 
-def _progress(state: str, reason: str = "") -> Answer:
-    return json_answer({"state": state, "reason": reason})
+def _progress(state: str, reason: str = "") -> HttpResponse:
+    return json_response({"state": state, "reason": reason})
 
 
 def _read_number(query: Query, name: str) -> int:
@@ -143,10 +142,10 @@ def _read_number(query: Query, name: str) -> int:
 
 
 def _read_origin(query: Query) -> Origin:
-    epoch, backup = _read_number(query, "epoch"), query.get("from", "")
-    if not epoch and backup:
+    timeline, backup = _read_number(query, "epoch"), query.get("from", "")
+    if not timeline and backup:
         raise BadRequest("epoch")
     try:
-        return Origin(epoch, str(BackupName.parse(backup)) if epoch else "")
+        return Origin(timeline, str(BackupName.parse(backup)) if timeline else "")
     except ValueError:
         raise BadRequest("from") from None

@@ -1,4 +1,4 @@
-"""The program that talks to the store. It reads a `Transfer` from its input, and prints the reason if that fails."""
+"""The S3 subprocess. It reads a `Transfer` from standard input, and prints the reason if the transfer fails."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ from flowplane_engine.node.folder import FORMAT
 _TIMEOUT: Final = urllib3.Timeout(connect=5.0, read=30.0)
 _RETRY: Final = urllib3.Retry(total=3, backoff_factor=0.25, status_forcelist=(500, 502, 503, 504), redirect=False)
 _MAX_MANIFEST_BYTES: Final = 64 * 1024
-# What is fetched, and the two snapshots that a restore makes of it.
+# The download, plus the two snapshots that a restore creates from it.
 _COPIES_IN_A_RESTORE: Final = 3
 
 
 class _AnyManifest(msgspec.Struct):
-    """What the manifests of all releases have."""
+    """The manifest fields common to all releases."""
 
     format: int
 
@@ -46,7 +46,7 @@ class _StoredBackup:
         self._folder = Path(transfer.folder)
 
     def upload(self) -> None:
-        """Write it, unless it is there: to write over a complete backup would damage it for a while."""
+        """Upload the backup unless it exists. Overwriting a complete backup would corrupt it temporarily."""
         if self._read_manifest() is not None:
             raise TransferFailed(Reason.NUMBER_TAKEN)
         manifest = Manifest.read(self._folder)
@@ -57,7 +57,7 @@ class _StoredBackup:
             self._client.fput_object(self._bucket, key, file, num_parallel_uploads=1)
 
     def download(self, spare_bytes: int) -> None:
-        """Fetch it onto the disk, and check it."""
+        """Download the backup and verify it."""
         manifest = self._read_manifest()
         if manifest is None:
             raise TransferFailed(Reason.BACKUP_MISSING)
@@ -95,7 +95,7 @@ class _StoredBackup:
         try:
             return self._client.get_object(self._bucket, self._name.key_of(name))
         except MinioException as error:
-            # The library reads no code from a server that calls its XML text/xml, but it quotes the answer.
+            # The library parses no error code from a text/xml response, but it quotes the response.
             if "NoSuchKey" not in str(error):
                 raise
             return None

@@ -1,4 +1,4 @@
-"""Takes a backup while the node goes on serving."""
+"""Takes a backup while the node keeps serving."""
 
 from __future__ import annotations
 

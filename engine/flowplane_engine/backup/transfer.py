@@ -1,6 +1,6 @@
-"""Has a backup copied between a folder and the store, by a process of its own (`backup.s3`).
+"""Copies a backup between a folder and the store in a subprocess (`backup.s3`).
 
-So a store that hangs holds up no client, and the node does not keep the S3 library in its memory.
+A hanging store therefore blocks no client, and the node never loads the S3 library.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _IMPORT_ROOT: Final = Path(__file__).parents[2]
 
 
 class Transfer(msgspec.Struct, frozen=True):
-    """What is to be copied. A download leaves `spare_bytes` of the disk free."""
+    """An upload or download. A download leaves `spare_bytes` of the disk free."""
 
     direction: Literal["upload", "download"]
     store: StoreSettings
@@ -32,16 +32,16 @@ class Transfer(msgspec.Struct, frozen=True):
     spare_bytes: int = 0
 
     async def run(self) -> None:
-        """Return when all is copied. Cancelling ends the process.
+        """Run the transfer to completion. Cancelling stops the subprocess.
 
         Raises:
-            TransferFailed: it is not.
+            TransferFailed: the transfer did not complete.
         """
         with self._start() as process:
             assert process.stdin is not None
             assert process.stdout is not None
             try:
-                # No list of processes shows the keys here.
+                # Passed this way, the keys do not appear in the process list.
                 process.stdin.write(msgspec.json.encode(self))
                 process.stdin.close()
                 while process.poll() is None:
@@ -55,12 +55,12 @@ class Transfer(msgspec.Struct, frozen=True):
     def _start() -> subprocess.Popen[bytes]:
         return subprocess.Popen(
             [sys.executable, "-S", "-P", "-m", "flowplane_engine.backup.s3"],
-            # It has the very packages that the node has.
+            # The subprocess uses exactly the node's packages.
             env={**os.environ, "PYTHONPATH": os.pathsep.join([*sys.path, str(_IMPORT_ROOT)])},
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             process_group=0,
-            # It holds the folder's lock, so no later node finds it still writing there.
+            # The subprocess inherits the folder lock, so no later node starts while it is still writing.
             close_fds=False,
             preexec_fn=end_with_parent(),  # noqa: PLW1509 - it only makes two system calls
         )

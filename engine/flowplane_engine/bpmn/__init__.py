@@ -1,1 +1,1 @@
-"""BPMN models: the graph that the core walks, and the reader that makes it."""
+"""BPMN models: the graph that the core walks, and the reader that builds it."""

@@ -1,4 +1,4 @@
-"""What activities do: jobs, user tasks, scripts, calls and loops, as the extension elements of a model tell it."""
+"""Reads jobs, user tasks, scripts, calls and loops from the extension elements of activities."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 DEFAULT_RETRIES = "3"
 MOST_PARTS_OF_A_TARGET = 100
 USER_TASK_TYPE = "io.camunda.zeebe:userTask"
-# These are completed through an interface for people, not by workers.
+# Users complete these through a task interface, not through workers.
 NATIVE_USER_TASK_TYPE = "io.camunda.zeebe:nativeUserTask"
 _USER_TASK_HEADERS = {
     "assignmentDefinition": ("assignee", "candidateGroups", "candidateUsers"),
@@ -49,7 +49,7 @@ def read_mappings(source: Source, xml: XmlElement, direction: str) -> list[Mappi
 
 
 def read_job_task(source: Source, xml: XmlElement, element: Element) -> None:
-    """Make an element a job of the type that its extension names."""
+    """Configure an element as a job of the type that its extension specifies."""
     if document.extension(xml, "calledDecision") is not None:
         source.problems.add(xml, "calls a decision, which is not supported yet")
         return
@@ -62,7 +62,7 @@ def read_job_task(source: Source, xml: XmlElement, element: Element) -> None:
 
 
 def read_user_task(source: Source, xml: XmlElement, element: Element) -> None:
-    """Make an element the job of a person; whoever shows it finds the assignment in its headers."""
+    """Configure an element as a user task: a job with the assignment in its headers."""
     is_native = document.extension(xml, "userTask") is not None
     element.job = _read_job(source, xml, Expression(NATIVE_USER_TASK_TYPE if is_native else USER_TASK_TYPE))
     for extension_name, names in _USER_TASK_HEADERS.items():
@@ -87,7 +87,7 @@ def _read_job(source: Source, xml: XmlElement, job_type: Expression) -> Job:
 
 
 def read_script_task(source: Source, xml: XmlElement, element: Element) -> None:
-    """Make an element a job, or let it map the value of its own expression."""
+    """Configure a script task as a job, or as a mapping of its own expression."""
     script = document.extension(xml, "script")
     if script is None:
         read_job_task(source, xml, element)
@@ -101,7 +101,7 @@ def read_script_task(source: Source, xml: XmlElement, element: Element) -> None:
 
 
 def read_call(source: Source, xml: XmlElement, element: Element) -> None:
-    """Let an element run another process."""
+    """Configure an element to call another process."""
     called = document.extension(xml, "calledElement")
     process_id = "" if called is None else document.attribute(called, "processId")
     if not process_id:
@@ -142,7 +142,7 @@ def read_loop(source: Source, xml: XmlElement, characteristics: XmlElement) -> L
 
 
 def _may_read(xml: XmlElement, name: str) -> bool:
-    """Tell whether a name stands in one of the expressions within an element."""
+    """Return whether a name appears in any expression within an element."""
     attributes = (text for each in xml.iter() for text in each.values() if text.lstrip().startswith("="))
     kinds = "conditionExpression", "completionCondition", "timeDate", "timeDuration", "timeCycle"
     contents = map(document.text, document.descendants(xml, *kinds))

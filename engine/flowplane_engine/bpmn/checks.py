@@ -1,4 +1,4 @@
-"""Checks that need the whole graph, or the whole file. What one element tells alone, its reader has checked."""
+"""Validation that needs the whole graph or file. Single elements are validated as they are read."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _ID = re.compile(r"[\w.-]+")
 
 
 def check_size(source: Source, processes: list[XmlElement]) -> None:
-    """Refuse what would keep the engine busy for long.
+    """Reject a file that would block the engine for too long.
 
     Raises:
         ModelError: The file has too many elements.
@@ -37,7 +37,7 @@ def check_size(source: Source, processes: list[XmlElement]) -> None:
     }
     for what, (most, count) in limits.items():
         if count > most:
-            source.problems.add_sentence(f"The file has {count:,} {what}; at most {most:,} are possible.")
+            source.problems.add_message(f"The file has {count:,} {what}; at most {most:,} are possible.")
     source.problems.check()
 
 
@@ -51,7 +51,7 @@ def _count_mappings(processes: list[XmlElement]) -> int:
 
 
 def check_ids(source: Source, processes: list[XmlElement]) -> None:
-    """Note each id that two elements have, or that cannot be referred to."""
+    """Report duplicate ids and ids that cannot be referenced."""
     elements = [*source.definitions.values()]
     for xml in processes:
         elements += document.descendants(xml, *BEHAVIORS, "sequenceFlow")
@@ -65,7 +65,7 @@ def check_ids(source: Source, processes: list[XmlElement]) -> None:
 
 
 def check_graph(draft: Draft) -> None:
-    """Note what is wrong between the elements of a process."""
+    """Report invalid relationships between the elements of a process."""
     for element, xml in draft.origins.items():
         kind = document.kind(xml)
         default_id = document.reference(xml, "default")

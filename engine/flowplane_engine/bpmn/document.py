@@ -1,6 +1,6 @@
-"""The XML of a BPMN file: parsing that reaches for nothing outside the file, and access to what BPMN keeps where.
+"""Parses BPMN XML without loading external resources, and provides accessors for its elements.
 
-Attributes and texts come without the space around them, as editors and people add it.
+Attributes and text are stripped of surrounding whitespace, which editors and users often add.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _OTHER_PRODUCTS = {
 _DECISIONS = "omg.org/spec/DMN/"
 
 _BYTE_ORDER_MARKS = {codecs.BOM_UTF8: "utf-8-sig", codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16"}
-# Only text of one byte a character matches, so this declaration is wrong: a program has saved the text in UTF-8.
+# This only matches single-byte text, so the declaration is wrong: the file was saved as UTF-8.
 _WRONG_UTF16 = re.compile(rb"""<\?xml[^>]*\sencoding\s*=\s*["']utf-?16""", re.IGNORECASE)
 _DOCUMENT_TYPE = re.compile(rb"(?:(?:<\?.*?\?>|<!--.*?-->)\s*+)*+<!DOCTYPE", re.IGNORECASE | re.DOTALL)
 
@@ -54,7 +54,7 @@ def parse(xml: bytes) -> XmlElement:
         remove_comments=True,
         remove_pis=True,
     )
-    # A document type could define entities that grow without end, or that name files and addresses.
+    # A DTD could define entities that expand without limit or refer to files and URLs.
     has_document_type = _DOCUMENT_TYPE.match(xml) is not None
     try:
         root = None if has_document_type else etree.fromstring(xml, parser)
@@ -73,7 +73,7 @@ def parse(xml: bytes) -> XmlElement:
 
 
 def _detect_encoding(xml: bytes) -> tuple[bytes, str | None]:
-    """Return a file without what stands before its first sign, and its encoding if the declaration may be wrong."""
+    """Return the file from its first significant character, and its encoding if the declaration may be wrong."""
     for mark, encoding in _BYTE_ORDER_MARKS.items():
         if xml.startswith(mark):
             try:
@@ -87,7 +87,7 @@ def _detect_encoding(xml: bytes) -> tuple[bytes, str | None]:
 
 
 def find_other_product(root: XmlElement) -> str:
-    """Return for which product a file was made that has no settings for this engine, or ""."""
+    """Return the product that a file targets if it has no settings for this engine, or ""."""
     namespaces = set(root.nsmap.values())
     if ZEEBE.strip("{}") in namespaces:
         return ""
@@ -132,7 +132,7 @@ def child(xml: XmlElement, kind: str) -> XmlElement | None:
 
 
 def extensions(xml: XmlElement, *path: str) -> Iterator[XmlElement]:
-    """Return what an element has below its extension elements."""
+    """Return the matching extension elements of an element."""
     found: Iterator[XmlElement] = xml.iterfind("/".join([f"{BPMN}extensionElements", *(ZEEBE + name for name in path)]))
     return found
 

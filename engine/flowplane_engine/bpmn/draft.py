@@ -25,7 +25,7 @@ class Draft:
     """
 
     def __init__(self, source: Source, process: Process, xml: XmlElement) -> None:
-        """Begin with what is known of the process: an old one has names for its elements."""
+        """Start a draft. A previously deployed process already has names for its elements."""
         self.source = source
         self.problems = source.problems
         self.process = process
@@ -37,7 +37,7 @@ class Draft:
         process.elements = [None] * len(process.element_ids)
 
     def add(self, xml: XmlElement, behavior: Behavior, scope: Element | None) -> Element:
-        """Make the element that people know by its id."""
+        """Create an element and register it under its id."""
         element_id = document.attribute(xml, "id")
         element = self._make(element_id, element_id, behavior, scope)
         self.process.by_id[element_id] = element
@@ -45,7 +45,7 @@ class Draft:
         return element
 
     def add_body(self, loop: Element, behavior: Behavior) -> Element:
-        """Make the activity that a LOOP repeats."""
+        """Create the activity that a LOOP repeats."""
         return self._make(loop.id, loop.id + BODY_SUFFIX, behavior, loop)
 
     def _make(self, element_id: str, name: str, behavior: Behavior, scope: Element | None) -> Element:
@@ -60,7 +60,7 @@ class Draft:
         return element
 
     def leave_out(self, xml: XmlElement) -> None:
-        """Remember that an element and all in it have no place in the graph, so that flows to them are no problem."""
+        """Exclude an element and its descendants from the graph, so that flows to them are not reported."""
         self.left_out.update(document.attribute(each, "id") for each in xml.iter("{*}*"))
 
     def find(self, xml: XmlElement, name: str) -> Element | None:

@@ -1,4 +1,4 @@
-"""Makes the elements of a process, scope by scope. What leads from one to the next comes later, in `flows`."""
+"""Creates the elements of a process, scope by scope. `flows` connects them afterwards."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ BEHAVIORS = ACTIVITIES | {
     "parallelGateway": Behavior.PASS,
     "eventBasedGateway": Behavior.CATCH,
 }
-# What people write and draw beside the elements, data that modellers show, and what other modules read.
+# Annotations, diagram-only data, and elements that other modules read.
 _WITHOUT_BEHAVIOR = {
     *("documentation", "extensionElements", "auditing", "monitoring", "incoming", "outgoing"),
     *("association", "group", "textAnnotation", "laneSet"),
@@ -76,7 +76,7 @@ _SUPPORTED_VALUES = {
 
 
 def read_process(draft: Draft) -> None:
-    """Make the process itself and all elements in it."""
+    """Create the root element and all elements in it."""
     draft.process.root = draft.add(draft.xml, Behavior.SCOPE, None)
     _check_settings(draft, draft.xml)
     _read_content(draft, draft.xml, draft.process.root, depth=0)
@@ -139,7 +139,7 @@ def _check_settings(draft: Draft, xml: XmlElement) -> None:
 
 
 def _read_start_event(draft: Draft, xml: XmlElement, element: Element, scope: Element) -> None:
-    """Make it the start of its scope, or, in a process, one of the events that start it."""
+    """Register a start event as the start of its scope, or as a trigger of its process."""
     has_event = events.event_kind(xml) != events.NO_EVENT
     is_process_start = scope is draft.process.root
     is_triggered = document.flag(xml.getparent(), "triggeredByEvent")
@@ -159,7 +159,7 @@ def _read_start_event(draft: Draft, xml: XmlElement, element: Element, scope: El
 
 
 def _make_event_subprocess(draft: Draft, xml: XmlElement, element: Element, scope: Element) -> None:
-    """Let the scope around it wait for the event of its start event."""
+    """Subscribe the enclosing scope to the subprocess's start event."""
     if element.scope is not scope:
         draft.problems.add(xml, "cannot repeat, since an event starts it")
     if element.start is not None:

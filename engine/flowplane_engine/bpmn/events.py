@@ -1,4 +1,4 @@
-"""Events: which ones may stand where, and what they wait for or make happen."""
+"""Reads events: where each kind is allowed, and what it catches or throws."""
 
 from __future__ import annotations
 
@@ -38,12 +38,12 @@ _NOT_YET_SUPPORTED = {
     "eventDefinitionRef": "an event that is defined beside the process",
 }
 _TIMER_KINDS = {"timeDate": TimerKind.DATE, "timeDuration": TimerKind.DURATION, "timeCycle": TimerKind.CYCLE}
-# R3/PT10S: three times; R/PT10S: for ever; R3/2030-01-01T00:00:00Z/PT10S: from then on.
+# R3/PT10S: three times; R/PT10S: forever; R3/2030-01-01T00:00:00Z/PT10S: from then on.
 _CYCLE = re.compile(r"R(?!0+/)\d{0,18}/(?:(?P<start>[^/]+)/)?(?P<interval>P[^/]+)")
 
 
 def event_kind(xml: XmlElement) -> str:
-    """Return what BPMN calls the event of an element, NO_EVENT if it has none."""
+    """Return the BPMN event kind of an element, or NO_EVENT."""
     definition = _find_definition(xml)
     return NO_EVENT if definition is None else document.kind(definition).removesuffix("EventDefinition")
 
@@ -65,7 +65,7 @@ def _find_definitions(xml: XmlElement) -> Iterator[XmlElement]:
 def read_start_event(
     source: Source, xml: XmlElement, element: Element, is_process_start: bool
 ) -> EventDefinition | None:
-    """Return what starts a process or an event subprocess."""
+    """Return the event that starts a process or an event subprocess."""
     event = _read_event(source, xml, needs_key=not is_process_start)
     if is_process_start and event is not None and event.type in (EventType.ERROR, EventType.ESCALATION):
         source.problems.add(xml, f"cannot wait for an {event.type.value}: only an event subprocess can")
@@ -75,14 +75,14 @@ def read_start_event(
 
 
 def read_boundary_event(source: Source, xml: XmlElement, element: Element) -> None:
-    """Let an element wait beside the activity that it is attached to."""
+    """Configure an element as a boundary event of its activity."""
     element.is_interrupting = document.flag(xml, "cancelActivity", default=True)
     element.event = _read_event(source, xml)
     _check_interrupting(source, xml, element.event, element.is_interrupting)
 
 
 def read_catch_event(source: Source, xml: XmlElement, element: Element) -> None:
-    """Let a token wait for an event; at a link it only arrives."""
+    """Configure an element to wait for an event. A link catch event does not wait."""
     element.event = _read_event(source, xml)
     if element.event is None:
         element.behavior = Behavior.PASS
@@ -92,13 +92,13 @@ def read_catch_event(source: Source, xml: XmlElement, element: Element) -> None:
 
 
 def read_receive_task(source: Source, xml: XmlElement, element: Element) -> None:
-    """Let a token wait for a message."""
+    """Configure an element to wait for a message."""
     element.event = _read_message(source, xml, xml)
     element.catches.append(element)
 
 
 def read_throw_event(source: Source, xml: XmlElement, element: Element) -> None:
-    """Let a token make an event happen. Messages are sent by workers."""
+    """Configure an element to throw an event. Messages are sent by workers."""
     if event_kind(xml) == EventType.MESSAGE.value:
         read_job_task(source, xml, element)
         return
@@ -168,7 +168,7 @@ def _read_message(source: Source, xml: XmlElement, reference: XmlElement, needs_
 def _read_name(
     source: Source, xml: XmlElement, reference: XmlElement, kind: str, attribute: str, is_needed: bool
 ) -> Expression:
-    """Return the name or code that stands in the message, signal, error or escalation."""
+    """Return the name or code of the message, signal, error or escalation."""
     definition = source.find_definition(xml, reference, f"{kind}Ref")
     text = "" if definition is None else document.attribute(definition, attribute)
     what = "name" if attribute == "name" else "code"
@@ -191,7 +191,7 @@ def _read_timer(source: Source, xml: XmlElement, definition: XmlElement) -> Even
 
 
 def _check_timer(kind: TimerKind, text: str) -> str:
-    """Return what is wrong with a timer that is a constant, or ""."""
+    """Return the error in a constant timer definition, or ""."""
     if kind is TimerKind.CYCLE and (len(text.split()) > 1 or text.startswith("@")):
         return "a cron expression, which is not supported yet: write a cycle such as R/PT1H"
     times = [text]
@@ -202,6 +202,6 @@ def _check_timer(kind: TimerKind, text: str) -> str:
         moments = [due_time(time, 0) for time in times]
     except (ValueError, OverflowError):
         moments = []
-    # The interval comes last, and one of no length would repeat without end.
+    # The interval comes last. A zero interval would repeat forever.
     is_possible = bool(moments) and (kind is not TimerKind.CYCLE or moments[-1] > 0)
     return "" if is_possible else f"which is not a {kind.value}"

@@ -19,7 +19,7 @@ _WITHOUT_CONDITIONS = {"parallelGateway", "eventBasedGateway"}
 
 
 def connect_elements(draft: Draft) -> None:
-    """Connect what `elements` has made."""
+    """Connect the elements that `elements` created."""
     for xml in document.descendants(draft.xml, "sequenceFlow"):
         _add_sequence_flow(draft, xml)
     _add_links(draft)
@@ -68,7 +68,7 @@ def _find_end(draft: Draft, xml: XmlElement, name: str, verb: str) -> Element | 
 
 
 def _is_outside_flows(xml: XmlElement) -> bool:
-    """Tell whether an activity is started in another way: by an event, or to compensate another."""
+    """Return whether an activity is started in another way: by an event, or to compensate another."""
     return document.flag(xml, "triggeredByEvent") or document.flag(xml, "isForCompensation")
 
 
@@ -85,7 +85,7 @@ def _add_flow(draft: Draft, source: Element, target: Element) -> SequenceFlow:
 
 
 def _add_links(draft: Draft) -> None:
-    """Let a token that arrives at a link go on where the link of the same name is caught."""
+    """Connect each link throw event to the catch event of the same name."""
     links = {
         element: events.link_name(xml)
         for element, xml in draft.origins.items()

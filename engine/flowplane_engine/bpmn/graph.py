@@ -1,4 +1,4 @@
-"""A process as the core walks it: a graph of elements, made once for each version by `reader`.
+"""A process as the core walks it: a graph of elements, built once for each version by `reader`.
 
 The reader does the work, so that the core has few cases:
 
@@ -37,7 +37,7 @@ class Behavior(Enum):
 
 
 class EventType(Enum):
-    """What a catching element waits for, and a throwing one makes happen."""
+    """The type of event that an element catches or throws."""
 
     TIMER = "timer"
     MESSAGE = "message"
@@ -76,7 +76,7 @@ class EventDefinition:
 
 @dataclass(slots=True, eq=False)
 class SequenceFlow:
-    """A way from one element to the next. `index` is its place among the incoming flows of its target."""
+    """A connection between two elements. `index` is its position among the target's incoming flows."""
 
     index: int
     target: Element
@@ -93,7 +93,7 @@ class Mapping:
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """What a worker is told. `computed_headers` are evaluated when the job is created."""
+    """A job definition. `computed_headers` are evaluated when the job is created."""
 
     type: Expression
     retries: Expression
@@ -124,7 +124,7 @@ class Loop:
         results_name: the variable that gets the list of results, or "".
         result: what an instance adds to this list.
         own_result_name: the variable that `result` reads, or ""; it belongs to each instance, so that instances which
-            run side by side do not overwrite each other's.
+            run in parallel do not overwrite each other's.
         shows_results: an expression within the activity may read the list of results while it is being filled.
     """
 
@@ -143,10 +143,10 @@ class Element:
     """An element of a process.
 
     Attributes:
-        index: what the log calls it.
+        index: its identifier in the log.
         scope: the element around it; None for the process itself. The activity in a LOOP has the LOOP.
         is_exclusive: takes only the first flow whose condition holds.
-        is_unconditional: a token leaves on every outgoing flow, without a look at the variables.
+        is_unconditional: a token leaves on every outgoing flow, without reading variables.
         incoming: how many flows lead here.
         upstream: for a joining inclusive gateway, all elements from which a token can still come.
         has_inclusive_join: a SCOPE in which such a gateway waits.
@@ -156,7 +156,7 @@ class Element:
         start: where the token of a SCOPE begins.
         compensation_handler: what undoes this activity once it has completed.
         body: the activity that a LOOP repeats.
-        reads_variables: whether entering it needs a look at the variables.
+        reads_variables: whether entering it reads variables.
     """
 
     id: str
@@ -196,7 +196,7 @@ class Process:
         key, version: given by the engine at deployment; 0 before.
         xml: the whole file it came in.
         elements: by index; None where a later reader no longer has the element.
-        by_id: elements as people name them; a LOOP, not the activity in it.
+        by_id: elements by their BPMN id; a LOOP, not the activity in it.
         root: the process as an element, which holds all others.
         start_events: those that a message, timer or signal triggers.
         resource_name: what its file was called; given at deployment.

@@ -1,4 +1,4 @@
-"""What is wrong with a file, in sentences for the person who drew the model."""
+"""Validation errors of a BPMN file, worded for the model's author."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from flowplane_engine.bpmn import document
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
 
-# The sentences travel in the status of a call, for which clients have little room.
+# The messages are sent in the gRPC status, whose size clients limit.
 MOST_CHARACTERS = 3_500
 LONGEST_PROBLEM = 300
 
 
 class ModelError(ValueError):
-    """A file that cannot be deployed. `problems` says why, each in a sentence that names the element."""
+    """A file that cannot be deployed. Each message in `problems` names the element."""
 
     def __init__(self, problems: list[str]) -> None:
         super().__init__("\n".join(problems))
@@ -24,42 +24,38 @@ class ModelError(ValueError):
 
 
 class Problems:
-    """Collects all problems of a file, so that they can be mended at once."""
+    """Collects all problems of a file, so that they can be fixed together."""
 
     def __init__(self, likely_cause: str = "") -> None:
-        """Take a sentence that comes first if there are problems."""
+        """Accept a message to show first if there are any problems."""
         self._likely_cause = likely_cause
-        self._sentences: dict[str, None] = {}
+        self._messages: dict[str, None] = {}
 
     def add(self, xml: XmlElement, text: str) -> None:
-        """Note a problem; `text` goes on after the element's name: "has no job type"."""
-        self.add_sentence(f"The {name_element(xml)} {text}.")
+        """Record a problem. `text` follows the element's name: "has no job type"."""
+        self.add_message(f"The {name_element(xml)} {text}.")
 
-    def add_sentence(self, sentence: str) -> None:
-        """Note a problem that belongs to no element."""
-        self._sentences[shorten(sentence, LONGEST_PROBLEM)] = None
+    def add_message(self, message: str) -> None:
+        """Record a problem that belongs to no element."""
+        self._messages[shorten(message, LONGEST_PROBLEM)] = None
 
     def check(self) -> None:
-        """Do nothing if all is well.
-
-        Raises:
-            ModelError: There are problems.
-        """
-        if not self._sentences:
+        """Raise `ModelError` if any problem was recorded."""
+        if not self._messages:
             return
-        sentences = [self._likely_cause] if self._likely_cause else []
+        messages = [self._likely_cause] if self._likely_cause else []
         room = MOST_CHARACTERS
-        for number, sentence in enumerate(self._sentences):
-            room -= len(sentence)
+        for number, message in enumerate(self._messages):
+            room -= len(message)
             if room < 0:
-                sentences.append(f"Further problems: {len(self._sentences) - number:,}.")
+                messages.append(f"Further problems: {len(self._messages) - number:,}.")
                 break
-            sentences.append(sentence)
-        raise ModelError(sentences)
+            messages.append(message)
+        raise ModelError(messages)
 
 
 def name_element(xml: XmlElement) -> str:
-    """Name an element as people do: "service task 'pay'"."""
+    """Return a readable name for an element: "service task 'pay'"."""
     element_id = document.attribute(xml, "id")
     place = repr(element_id) if element_id else f"in line {xml.sourceline}, which has no id,"
     return f"{name_kind(document.kind(xml))} {place}"
@@ -76,5 +72,5 @@ def with_article(words: str) -> str:
 
 
 def shorten(text: str, length: int = 60) -> str:
-    """Keep the beginning of a text that may be very long."""
+    """Truncate a text that may be very long."""
     return text if len(text) <= length else f"{text[: length - 1]}…"

@@ -43,7 +43,7 @@ def read_resource(xml: bytes) -> list[Process]:
         raise ModelError([str(error)]) from None
     executable = _find_executable(source.processes)
     if not executable:
-        source.problems.add_sentence("The file has no executable process: none is marked with isExecutable.")
+        source.problems.add_message("The file has no executable process: none is marked with isExecutable.")
     check_size(source, executable)
     check_ids(source, executable)
     drafts = [_read(source, each, Process(document.attribute(each, "id"), 0, 0, xml)) for each in executable]

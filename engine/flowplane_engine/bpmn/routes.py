@@ -1,4 +1,4 @@
-"""Finds out once what the core would else ask for each token: where it waits for others, and what needs variables."""
+"""Precomputes where tokens join and which elements need variables, so that the core need not do so per token."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ if TYPE_CHECKING:
 
 
 def complete_graph(draft: Draft) -> None:
-    """Set what follows from all flows together."""
+    """Set the attributes that depend on all flows together."""
     for element, xml in draft.origins.items():
         kind = document.kind(xml)
         element.is_exclusive = kind == "exclusiveGateway"
         if element.is_exclusive and not document.reference(xml, "default"):
-            # The only flow without a condition can mean nothing but "otherwise".
+            # A single flow without a condition can only be the default flow.
             plain = [flow for flow in element.outgoing if flow.condition is None]
             if len(plain) == 1 and len(element.outgoing) > 1:
                 element.default_flow = plain[0]

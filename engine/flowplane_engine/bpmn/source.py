@@ -1,4 +1,4 @@
-"""A parsed file while its processes are read: what they refer to, their expressions, and what is wrong with them."""
+"""A parsed file while its processes are read: their references, expressions and problems."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ class Source:
     """A file whose processes are being read."""
 
     def __init__(self, root: XmlElement, *, is_new: bool) -> None:
-        """Take the root element of the file; one that is not new has passed the limits of its time."""
+        """Accept the file's root element. A file that is not new already passed the limits when it was deployed."""
         self._is_new = is_new
         product = document.find_other_product(root)
         hint = f"The file was made for {product}, whose settings are not read: change it to Camunda 8 in a modeller."
         self.problems = Problems(hint if product else "")
         self.processes = list(document.children(root, "process"))
-        # Messages, signals, errors and the like stand beside the processes that use them.
+        # Messages, signals, errors and similar definitions are siblings of the processes that use them.
         self.definitions = {document.attribute(xml, "id"): xml for xml in root.iterchildren() if document.kind(xml)}
 
     def find_definition(self, owner: XmlElement, xml: XmlElement, name: str) -> XmlElement | None:

@@ -1,1 +1,1 @@
-"""The state machine of a partition: commands, events, and the state that events make."""
+"""The state machine of a partition: commands, events, and the state that events produce."""

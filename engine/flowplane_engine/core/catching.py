@@ -1,4 +1,4 @@
-"""Events that elements catch: opens what they wait for, and does what happens when an event comes."""
+"""Catch events: opens subscriptions and timers, and handles the events when they occur."""
 
 from __future__ import annotations
 
@@ -31,24 +31,23 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tokens import Tokens
     from flowplane_engine.feel import Context
 
-    # Makes the event that begins to wait, out of its key and its owner's.
+    # Builds the event that opens a wait, from its key and its owner's key.
     PlannedWait: TypeAlias = Callable[[int, int], Event]
 
 
 class EventCatcher:
-    """Subscriptions and timers of elements, and errors and escalations on their way outwards."""
+    """Manages subscriptions and timers, and propagates errors and escalations."""
 
     def __init__(self, tokens: Tokens) -> None:
-        """Work on these tokens."""
         self._tokens = tokens
         self._state = tokens.state
 
-    # Begin to wait --------------------------------------------------------------------------------------------------
+    # Opening waits ----------------------------------------------------------------------------------------------------
 
     def plan_waits(self, elements: Iterable[Element], context: Context) -> list[PlannedWait]:
-        """Evaluate what elements wait for, before anything has happened.
+        """Evaluate the subscriptions and timers of elements, without changing state.
 
-        Errors and escalations need no subscription: they look for who catches them.
+        Errors and escalations need no subscription: their catcher is looked up when they are thrown.
 
         Raises:
             EvaluationError, CannotContinue: an expression gives nothing to wait for.
@@ -72,7 +71,7 @@ class EventCatcher:
         return None
 
     def open_waits(self, owner: ElementInstance, waits: Iterable[PlannedWait]) -> None:
-        """Begin to wait for what was planned."""
+        """Open the planned subscriptions and timers."""
         for wait in waits:
             key = self._state.next_key()
             self._tokens.emit(wait(key, owner.key))
@@ -83,10 +82,10 @@ class EventCatcher:
             elif isinstance(opened, SignalSubscription):
                 self._tokens.written_bytes += len(opened.name)
 
-    # An event has come ----------------------------------------------------------------------------------------------
+    # Triggering events ------------------------------------------------------------------------------------------------
 
     def trigger(self, owner: ElementInstance, element: Element, variables: bytes, *, correlation_key: str = "") -> None:
-        """Do what follows when the event of `element` happens while `owner` is active.
+        """Handle the event of `element` occurring while `owner` is active.
 
         A start event is finished by its scope, once that has begun without an incident.
         """
@@ -94,12 +93,12 @@ class EventCatcher:
         if element is owner.element:
             tokens.complete(owner, variables)
         elif owner.key == element.process.key:
-            # The owner stands for the definition: this is a start event.
+            # The owner represents the definition: this is a start event.
             started = tokens.start(element.process, correlation_key=correlation_key)
             start = tokens.place(started, element)
             tokens.take_results(start, variables)
             if element.outputs:
-                # First, since event subprocesses may wait for something that these mappings make.
+                # Do this first, because event subprocesses may depend on variables that these mappings create.
                 tokens.steps.append((start, Step.FINISH))
             tokens.steps.append((started, Step.BEGIN))
         elif element.behavior is Behavior.SCOPE:
@@ -132,7 +131,7 @@ class EventCatcher:
         return tokens.place(tokens.enter(owner, element), element.start)
 
     def fire_timer(self, timer: Timer) -> None:
-        """Let a timer happen that is due, and say when it is due again."""
+        """Fire a due timer and schedule its next repetition."""
         now = self._state.now
         if timer.repetitions:
             left = timer.repetitions - 1 if timer.repetitions > 0 else timer.repetitions
@@ -142,10 +141,10 @@ class EventCatcher:
         self.trigger(timer.owner, timer.element, NO_VARIABLES)
 
     def broadcast(self, name: str, variables: bytes) -> None:
-        """Tell everybody who waits for a signal.
+        """Deliver a signal to all subscribers.
 
         Raises:
-            CannotContinue: too many wait for its variables. Nobody has got it then.
+            CannotContinue: the variables are too large for this many subscribers. None receives the signal.
         """
         subscriptions = list(self._state.signal_subscriptions.get(name, {}).values())
         if excess := find_excess(variables, len(subscriptions)):
@@ -155,7 +154,7 @@ class EventCatcher:
                 self.receive(subscription, variables)
 
     def check_room(self, subscription: MessageSubscription | SignalSubscription, variables: bytes) -> bool:
-        """Return whether an event's variables have room where it is waited for. Without room that is an incident."""
+        """Return whether an event's variables fit in the receiver. Raise an incident if they do not."""
         owner = subscription.owner
         if has_room(owner, variables):
             return True
@@ -167,7 +166,7 @@ class EventCatcher:
         return False
 
     def receive(self, subscription: MessageSubscription | SignalSubscription, variables: bytes) -> None:
-        """Let a subscription's event happen."""
+        """Trigger a subscription's event."""
         if subscription.element is subscription.owner.element:
             # The owner is left only in its next step, and must not get a second one until then.
             self._tokens.emit(WaitEnded(subscription.key))
@@ -176,11 +175,7 @@ class EventCatcher:
     # Errors and escalations -----------------------------------------------------------------------------------------
 
     def raise_outwards(self, instance: ElementInstance, type: EventType, code: str, variables: bytes) -> bool:  # noqa: A002
-        """Let an error or escalation go outwards until something catches it, through call activities too.
-
-        Returns:
-            Whether something has caught it.
-        """
+        """Propagate an error or escalation outwards, also through call activities. Return whether it was caught."""
         found = self.find_catcher(instance, type, code)
         if found is None:
             return False
@@ -193,15 +188,15 @@ class EventCatcher:
         type: EventType,  # noqa: A002
         code: str,
     ) -> tuple[ElementInstance, Element] | None:
-        """Return which element catches an error or escalation, after the instance while which is active it does so."""
+        """Return the active instance and the element that catch an error or escalation."""
         scope: ElementInstance | None = instance
         inner: ElementInstance | None = None
         while scope is not None:
             catching = [] if scope.is_compensating else self._catching(scope, inner, type, code)
             if catching:
-                # Event subprocesses lie within the scope, so they are nearer than the events on its boundary.
+                # Event subprocesses are inside the scope, so they are nearer than the events on its boundary.
                 catching = [element for element in catching if is_event_subprocess(element)] or catching
-                # One that names the code goes before one that catches all.
+                # A catcher for the specific code takes precedence over a catch-all.
                 named = [element for element in catching if element.event is not None and element.event.name.text]
                 return scope, (named or catching)[0]
             scope, inner = scope.parent, scope
@@ -229,5 +224,5 @@ class EventCatcher:
 
 
 def is_event_subprocess(element: Element) -> bool:
-    """Tell whether an element is a subprocess that an event starts."""
+    """Return whether an element is a subprocess that an event starts."""
     return element.behavior is Behavior.SCOPE and element.event is not None

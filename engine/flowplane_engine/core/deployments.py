@@ -34,13 +34,12 @@ class Deployments:
     """The process versions of a partition."""
 
     def __init__(self, tokens: Tokens, catcher: EventCatcher) -> None:
-        """Work on these tokens."""
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
 
     def deploy(self, resources: Sequence[tuple[str, bytes]]) -> list[DeployedProcess]:
-        """Deploy files, all or none.
+        """Deploy files atomically.
 
         Raises:
             CommandRejected: one of them cannot be deployed.
@@ -121,7 +120,7 @@ class Deployments:
 
 
 def _check_deployment(processes: list[Process], changed: list[Process]) -> None:
-    """Check what concerns all files together.
+    """Validate the files of a deployment against each other.
 
     Raises:
         CommandRejected: they cannot be deployed together.

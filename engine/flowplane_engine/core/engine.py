@@ -53,10 +53,9 @@ __all__ = [
 
 
 class DueItemFailed(Exception):
-    """A timer or something else that was due has failed in a way that nobody foresaw."""
+    """A timer or another due item failed unexpectedly."""
 
     def __init__(self, key: int) -> None:
-        """Keep what to set aside."""
         super().__init__(f"item {key}")
         self.key = key
 
@@ -65,7 +64,7 @@ class Engine:
     """All commands of a partition."""
 
     def __init__(self, state: State | None = None) -> None:
-        """Begin with an empty state, or with one from a snapshot."""
+        """Start with an empty state, or with one from a snapshot."""
         self.state = state or State()
         self._tokens = Tokens(self.state)
         self._catcher = EventCatcher(self._tokens)
@@ -76,11 +75,11 @@ class Engine:
         self._repair = Repair(self._tokens, self._catcher)
         self._sizes = InstanceSizes(self.state.instances)
 
-    # The node's side ------------------------------------------------------------------------------------------------
+    # Node interface ---------------------------------------------------------------------------------------------------
 
     @property
     def events(self) -> Sequence[Event]:
-        """What was emitted and not taken yet."""
+        """The emitted events that have not been taken yet."""
         return self._tokens.events
 
     def take_events(self) -> list[Event]:
@@ -107,26 +106,26 @@ class Engine:
         """Return an engine with the state of a snapshot."""
         return cls(load_state(data))
 
-    # What is due ----------------------------------------------------------------------------------------------------
+    # Due items --------------------------------------------------------------------------------------------------------
 
     def set_time(self, now: int) -> None:
-        """Go by this time from now on, in ms since 1970."""
+        """Set the current time, in ms since 1970."""
         if now < self.state.now:
             self._tokens.emit(ClockSetBack(self.state.now - now))
         self.state.now = now
 
     def next_due(self) -> int | None:
-        """Return when something is to be done that no client asks for, in ms since 1970; or earlier than that."""
+        """Return when the next item is due, in ms since 1970. The result may be too early."""
         return self.state.due[0][0] if self.state.due else None
 
     def process_due(self, *, holds_tokens: bool = False) -> None:
-        """Do what is due: timers, deadlines, back-offs, postponed steps, messages that expire.
+        """Process due timers, deadlines, backoffs, postponed steps and message expiries.
 
-        After much of it others get their turn: as long as `next_due` has passed, more is to be done.
-        `holds_tokens` leaves timers and postponed steps for later: only these can make the state grow.
+        One call does a limited amount of work, so call again while `next_due` is in the past. `holds_tokens` defers
+        timers and postponed steps, the only items that can make the state grow.
 
         Raises:
-            DueItemFailed: one of them failed half-way.
+            DueItemFailed: an item failed partway.
         """
         state, tokens = self.state, self._tokens
         last_event, last_byte = len(tokens.events) + MAX_DUE_EVENTS, tokens.written_bytes + MAX_WRITTEN_BYTES
@@ -171,7 +170,7 @@ class Engine:
                     self._tokens.steps.append((wait.owner, wait.step))
 
     def set_aside(self, key: int) -> None:
-        """Turn something due that always fails into an incident, so that the others go on."""
+        """Turn a due item that always fails into an incident, so that it does not block the others."""
         wait = self.state.waits.get(key)
         message = "The engine failed here in an unexpected way, and has set this aside."
         match wait:
@@ -185,7 +184,7 @@ class Engine:
     # Processes ------------------------------------------------------------------------------------------------------
 
     def deploy(self, resources: Sequence[tuple[str, bytes]]) -> list[DeployedProcess]:
-        """Deploy files, all or none. A process whose file has not changed keeps its version."""
+        """Deploy files atomically. A process whose file has not changed keeps its version."""
         deployed = self._deployments.deploy(resources)
         self._execution.run()
         return deployed
@@ -221,14 +220,14 @@ class Engine:
         return instance
 
     def cancel_instance(self, key: int) -> None:
-        """End a process instance and everything in it."""
+        """Cancel a process instance and everything in it."""
         instance = self._find_process_instance(key)
         self._check_can_end(instance)
         self._tokens.terminate(instance)
         self._execution.run()
 
     def modify_instance(self, key: int, activations: Sequence[Activation], terminations: Sequence[int]) -> None:
-        """Enter elements of a running instance, and end others."""
+        """Activate some elements of a running instance and terminate others."""
         instance = self._find_process_instance(key)
         ends = [self._find_instance(each) for each in terminations]
         for end in ends:
@@ -242,7 +241,7 @@ class Engine:
         self._execution.run()
 
     def migrate_instance(self, key: int, target_process_key: int, element_ids: Mapping[str, str]) -> None:
-        """Go on with another process version; `element_ids` maps elements that have another id there."""
+        """Migrate to another process version; `element_ids` maps elements that have another id there."""
         instance = self._find_process_instance(key)
         self._repair.migrate(instance, self._deployments.find_process("", -1, target_process_key), element_ids)
         self._execution.run()
@@ -285,15 +284,15 @@ class Engine:
     # Jobs and incidents ---------------------------------------------------------------------------------------------
 
     def activate_jobs(self, type: str, limit: int, timeout_ms: int, worker: str = "") -> list[Job]:  # noqa: A002
-        """Give a worker up to `limit` jobs until the time is over."""
+        """Activate up to `limit` jobs for a worker until the timeout."""
         return self._jobs.activate(type, limit, timeout_ms, worker)
 
     def job_variables(self, job: Job, names: Collection[str] = ()) -> bytes:
-        """Return what a worker sees, as JSON: all variables, or those named."""
+        """Return a job's variables as JSON: all of them, or those named."""
         return documents.select(documents.visible_document(job.owner), names)
 
     def complete_job(self, key: int, variables: bytes = NO_VARIABLES) -> None:
-        """Take the result of a job, and go on."""
+        """Complete a job with its result and continue the process."""
         self._jobs.complete(key, variables)
         self._execution.run()
 
@@ -305,7 +304,7 @@ class Engine:
         message: str = "",
         variables: bytes = NO_VARIABLES,
     ) -> None:
-        """Offer a job again, or raise an incident."""
+        """Schedule a retry of a job, or raise an incident."""
         self._jobs.fail(key, retries, retry_back_off_ms, message, variables)
         self._execution.run()
 
@@ -315,11 +314,11 @@ class Engine:
         self._execution.run()
 
     def release_job(self, key: int) -> None:
-        """Take back a job that its worker has not begun."""
+        """Release a job that its worker has not started."""
         self._jobs.release(key)
 
     def update_job_retries(self, key: int, retries: int) -> None:
-        """Set how often a job is still tried."""
+        """Set a job's remaining retries."""
         self._jobs.update_retries(key, retries)
 
     def update_job_timeout(self, key: int, timeout_ms: int) -> None:
@@ -327,7 +326,7 @@ class Engine:
         self._jobs.update_timeout(key, timeout_ms)
 
     def resolve_incident(self, key: int) -> None:
-        """Do again what could not be done."""
+        """Resolve an incident and retry the failed step."""
         incident = self.state.waits.get(key)
         if not isinstance(incident, Incident):
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No incident has the key {key}: it may be resolved.")
@@ -355,13 +354,13 @@ class Engine:
         ttl_ms: int = 0,
         message_id: str = "",
     ) -> int:
-        """Publish a message, kept for `ttl_ms` for those who do not wait yet; return its key."""
+        """Publish a message and return its key. It is buffered for `ttl_ms` for later subscribers."""
         key = self._messages.publish(name, correlation_key, variables, ttl_ms, message_id)
         self._execution.run()
         return key
 
     def broadcast_signal(self, name: str, variables: bytes = NO_VARIABLES) -> int:
-        """Tell everybody who waits for a signal; return a key for the client."""
+        """Deliver a signal to all subscribers and return a key for the client."""
         try:
             self._catcher.broadcast(name, variables)
         except CannotContinue as error:

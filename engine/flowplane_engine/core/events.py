@@ -1,4 +1,4 @@
-"""What the log holds: events, and nothing else changes the state.
+"""The events in the log. Only events change the state.
 
 An event is stored as an array that begins with its tag. Tags are never reused, and new fields come last with a default,
 so that a record keeps its meaning for every later release. A release that meets a tag it does not know refuses the log
@@ -32,7 +32,7 @@ class Exit(IntEnum):
 
 
 class IncidentReason(IntEnum):
-    """Why an element instance cannot go on, in a form that holds no workflow data."""
+    """Why an element instance cannot continue, in a form that holds no workflow data."""
 
     EVALUATION = 0
     NO_RETRIES = 1
@@ -44,7 +44,7 @@ class IncidentReason(IntEnum):
 
 
 class Event(msgspec.Struct, array_like=True, gc=False, tag_field="event"):
-    """Something that has happened."""
+    """Base class of all events."""
 
 
 class ProcessDeployed(Event, tag=1):
@@ -93,7 +93,7 @@ class TokenArrived(Event, tag=4):
 
 
 class ElementLeft(Event, tag=5):
-    """An element instance has ended, and with it all that it waited for."""
+    """An element instance has ended, along with all its waits."""
 
     key: int
     how: Exit
@@ -114,7 +114,7 @@ class LoopStarted(Event, tag=7):
 
 
 class LoopItemCompleted(Event, tag=8):
-    """What one instance of the loop adds to the results."""
+    """The result of one loop iteration."""
 
     key: int
     index: int
@@ -154,7 +154,7 @@ class JobReleased(Event, tag=12):
 
 
 class JobFailed(Event, tag=13):
-    """A worker could not do it. It is tried again at `retry_at`, or at once; without retries an incident follows."""
+    """A job failed. It is retried at `retry_at` or immediately. Without retries, an incident follows."""
 
     key: int
     retries: int
@@ -163,14 +163,14 @@ class JobFailed(Event, tag=13):
 
 
 class JobRetriesUpdated(Event, tag=14):
-    """Somebody has set the retries that are left."""
+    """A client set the remaining retries."""
 
     key: int
     retries: int
 
 
 class JobDeadlineUpdated(Event, tag=15):
-    """The worker has the job for longer, or shorter."""
+    """The job's deadline changed."""
 
     key: int
     deadline: int
@@ -179,7 +179,7 @@ class JobDeadlineUpdated(Event, tag=15):
 class TimerStarted(Event, tag=16):
     """A timer of `element` within the owner.
 
-    After the first time it repeats every `interval`, an ISO 8601 duration: `repetitions` times, or for ever when that
+    After the first time it repeats every `interval`, an ISO 8601 duration: `repetitions` times, or forever when that
     is negative.
     """
 
@@ -192,7 +192,7 @@ class TimerStarted(Event, tag=16):
 
 
 class TimerRepeated(Event, tag=17):
-    """A timer was due, and will be again; with 0 only once an incident is resolved."""
+    """A timer fired and was rescheduled. With 0, it is due again only after an incident is resolved."""
 
     key: int
     due: int
@@ -219,9 +219,9 @@ class SignalSubscribed(Event, tag=19):
 
 
 class IncidentRaised(Event, tag=20):
-    """The owner cannot go on until somebody resolves this.
+    """The owner is blocked until this incident is resolved.
 
-    Then it does `step` again, or, with a `wait_key`, that job is offered again or that timer is due.
+    It then repeats `step`. With a `wait_key`, that job becomes available again or that timer becomes due instead.
     """
 
     key: int
@@ -233,7 +233,7 @@ class IncidentRaised(Event, tag=20):
 
 
 class StepPostponed(Event, tag=21):
-    """The owner goes on later, so that a long chain of steps does not keep others waiting."""
+    """The owner continues later, so that a long chain of steps does not keep others waiting."""
 
     key: int
     owner_key: int
@@ -272,7 +272,7 @@ class MessageExpired(Event, tag=25):
 
 
 class ElementMigrated(Event, tag=26):
-    """An element instance goes on as an element of another version."""
+    """An element instance continues as an element of another version."""
 
     key: int
     process_key: int
@@ -293,7 +293,7 @@ class SignalBroadcast(Event, tag=28):
 
 
 class ClockSetBack(Event, tag=29):
-    """The engine's time has gone back. All that waits keeps the time that it had left."""
+    """The engine's clock moved backwards. All waits keep their remaining time."""
 
     milliseconds: int
 

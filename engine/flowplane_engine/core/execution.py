@@ -1,7 +1,7 @@
-"""Runs elements: one step after the other until every token waits for something, or is gone.
+"""Executes elements step by step until every token is waiting or consumed.
 
-A step evaluates first and emits then. So one that cannot go on has changed nothing, becomes an incident, and is done
-again once somebody has resolved that.
+A step evaluates everything before it emits events. A step that fails has therefore changed nothing. It becomes an
+incident and is retried once that is resolved.
 """
 
 from __future__ import annotations
@@ -56,7 +56,6 @@ class Execution:
     """The steps of element instances."""
 
     def __init__(self, tokens: Tokens, catcher: EventCatcher, messages: MessageBroker) -> None:
-        """Work on these tokens."""
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
@@ -133,7 +132,7 @@ class Execution:
             context = Context({}, self._state.now)
         action = self._planners[element.behavior](instance, element, context)
         waits = self._catcher.plan_waits(element.catches, context) if element.catches else ()
-        # Everything is evaluated: from here on things happen.
+        # Evaluation is complete. State changes start here.
         if document != NO_VARIABLES:
             self._tokens.write(instance.key, document)
         if action is not None:
@@ -232,7 +231,7 @@ class Execution:
     # Continue -------------------------------------------------------------------------------------------------------
 
     def _continue(self, instance: ElementInstance) -> None:
-        """Go on after a child has left and no token went on from it, or when a join may be complete."""
+        """Continue after a child ended without passing on a token, or when a join may be complete."""
         element = instance.element
         if element.behavior is Behavior.JOIN:
             self._finish_complete_join(instance)
@@ -241,10 +240,10 @@ class Execution:
             if last is None:
                 self._finish_next(instance)
             elif last.is_compensating:
-                # One after the other, the last one first.
+                # Sequentially, in reverse order.
                 self._tokens.steps.append((last, Step.BEGIN))
         else:
-            self._loops.go_on(instance)
+            self._loops.advance(instance)
 
     def _finish_complete_join(self, instance: ElementInstance) -> None:
         """Finish an inclusive join once no token can reach it any more."""
@@ -256,7 +255,7 @@ class Execution:
     # Compensation ---------------------------------------------------------------------------------------------------
 
     def _revive(self, instance: ElementInstance, scopes: Sequence[ElementInstance], activity_id: str) -> None:
-        """Make what completed in `scopes` active again within `instance`, with its variables, to be undone."""
+        """Reactivate the completed activities of `scopes` in `instance`, with their variables, for compensation."""
         for scope in scopes:
             for kept in list(scope.kept.values()):
                 if activity_id in ("", kept.element.id):
@@ -265,7 +264,7 @@ class Execution:
 
     def _compensate(self, instance: ElementInstance) -> None:
         if instance.child_count or instance.entered_children:
-            # It is being undone already, and an operator has ended one that waited for its turn.
+            # Its compensation is already running, and an operator terminated one that was still queued.
             return
         handler = instance.element.compensation_handler
         if handler is not None:
@@ -373,10 +372,10 @@ def _call_depth(instance: ElementInstance) -> int:
 
 
 def _waits_for(join: ElementInstance, other: ElementInstance) -> bool:
-    """Tell whether an inclusive join waits for a token that can still reach it.
+    """Return whether an inclusive join waits for a token that can still reach it.
 
-    On a path that leads back, two joins can reach each other, and must not both wait. The one waits that the other
-    reaches only by flows that have no token yet; where this does not decide it, neither does.
+    In a cycle, two joins can reach each other and must not both wait. A join waits if the other reaches it only through
+    flows that have no token yet. If that does not decide it, neither waits.
     """
     if join.element not in other.element.upstream:
         return True
@@ -388,7 +387,7 @@ def _lacks_token_of(join: ElementInstance, other: ElementInstance) -> bool:
 
 
 def _compensated_scopes(instance: ElementInstance) -> list[ElementInstance]:
-    """Return where a compensation event looks for what to undo: around its event subprocess, and in its own scope."""
+    """Return the scopes that a compensation event covers: the one around its event subprocess, and its own."""
     scope = instance.parent
     assert scope is not None
     return [scope] if scope.element.event is None else [*_compensated_scopes(scope), scope]

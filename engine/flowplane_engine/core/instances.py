@@ -24,7 +24,6 @@ class LoopProgress:
     __slots__ = ("has_ended", "items", "results", "size_of_results")
 
     def __init__(self, items: Sequence[bytes], results: Sequence[bytes] = (), *, has_ended: bool = False) -> None:
-        """Begin, without results unless a snapshot has some."""
         self.has_ended = has_ended
         self.items = list(items)
         self.results = list(results) or [b"null"] * len(self.items)
@@ -57,12 +56,12 @@ class ElementInstance:
     """An activity, event, gateway or scope that is active, with everything in it.
 
     Attributes:
-        parent: the instance around it; for a called process the call activity; None for a process instance of its own.
+        parent: the instance around it; for a called process the call activity; None for a top-level process instance.
         position: the incoming flow that its token took, or its item in a loop; -1 when there is neither.
         entered_children: how many children it has had. In a loop this is the next item.
         variables: those of this scope, as one JSON document.
         arrived_flows: at a joining gateway, the flows whose tokens are here.
-        first_child, last_child, next_sibling, previous_sibling: the chain of what is active in an instance.
+        first_child, last_child, next_sibling, previous_sibling: the linked list of an instance's active children.
         kept: activities that completed in here and can be compensated.
         is_compensating: a completed activity that is active again, to be undone.
         correlation_key: of the message that started this process instance.
@@ -91,12 +90,11 @@ class ElementInstance:
     correlation_key = _RareField("")
 
     def __init__(self, key: int, element: Element, parent: ElementInstance | None) -> None:
-        """Begin without variables and children."""
         self.key = key
         self.element = element
         self.parent = parent
         self.position = -1
-        # A chain takes a fifth of the memory of a dictionary with one child, and most scopes have just one.
+        # A linked list takes a fifth of the memory of a dictionary with one child, and most scopes have just one.
         self.first_child: ElementInstance | None = None
         self.last_child: ElementInstance | None = None
         self.previous_sibling: ElementInstance | None = None
@@ -109,12 +107,12 @@ class ElementInstance:
         self.rare_fields: dict[object, Any] | None = None
 
     def __repr__(self) -> str:
-        """Name the element, never its variables."""
+        """Show the element, but never its variables."""
         return f"<{self.key} of {self.element}>"
 
     @property
     def is_process_instance(self) -> bool:
-        """Tell whether this is a process instance, called or of its own."""
+        """Whether this is a process instance, top-level or called."""
         return self.element.scope is None
 
     @property
@@ -128,7 +126,7 @@ class ElementInstance:
 
     @property
     def children(self) -> list[ElementInstance]:
-        """All that is active directly in this instance, in the order in which it came."""
+        """The active direct children, in order of creation."""
         children = []
         child = self.first_child
         while child is not None:
@@ -137,12 +135,12 @@ class ElementInstance:
         return children
 
     def add_child(self, child: ElementInstance) -> None:
-        """Take in a new instance."""
+        """Add a new child."""
         self.return_child(child)
         self.entered_children += 1
 
     def return_child(self, child: ElementInstance) -> None:
-        """Take in an instance that was here before."""
+        """Add a previous child again."""
         last = self.last_child
         if last is None:
             self.first_child = child
@@ -152,7 +150,7 @@ class ElementInstance:
         self.child_count += 1
 
     def remove_child(self, child: ElementInstance) -> None:
-        """Let an instance go."""
+        """Remove a child."""
         previous, following = child.previous_sibling, child.next_sibling
         if previous is None:
             self.first_child = following
@@ -172,7 +170,7 @@ class ElementInstance:
         self.kept[child.key] = child
 
     def take_kept(self, key: int) -> ElementInstance:
-        """Return a kept activity, which is then no longer here."""
+        """Remove and return a kept activity."""
         instance = self.kept.pop(key)
         if not self.kept:
             self.kept = NO_INSTANCES
@@ -184,7 +182,7 @@ class ElementInstance:
         self.arrived_flows, self.loop = (), None
 
     def walk(self) -> Iterator[ElementInstance]:
-        """Yield this instance and all that is active in it, each before its children."""
+        """Yield this instance and its active descendants in pre-order."""
         pending = [self]
         while pending:
             instance = pending.pop()
@@ -193,7 +191,7 @@ class ElementInstance:
 
 
 class _Wait:
-    """What all waits have. `due` is when it goes on by itself, 0 when it does not."""
+    """Base class of waits. `due` is when the wait ends automatically, or 0 for never."""
 
     __slots__ = ("due", "key", "owner")
 
@@ -212,9 +210,8 @@ class Job(_Wait):
     __slots__ = ("is_active", "is_blocked", "own_headers", "retries", "type")
 
     def __init__(self, key: int, owner: ElementInstance, type: str, retries: int, own_headers: bytes) -> None:  # noqa: A002
-        """Begin without a worker."""
         super().__init__(key, owner)
-        # One text for all jobs of a type, also after they were read from the log.
+        # All jobs of a type share one string, even after a replay.
         self.type = intern(type)
         self.retries = retries
         self.own_headers = own_headers
@@ -223,7 +220,7 @@ class Job(_Wait):
 
     @property
     def deadline(self) -> int:
-        """Until when the worker has it."""
+        """When the worker's activation expires."""
         return self.due
 
     @property
@@ -245,12 +242,11 @@ class Job(_Wait):
 
 
 class Timer(_Wait):
-    """A timer of `element`, which repeats after `interval`: `repetitions` times more, or for ever when negative."""
+    """A timer of `element`, which repeats after `interval`: `repetitions` times more, or forever when negative."""
 
     __slots__ = ("element", "interval", "repetitions")
 
     def __init__(self, key: int, owner: ElementInstance, element: Element, interval: str, repetitions: int) -> None:
-        """Begin; the state sets when it is due."""
         super().__init__(key, owner)
         self.element = element
         self.interval = interval
@@ -263,7 +259,6 @@ class MessageSubscription(_Wait):
     __slots__ = ("correlation_key", "element", "name")
 
     def __init__(self, key: int, owner: ElementInstance, element: Element, name: str, correlation_key: str) -> None:
-        """Begin to wait."""
         super().__init__(key, owner)
         self.element = element
         self.name = name
@@ -276,21 +271,19 @@ class SignalSubscription(_Wait):
     __slots__ = ("element", "name")
 
     def __init__(self, key: int, owner: ElementInstance, element: Element, name: str) -> None:
-        """Begin to wait."""
         super().__init__(key, owner)
         self.element = element
         self.name = name
 
 
 class Incident(_Wait):
-    """Waits for somebody to resolve it; then `step` is done again, or the job or timer `wait_key` goes on."""
+    """Blocks its owner until resolved. Then `step` is retried, or the job or timer `wait_key` resumes."""
 
     __slots__ = ("message", "reason", "step", "wait_key")
 
     def __init__(
         self, key: int, owner: ElementInstance, reason: IncidentReason, message: str, step: Step, wait_key: int
     ) -> None:
-        """Begin unresolved."""
         super().__init__(key, owner)
         self.reason = reason
         self.message = message
@@ -299,12 +292,11 @@ class Incident(_Wait):
 
 
 class PostponedStep(_Wait):
-    """Goes on with `step` when it is due."""
+    """Continues with `step` when it is due."""
 
     __slots__ = ("step",)
 
     def __init__(self, key: int, owner: ElementInstance, step: Step) -> None:
-        """Begin; the state sets when it is due."""
         super().__init__(key, owner)
         self.step = step
 
@@ -321,7 +313,6 @@ class Message:
     def __init__(
         self, key: int, name: str, correlation_key: str, variables: bytes, expires_at: int, message_id: str
     ) -> None:
-        """Begin with nobody who has received it."""
         self.key = key
         self.name = name
         self.correlation_key = correlation_key

@@ -1,4 +1,4 @@
-"""What workers say of their jobs."""
+"""Job commands from workers."""
 
 from __future__ import annotations
 
@@ -29,30 +29,29 @@ LONGEST_WORKER_NAME = 256
 
 
 class Jobs:
-    """The life of a job, from the first worker that takes it to its end."""
+    """The lifecycle of a job, from activation to completion."""
 
     def __init__(self, tokens: Tokens, catcher: EventCatcher) -> None:
-        """Work on these tokens."""
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
 
     def activate(self, type_: str, limit: int, timeout_ms: int, worker: str) -> list[Job]:
-        """Give a worker up to `limit` jobs, the oldest first."""
+        """Activate up to `limit` jobs for a worker, oldest first."""
         jobs = list(islice(self._state.ready_jobs.get(type_, {}).values(), limit))
         for job in jobs:
             self._tokens.emit(JobActivated(job.key, self._state.now + timeout_ms, worker[:LONGEST_WORKER_NAME]))
         return jobs
 
     def complete(self, key: int, variables: bytes) -> None:
-        """Take the result of a job."""
+        """Complete a job with its result."""
         job = self._find_workable(key)
         check_room(job.owner, variables)
         self._tokens.emit(WaitEnded(key))
         self._tokens.complete(job.owner, variables)
 
     def fail(self, key: int, retries: int, retry_back_off_ms: int, message: str, variables: bytes) -> None:
-        """Offer a job again, or raise an incident when no retries are left."""
+        """Schedule a retry of a job, or raise an incident if no retries are left."""
         job = self._find_workable(key)
         self._check_active(job)
         check_room(job.owner, variables)
@@ -78,19 +77,19 @@ class Jobs:
         self._tokens.raise_incident(job.owner, IncidentReason.UNCAUGHT_ERROR, reason, Step.BEGIN, key)
 
     def release(self, key: int) -> None:
-        """Offer a job again that its worker has not begun. One that is over by now is left alone."""
+        """Release a job that its worker has not started. Ignore a job that has already ended."""
         job = self._state.waits.get(key)
         if isinstance(job, Job) and job.is_active:
             self._tokens.emit(JobReleased(key))
 
     def update_timeout(self, key: int, timeout_ms: int) -> None:
-        """Give the worker more time, or less, from now on."""
+        """Set a new deadline, counted from now."""
         job = self._find(key)
         self._check_active(job)
         self._tokens.emit(JobDeadlineUpdated(key, self._state.now + timeout_ms))
 
     def update_retries(self, key: int, retries: int) -> None:
-        """Set how often a job is still tried. One that has failed goes on once its incident is resolved."""
+        """Set a job's remaining retries. A failed job resumes once its incident is resolved."""
         if retries < 1:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"Retries must be above 0, not {retries}.")
         self._find(key)

@@ -18,26 +18,26 @@ if TYPE_CHECKING:
     from flowplane_engine.core.instances import ElementInstance
 
 MEGABYTE = 1024 * 1024
-# After so many steps, or bytes of variables, the rest of a command goes on by itself once others had their turn.
+# After this many steps or bytes of variables, the rest of a command is postponed so that other commands can run.
 MAX_STEPS = 2_000
 MAX_WRITTEN_BYTES = 8 * MEGABYTE
 # The same for the work of expressions, as a share of what those of one step may do.
 MAX_EFFORT = 0.5
-# How long that rest waits. An endless loop in a model must leave some time for others.
+# The delay of postponed steps. An endless loop in a model must leave time for other work.
 PAUSE_MS = 10
-# After so many events, what else is due waits for its turn.
+# After this many events, the remaining due items are postponed.
 MAX_DUE_EVENTS = 10_000
 # Everything that an element instance can see.
 MAX_VISIBLE_BYTES = 8 * MEGABYTE
-# All variables that one message or signal writes, with about as much as its events take for each receiver.
+# All variables that one message or signal writes, plus the approximate event overhead per receiver.
 MAX_DELIVERED_BYTES = 16 * MEGABYTE
 BYTES_FOR_EACH_RECEIVER = 100
 # The same file is stored with each of its processes.
 MAX_DEPLOYED_BYTES = 24 * MEGABYTE
-# A process that calls itself without an end is stopped here.
+# Stops infinite recursion of a process.
 MAX_CALL_DEPTH = 1_000
-# Tokens that multiply without an end are stopped here: those side by side in one scope, and all active elements of a
-# process instance with the processes that it has called. The latter are counted only now and then.
+# Stops runaway token growth: parallel tokens in one scope, and all active elements of a process instance including
+# called processes. The latter are only counted periodically.
 MAX_TOKENS_IN_A_SCOPE = 10_000
 MAX_ACTIVE_ELEMENTS = 100_000
 
@@ -68,7 +68,7 @@ class InstanceSizes:
 
 
 def has_room(instance: ElementInstance, variables: bytes) -> bool:
-    """Tell whether an instance can get more variables. Fewer or smaller ones than before are always possible."""
+    """Return whether an instance can get more variables. Fewer or smaller ones than before are always possible."""
     size = visible_size(instance)
     if size + len(variables) <= MAX_VISIBLE_BYTES:
         return True
@@ -76,7 +76,7 @@ def has_room(instance: ElementInstance, variables: bytes) -> bool:
 
 
 def require_room(instance: ElementInstance, variables: bytes) -> None:
-    """Check that an instance can get variables that it has made itself.
+    """Check that an instance can get variables that it has produced itself.
 
     Raises:
         CannotContinue: it cannot.
@@ -103,7 +103,7 @@ def _describe_lack_of_room(instance: ElementInstance) -> str:
 
 
 def find_excess(variables: bytes, receivers: int) -> str:
-    """Return why an event cannot be delivered to so many receivers at once, or ""."""
+    """Return why an event cannot be delivered to this many receivers at once, or ""."""
     if receivers < 2 or receivers * (len(variables) + BYTES_FOR_EACH_RECEIVER) <= MAX_DELIVERED_BYTES:
         return ""
     return (

@@ -26,11 +26,10 @@ class Loops:
     """The steps of multi-instance activities."""
 
     def __init__(self, tokens: Tokens) -> None:
-        """Work on these tokens."""
         self._tokens = tokens
 
     def plan(self, instance: ElementInstance, element: Element, context: Context) -> Callable[[], None]:
-        """Evaluate the items; the result begins with the first ones."""
+        """Evaluate the items and return an action that starts the first ones."""
         assert element.loop is not None
         items = encode_json(element.loop.items.evaluate(context, "list"))
 
@@ -41,8 +40,8 @@ class Loops:
 
         return start
 
-    def go_on(self, instance: ElementInstance) -> None:
-        """Begin the next items, or finish when there are none and nothing is active."""
+    def advance(self, instance: ElementInstance) -> None:
+        """Start the next items, or finish if none are left or active."""
         loop, progress, body = instance.element.loop, instance.loop, instance.element.body
         assert loop is not None
         assert progress is not None
@@ -66,7 +65,7 @@ class Loops:
             self._tokens.steps.append((instance, Step.CONTINUE))
 
     def collect(self, loop_instance: ElementInstance, instance: ElementInstance, results: dict[str, Any]) -> bool:
-        """Keep the result of one item; return whether the completion condition says that it was the last."""
+        """Store one item's result and return whether the completion condition is met."""
         loop, progress = loop_instance.element.loop, loop_instance.loop
         assert loop is not None
         assert progress is not None

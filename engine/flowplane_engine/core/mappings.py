@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 LONGEST_EXAMPLE = 100
 # The values of more mappings are measured before they become JSON: each may be a copy of the same large variable.
 FEW_MAPPINGS = 20
-# What the protocol can tell a worker.
+# The largest value that the protocol can send to a worker.
 MOST_RETRIES = 2**31 - 1
 
 
@@ -70,10 +70,10 @@ def describe(value: Any) -> str:
 
 
 def read_retries(expression: Expression, context: Context) -> int:
-    """Evaluate how often a job is tried.
+    """Evaluate a job's number of retries.
 
     Raises:
-        CannotContinue: it is no whole number, or out of range.
+        CannotContinue: it is not an integer, or out of range.
     """
     value = expression.evaluate(context)
     try:

@@ -16,16 +16,15 @@ if TYPE_CHECKING:
 
 
 class MessageBroker:
-    """Brings messages together with those who wait for them."""
+    """Correlates messages with subscriptions."""
 
     def __init__(self, tokens: Tokens, catcher: EventCatcher) -> None:
-        """Work on these tokens."""
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
 
     def publish(self, name: str, correlation_key: str, variables: bytes, ttl_ms: int, message_id: str) -> int:
-        """Take a message in and correlate it; return its key.
+        """Publish and correlate a message, and return its key.
 
         Raises:
             CommandRejected: a message with this id is still kept, or too many processes would get its variables.
@@ -64,7 +63,7 @@ class MessageBroker:
         self._catcher.receive(subscription, message.variables)
 
     def _start_instance(self, message: Message, start: Element) -> None:
-        """Start an instance, unless one runs that the same correlation key has started."""
+        """Start an instance, unless one started by the same correlation key is still running."""
         process = start.process
         is_locked = (process.id, message.correlation_key) in self._state.locked_keys
         if process.id in message.received_by or is_locked:
@@ -73,10 +72,10 @@ class MessageBroker:
         definition = self._state.instances[process.key]
         self._catcher.trigger(definition, start, message.variables, correlation_key=message.correlation_key)
 
-    # Messages that were here first ----------------------------------------------------------------------------------
+    # Buffered messages ------------------------------------------------------------------------------------------------
 
     def offer_kept_messages(self) -> None:
-        """Look whether kept messages match the new subscriptions, or may start an instance now."""
+        """Correlate buffered messages that match new subscriptions or can now start an instance."""
         tokens = self._tokens
         while tokens.new_subscriptions:
             subscription = tokens.new_subscriptions.popleft()

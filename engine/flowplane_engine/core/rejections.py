@@ -1,4 +1,4 @@
-"""Why a command is not accepted. Nothing has changed then."""
+"""Command rejections. A rejected command changes nothing."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from enum import Enum
 
 
 class RejectionCode(Enum):
-    """The kinds of rejection that programs tell apart."""
+    """The machine-readable kinds of rejection."""
 
     NOT_FOUND = "not found"
     INVALID_ARGUMENT = "invalid argument"
@@ -18,7 +18,6 @@ class CommandRejected(Exception):
     """A command that cannot be done. The message is for the client, and may name what the client has sent."""
 
     def __init__(self, code: RejectionCode, message: str) -> None:
-        """Keep the code for programs and the sentence for people."""
         super().__init__(message)
         self.code = code
         self.message = message

@@ -1,4 +1,4 @@
-"""What operators do to running instances: move tokens, and go on with another version of the process."""
+"""Modification and migration of running process instances."""
 
 from __future__ import annotations
 
@@ -42,7 +42,6 @@ class Repair:
     """Modifies and migrates process instances."""
 
     def __init__(self, tokens: Tokens, catcher: EventCatcher) -> None:
-        """Work on these tokens."""
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
@@ -82,7 +81,7 @@ class Repair:
     def would_end(
         self, process_instance: ElementInstance, activations: Sequence[Activation], ends: Sequence[ElementInstance]
     ) -> bool:
-        """Tell whether a modification leaves no token in a process instance."""
+        """Return whether a modification leaves no token in a process instance."""
         ending = {each for end in set(ends) for each in end.walk()}
         for activation in activations:
             scope = process_instance
@@ -95,7 +94,7 @@ class Repair:
     def modify(
         self, process_instance: ElementInstance, activations: Sequence[Activation], ends: Sequence[ElementInstance]
     ) -> None:
-        """Enter elements, then end others."""
+        """Activate elements, then terminate others."""
         root = process_instance.element
         paths = [self.find_path(root, activation.element_id) for activation in activations]
         for activation, path in zip(activations, paths, strict=True):
@@ -116,7 +115,7 @@ class Repair:
             self._end(instance)
 
     def _end(self, instance: ElementInstance) -> None:
-        """End an instance, and the scopes around it that are empty then."""
+        """Terminate an instance and any enclosing scopes that become empty."""
         current: ElementInstance | None = instance
         while current is not None and current.key in self._state.instances:
             self._tokens.terminate(current)
@@ -128,7 +127,7 @@ class Repair:
     # Migration ------------------------------------------------------------------------------------------------------
 
     def migrate(self, process_instance: ElementInstance, process: Process, element_ids: Mapping[str, str]) -> None:
-        """Go on with another version. Jobs and incidents stay, and what was waited for is waited for as before."""
+        """Migrate to another version, preserving jobs, incidents, timers and subscriptions."""
         holder = self._state.locked_keys.get((process.id, process_instance.correlation_key))
         if holder not in (None, process_instance.key):
             raise CommandRejected(
@@ -180,11 +179,11 @@ class Repair:
         return instance, target, waits
 
     def _renew(self, wait: Subscription, element: Element) -> PlannedWait:
-        """Plan to wait for the same as before, on behalf of an element of another version."""
+        """Plan an equivalent wait for an element of another version."""
         index = element.index
         match wait:
             case Timer():
-                # One that an incident holds back has no time of its own.
+                # A timer that is blocked by an incident has no due time.
                 schedule = wait.due or self._state.now, wait.interval, wait.repetitions
                 return lambda key, owner_key: TimerStarted(key, owner_key, index, *schedule)
             case MessageSubscription():
@@ -218,13 +217,13 @@ def _subscriptions(instance: ElementInstance) -> list[Subscription]:
 
 
 def _identity(element: Element, element_ids: Mapping[str, str]) -> tuple[str, EventType | None]:
-    """Return what an event is known by in another version."""
+    """Return the identity that matches an event across versions."""
     event_type = element.event.type if element.event is not None else None
     return element_ids.get(element.id, element.id), event_type
 
 
 def _has_begun(instance: ElementInstance) -> bool:
-    """Tell whether an instance waits for its events already: one whose first step is still to be done does not."""
+    """Return whether an instance has run its first step and so already waits for its events."""
     return not any(
         isinstance(wait, (Incident, PostponedStep))
         and wait.step is Step.BEGIN
@@ -234,7 +233,7 @@ def _has_begun(instance: ElementInstance) -> bool:
 
 
 def _is_interrupted(instance: ElementInstance) -> bool:
-    """Tell whether an event subprocess has ended everything else in a scope."""
+    """Return whether an event subprocess has ended everything else in a scope."""
     elements = (child.element for child in instance.children)
     return any(is_event_subprocess(element) and element.is_interrupting for element in elements)
 
@@ -247,7 +246,7 @@ def _scope_around(instance: ElementInstance, scope_id: str) -> ElementInstance:
 
 
 def _counterpart(element: Element, process: Process, element_ids: Mapping[str, str]) -> Element | None:
-    """Return the element of another version that an instance can go on as."""
+    """Return the element in another version that an instance migrates to."""
     if element.scope is None:
         return process.root
     scope = _counterpart(element.scope, process, element_ids)

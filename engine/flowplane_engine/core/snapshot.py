@@ -1,4 +1,4 @@
-"""The whole state in one piece. A snapshot only saves reading the log: its events say the same.
+"""Serializes the whole state. A snapshot only speeds up replay: the log's events produce the same state.
 
 Rows are arrays, as events are: new fields come last, with a default. They are packed and read in blocks, so that the
 rows never need much memory beside the state itself.
@@ -167,7 +167,7 @@ def _pack(rows: Iterable[object]) -> list[bytes]:
 
 
 def _unpack(blocks: list[bytes], decoder: msgspec.msgpack.Decoder[list[_T]]) -> Iterator[_T]:
-    """Yield the rows of a table, which is used up."""
+    """Yield the rows of a table, consuming it."""
     blocks.reverse()
     while blocks:
         yield from decoder.decode(blocks.pop())
@@ -280,13 +280,13 @@ def load_state(data: bytes) -> State:
 
 
 def _load_instances(state: State, rows: Iterable[_InstanceRow]) -> None:
-    """Make the tree of instances. Each row comes after that of the instance around it."""
+    """Build the instance tree. Each row comes after its parent's row."""
     kept: dict[int, ElementInstance] = {}
     for row in rows:
         parent = state.instances[row.parent_key] if row.parent_key and not row.kept_in else None
         instance = ElementInstance(row.key, _element(state, row.process_key, row.element), parent)
         if row.variables != NO_VARIABLES:
-            # All that have none share one empty document.
+            # All instances without variables share one empty document.
             instance.variables = row.variables
         instance.position = row.position
         instance.entered_children, instance.arrived_flows = row.entered_children, row.arrived_flows

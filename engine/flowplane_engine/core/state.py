@@ -1,7 +1,7 @@
 """The state of a partition. Only events change it, and `apply` decides nothing: it stores what an event says.
 
 Everything that is active is an element instance in one tree, whose roots are process instances. What an instance waits
-for hangs on it: jobs, timers, subscriptions, incidents. The other tables are indexes, made from these.
+for is attached to it: jobs, timers, subscriptions, incidents. The other tables are indexes, made from these.
 """
 
 from __future__ import annotations
@@ -34,10 +34,10 @@ if TYPE_CHECKING:
 _Name = TypeVar("_Name")
 _Entries = TypeVar("_Entries", bound=dict[int, Any])
 
-# The upper bits of a key name its partition, so that anybody can tell where it lives.
+# The upper bits of a key identify its partition.
 PARTITION_SHIFT = 51
 HOUR_MS = 3_600_000
-# A little over a year: whoever bills reads the counts long before.
+# A little over a year. Billing reads the counts much sooner.
 HOURS_KEPT = 10_000
 # The queue of due times is rebuilt when it has grown by this many entries since the last time, or by a quarter of all
 # waits: most of its entries no longer matter by then, and a rebuild looks at every wait.
@@ -48,7 +48,6 @@ class State:
     """All tables of one partition."""
 
     def __init__(self, partition: int = 1) -> None:
-        """Begin empty."""
         self.partition = partition
         self.last_key = partition << PARTITION_SHIFT
         # In ms since 1970. Set by the node before a command, and from the records when these are read again.
@@ -78,11 +77,11 @@ class State:
         self.appliers = self._find_appliers()
 
     def apply(self, event: e.Event) -> None:
-        """Store what an event says."""
+        """Apply an event to the state."""
         self.appliers[type(event)](event)
 
     def next_key(self) -> int:
-        """Return the key for the next event that brings one."""
+        """Return the key for the next event that needs one."""
         return self.last_key + 1
 
     def _find_appliers(self) -> dict[type[e.Event], Callable[[Any], None]]:
@@ -132,7 +131,7 @@ class State:
             for name in previous.start_messages:
                 del self.message_starts[name][process.id]
         self.processes[process.key] = self.latest[process.id] = process
-        # Stands for the definition: timers and signals that start instances hang on it.
+        # Represents the definition, and owns the timers and signals that start instances.
         definition = self.instances[process.key] = ElementInstance(process.key, process.root, None)
         for name, index in start_messages.items():
             self.message_starts.setdefault(name, {})[process.id] = _element_of(definition, index)
@@ -345,7 +344,7 @@ class State:
         if message.message_id:
             self.message_ids[message.name, message.correlation_key, message.message_id] = message
 
-    # What is due by itself ------------------------------------------------------------------------------------------
+    # Due items --------------------------------------------------------------------------------------------------------
 
     def _set_due(self, wait: Job | Timer | PostponedStep, due: int) -> None:
         wait.due = due
@@ -367,14 +366,14 @@ class State:
             self.rebuild_due()
 
     def rebuild_due(self) -> None:
-        """Make the queue of due times anew, without those that no longer matter."""
+        """Rebuild the queue of due times without its stale entries."""
         self.due = [(wait.due, wait.key) for wait in self.waits.values() if wait.due]
         self.due += [(message.expires_at, message.key) for message in self.messages.values()]
         heapq.heapify(self.due)
         self._due_after_rebuild = len(self.due)
 
     def restore_indexes(self) -> None:
-        """Make all indexes anew, from tables that a snapshot has filled. Jobs come back in the order of their keys."""
+        """Rebuild all indexes after loading a snapshot. Jobs are restored in key order."""
         for wait in self.waits.values():
             match wait:
                 case Job() if not wait.is_active and not wait.is_blocked and not wait.due:
@@ -399,7 +398,7 @@ def _element_of(owner: ElementInstance, index: int) -> Element:
 
 
 def _discard(index: dict[_Name, _Entries], name: _Name, key: int) -> None:
-    """Remove an entry from an index, and its name with the last one."""
+    """Remove an entry from an index, and drop its name if no entries remain."""
     entries = index.get(name)
     if entries is not None and entries.pop(key, None) is not None and not entries:
         del index[name]

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element
     from flowplane_engine.feel import Context
 
-# R3/PT10S: three times, every ten seconds; R/PT10S: for ever; R3/2030-01-01T00:00:00Z/PT10S: from then on.
+# R3/PT10S: three times, every ten seconds; R/PT10S: forever; R3/2030-01-01T00:00:00Z/PT10S: from then on.
 _CYCLE = re.compile(r"R(?P<times>\d{0,18})/(?:(?P<start>[^/]+)/)?(?P<interval>P[^/]+)")
 
 FOR_EVER = -1
@@ -66,7 +66,7 @@ def _read_cycle(text: str, now: int) -> Schedule:
 
 
 def next_due(interval: str, previous: int, now: int) -> int:
-    """Return the next time of a repeated timer. Times that were missed while nothing ran are not made up for."""
+    """Return the next due time of a repeating timer, skipping any that were missed during downtime."""
     due = due_time(interval, previous)
     if due <= previous:
         raise ValueError(f"an interval must be longer than nothing: {interval}")

@@ -30,17 +30,16 @@ if TYPE_CHECKING:
     from flowplane_engine.core.instances import ElementInstance, MessageSubscription
     from flowplane_engine.core.state import State
 
-# To read so many bytes of variables is about as much work as expressions may do in one step.
+# Reading this many bytes of variables costs about as much as one step's expression budget.
 BYTES_OF_FULL_EFFORT = 20_000_000
 # Characters of an incident's message, which may quote what a client has sent.
 LONGEST_MESSAGE = 10_000
 
 
 class CannotContinue(Exception):
-    """An element instance needs somebody's help: it becomes an incident."""
+    """An element instance cannot continue and raises an incident."""
 
     def __init__(self, reason: IncidentReason, message: str) -> None:
-        """Keep the reason for programs and the sentence for people."""
         super().__init__(message)
         self.reason = reason
 
@@ -55,10 +54,9 @@ class FinishedInstance:
 
 
 class Tokens:
-    """The one place that emits events for tokens. What it queues, `execution` does."""
+    """The only emitter of token events. `execution` runs the steps that it queues."""
 
     def __init__(self, state: State) -> None:
-        """Begin with nothing to do."""
         self.state = state
         self.events: list[Event] = []
         self.finished: list[FinishedInstance] = []
@@ -69,12 +67,12 @@ class Tokens:
         # The variables in all events so far: what a command writes is limited.
         self.written_bytes = 0
         self._reader = documents.VariableReader()
-        # Those that were made since the effort was last counted.
+        # The contexts created since the effort was last counted.
         self.contexts: list[Context] = []
         self._effort = 0.0
 
     def emit(self, event: Event) -> None:
-        """Make an event happen."""
+        """Emit an event and apply it."""
         self.state.appliers[type(event)](event)
         self.events.append(event)
 
@@ -84,14 +82,14 @@ class Tokens:
         self.emit(VariablesSet(scope_key, variables))
 
     def context_of(self, instance: ElementInstance) -> Context:
-        """Return what an instance's expressions see."""
+        """Return the evaluation context for an instance's expressions."""
         context = Context({}, self.state.now)
         self.contexts.append(context)
         context.variables = self._reader.read(instance)
         return context
 
     def count_effort(self) -> float:
-        """Return how much work all expressions have been so far, where 1 is what those of one step may do."""
+        """Return the total expression work so far, where 1 is the budget of one step."""
         while self.contexts:
             self._effort += self.contexts.pop().used_share
         return self._effort + self._reader.read_bytes / BYTES_OF_FULL_EFFORT
@@ -110,28 +108,28 @@ class Tokens:
         return state.instances[key]
 
     def begin(self, process_instance: ElementInstance) -> None:
-        """Set a new process instance going, at its start event without a trigger."""
+        """Run a new process instance from its none start event."""
         start = process_instance.element.start
         if start is not None and start.outputs:
-            # First, since its event subprocesses may wait for something that these mappings make.
+            # Do this first, because event subprocesses may depend on variables that these mappings create.
             self.enter(process_instance, start)
         self.steps.append((process_instance, Step.BEGIN))
 
     def enter(self, parent: ElementInstance, element: Element, position: int = -1) -> ElementInstance:
-        """Put a token at an element, which then begins."""
+        """Put a token at an element and queue its first step."""
         instance = self.place(parent, element, position)
         completes_at_once = element.behavior is Behavior.PASS and not element.inputs
         self.steps.append((instance, Step.FINISH if completes_at_once else Step.BEGIN))
         return instance
 
     def place(self, parent: ElementInstance, element: Element, position: int = -1) -> ElementInstance:
-        """Put a token at an element that somebody else sets going."""
+        """Put a token at an element without starting it."""
         key = self.state.next_key()
         self.emit(ElementEntered(key, parent.key, element.index, position))
         return self.state.instances[key]
 
     def leave(self, instance: ElementInstance, how: Exit, *, ends_scope: bool = False) -> None:
-        """End an instance that has no children; with `ends_scope`, all beside it end too."""
+        """End an instance that has no children. `ends_scope` means that its siblings end too."""
         parent = instance.parent
         self.emit(ElementLeft(instance.key, how))
         if instance.element.scope is None:
@@ -176,7 +174,7 @@ class Tokens:
     def raise_incident(
         self, owner: ElementInstance, reason: IncidentReason, message: str, step: Step, wait_key: int = 0
     ) -> None:
-        """Tell that an instance cannot go on, once for each step or job."""
+        """Raise an incident for an instance, once per step or job."""
         for wait in owner.waits:
             if isinstance(wait, Incident) and (wait.step, wait.wait_key) == (step, wait_key):
                 return

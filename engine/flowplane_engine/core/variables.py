@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 split = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 _split_list = msgspec.json.Decoder(list[msgspec.Raw]).decode
 _encode = msgspec.json.Encoder().encode
-# A document above this size is remembered once it is read: a loop over 10,000 items reads its list 10,000 times.
+# A document above this size is cached once it is read: a loop over 10,000 items reads its list 10,000 times.
 LARGE_DOCUMENT = 1000
 
 
@@ -55,7 +55,7 @@ def _scopes(instance: ElementInstance) -> Iterator[ElementInstance]:
 
 
 def visible_document(instance: ElementInstance) -> bytes:
-    """Return what an instance sees, as JSON, without reading the values."""
+    """Return the variables visible to an instance as JSON, without decoding the values."""
     documents = [scope.variables for scope in _scopes(instance) if scope.variables != NO_VARIABLES]
     if len(documents) < 2:
         return documents[0] if documents else NO_VARIABLES
@@ -63,7 +63,7 @@ def visible_document(instance: ElementInstance) -> bytes:
 
 
 def visible_size(instance: ElementInstance) -> int:
-    """Return how many bytes the variables have that an instance sees, with those that others hide."""
+    """Return the size in bytes of the variables visible to an instance, including shadowed ones."""
     size = len(instance.variables)
     while instance.element.scope is not None:
         assert instance.parent is not None
@@ -87,10 +87,9 @@ def distribute(instance: ElementInstance, patch: bytes) -> Iterator[tuple[Elemen
 
 
 class VariableReader:
-    """Reads what an instance sees for expressions."""
+    """Decodes the variables visible to an instance, for expressions."""
 
     def __init__(self) -> None:
-        """Begin without remembered documents."""
         # The bytes of all large documents that were read so far.
         self.read_bytes = 0
         self._remembered: list[tuple[bytes, dict[str, Any]]] = []

@@ -1,4 +1,4 @@
-"""Exact numbers with 34 digits, as the standard asks, and arithmetic with all that can be computed with."""
+"""Exact 34-digit numbers, as the standard requires, and arithmetic on all types that support it."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _GREATEST_WHOLE = 10**34
 
 Number = int | Decimal
 NUMBER_TYPES = frozenset((int, Decimal))
-"""Exact types: Python's bool is an int, but no number here."""
+"""Exact types: Python's bool is an int, but not a number here."""
 
 Operation = Callable[[Any, Any], Any]
 
@@ -57,7 +57,7 @@ def _define(
     whole: Callable[[int, int], int] | None,
     other: Operation,
 ) -> Operation:
-    """Make an operation for numbers, which leaves other values to `other`.
+    """Create an operation for numbers, which leaves other values to `other`.
 
     It raises TypeError where the types do not fit, and ArithmeticError or ValueError where there is no result.
     """

@@ -24,11 +24,11 @@ from flowplane_engine.feel.tokens import shorten
 from flowplane_engine.feel.type_tests import compile_type
 from flowplane_engine.feel.values import Function, Range, UnaryTest, make_range
 
-# What these give may hold the same large value many times.
+# Their results may contain the same large value many times.
 _MAKES_DATA = (syntax.ListLiteral, syntax.ContextLiteral, syntax.Loop, syntax.Call)
 
 MOST_HEIGHT = 250
-"""How many parts may stand in each other; a chain of operators counts each of them."""
+"""The maximum nesting depth. Each operator in a chain counts as one level."""
 
 
 class Compiler:
@@ -75,11 +75,11 @@ class Compiler:
         return FeelSyntaxError(f"{shorten(self._text)!r}: {problem}")
 
     def _place(self, node: syntax.Node) -> str:
-        """Say where a note belongs, unless it is about the whole expression."""
+        """Return the location for a note, unless it is about the whole expression."""
         return "" if node.source == self._text else f" in {shorten(node.source, 80)}"
 
     def _compile_repeated(self, names: set[str], node: syntax.Node) -> tuple[Evaluate, int]:
-        """Compile a part that sees more names and may run often; give also how many steps it takes each time."""
+        """Compile a repeatedly evaluated part with extra names in scope. Also return its steps per evaluation."""
         before = self._count
         self._defined.append(names)
         evaluate = self.compile(node)
@@ -268,7 +268,7 @@ class Compiler:
         own = _compile_own_call(self.compile(node.function), arguments, node.names, self._place(node))
         if not builtin:
             return own
-        # In {count: count(items)}, the name of the entry is no function.
+        # In {count: count(items)}, the name of the entry is not a function.
         return lambda frame: own(frame) if type(_look_up(frame, name)) is Function else builtin(frame)
 
     def function_definition(self, node: syntax.FunctionDefinition) -> Evaluate:

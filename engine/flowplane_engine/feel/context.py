@@ -1,4 +1,4 @@
-"""What an expression is evaluated in: variables, the time, and how much work is left to do."""
+"""The evaluation context: variables, the time, and the remaining work budget."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class Context:
     Args:
         variables: The variables by name, with values as `decode_json` makes them.
         now_ms: The time that `now()` gives, in milliseconds since 1970.
-        steps: How many items, turns of loops and calls may be worked through.
+        steps: How many items, loop iterations and calls may be worked through.
         size: How many bytes of text and lists may be made, roughly.
         depth: How deeply functions may call each other.
         pattern_seconds: How long regular expressions may take, all together.
@@ -49,12 +49,12 @@ class Context:
 
     @property
     def context(self) -> Context:
-        """Give itself, as each scope within gives it."""
+        """Return this context, as every nested scope does."""
         return self
 
     @property
     def used_share(self) -> float:
-        """Tell how much of the usual limits is used up, where 1 is the whole of one of them."""
+        """Return the used share of the default limits, where 1 is one whole limit."""
         return 3 - self.steps / _STEPS - self.size / _SIZE - self.pattern_seconds / _PATTERN_SECONDS
 
     def spend(self, steps: int, size: int = 0) -> None:
@@ -71,7 +71,7 @@ class Context:
             raise EvaluationError("the expression makes too much data")
 
     def null(self, reason: str) -> Any:
-        """Give null, and keep the reason for the case that null is not wanted."""
+        """Return null, and record the reason in case null turns out to be an error."""
         if len(self.notes) < _MOST_NOTES:
             self.notes.append(reason)
         return None

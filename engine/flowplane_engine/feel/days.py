@@ -34,30 +34,30 @@ def day_of(year: int, month: int, day: int) -> int:
 
 
 def date_of(day: int) -> tuple[int, int, int]:
-    """Give year, month and day of the month for a number of days since 1970-01-01."""
+    """Return year, month and day of the month for a number of days since 1970-01-01."""
     cycle, day_of_cycle = divmod(day + _EPOCH - _YEAR_2000, _CYCLE_DAYS)
     date = datetime.date.fromordinal(_YEAR_2000 + day_of_cycle)
     return date.year + cycle * _CYCLE_YEARS, date.month, date.day
 
 
 def weekday_of(day: int) -> int:
-    """Give the day of the week, from 1 for Monday to 7 for Sunday."""
+    """Return the day of the week, from 1 for Monday to 7 for Sunday."""
     return (day + 3) % 7 + 1
 
 
 def day_of_year(day: int) -> int:
-    """Give the day of its year, from 1."""
+    """Return the day of its year, from 1."""
     return day - day_of(date_of(day)[0], 1, 1) + 1
 
 
 def week_of_year(day: int) -> int:
-    """Give the week of the year as ISO 8601 counts it: a week belongs to the year of its Thursday."""
+    """Return the week of the year as ISO 8601 counts it: a week belongs to the year of its Thursday."""
     thursday = day - weekday_of(day) + 4
     return (day_of_year(thursday) - 1) // 7 + 1
 
 
 def add_months(day: int, months: int) -> int:
-    """Go a number of months on; where the month is shorter, to its last day."""
+    """Add months to a day, clamping to the last day of a shorter month."""
     year, month, day_of_month = date_of(day)
     years, month_index = divmod(year * 12 + month - 1 + months, 12)
     next_month = day_of(years + (month_index + 1) // 12, (month_index + 1) % 12 + 1, 1)
@@ -79,7 +79,7 @@ def load_zone(name: str) -> zoneinfo.ZoneInfo:
 
 
 def offset_at(zone: str, day: int, nanosecond: int, *, is_utc: bool = False) -> int:
-    """Give the seconds that a zone is ahead of UTC at a local time, or with `is_utc` at a time in UTC."""
+    """Return the seconds that a zone is ahead of UTC at a local time, or with `is_utc` at a time in UTC."""
     ordinal = day + _EPOCH
     if not 366 < ordinal < datetime.date.max.toordinal() - 366:
         ordinal = _YEAR_2000 + (ordinal - _YEAR_2000) % _CYCLE_DAYS

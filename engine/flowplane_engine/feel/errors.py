@@ -1,4 +1,4 @@
-"""What can go wrong with an expression."""
+"""Expression errors."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ class EvaluationError(Exception):
 class OperationError(EvaluationError):
     """An operation that has no result for its values, such as `"a" > 5`.
 
-    Where the rest of the expression decides without it, as in `"a" > 5 or true`, the evaluation goes on.
+    Where the rest of the expression decides without it, as in `"a" > 5 or true`, the evaluation continues.
     """
 
 

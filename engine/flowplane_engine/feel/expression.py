@@ -53,7 +53,7 @@ class Expression:
         return self.text
 
     def evaluate(self, context: Context, *expected: str) -> Any:
-        """Give the value; with names of types, only one of those.
+        """Return the value, which must have one of the given types if any are given.
 
         Raises:
             EvaluationError: An operation has no result for its values, the value has another type than expected, or

@@ -21,22 +21,22 @@ class Loop(NamedTuple):
     sources: list[tuple[str, Evaluate]]
     body: Evaluate
     steps: int
-    """How much work one turn is."""
+    """The cost of one iteration."""
     place: str
 
-    def turns(self, frame: Frame, position: int = 0) -> Iterator[Any]:
-        """Give what the body gives, for each combination of items; the last variable changes fastest."""
+    def iterate(self, frame: Frame, position: int = 0) -> Iterator[Any]:
+        """Evaluate the body for each combination of items. The last variable changes fastest."""
         name, source = self.sources[position]
         for item in _items_of(source(frame), frame, self.steps):
             scope = Scope({name: item}, frame)
             if position + 1 < len(self.sources):
-                yield from self.turns(scope, position + 1)
+                yield from self.iterate(scope, position + 1)
             else:
                 yield self.body(scope)
 
 
 class _NotIterableError(Exception):
-    """Something that a loop cannot go through."""
+    """A value that a loop cannot iterate over."""
 
 
 def compile_for(loop: Loop, *, uses_partial: bool) -> Evaluate:
@@ -46,7 +46,7 @@ def compile_for(loop: Loop, *, uses_partial: bool) -> Evaluate:
         results: list[Any] = []
         variables: dict[str, Any] = {"partial": results}
         try:
-            for result in loop.turns(Scope(variables, frame) if uses_partial else frame):
+            for result in loop.iterate(Scope(variables, frame) if uses_partial else frame):
                 if uses_partial and type(result) in _MAY_HOLD_A_LIST:  # perhaps this very list, which must not change
                     frame.context.spend(0, _REFERENCE_SIZE * len(results))
                     variables["partial"] = results = results.copy()
@@ -74,7 +74,7 @@ def compile_quantifier(kind: str, loop: Loop) -> Evaluate:
     def evaluate(frame: Frame) -> Any:
         unclear: list[Any] = []
         try:
-            for result in loop.turns(frame):
+            for result in loop.iterate(frame):
                 if result is deciding:
                     return deciding
                 if type(result) is not bool and not unclear:
@@ -93,7 +93,7 @@ def compile_quantifier(kind: str, loop: Loop) -> Evaluate:
 
 
 def _items_of(value: Any, frame: Frame, steps: int) -> list[Any] | range | Iterator[Any]:
-    """Give what a loop goes through, and pay for its turns before the first."""
+    """Return the items of a loop, charging all iterations to the budget in advance."""
     if type(value) is Range and type(value.low) is type(value.high) and type(value.low) in (int, Date):
         is_date = type(value.low) is Date
         low, high = (value.low.day, value.high.day) if is_date else (value.low, value.high)

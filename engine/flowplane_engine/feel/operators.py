@@ -1,7 +1,7 @@
 """Compiles operators: calculations, comparisons, `and`, `or` and `in`.
 
 With null they give null, as the standard has it, and leave a note that says why. Other values that they do not work for
-raise an OperationError: a model that compares text with a number must not go on as if the answer were no.
+raise an OperationError: a model that compares text with a number must not continue as if the response were no.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ def refuse(frame: Frame, what: str, operands: tuple[Any, ...], place: str) -> An
     `place` says in which part of the expression.
 
     Raises:
-        OperationError: None is: their types are wrong.
+        OperationError: No operand is null, so their types are wrong.
     """
     types = " and ".join([describe_type(operand) for operand in operands])
     reason = f"{what} does not work for {types}{place}"
@@ -39,12 +39,12 @@ def refuse(frame: Frame, what: str, operands: tuple[Any, ...], place: str) -> An
 
 
 def refuse_condition(value: Any, place: str) -> NoReturn:
-    """Refuse a value that should decide something, and is neither true nor false."""
+    """Reject a condition that is not a boolean."""
     raise OperationError(f"a condition gave {describe_type(value)}, not boolean{place}")
 
 
 def null_on_error(evaluate: Evaluate) -> Evaluate:
-    """Compile a part of which the expression asks whether it has a value."""
+    """Compile a part that the expression tests for a value, so that its errors become null."""
 
     def evaluate_or_null(frame: Frame) -> Any:
         try:

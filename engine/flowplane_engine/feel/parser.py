@@ -25,7 +25,7 @@ _BINDING = {
 _TESTS = frozenset(("=", "!=", "<", "<=", ">", ">="))
 # After `[`, one of these shows that the bracket ends a range, as in [1..5[, and begins no filter.
 _NO_BEGIN = frozenset(("", ")", "]", "}", ",", ":", "then", "else", "return", "satisfies", *_BINDING)) - {"-"}
-# What people type who know other languages.
+# Common mistakes of users who know other languages.
 _HINTS = {
     "'": "text stands in double quotation marks",
     "&": "write 'and'",
@@ -39,7 +39,7 @@ _HINTS = {
 _KEY_SIGNS = frozenset("+-*/.'")
 
 MOST_NESTED = 100
-"""How deeply parentheses, brackets and calls may stand in each other."""
+"""The maximum nesting depth of parentheses, brackets and calls."""
 
 MOST_LENGTH = 100_000
 """How many characters an expression may have."""
@@ -57,10 +57,10 @@ class Parser:
         self._nesting = 0
         self.token = self._tokens[0]
 
-    # What every rule is made of
+    # Parsing primitives
 
     def advance(self) -> Token:
-        """Go to the next token, and give the one before it."""
+        """Consume and return the current token."""
         token = self.token
         if token.kind != tokens.END:
             self._position += 1
@@ -68,23 +68,23 @@ class Parser:
         return token
 
     def skip(self, text: str) -> bool:
-        """Go on if the token is this sign or keyword, and tell whether it was."""
+        """Consume the token if it is this symbol or keyword, and return whether it was."""
         if self.token.text != text or self.token.kind in (tokens.STRING, tokens.NAME):
             return False
         self.advance()
         return True
 
     def expect(self, text: str) -> None:
-        """Go on past this sign or keyword.
+        """Consume this symbol or keyword.
 
         Raises:
-            FeelSyntaxError: Something else stands here.
+            FeelSyntaxError: A different token was found.
         """
         if not self.skip(text):
             raise self.error(f"expected {text!r}")
 
     def error(self, expected: str) -> FeelSyntaxError:
-        """Say what was expected at this token, and what stands there instead."""
+        """Return an error with the expected and the actual token."""
         found = repr(self.token.text) if self.token.text else "the end"
         hint = _HINTS.get(self.text[self.token.start :][:2]) or _HINTS.get(self.token.text, "")
         if self.token.text == "=" and self._tokens[self._position - 1].text == "=":
@@ -92,11 +92,11 @@ class Parser:
         return error_at(self.text, self.token.start, f"{expected}, found {found}" + (f" ({hint})" if hint else ""))
 
     def peek(self) -> str:
-        """Give the text of the token after this one."""
+        """Return the text of the token after this one."""
         return self._tokens[min(self._position + 1, len(self._tokens) - 1)].text
 
     def separated(self, close: str) -> Iterator[int]:
-        """Go through what commas separate, up to and past the closing sign; "" is the end of the text."""
+        """Iterate over comma-separated items and consume the closing symbol. "" is the end of the text."""
         count = 0
         while not (self.skip(close) if close else self.token.kind == tokens.END):
             if count and not self.skip(","):
@@ -105,7 +105,7 @@ class Parser:
             count += 1
 
     def source_from(self, start: int) -> str:
-        """Give the text from a position to the token before this one."""
+        """Return the text from a position to the token before this one."""
         return self.text[start : self._tokens[self._position - 1].end]
 
     # Operators
@@ -114,7 +114,7 @@ class Parser:
         """Read the whole text as one expression.
 
         Raises:
-            FeelSyntaxError: It is none.
+            FeelSyntaxError: The text is not a valid expression.
         """
         expression = self.parse_expression()
         if self.token.kind != tokens.END:
@@ -172,7 +172,7 @@ class Parser:
             raise self.error("expected a value")
         opening = self.advance().text
         operand = rule(self, start)
-        # What these words begin reaches as far as it can, so nothing is left to follow it.
+        # These keywords consume as much as they can, so no suffix can follow.
         return operand if opening in _OPEN_ENDED else self._parse_followers(operand, start)
 
     def _parse_followers(self, subject: syntax.Node, start: int) -> syntax.Node:
@@ -220,7 +220,7 @@ class Parser:
             raise error_at(self.text, start, "either each argument has a name of its own, or none has")
         return arguments, names
 
-    # What a keyword or a sign begins; it has been read, and `start` is its position
+    # Constructs that start with a keyword or symbol, already consumed at position `start`
 
     def _parse_constant(self, start: int) -> syntax.Node:
         word = self.source_from(start)
@@ -297,7 +297,7 @@ class Parser:
         return " ".join(self.source_from(start).split())
 
     def _parse_group(self, start: int) -> syntax.Node:
-        """Read what stands in parentheses: an expression, a range, or after `in` several tests."""
+        """Read the contents of parentheses: an expression, a range, or after `in` several tests."""
         parts = []
         for index in self.separated(")"):
             parts.append(self.parse_test())

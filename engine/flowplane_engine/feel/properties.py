@@ -1,4 +1,4 @@
-"""What may stand after a dot: the parts of dates, times, durations and ranges."""
+"""The properties of dates, times, durations and ranges."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _Read = Callable[[Any], Any]
 
 
 def _part_of(unit: int, whole: int = 0) -> _Read:
-    """Make a reader for how many of a unit a duration has beside larger ones, with the duration's sign."""
+    """Return a reader for one signed component of a duration, excluding larger units."""
 
     def read(duration: Any) -> int:
         position: int = abs(duration.position)
@@ -64,7 +64,7 @@ _PARTS: dict[type, dict[str, _Read]] = {
 
 
 def read_property(value: Any, name: str) -> Any:
-    """Read a part of a value that is no context; null has none, and so gives null.
+    """Read a part of a value that is not a context; null has none, and so gives null.
 
     Raises:
         LookupError: The value has none of this name.

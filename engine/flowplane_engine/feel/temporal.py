@@ -23,7 +23,7 @@ class Temporal:
         self.zone = zone
 
     def is_comparable(self, other: object) -> bool:
-        """Tell whether the other has the same type, and a time zone exactly if this has one."""
+        """Return whether the other has the same type, and a time zone exactly if this has one."""
         return isinstance(other, type(self)) and (self.zone is None) == (other.zone is None)
 
     def _position_of(self, other: Temporal) -> int:
@@ -91,7 +91,7 @@ class DateTime(Temporal):
 
     @classmethod
     def from_utc(cls, position: int, zone: Zone) -> DateTime:
-        """Give the date and time in a zone at so many nanoseconds after 1970 began in UTC."""
+        """Return the date and time in a zone at this many nanoseconds after 1970 began in UTC."""
         offset = offset_at(zone, position // DAY, position % DAY, is_utc=True) if isinstance(zone, str) else zone or 0
         local = position + offset * SECOND
         return cls(local // DAY, local % DAY, zone)
@@ -127,12 +127,12 @@ class TimeDuration(Temporal):
 
 
 def _to_ms(nanosecond: int) -> int:
-    """Cut off what is less than a millisecond: the engine's clock, and so each comparison with it, has no more."""
+    """Truncate to milliseconds, the resolution of the engine's clock."""
     return nanosecond - nanosecond % MILLISECOND
 
 
 def offset_of(zone: Zone, day: int, nanosecond: int) -> int:
-    """Give the seconds that a zone is ahead of UTC at a local time; 0 without a zone."""
+    """Return the seconds that a zone is ahead of UTC at a local time; 0 without a zone."""
     if isinstance(zone, str):
         return offset_at(zone, day, nanosecond)
     return zone or 0

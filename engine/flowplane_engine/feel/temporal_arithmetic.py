@@ -1,4 +1,4 @@
-"""What dates, times and durations can be added to, subtracted from, multiplied with and divided by."""
+"""Arithmetic on dates, times and durations."""
 
 from __future__ import annotations
 
@@ -46,14 +46,14 @@ def scale(duration: Any, number: Any, operation: Callable[[Any, Any], Any]) -> T
 
 
 def common_positions(left: Any, right: Any) -> tuple[int, int]:
-    """Give the positions of two values of the same type."""
+    """Return the positions of two values of the same type."""
     if not isinstance(left, Temporal) or not left.is_comparable(right):
         raise TypeError("dates, times and durations go only with their own kind")
     return left.position, right.position
 
 
 def due_time(value: Any, now_ms: int) -> int:
-    """Give the milliseconds since 1970 of a date and time, or of a duration from now; both may be ISO text.
+    """Return the milliseconds since 1970 of a date and time, or of a duration from now; both may be ISO text.
 
     A local time without a zone, and a date, are taken in UTC.
 
@@ -78,7 +78,7 @@ def due_time(value: Any, now_ms: int) -> int:
 
 
 def at_ms(ms: int) -> DateTime:
-    """Give the date and time in UTC, so many milliseconds after 1970 began."""
+    """Return the date and time in UTC, this many milliseconds after 1970 began."""
     return DateTime(ms // _DAY_MS, ms % _DAY_MS * MILLISECOND, 0)
 
 

@@ -56,7 +56,7 @@ def parse_temporal(text: str) -> Temporal:
 
 
 def count_time(hour: int, minute: int, nanosecond: int, zone: Zone) -> int:
-    """Give the nanoseconds since midnight; 24:00:00 is the midnight at the end of the day.
+    """Return the nanoseconds since midnight; 24:00:00 is the midnight at the end of the day.
 
     Raises:
         ValueError: There is no such time, or no such offset from UTC.

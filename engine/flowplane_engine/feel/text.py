@@ -21,7 +21,7 @@ def as_text(value: Any) -> str:
 
 
 def write_text(value: Any, context: Context, *, is_inner: bool = False) -> str:
-    """Write a value, within a list or a context as it would stand in an expression; the context pays for its length."""
+    """Format a value, using expression syntax inside lists and contexts. Its length is charged to the budget."""
     text: str
     match value:
         case str():
@@ -58,7 +58,7 @@ _ITEM_SIZE = 10
 
 
 def check_size(value: list[Any] | dict[str, Any], context: Context) -> None:
-    """Count what a value takes as JSON, where it may hold the same large part many times.
+    """Check the JSON size of a value that may contain the same large part many times.
 
     Raises:
         EvaluationError: It is more than one step of the engine may make.
@@ -80,7 +80,7 @@ def _read_decimal(text: str) -> Number:
     number = Decimal(text)
     if number.adjusted() > _GREATEST_EXPONENT:
         raise ValueError(f"{text} is too large")
-    # 2.0 counts and correlates as 2 does. Written out, a number that is too small would have zeros without end.
+    # 2.0 counts and correlates as 2 does. Written out, a number that is too small would have endless zeros.
     return simplify(number) if number.adjusted() >= -_GREATEST_EXPONENT else 0
 
 
@@ -95,7 +95,7 @@ def decode_json(data: bytes) -> Any:
     """Read JSON; numbers stay exact.
 
     Raises:
-        EvaluationError: It is none, or holds a number beyond 10^6144 or lists in lists without end.
+        EvaluationError: It is not JSON, or holds a number beyond 10^6144 or too deeply nested lists.
     """
     try:
         return _decode(data)
@@ -109,7 +109,7 @@ def encode_json(value: Any) -> bytes:
     """Write a value as JSON; what JSON does not know, such as a date, becomes its text.
 
     Raises:
-        EvaluationError: It holds lists in lists without end.
+        EvaluationError: It holds too deeply nested lists.
     """
     try:
         data = _encode(value)

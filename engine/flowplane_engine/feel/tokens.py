@@ -78,7 +78,7 @@ def read_tokens(text: str) -> list[Token]:
 
 
 def unquote(text: str) -> str:
-    """Give the value of a string as it is written, between quotation marks."""
+    """Return the value of a string as it is written, between quotation marks."""
     if "\\" not in text:
         return text[1:-1]
     value = _ESCAPE_PATTERN.sub(_unescape, text[1:-1])
@@ -95,7 +95,7 @@ def _unescape(found: re.Match[str]) -> str:
 
 
 def error_at(text: str, position: int, problem: str) -> FeelSyntaxError:
-    """Make an error that quotes the expression and says where its problem stands, as a reader of the text counts."""
+    """Return an error that quotes the expression and gives a human-readable position."""
     line = text.count("\n", 0, position) + 1
     column = position - (text.rfind("\n", 0, position) + 1) + 1
     place = f"line {line}, character {column}" if "\n" in text else f"character {column}"

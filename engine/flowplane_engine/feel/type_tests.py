@@ -12,7 +12,7 @@ _NAMES = frozenset((*TYPES.values(), "Any"))
 
 
 def compile_type(node: syntax.Type) -> TypeTest:
-    """Make the test for a type; null has no type.
+    """Create the test for a type; null has no type.
 
     Raises:
         FeelSyntaxError: There is no such type.

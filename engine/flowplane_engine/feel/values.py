@@ -39,7 +39,7 @@ class Range:
         return hash((self.low, self.high))
 
     def matches(self, value: Any, context: Context) -> bool | None:
-        """Tell whether a value lies in the range, or None if it has another type."""
+        """Return whether a value is in the range, or None if it has another type."""
         if type_name(value) != type_name(self.low):
             return None
         above = value >= self.low if self.low_included else value > self.low
@@ -47,7 +47,7 @@ class Range:
 
 
 def make_range(low: Any, high: Any, *, low_included: bool = True, high_included: bool = True) -> Range:
-    """Make a range of two ends.
+    """Create a range of two ends.
 
     Raises:
         TypeError: They have different types, or no order.
@@ -76,7 +76,7 @@ class UnaryTest:
         return hash((self.operator, self.operand))
 
     def matches(self, value: Any, context: Context) -> bool | None:
-        """Tell whether a value passes the test, or None if it has another type."""
+        """Return whether a value passes the test, or None if it has another type."""
         if self.operator in COMPARE:
             if ORDERED_TYPES.get(type(value)) != type_name(self.operand):
                 return None
@@ -86,7 +86,7 @@ class UnaryTest:
 
 
 class Function:
-    """A function that an expression defines, with the scope in which it stands."""
+    """A function that an expression defines, with the scope in which it is defined."""
 
     __slots__ = ("body", "frame", "names", "steps", "types")
 
@@ -155,12 +155,12 @@ TYPES: Final[dict[type, str]] = {
 
 
 def type_name(value: Any) -> str:
-    """Give the name of a value's type in FEEL."""
+    """Return the name of a value's type in FEEL."""
     return TYPES.get(type(value), "unknown")
 
 
 def describe_type(value: Any) -> str:
-    """Say of which type a value is, for a list also what it holds."""
+    """Describe the type of a value, including the items of a list."""
     if type(value) is not list or not value:
         return type_name(value)
     return f"list of {' and '.join(dict.fromkeys(type_name(item) for item in value[:100]))}"
@@ -177,7 +177,7 @@ def check_order(values: list[Any]) -> None:
 
 
 def equals(left: Any, right: Any, context: Context) -> bool | None:
-    """Tell whether two values are equal, or None if their types differ."""
+    """Return whether two values are equal, or None if their types differ."""
     if left is None or right is None:
         return left is right
     left_type = type(left)
@@ -193,7 +193,7 @@ def equals(left: Any, right: Any, context: Context) -> bool | None:
 
 
 def is_in(value: Any, test: Any, context: Context) -> bool | None:
-    """Tell whether a value passes a test, is in a list, or passes a test of that list; None if the types differ."""
+    """Return whether a value passes a test, is in a list, or passes a test of that list; None if the types differ."""
     if isinstance(test, Range | UnaryTest):
         return test.matches(value, context)
     if type(test) is not list:

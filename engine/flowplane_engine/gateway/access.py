@@ -1,4 +1,4 @@
-"""Who may call: bearers of a token for this engine. It is checked with public keys, and nobody is asked."""
+"""Authenticates callers by bearer token. Tokens are verified locally with public keys."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class TokenVerifier:
         return self._keys.issuers is not None
 
     def authorize(self, header: str) -> None:
-        """Let a call with this authorization header pass.
+        """Authorize a call by its authorization header.
 
         Raises:
             RpcError: UNAUTHENTICATED, upon which clients ask for a new token.

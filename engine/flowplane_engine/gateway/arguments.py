@@ -1,4 +1,4 @@
-"""Checks of what clients send. Whatever passes can be stored, and read again later."""
+"""Validation of client input. Anything that passes can be stored and read back."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ if TYPE_CHECKING:
 # The protocol has tenants, an engine belongs to one organization. This is the id that clients know for "no tenants".
 DEFAULT_TENANT = "<default>"
 NO_VARIABLES = b"{}"
-# Documents are read at places where Python's recursion has gone deep already.
+# Documents are decoded in places where Python's stack is already deep.
 MAX_VARIABLE_DEPTH = 200
-# Added to the time of today it still is a time: about 3,000 years.
+# About 3,000 years, which still gives a valid time when added to the current one.
 MAX_DURATION_MS = 10**14
 
 _decode_object = msgspec.json.Decoder(dict[str, Any]).decode
@@ -44,7 +44,7 @@ def read_variables(text: str) -> bytes:
         raise invalid_argument(f"The variables hold a value that cannot be stored: {error}.") from None
     except msgspec.DecodeError as error:
         raise invalid_argument(f"The variables are not valid JSON: {_explain(error, text)}.") from None
-    # Brackets within texts count too: then the look below finds out.
+    # This also counts brackets inside strings, so the check below decides.
     if document.count(b"{") + document.count(b"[") > MAX_VARIABLE_DEPTH and _is_too_deep(values):
         raise _too_deep()
     return document
@@ -77,7 +77,7 @@ def _too_deep() -> RpcError:
 
 
 def check_tenant(tenant_id: str, status: RpcStatus = RpcStatus.INVALID_ARGUMENT) -> None:
-    """Refuse a tenant: there are none here."""
+    """Reject a tenant id, because the engine has no tenants."""
     if tenant_id not in ("", DEFAULT_TENANT):
         raise RpcError(
             status, f"This engine has no tenants: leave the tenant id out, or give {DEFAULT_TENANT}, not {tenant_id!r}."
@@ -91,7 +91,7 @@ def check_tenants(tenant_ids: Iterable[str]) -> None:
 
 
 def refuse_later_field(message: Message, number: int, reason: str) -> None:
-    """Refuse a field of a later version of the protocol, which would else be passed over without a word."""
+    """Reject a field from a later protocol version, which would otherwise be silently ignored."""
     fields = UnknownFieldSet(message)
     if fields and any(fields[index].field_number == number for index in range(len(fields))):
         raise RpcError(RpcStatus.UNIMPLEMENTED, reason)

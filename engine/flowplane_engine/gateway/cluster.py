@@ -1,4 +1,4 @@
-"""Calls that tell how the engine is: its topology, and the standard health service."""
+"""The topology call and the standard health service."""
 
 from __future__ import annotations
 
@@ -15,21 +15,20 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partition import Partition
 
 HEALTH_CHECK_SECONDS = 0.5
-# Whoever watches needs no token, so they must not take the room of those who have one.
+# Health watchers need no token, so they must not crowd out authenticated clients.
 MAX_HEALTH_WATCHERS = 100
 
 
 class ClusterCalls:
-    """The calls that tell how the engine is."""
+    """The topology and health calls."""
 
     def __init__(self, partition: Partition, find_address: Callable[[], tuple[str, int]]) -> None:
-        """Tell of this partition, at the address that clients use."""
         self._partition = partition
         self._find_address = find_address
         self._health_watchers = 0
 
     async def describe_topology(self, _: gateway.TopologyRequest) -> gateway.TopologyResponse:
-        """Tell of the only node and its partition."""
+        """Describe the only node and its partition."""
         is_leading = self._partition.is_leading
         host, port = self._find_address()
         partition = gateway.Partition(
@@ -46,24 +45,24 @@ class ClusterCalls:
         )
 
     async def check_health(self, request: health.HealthCheckRequest) -> health.HealthCheckResponse:
-        """Tell whether commands are taken."""
+        """Report whether the node accepts commands."""
         status = self._find_health(request.service)
         if status == health.HealthCheckResponse.SERVICE_UNKNOWN:
             raise RpcError(RpcStatus.NOT_FOUND, f"There is no service {request.service!r}.")
         return health.HealthCheckResponse(status=status)
 
     async def watch_health(self, request: health.HealthCheckRequest) -> AsyncGenerator[health.HealthCheckResponse]:
-        """Tell the same now, and whenever it changes."""
+        """Report the health now and whenever it changes."""
         if self._health_watchers >= MAX_HEALTH_WATCHERS:
             raise RpcError(RpcStatus.RESOURCE_EXHAUSTED, f"{MAX_HEALTH_WATCHERS} clients watch already. Use Check.")
         self._health_watchers += 1
-        told = None
+        reported = None
         try:
             while True:
                 status = self._find_health(request.service)
-                if status != told:
+                if status != reported:
                     yield health.HealthCheckResponse(status=status)
-                    told = status
+                    reported = status
                 await asyncio.sleep(HEALTH_CHECK_SECONDS)
         finally:
             self._health_watchers -= 1

@@ -25,11 +25,10 @@ class DeploymentCalls:
     """The calls that deploy processes."""
 
     def __init__(self, partition: Partition) -> None:
-        """Deploy to this partition."""
         self._partition = partition
 
     async def deploy_resources(self, request: gateway.DeployResourceRequest) -> gateway.DeployResourceResponse:
-        """Deploy files, all or none."""
+        """Deploy files atomically."""
         check_tenant(request.tenantId)
         deployed = await self._deploy([(resource.name, resource.content) for resource in request.resources])
         return gateway.DeployResourceResponse(

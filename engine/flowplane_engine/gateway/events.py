@@ -1,4 +1,4 @@
-"""Calls that let processes know of something: messages and signals."""
+"""Calls for messages and signals."""
 
 from __future__ import annotations
 
@@ -22,7 +22,6 @@ class EventCalls:
     """The calls that publish messages and broadcast signals. A tenant is NOT_FOUND here, as the protocol has it."""
 
     def __init__(self, partition: Partition) -> None:
-        """Reach the instances of this partition."""
         self._partition = partition
 
     async def publish_message(self, request: gateway.PublishMessageRequest) -> gateway.PublishMessageResponse:

@@ -34,7 +34,6 @@ class InstanceCalls:
     """The calls about process instances."""
 
     def __init__(self, partition: Partition) -> None:
-        """Run instances on this partition."""
         self._partition = partition
 
     async def create(self, request: gateway.CreateProcessInstanceRequest) -> gateway.CreateProcessInstanceResponse:
@@ -66,7 +65,7 @@ class InstanceCalls:
             # The caller may act on these keys.
             await self._partition.wait_for_disk()
             raise RpcError(RpcStatus.DEADLINE_EXCEEDED, message) from None
-        # No code upon which clients try again: that would start another instance.
+        # Avoid a status that clients retry, because a retry would start another instance.
         if not end.is_completed:
             raise RpcError(RpcStatus.ABORTED, f"The process instance {end.key} was cancelled, so it has no result.")
         variables = select(end.variables, frozenset(request.fetchVariables))
@@ -87,12 +86,12 @@ class InstanceCalls:
         )
 
     async def cancel(self, request: gateway.CancelProcessInstanceRequest) -> gateway.CancelProcessInstanceResponse:
-        """End an instance."""
+        """Cancel an instance."""
         await self._partition.submit(self._partition.engine.cancel_instance, request.processInstanceKey)
         return gateway.CancelProcessInstanceResponse()
 
     async def modify(self, request: gateway.ModifyProcessInstanceRequest) -> gateway.ModifyProcessInstanceResponse:
-        """Move an instance on by hand."""
+        """Activate or terminate elements of an instance."""
         refuse_later_field(
             request,
             MOVE_INSTRUCTIONS_FIELD,
@@ -121,7 +120,7 @@ class InstanceCalls:
         return gateway.ModifyProcessInstanceResponse()
 
     async def migrate(self, request: gateway.MigrateProcessInstanceRequest) -> gateway.MigrateProcessInstanceResponse:
-        """Let an instance go on with another version of its process."""
+        """Migrate an instance to another version of its process."""
         plan = request.migrationPlan
         element_ids: dict[str, str] = {}
         for mapping in plan.mappingInstructions:
@@ -148,13 +147,13 @@ class InstanceCalls:
         return gateway.SetVariablesResponse(key=request.elementInstanceKey)
 
     async def resolve_incident(self, request: gateway.ResolveIncidentRequest) -> gateway.ResolveIncidentResponse:
-        """Try again what has failed."""
+        """Resolve an incident and retry the failed step."""
         await self._partition.submit(self._partition.engine.resolve_incident, request.incidentKey)
         return gateway.ResolveIncidentResponse()
 
 
 def _describe_progress(instance: ElementInstance) -> str:
-    """Name an incident that holds a process instance up, if there is one."""
+    """Describe an incident that blocks a process instance, if there is one."""
     left = [instance]
     while left:
         each = left.pop()

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partition import Partition
 
 DEFAULT_POLL_MS = 10_000
-# Jobs on their way to one worker that gets them pushed. Those that it has not read yet wait in its connection.
+# Jobs in flight to one streaming worker. Unread jobs wait in its connection.
 PUSHED_JOBS = 32
 
 
@@ -33,16 +33,15 @@ class JobCalls:
     """The calls of workers."""
 
     def __init__(self, partition: Partition) -> None:
-        """Hand out this partition's jobs."""
         self._partition = partition
 
     async def activate(self, request: gateway.ActivateJobsRequest) -> AsyncGenerator[gateway.ActivateJobsResponse]:
-        """Answer with jobs as soon as there are any, or with nothing when the request's time is over."""
+        """Respond with jobs as soon as there are any, or with none when the request times out."""
         _check_worker(request.type, request.worker, request.timeout, request.tenantIds)
         if request.maxJobsToActivate < 0:
             raise invalid_argument(f"maxJobsToActivate must not be below 0, but is {request.maxJobsToActivate}.")
         if request.maxJobsToActivate == 0:
-            # Odd, but clients may ask so, and expect an answer without jobs.
+            # Unusual, but clients may request this and expect an empty response.
             return
         wait_ms = limit_duration(request.requestTimeout or DEFAULT_POLL_MS)
         jobs = await self._partition.jobs.poll(
@@ -57,11 +56,11 @@ class JobCalls:
             )
         )
         if jobs:
-            with self._taking_back_unsent(jobs):
+            with self._releasing_unsent(jobs):
                 yield gateway.ActivateJobsResponse(jobs=jobs)
 
     async def stream(self, request: gateway.StreamActivatedJobsRequest) -> AsyncGenerator[gateway.ActivatedJob]:
-        """Answer with each job as it appears, for as long as the worker stays."""
+        """Stream jobs as they appear, until the worker disconnects."""
         _check_worker(request.type, request.worker, request.timeout, request.tenantIds)
         jobs = self._partition.jobs.stream(
             JobRequest(
@@ -76,11 +75,11 @@ class JobCalls:
         )
         async with aclosing(cast("AsyncGenerator[gateway.ActivatedJob]", jobs)):
             async for job in jobs:
-                with self._taking_back_unsent([job]):
+                with self._releasing_unsent([job]):
                     yield job
 
     async def complete(self, request: gateway.CompleteJobRequest) -> gateway.CompleteJobResponse:
-        """Take a worker's result."""
+        """Complete a job with the worker's result."""
         variables = read_variables(request.variables)
         try:
             await self._partition.submit(self._partition.engine.complete_job, request.jobKey, variables)
@@ -89,7 +88,7 @@ class JobCalls:
         return gateway.CompleteJobResponse()
 
     async def fail(self, request: gateway.FailJobRequest) -> gateway.FailJobResponse:
-        """Offer a job again, or raise an incident."""
+        """Schedule a retry of a job, or raise an incident."""
         try:
             await self._partition.submit(
                 self._partition.engine.fail_job,
@@ -115,7 +114,7 @@ class JobCalls:
         return gateway.ThrowErrorResponse()
 
     async def update_retries(self, request: gateway.UpdateJobRetriesRequest) -> gateway.UpdateJobRetriesResponse:
-        """Set how often a job is still tried."""
+        """Set a job's remaining retries."""
         await self._partition.submit(self._partition.engine.update_job_retries, request.jobKey, request.retries)
         return gateway.UpdateJobRetriesResponse()
 
@@ -126,12 +125,12 @@ class JobCalls:
         return gateway.UpdateJobTimeoutResponse()
 
     @contextmanager
-    def _taking_back_unsent(self, jobs: Sequence[gateway.ActivatedJob]) -> Iterator[None]:
-        """Offer jobs to other workers at once when theirs has left before they were sent."""
+    def _releasing_unsent(self, jobs: Sequence[gateway.ActivatedJob]) -> Iterator[None]:
+        """Release jobs immediately if their worker disconnects before they are sent."""
         try:
             yield
         except (GeneratorExit, asyncio.CancelledError):
-            # When this node leads no longer, they come back with their deadlines.
+            # If this node is no longer the leader, the jobs are released at their deadlines.
             with suppress(Unavailable, CommandFailed):
                 for job in jobs:
                     self._partition.execute(self._partition.engine.release_job, job.key)
@@ -139,7 +138,7 @@ class JobCalls:
             raise
 
     def _describer(self, worker: str, names: Iterable[str]) -> Callable[[Job], gateway.ActivatedJob]:
-        """Return what tells this worker of a job: all variables, or those named."""
+        """Return a function that describes a job to this worker, with all variables or those named."""
         names = frozenset(names)
         partition = self._partition
 
@@ -166,7 +165,7 @@ class JobCalls:
 
 
 def _name_command(command: str, rejection: CommandRejected) -> CommandRejected:
-    """Add the word by which, beside NOT_FOUND and the key, the JavaScript SDK knows that a job is merely over."""
+    """Add the word that the JavaScript SDK needs, with NOT_FOUND and the key, to recognize an ended job."""
     return CommandRejected(rejection.code, f"{command} is refused. {rejection.message}")
 
 

@@ -1,4 +1,4 @@
-"""All methods that clients can call, each with what answers it."""
+"""The gRPC methods and their handlers."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.node.partition import Partition
 
-# Part of the protocol: clients try again upon UNAVAILABLE and RESOURCE_EXHAUSTED, and give up upon these.
+# Part of the protocol: clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, but not these.
 REJECTION_STATUSES = {
     RejectionCode.NOT_FOUND: RpcStatus.NOT_FOUND,
     RejectionCode.INVALID_ARGUMENT: RpcStatus.INVALID_ARGUMENT,
@@ -46,7 +46,7 @@ def methods(
     Args:
         partition: what runs the commands.
         find_address: the host and port that clients use. Asked at each call, as a free port is known late.
-        authorize: checks the authorization header of all calls but those about health; None lets everybody in.
+        authorize: checks the authorization header of all calls but those about health; None allows all.
     """
     cluster = ClusterCalls(partition, find_address)
     deployments = DeploymentCalls(partition)

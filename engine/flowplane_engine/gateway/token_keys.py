@@ -39,14 +39,14 @@ class _Document(msgspec.Struct):
 
 @dataclass(frozen=True, slots=True)
 class TokenKeys:
-    """What the file said when it was read. `issuers` is None when tokens of any issuer are accepted."""
+    """The contents of the key file. `issuers` is None if any issuer is accepted."""
 
     keys: KeySet
     issuers: frozenset[str] | None
 
 
 class TokenKeyFile:
-    """The file, and what it said last."""
+    """The key file and its last valid contents."""
 
     def __init__(self, path: Path) -> None:
         """Read the file.
@@ -60,12 +60,12 @@ class TokenKeyFile:
 
     def latest(self) -> TokenKeys:
         """Return the keys as they are now. The same object comes back until the file has changed."""
-        # One look costs a microsecond, so there is no interval in which a withdrawn key would still be accepted.
+        # The check costs a microsecond, so it runs every time and a revoked key is rejected immediately.
         if self._look() != self._version:
             try:
                 self._latest = self._read()
             except InvalidKeyFile as error:
-                log.error("token keys not renewed, the former ones stay valid: %s", error)
+                log.error("token keys not renewed, the previous ones stay valid: %s", error)
             else:
                 log.info("token keys read again: %d", len(self._latest.keys.keys))
         return self._latest

@@ -1,1 +1,1 @@
-"""The log of a partition: what stands in it is on disk, and everything else can be made from it again."""
+"""The durable log of a partition, from which all other state can be rebuilt."""

@@ -1,4 +1,4 @@
-"""Asks the log server, and fails at once when that goes away."""
+"""A client for the log server that fails immediately when the connection is lost."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
-# nats-py needs aiohttp for websockets only. Not to load it saves 10 MB in every node.
+# nats-py needs aiohttp for websockets only. Not loading it saves 10 MB in every node.
 _has_aiohttp = "aiohttp" in sys.modules
 if not _has_aiohttp:
     sys.modules["aiohttp"] = None  # type: ignore[assignment] # the import fails as if it were not installed
@@ -28,7 +28,7 @@ ANSWER_SECONDS: Final = 5.0
 
 
 class RequestFailed(Exception):
-    """The server did not answer, or refused. `code` is JetStream's, 0 without an answer."""
+    """The server did not respond, or refused. `code` is JetStream's, 0 without a response."""
 
     def __init__(self, reason: str, code: int = 0) -> None:
         super().__init__(f"{reason} (code {code})" if code else reason)
@@ -36,11 +36,11 @@ class RequestFailed(Exception):
 
 
 class LogClient:
-    """One connection. It is not made again: whoever uses it must look first what became of a request."""
+    """A connection that never reconnects, because the caller must first check the outcome of its request."""
 
     def __init__(self) -> None:
         self._client = Client()
-        # Unlike every other connection's: a late answer to one of those must not be taken for ours.
+        # Unique per connection, so that a late response to another connection is never accepted.
         self._inbox = self._client.new_inbox()
         self._requests = 0
         self._waiting: dict[str, tuple[Callable[[Msg], bool], asyncio.Future[None]]] = {}
@@ -49,7 +49,7 @@ class LogClient:
         """Connect to the server.
 
         Raises:
-            RequestFailed: it does not let us in.
+            RequestFailed: the connection failed.
         """
         try:
             async with asyncio.timeout(ANSWER_SECONDS):
@@ -70,21 +70,21 @@ class LogClient:
 
     @property
     def is_connected(self) -> bool:
-        """Tell whether requests can be made."""
+        """Return whether requests can be made."""
         return self._client.is_connected
 
     async def close(self) -> None:
-        """Leave the server."""
+        """Close the connection."""
         with suppress(OSError, TimeoutError, NatsError):
             await self._client.close()
 
     async def request(
         self, subject: str, body: bytes | dict[str, Any], headers: dict[str, str] | None = None
     ) -> dict[str, Any]:
-        """Ask something, and return the answer.
+        """Send a request and return the response.
 
         Raises:
-            RequestFailed: there is none, or it tells of an error. Without an answer it may have been done.
+            RequestFailed: the server returned an error or did not respond. In the latter case, the outcome is unknown.
         """
         answers: list[bytes] = []
 
@@ -92,8 +92,8 @@ class LogClient:
             answers.append(message.data)
             return True
 
-        await self._ask(subject, body, headers, receive)
-        # Empty when nobody serves this subject: the server has closed the log.
+        await self._send_request(subject, body, headers, receive)
+        # Empty when the subject has no responder: the server has closed the log.
         answer: dict[str, Any] = json.loads(answers[0] or b'{"error": {"description": "not served", "err_code": 0}}')
         if error := answer.get("error"):
             raise RequestFailed(error.get("description", "refused"), error.get("err_code", 0))
@@ -103,7 +103,7 @@ class LogClient:
         """Return the next records of a stream from a position on.
 
         Raises:
-            RequestFailed: the server does not answer, or cannot read.
+            RequestFailed: the server does not respond, or cannot read.
         """
         records: list[bytes] = []
         status = ""
@@ -118,20 +118,20 @@ class LogClient:
             return False
 
         request = {"seq": position, "batch": limit, "max_bytes": max_bytes}
-        await self._ask(f"$JS.API.DIRECT.GET.{stream}", request, None, receive)
+        await self._send_request(f"$JS.API.DIRECT.GET.{stream}", request, None, receive)
         # 204: these are all that fit; 404: there is nothing from that position on.
         if status not in {"204", "404"}:
             raise RequestFailed(f"cannot read, status {status}")
         return records
 
-    async def _ask(
+    async def _send_request(
         self,
         subject: str,
         body: bytes | dict[str, Any],
         headers: dict[str, str] | None,
         receive: Callable[[Msg], bool],
     ) -> None:
-        """Publish a request, and return when `receive` says that its answer is complete."""
+        """Publish a request, and return when `receive` says that its response is complete."""
         self._requests += 1
         reply = f"{self._inbox}.{self._requests}"
         done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -160,4 +160,4 @@ class LogClient:
 
 
 async def _ignore(_: Exception) -> None:
-    """Whoever waits for an answer hears of the failure; nats-py would print it as well."""
+    """Ignore the error. The waiting caller receives it, and nats-py would otherwise print it too."""

@@ -1,10 +1,10 @@
-"""What can be wrong with a log."""
+"""Log errors."""
 
 from __future__ import annotations
 
 
 class LogUnavailable(Exception):
-    """The log server does not answer, or cannot write. What was asked for may have been done."""
+    """The log server does not respond or cannot write. The request may have been applied."""
 
 
 class LogDamaged(Exception):
@@ -12,4 +12,4 @@ class LogDamaged(Exception):
 
 
 class AnotherWriter(Exception):
-    """Somebody else has written to the log, so this node's memory no longer equals it."""
+    """Another writer appended to the log, so this node's in-memory state is stale."""

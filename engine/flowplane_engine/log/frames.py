@@ -1,6 +1,6 @@
 """The frame around each record: with it, a record can be found and checked without the log server.
 
-That server gives up all that follows a damaged record in its file, even where that record is not needed any more.
+That server discards everything after a damaged record in its file, even where that record is not needed any more.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """A copy of the log as it was before its server started.
 
-A server that finds a damaged record after a crash cuts off that record and all behind it. So the files are copied
+A server that finds a damaged record after a crash cuts off that record and all later ones. So the files are copied
 first, and put back when something is missing afterwards: they may still hold more than the server would leave of them.
 """
 
@@ -21,16 +21,15 @@ _SPARE_BYTES = 1024 * 1024
 
 
 class SafetyCopy:
-    """The copy of one folder. It is there from before a start until the log has proved to be whole."""
+    """A copy of the log folder, kept from before startup until the log is verified as intact."""
 
     def __init__(self, folder: Path) -> None:
-        """Copy this folder beside itself."""
         self._folder = folder
         self._copy = folder.with_name("before-start")
         self._unfinished = folder.with_name("before-start.new")
 
     def take(self) -> None:
-        """Copy the files as they are now. A copy that is still there comes first: its log was never found whole.
+        """Copy the current files. An existing copy takes precedence, because its log was never verified.
 
         Raises:
             OSError: it could not be made, above all for lack of space. The server must not start then.
@@ -55,8 +54,8 @@ class SafetyCopy:
             rename_durably(self._copy, self._folder)
 
     def discard(self) -> None:
-        """Delete the copy: the log is whole. From now on it may grow."""
+        """Delete the copy once the log is verified. The log may grow from then on."""
         if self._copy.exists():
-            # In one step, and for good: a part of the copy, or an old one, must never be put back.
+            # Atomically and durably: a partial or outdated copy must never be restored.
             rename_durably(self._copy, self._unfinished)
             shutil.rmtree(self._unfinished, ignore_errors=True)

@@ -1,4 +1,4 @@
-"""The log server: a nats-server of this node's own, which listens on this machine only and ends with the node."""
+"""The log server: a private nats-server that listens only locally and exits with the node."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.log.safety_copy import SafetyCopy
 
 USER: Final = "node"
-# May ask the server how it is set up, and has no access to the log.
+# This user may query the server's configuration, but has no access to the log.
 SYSTEM_USER: Final = "observer"
 # Records are smaller than this (`node.records`).
 MAX_PAYLOAD_BYTES: Final = 8 * 1024 * 1024
@@ -28,7 +28,7 @@ MAX_PAYLOAD_BYTES: Final = 8 * 1024 * 1024
 _START_SECONDS: Final = 60.0
 _STOP_SECONDS: Final = 20.0
 _POLL_SECONDS: Final = 0.003
-# Go's collector waits for the heap to double. A smaller step costs little, and keeps the server small at rest.
+# Go's collector waits for the heap to double. A smaller step costs little, and keeps an idle server small.
 # It gets one append at a time, so further threads would only wake each other.
 _ENVIRONMENT: Final = {"GOGC": "50", "GOMEMLIMIT": "48MiB", "GOMAXPROCS": "1"}
 
@@ -53,7 +53,7 @@ jetstream {{ store_dir: ".", sync_interval: always, max_mem: 0, max_file: 1PB }}
 
 
 class LogServer:
-    """Starts the server process, and ends it.
+    """Starts and stops the server process.
 
     Each start has a new password, which only the two processes know.
     """
@@ -72,7 +72,7 @@ class LogServer:
 
     @property
     def is_running(self) -> bool:
-        """Tell whether the process lives."""
+        """Whether the process is running."""
         return self._process is not None and self._process.poll() is None
 
     def start(self) -> None:
@@ -126,12 +126,12 @@ class LogServer:
             await asyncio.sleep(_POLL_SECONDS)
 
     def kill(self) -> None:
-        """Have the process end at once, as soon as the system can. What it acknowledged is on disk."""
+        """Kill the process. Everything it acknowledged is on disk."""
         if self._process is not None:
             self._process.kill()
 
     async def stop(self) -> None:
-        """Let the process close its files and end."""
+        """Stop the process gracefully."""
         if self._process is None:
             return
         self._process.terminate()

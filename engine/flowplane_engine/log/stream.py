@@ -1,7 +1,7 @@
 """An append-only list of records, numbered from 1, in a JetStream stream.
 
-A record is appended only behind the last one that this node knows. So neither a second writer nor an answer that got
-lost can write anything twice or in between.
+Each append is conditional on the last position that this node knows. Neither a second writer nor a lost response can
+therefore duplicate or interleave records.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ _READ_BYTES: Final = 4 * 1024 * 1024
 
 
 class Log:
-    """The log of one partition. One append at a time: a second one on its way would escape the check of its place.
+    """The log of one partition. Appends are sequential, because a concurrent one would bypass the position check.
 
     Attributes:
         first_position: of the oldest record that is still there, or one more than the last.
         last_position: of the newest record; 0 when there was never one.
-        bytes: what the records take.
+        bytes: the total size of the records.
     """
 
     def __init__(self, server: LogServer, last_position: int, partition: int = 1) -> None:
@@ -51,18 +51,18 @@ class Log:
         self._server = server
         self._name = f"partition-{partition}"
         self._is_new = last_position == 0
-        self._is_whole = False
+        self._is_intact = False
         self._client: LogClient | None = None
         self._connecting = asyncio.Lock()
 
     async def open(self) -> None:
-        """Start the server if it does not run, make the stream if there is none, and find both ends.
+        """Start the server and create the stream if needed, then read the first and last positions.
 
         Raises:
             LogDamaged: records are missing.
             LogUnavailable: the server does not serve it.
         """
-        self._is_whole = False
+        self._is_intact = False
         try:
             state = await self._find_state(await self._connect())
         except RequestFailed as error:
@@ -76,13 +76,13 @@ class Log:
         self._is_new = True
         await self.open()
 
-    def confirm_whole(self) -> None:
-        """Note that the state could be read. Until then `close` puts the files back as they were."""
-        self._is_whole = True
+    def confirm_intact(self) -> None:
+        """Confirm that the state could be read. Until then, `close` restores the safety copy."""
+        self._is_intact = True
         self._server.safety_copy.discard()
 
     async def read(self, after: int) -> AsyncIterator[bytes]:
-        """Yield every record behind this position, up to the one that is the last now.
+        """Yield the records after this position, up to the current last one.
 
         Raises:
             LogDamaged: one of them is missing.
@@ -105,10 +105,10 @@ class Log:
                 yield found[1]
 
     async def append(self, record: bytes) -> None:
-        """Write a record behind the last one, and return once it is on disk.
+        """Append a record and return once it is on disk.
 
         Raises:
-            AnotherWriter: something else stands in its place. The record was not written.
+            AnotherWriter: another record has its position. The record was not written.
             LogDamaged: the server had to be started again, and has lost records.
             LogUnavailable: the outcome is not known.
         """
@@ -132,7 +132,7 @@ class Log:
         """Delete the records before this position.
 
         Raises:
-            LogUnavailable: the server does not answer. They may be deleted.
+            LogUnavailable: the server does not respond. They may be deleted.
         """
         try:
             client = await self._connect()
@@ -143,12 +143,12 @@ class Log:
         self.first_position, self.bytes = state["first_seq"], state["bytes"]
 
     async def close(self) -> None:
-        """Leave the server, and end it. A log that it has damaged is put back as it was found."""
+        """Disconnect and stop the server. If the server damaged the log, restore the safety copy."""
         await self._disconnect()
         await self._server.stop()
         self._server.safety_copy.restore()
 
-    # Inside -----------------------------------------------------------------------------------------------------------
+    # Internals --------------------------------------------------------------------------------------------------------
 
     def _configuration(self) -> dict[str, Any]:
         return {
@@ -180,12 +180,12 @@ class Log:
                     await client.close()
                     raise
                 self._client = client
-                if self._is_whole:
-                    self.confirm_whole()
+                if self._is_intact:
+                    self.confirm_intact()
             return self._client
 
     async def _find_state(self, client: LogClient) -> dict[str, int]:
-        """Return what the server says of the stream. A new log has none yet.
+        """Return the stream's state from the server. A new log has no stream yet.
 
         Raises:
             LogDamaged: records are missing.
@@ -208,7 +208,7 @@ class Log:
         return state
 
     async def _check_durability(self, address: str) -> None:
-        """See that the server writes to the disk before it acknowledges: everything rests on that."""
+        """Verify that the server syncs to disk before it acknowledges. All durability depends on that."""
         client = LogClient()
         try:
             await client.connect(address, SYSTEM_USER, self._server.password)
@@ -231,6 +231,6 @@ class Log:
         except RequestFailed as error:
             if error.code != WRONG_LAST_SEQUENCE:
                 raise
-            # Either an earlier try was written and only its answer got lost, or somebody else writes here.
+            # Either an earlier attempt succeeded and its response was lost, or there is another writer.
             if await client.read(self._name, position, 1, _READ_BYTES) != [frame]:
                 raise AnotherWriter(f"record {position} is another writer's") from None

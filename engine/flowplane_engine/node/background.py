@@ -1,6 +1,6 @@
-"""Writes a snapshot in a process of its own, so that no caller waits for it.
+"""Writes a snapshot in a separate process, so that no caller waits for it.
 
-The process is a fork: it has the state as it was at that moment, while the node goes on. It takes memory only for what
+The process is a fork: it has the state as of that moment, while the node continues. It takes memory only for what
 the node changes meanwhile.
 """
 
@@ -26,10 +26,10 @@ _PR_SET_PDEATHSIG: Final = 1
 
 
 class BackgroundWork:
-    """A fork of this process that does one thing and ends."""
+    """A fork of this process that runs one task and exits."""
 
     def __init__(self, work: Callable[[], None]) -> None:
-        """Begin."""
+        """Fork and start the task."""
         self._status: int | None = None
         parent = os.getpid()
         self._pid = os.fork()
@@ -38,7 +38,7 @@ class BackgroundWork:
 
     @property
     def has_ended(self) -> bool:
-        """Tell whether the process has ended, well or not."""
+        """Return whether the process has exited, successfully or not."""
         if self._status is None:
             pid, status = os.waitpid(self._pid, os.WNOHANG)
             if pid:
@@ -47,11 +47,11 @@ class BackgroundWork:
 
     @property
     def has_succeeded(self) -> bool:
-        """Tell whether the work is done."""
+        """Return whether the work is done."""
         return self.has_ended and self._status == 0
 
     def cancel(self) -> None:
-        """End the process if it still runs."""
+        """Kill the process if it is still running."""
         if not self.has_ended:
             os.kill(self._pid, signal.SIGKILL)
             _, self._status = os.waitpid(self._pid, 0)
@@ -67,14 +67,14 @@ def _run(work: Callable[[], None], parent: int) -> None:
         if sys.platform.startswith("linux"):
             ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
         if os.getppid() == parent:
-            # Clients would else not notice when the node closes their connections, nor others when it frees its locks.
+            # Otherwise this process would keep client connections and locks open after the node closes them.
             os.closerange(3, os.sysconf("SC_OPEN_MAX"))
-            # To look for garbage would copy all memory.
+            # Garbage collection would touch, and so copy, all memory.
             gc.disable()
             os.nice(_NICENESS)
             work()
             status = 0
-    except Exception as error:  # noqa: BLE001 - nobody above could handle it in this process
+    except Exception as error:  # noqa: BLE001 - this process has no caller to handle it
         logger.error("background_work_failed reason=%s", describe_failure(error))
     finally:
         os._exit(status)

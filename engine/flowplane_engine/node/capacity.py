@@ -1,4 +1,4 @@
-"""Whether disk and memory have room for more work, and what the node holds back when they have not."""
+"""Detects disk and memory shortages, during which the node rejects some work."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from flowplane_engine.node.disk import DataDisk
 
-# The rest is for running instances to go on.
+# The remainder lets running instances continue.
 LOW_MEMORY_SHARE: Final = 0.8
-_LOOK_SECONDS: Final = 0.2
+_CHECK_SECONDS: Final = 0.2
 
 
 class Shortage(StrEnum):
-    """What the node lacks. With any of these it refuses commands that make the data grow."""
+    """A resource shortage. During any of these, the node rejects commands that make the data grow."""
 
     DISK_FULL = "disk_full"
     MEMORY_FULL = "memory_full"
@@ -26,23 +26,23 @@ class Shortage(StrEnum):
     MEMORY_LOW = "memory_low"
 
     @property
-    def sentence(self) -> str:
-        """Say to a client why its command is refused."""
+    def message(self) -> str:
+        """The error message for a rejected command."""
         if self is Shortage.DISK_FULL:
             return "The node's disk is full. Nothing can be done until there is space again."
-        what = "disk" if self is Shortage.DISK_LOW else "memory"
-        return f"The node's {what} is nearly full, so nothing new can begin. What is running can be completed."
+        resource = "disk" if self is Shortage.DISK_LOW else "memory"
+        return f"The node's {resource} is nearly full, so nothing new can begin. What is running can be completed."
 
 
 class Capacity:
     """The disk and memory of this node."""
 
     def __init__(self, disk: DataDisk, memory_limit_bytes: int) -> None:
-        """A memory limit of 0 is none."""
+        """A memory limit of 0 means unlimited."""
         self.disk = disk
         self._memory_limit_bytes = memory_limit_bytes
         self._shortage: Shortage | None = None
-        self._look_at = 0.0
+        self._next_check_at = 0.0
         # Open from the start: a node may run out of file descriptors under a flood of connections.
         self._statistics = os.open("/proc/self/statm", os.O_RDONLY)
 
@@ -53,9 +53,9 @@ class Capacity:
 
     @property
     def shortage(self) -> Shortage | None:
-        """The gravest shortage, as of a moment ago."""
-        if (now := time.monotonic()) >= self._look_at:
-            self._shortage, self._look_at = self._find_shortage(), now + _LOOK_SECONDS
+        """The most severe shortage, cached briefly."""
+        if (now := time.monotonic()) >= self._next_check_at:
+            self._shortage, self._next_check_at = self._find_shortage(), now + _CHECK_SECONDS
         return self._shortage
 
     def _find_shortage(self) -> Shortage | None:

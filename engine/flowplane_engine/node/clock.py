@@ -1,4 +1,4 @@
-"""The engine's time: the machine's clock, which it follows back only when that has lasted."""
+"""The engine's clock, which follows the system clock backwards only if the change persists."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ import time
 
 logger = logging.getLogger(__name__)
 
-# A machine that boots with a wrong date gets the right one soon. To follow both leaps would fire every timer.
-SET_BACK_PATIENCE_MS = 15 * 60 * 1000
+# A machine that boots with a wrong date gets the right one soon. Following both jumps would fire every timer.
+SET_BACK_TIMEOUT_MS = 15 * 60 * 1000
 # Two clocks that are read one after the other never agree exactly.
 TOLERANCE_MS = 1000
 
-# Goes on while the machine sleeps, and nobody can set it. Other systems than Linux have only the second of the two.
+# Keeps running during suspend and cannot be set. Systems other than Linux offer only the latter property.
 _STEADY_CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
 
@@ -25,7 +25,7 @@ def _read_steady_ms() -> int:
 
 
 class EngineClock:
-    """Follows the machine's clock forwards. When that is set back, time goes on from where it was, at the same speed.
+    """Follows the machine's clock forwards. When that is set back, time continues from where it was, at the same speed.
 
     If it stays back, the time before was the wrong one, and this clock goes back as well.
     """
@@ -45,16 +45,16 @@ class EngineClock:
             self._ahead_since = None
         elif self._ahead_since is None:
             self._ahead_since = steady
-        elif steady - self._ahead_since >= SET_BACK_PATIENCE_MS:
+        elif steady - self._ahead_since >= SET_BACK_TIMEOUT_MS:
             logger.warning("clock_set_back milliseconds=%d", self._last - wall)
             self._last, self._ahead_since = wall, None
         return self._last
 
     def continue_from(self, time_ms: int) -> None:
-        """Take a time that the log has seen for the past."""
+        """Treat a time found in the log as already passed."""
         self._last = max(self.read_ms(), time_ms)
 
     @property
     def ahead_ms(self) -> int:
-        """Tell how far the engine's time is ahead of the machine's, since that was set back."""
+        """Return how far the engine's time is ahead of a system clock that moved backwards."""
         return max(self.read_ms() - _read_wall_ms(), 0)

@@ -8,7 +8,7 @@ from typing import Final
 
 # Enough to complete what is running.
 DEFAULT_RESERVE_BYTES: Final = 128 * 1024 * 1024
-# The log server fails when it meets the end of the disk, so nothing is written to the very last byte.
+# The log server fails on a full disk, so always leave some space.
 FULL_BYTES: Final = 8 * 1024 * 1024
 
 
@@ -16,7 +16,7 @@ class DataDisk:
     """The disk that the data folder is on.
 
     Attributes:
-        snapshot_bytes: what the next snapshot will take. It lets the log be cut, so there must always be room for it.
+        snapshot_bytes: what the next snapshot will take. It allows truncating the log, so it must always fit.
     """
 
     def __init__(self, folder: Path, reserve_bytes: int = DEFAULT_RESERVE_BYTES) -> None:
@@ -27,16 +27,16 @@ class DataDisk:
 
     @property
     def free_bytes(self) -> int:
-        """Return what this process can still write."""
+        """Return the bytes that this process can still write."""
         found = os.statvfs(self._folder)
         return found.f_bavail * found.f_frsize
 
     @property
     def is_low(self) -> bool:
-        """Tell whether so little space is left that the data must not grow."""
+        """Return whether so little space is left that the data must not grow."""
         return self.free_bytes < self._reserve_bytes + self.snapshot_bytes
 
     @property
     def is_full(self) -> bool:
-        """Tell whether nothing more can be written."""
+        """Return whether nothing more can be written."""
         return self.free_bytes < FULL_BYTES

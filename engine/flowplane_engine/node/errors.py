@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 class Unavailable(Exception):
-    """This node cannot say what became of a call, or takes none. The client may try again."""
+    """The node accepts no calls, or the outcome of a call is unknown. The client may retry."""
 
     def __init__(self, reason: str) -> None:
         super().__init__(reason)

@@ -1,4 +1,4 @@
-"""The folder with all that a node keeps: its log, its snapshots, and what guards them."""
+"""A node's data folder: its log, snapshots and locks."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-# Counts up when an earlier release could no longer read the data.
+# Incremented when an earlier release can no longer read the data.
 FORMAT: Final = 1
 UNPROVEN: Final = "unproven"
 
@@ -30,7 +30,7 @@ _POSITION = struct.Struct("<q")
 
 @contextmanager
 def explaining_errors(path: Path) -> Iterator[None]:
-    """Raise `CannotRun` for what goes wrong with the files of a data folder."""
+    """Convert file errors in a data folder to `CannotRun`."""
     try:
         yield
     except OSError as error:
@@ -46,13 +46,13 @@ class DataFolder:
     """
 
     def __init__(self, path: Path) -> None:
-        """Name the folder; `lock` makes it."""
+        """Store the paths. `lock` creates the folder."""
         self.path = path
         self.log = path / "log"
         self.snapshots = path / "snapshots"
 
     def lock(self) -> None:
-        """Make the folder if it is missing, and take it.
+        """Create the folder if it is missing, and lock it.
 
         Raises:
             CannotRun: it is in use.
@@ -62,7 +62,7 @@ class DataFolder:
         os.set_inheritable(self._lock("log.lock", wait_seconds=_LOG_LOCK_SECONDS), True)
 
     def open(self) -> None:
-        """Begin to use the data in a folder that is locked. Raises as `check_format`."""
+        """Open the data in a locked folder. Raises the same errors as `check_format`."""
         self.check_format()
         self._last_position = self._open_last_position()
 
@@ -90,7 +90,7 @@ class DataFolder:
 
     @property
     def has_later_format(self) -> bool:
-        """Tell whether a later release has written what this one cannot read."""
+        """Return whether a later release has written what this one cannot read."""
         return self._read_format() > FORMAT
 
     def _read_format(self) -> int:
@@ -105,15 +105,15 @@ class DataFolder:
 
     @property
     def is_unproven(self) -> bool:
-        """Tell whether no command was taken since the last upgrade, so that the copy from before lacks nothing."""
+        """Return whether no command was accepted since the last upgrade, so the pre-upgrade copy is complete."""
         return (self.path / UNPROVEN).exists()
 
     def mark_unproven(self) -> None:
-        """Note that an upgrade begins."""
+        """Record that an upgrade is starting."""
         write_durably(self.path / UNPROVEN, b"")
 
     def mark_proven(self) -> None:
-        """Note that commands are taken from now on."""
+        """Record that commands are accepted from now on."""
         if self.is_unproven:
             (self.path / UNPROVEN).unlink()
             sync(self.path)
@@ -124,7 +124,7 @@ class DataFolder:
         file = os.open(self.path / "position", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
             if os.fstat(file).st_size < _POSITION.size:
-                # Written, not only sized: to fill a hole through the map would end the process on a full disk.
+                # Write real bytes: filling a sparse file through mmap would crash the process on a full disk.
                 os.write(file, _POSITION.pack(0))
             return mmap.mmap(file, _POSITION.size)
         finally:

@@ -20,23 +20,23 @@ from flowplane_engine.node.errors import CommandFailed, Unavailable
 
 T = TypeVar("T")
 
-# Clients refuse an answer above 4 MB. The rest is for what surrounds the jobs.
+# Clients refuse a response above 4 MB. The rest is for what surrounds the jobs.
 LARGEST_ANSWER_BYTES = 4 * 1024 * 1024 - 64 * 1024
-# What an answer takes for each job beyond its description.
+# The response overhead per job, beyond its description.
 FRAMING_BYTES = 5
-# Jobs are activated and described in portions, since only their descriptions tell how many fit.
+# Jobs are activated in chunks, because only their descriptions show how many fit.
 PORTION = 32
 
 
 @dataclass(frozen=True, slots=True)
 class JobRequest(Generic[T]):
-    """What a worker asks for.
+    """A worker's request for jobs.
 
     Attributes:
-        limit: for `poll` the most jobs of the answer; for `stream` the most that are on their way at a time.
+        limit: for `poll` the most jobs of the response; for `stream` the most that are in flight at a time.
         timeout_ms: how long the worker has each job.
         wait_ms: how long `poll` waits for a first job; 0 looks once.
-        describe: what the worker is told of a job, called when the job is handed out.
+        describe: builds a job's description; called when the job is handed out.
         size_of: the bytes that a description takes.
     """
 
@@ -50,7 +50,7 @@ class JobRequest(Generic[T]):
 
 
 class Host(Protocol):
-    """The partition, as far as handing out jobs needs it."""
+    """The part of the partition's interface that job dispatch needs."""
 
     engine: Engine
 
@@ -95,7 +95,7 @@ class _Waiter:
         return self.request.limit - self.pending_jobs if self.pending_bytes < LARGEST_ANSWER_BYTES else 0
 
     def has_room_for(self, size: int) -> bool:
-        # Each job of a stream is an answer of its own.
+        # Each job of a stream is a separate response.
         return self.is_stream or self.pending_bytes + size <= LARGEST_ANSWER_BYTES
 
     def notify(self, error: Exception | None = None) -> None:
@@ -106,7 +106,7 @@ class _Waiter:
             self.future.set_result(None)
         else:
             self.future.set_exception(error)
-            # A worker that has left reads no exception, and asyncio would complain of that.
+            # A disconnected worker never retrieves the exception, and asyncio would warn about that.
             self.future.exception()
 
     def take_job(self) -> _HandedJob:
@@ -162,7 +162,7 @@ class JobDispatcher:
         return [job.description for job in waiter.arrived]
 
     async def stream(self, request: JobRequest[T]) -> AsyncIterator[T]:
-        """Activate jobs as they appear, until the iterator is closed. What it has not yielded by then is given back.
+        """Activate jobs as they appear, until the iterator is closed. Jobs not yielded by then are released.
 
         Raises:
             Unavailable: this node does not lead the partition, or no longer.
@@ -185,7 +185,7 @@ class JobDispatcher:
             self._close(waiter)
 
     def hand_out(self) -> None:
-        """Activate jobs for those who wait. Their events are part of the open batch."""
+        """Activate jobs for waiting workers. Their events are part of the open batch."""
         ready = self._host.engine.state.ready_jobs
         for job_type in ready.keys() & self._waiters.keys():
             waiters = self._waiters[job_type]
@@ -208,7 +208,7 @@ class JobDispatcher:
         return handouts
 
     def deliver(self, handouts: list[Handout]) -> None:
-        """Let workers have their jobs, and give back those whose worker has left."""
+        """Deliver jobs to their workers, and release those whose worker has disconnected."""
         for waiter, jobs in handouts:
             if waiter.is_closed:
                 self._release(jobs)
@@ -217,7 +217,7 @@ class JobDispatcher:
                 waiter.notify()
 
     def end_waits(self) -> None:
-        """Answer every poll now, with what it has. Streams go on."""
+        """Complete every poll now with the jobs it has. Streams continue."""
         for waiters in list(self._waiters.values()):
             for waiter in list(waiters):
                 if not waiter.is_stream:
@@ -255,7 +255,7 @@ class JobDispatcher:
             self._handouts.append((waiter, handed))
 
     def _refuse_large_job(self, job: Job, size: int) -> None:
-        """Turn a job that no worker can receive into an incident, or it would be tried for ever."""
+        """Turn a job that no worker can receive into an incident, or it would be tried forever."""
         message = (
             f"The job takes {size} bytes, and a worker can receive {LARGEST_ANSWER_BYTES}. "
             "Make its variables smaller, or let the worker fetch only those it needs."

@@ -26,23 +26,23 @@ _MAX_HEAD_BYTES: Final = 8192
 _READ_SECONDS: Final = 10.0
 
 
-class Answer(NamedTuple):
-    """What a request gets back."""
+class HttpResponse(NamedTuple):
+    """An HTTP response."""
 
     status: HTTPStatus
     body: bytes
     content_type: str = "application/json"
 
 
-def json_answer(content: object, status: HTTPStatus = HTTPStatus.OK) -> Answer:
-    """Answer with JSON."""
-    return Answer(status, json.dumps(content).encode() + b"\n")
+def json_response(content: object, status: HTTPStatus = HTTPStatus.OK) -> HttpResponse:
+    """Return a JSON response."""
+    return HttpResponse(status, json.dumps(content).encode() + b"\n")
 
 
-NOT_READY: Final = json_answer({"error": "not_ready"}, HTTPStatus.SERVICE_UNAVAILABLE)
+NOT_READY: Final = json_response({"error": "not_ready"}, HTTPStatus.SERVICE_UNAVAILABLE)
 
 Query = Mapping[str, str]
-Routes = Mapping[tuple[str, str], Callable[[Query], Awaitable[Answer]]]
+Routes = Mapping[tuple[str, str], Callable[[Query], Awaitable[HttpResponse]]]
 
 
 class BadRequest(Exception):
@@ -50,7 +50,7 @@ class BadRequest(Exception):
 
 
 class ManagementServer:
-    """Answers one request for each connection."""
+    """Serves one request per connection."""
 
     def __init__(self, routes: Routes) -> None:
         """Serve these methods and paths."""
@@ -62,7 +62,7 @@ class ManagementServer:
         """Listen on an address.
 
         Raises:
-            CannotRun: it cannot be had.
+            CannotRun: the address is unavailable.
         """
         try:
             if address.socket is None:
@@ -82,7 +82,7 @@ class ManagementServer:
             ) from error
 
     def stop(self) -> None:
-        """Take no further requests."""
+        """Stop accepting requests."""
         if self._server is not None:
             self._server.close()
         if self._socket_file is not None:
@@ -100,7 +100,7 @@ class ManagementServer:
                 await writer.drain()
         writer.close()
 
-    async def _answer(self, reader: asyncio.StreamReader) -> Answer:
+    async def _answer(self, reader: asyncio.StreamReader) -> HttpResponse:
         try:
             async with asyncio.timeout(_READ_SECONDS):
                 head = await reader.readuntil(b"\r\n\r\n")
@@ -108,17 +108,17 @@ class ManagementServer:
             if not version.startswith("HTTP/1."):
                 raise ValueError(version)
         except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, ValueError):
-            return json_answer({"error": "bad_request"}, HTTPStatus.BAD_REQUEST)
+            return json_response({"error": "bad_request"}, HTTPStatus.BAD_REQUEST)
         path, _, query = target.partition("?")
         route = self._routes.get((method, path))
         if route is not None:
             try:
                 return await route(dict(parse_qsl(query)))
             except BadRequest as error:
-                return json_answer({"error": "bad_request", "parameter": str(error)}, HTTPStatus.BAD_REQUEST)
+                return json_response({"error": "bad_request", "parameter": str(error)}, HTTPStatus.BAD_REQUEST)
         if any(path == known for _, known in self._routes):
-            return json_answer({"error": "method_not_allowed"}, HTTPStatus.METHOD_NOT_ALLOWED)
-        return json_answer({"error": "not_found"}, HTTPStatus.NOT_FOUND)
+            return json_response({"error": "method_not_allowed"}, HTTPStatus.METHOD_NOT_ALLOWED)
+        return json_response({"error": "not_found"}, HTTPStatus.NOT_FOUND)
 
 
 def _open_socket(path: Path) -> socket.socket:

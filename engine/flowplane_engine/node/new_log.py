@@ -1,4 +1,4 @@
-"""Gives a state that only a snapshot holds a log to go on with: after a restore, and after a salvage."""
+"""Creates a new log for a state that exists only as a snapshot, after a restore or a salvage."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 async def begin_log(folder: DataFolder, after: int, state: bytes, now: int) -> None:
-    """Make a log with one empty batch behind the snapshot of this state at `after`.
+    """Create a log with one empty batch that follows this state's snapshot at `after`.
 
     Raises:
         LogUnavailable, OSError: it could not be made.
@@ -26,5 +26,5 @@ async def begin_log(folder: DataFolder, after: int, state: bytes, now: int) -> N
     finally:
         await log.close()
     folder.last_position = log.last_position
-    # One file alone must not hold everything.
+    # The state must not depend on a single file.
     SnapshotFolder(folder.snapshots).save(log.last_position, state)

@@ -38,7 +38,7 @@ class Node:
     """Runs the partition of this node.
 
     Attributes:
-        problem: why no commands are taken, or None.
+        problem: why no commands are accepted, or None.
     """
 
     def __init__(self, folder: DataFolder, log: Log, capacity: Capacity) -> None:
@@ -58,7 +58,7 @@ class Node:
 
     @property
     def state(self) -> str:
-        """Say in a word what the node does."""
+        """The node's state, as one word."""
         if self._is_stopping:
             return "stopping"
         if self.partition.is_leading:
@@ -72,32 +72,32 @@ class Node:
 
     @property
     def snapshot_position(self) -> int:
-        """The record that the newest snapshot stands behind."""
+        """The position of the newest snapshot."""
         return self._snapshotting.position
 
     @property
     def log_bytes(self) -> int:
-        """What the log takes on the disk."""
+        """The size of the log on disk."""
         return self._log.bytes
 
     async def take_snapshot(self) -> int:
         """Take a snapshot now, and return its position.
 
         Raises:
-            Unavailable: commands are not taken.
+            Unavailable: commands are not accepted.
             SnapshotFailed: it was not written.
         """
         if self.state != "serving":
             raise Unavailable("The node takes no commands now.")
-        wanted = self._snapshotting.request()
-        # A snapshot begins with a batch, and not before the one under way has ended.
-        while not wanted.done():
+        requested = self._snapshotting.request()
+        # A snapshot starts with a batch, and only after the snapshot in progress has finished.
+        while not requested.done():
             self.partition.request_commit()
-            await asyncio.wait([wanted], timeout=_RETRY_SECONDS)
-        return wanted.result()
+            await asyncio.wait([requested], timeout=_RETRY_SECONDS)
+        return requested.result()
 
     async def export(self, snapshot_file: Path, log_file: Path) -> tuple[int, int]:
-        """Write a new snapshot and the records behind it into two files, and return the positions at which they end.
+        """Write a new snapshot and the records after it into two files, and return the positions at which they end.
 
         Raises:
             Unavailable, SnapshotFailed, LogUnavailable, LogDamaged: they are not complete.
@@ -111,7 +111,7 @@ class Node:
                 file.write(frames.wrap(position, record))
         return snapshot_position, position
 
-    # Its life ---------------------------------------------------------------------------------------------------------
+    # Lifecycle --------------------------------------------------------------------------------------------------------
 
     async def run(self) -> None:
         """Lead the partition until `stop`.
@@ -138,7 +138,7 @@ class Node:
             await self._log.close()
 
     async def _lead_once(self, failed_item: int) -> int:
-        """Read the log, and lead until memory may differ from it. Return what failed then, 0 for nothing."""
+        """Replay the log and lead until memory may differ from it. Return the failed item's key, or 0."""
         try:
             engine = await self._load()
             self.problem = None
@@ -162,17 +162,17 @@ class Node:
         return 0
 
     def stop(self) -> None:
-        """Write what is open, and let `run` return."""
+        """Write the open batch and let `run` return."""
         self._is_stopping = True
         self.partition.stop()
 
     async def _load(self) -> Engine:
-        """Return an engine that equals the log."""
-        # The former one is not needed any more, and both together would take twice the memory.
+        """Return an engine rebuilt from the log."""
+        # Drop the previous engine first, or the two would take twice the memory.
         self.partition.engine = Engine()
         gc.unfreeze()
         gc.collect()
-        # Nothing of what is read becomes garbage, and to look for some would take longer than to read it.
+        # Replay creates no garbage, and collecting would take longer than the replay itself.
         gc.disable()
         try:
             return await self._read()
@@ -185,7 +185,7 @@ class Node:
         await self._log.open()
         replay = Replay(self._snapshots.load_newest())
         await replay.read(self._log)
-        self._log.confirm_whole()
+        self._log.confirm_intact()
         self._snapshots.set_damaged_aside()
         self._snapshotting.restart_count(replay.read_bytes)
         self.clock.continue_from(replay.engine.state.now)
@@ -200,7 +200,7 @@ class Node:
         try:
             for record in records:
                 await self._log.append(record)
-                self._snapshotting.note_written(len(record))
+                self._snapshotting.record_written(len(record))
         except LogDamaged:
             # Memory is the only place that still has everything. It is ahead of the log, and so is this position.
             if self.partition.is_leading:

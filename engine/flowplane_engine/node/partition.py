@@ -1,8 +1,8 @@
-"""One partition on this node: runs commands, and answers once their events are on disk.
+"""One partition on this node: runs commands, and responds once their events are on disk.
 
-A command runs at once, in memory. Its events join the open batch. One loop writes the open batch to the log, and opens
-the next one meanwhile: only one append is on its way at a time, since the log accepts a record only behind the last one
-that this node knows. Callers and workers hear of a result when the batch that holds it is on disk.
+A command runs immediately, in memory, and its events join the open batch. One loop writes that batch to the log while
+the next one fills. Only one append is in flight, because each is conditional on the last known position. Callers and
+workers receive a result when its batch is on disk.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ GROWING_COMMANDS = frozenset({"deploy", "create_instance", "publish_message", "b
 
 
 class Clock(Protocol):
-    """The time that the engine goes by."""
+    """The engine's time source."""
 
     def read_ms(self) -> int:
         """Return the milliseconds since 1970."""
@@ -49,12 +49,12 @@ class Room(Protocol):
 
     @property
     def shortage(self) -> Shortage | None:
-        """Tell what the node lacks."""
+        """The current shortage, if any."""
 
 
 @dataclass(slots=True)
 class Batch:
-    """Events that are written together, and all who wait for that."""
+    """Events that are written together, and the callers that wait for them."""
 
     events: list[Event] = field(default_factory=list)
     callers: list[asyncio.Future[None]] = field(default_factory=list)
@@ -65,7 +65,7 @@ class Batch:
 
 @dataclass(slots=True)
 class Counts:
-    """What this node has done since it started, for metrics."""
+    """Counters since the node started, for metrics."""
 
     commands: int = 0
     rejections: int = 0
@@ -77,7 +77,7 @@ class Counts:
 
 
 class MemoryInvalid(Exception):
-    """A command failed half way, so memory no longer equals what the log says. It is to be read from the log again.
+    """A command failed partway, so the in-memory state differs from the log and must be rebuilt.
 
     Attributes:
         complete_events: how many events of the open batch were there before that command.
@@ -115,7 +115,7 @@ class Partition:
 
     @property
     def is_leading(self) -> bool:
-        """Tell whether commands are taken."""
+        """Return whether commands are accepted."""
         return self._is_leading and self._failure is None
 
     async def submit(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
@@ -137,7 +137,7 @@ class Partition:
         return result
 
     def begin(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
-        """Run a command as `submit` does, but return at once: for a caller who goes on with `wait_for_end`."""
+        """Run a command like `submit`, but return immediately. The caller continues with `wait_for_end`."""
         size = sum(len(value) for value in (*args, *kwargs.values()) if type(value) is bytes)
         self._admit(command, size)
         result = self.execute(command, *args, **kwargs)
@@ -149,7 +149,7 @@ class Partition:
         """Wait until a process instance has ended, and that is on disk. Limit the time with `asyncio.timeout`.
 
         Raises:
-            Unavailable: this node no longer leads. The instance goes on.
+            Unavailable: this node no longer leads. The instance continues.
         """
         self.check_leading()
         future: asyncio.Future[FinishedInstance] = asyncio.get_running_loop().create_future()
@@ -164,7 +164,7 @@ class Partition:
                     self._ends.pop(instance_key, None)
 
     def check_leading(self) -> None:
-        """Raise `Unavailable` when commands are not taken."""
+        """Raise `Unavailable` when commands are not accepted."""
         if self._failure is not None:
             raise Unavailable("The node reads its log again after an unexpected failure. Try again soon.")
         if not self._is_leading:
@@ -175,10 +175,10 @@ class Partition:
         shortage = self._room.shortage
         if shortage is not None and (is_growing or shortage is Shortage.DISK_FULL):
             self.counts.refusals += 1
-            raise Overloaded(shortage.sentence)
+            raise Overloaded(shortage.message)
 
     def execute(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
-        """Run a command now, and leave its events in the open batch: await `submit` where somebody hears of the result.
+        """Run a command now and leave its events in the open batch. Use `submit` if a client receives the result.
 
         Raises:
             CommandRejected, Unavailable, CommandFailed: as `submit`.
@@ -219,7 +219,7 @@ class Partition:
         """Take commands for an engine that equals the log, until `stop`. `failed_item` is set aside first.
 
         `write` gets every batch, also one without events. When it is called, the engine equals the log with this batch,
-        unless `is_leading` tells that a command has failed half way.
+        unless `is_leading` shows that a command has failed partway.
 
         Raises:
             MemoryInvalid: the engine is to be read from the log again.
@@ -257,12 +257,12 @@ class Partition:
             self._stop_leading(batch)
 
     def stop(self) -> None:
-        """Write what is open, take no further commands, and let `lead` return."""
+        """Write the open batch, stop accepting commands, and let `lead` return."""
         self._is_stopping = True
         self._unavailable_reason = "The node is stopping. Another call will reach its successor."
         self._wake.set()
 
-    # Inside -----------------------------------------------------------------------------------------------------------
+    # Internals --------------------------------------------------------------------------------------------------------
 
     def _admit(self, command: Callable[..., Any], size: int) -> None:
         """Refuse a command that there is no room for."""
@@ -284,12 +284,12 @@ class Partition:
     def _close_batch(self) -> Batch:
         """Hand out jobs, and begin a new open batch."""
         if self._failure is None and self._room.shortage is not Shortage.DISK_FULL:
-            # The failure is noted, and what was complete before it is still written.
+            # The failure is recorded, and what was complete before it is still written.
             with suppress(CommandFailed):
                 self.jobs.hand_out()
         events, finished = self.engine.take_events(), self.engine.take_finished()
         if self._failure is not None:
-            # Who waits for an instance to end is told to ask again: some of these ends did not happen.
+            # Some of these instances did not really finish, so their waiting callers get an error instead.
             events, finished = events[: self._failure.complete_events], []
         batch = Batch(events, self._callers, self.jobs.take_handouts(), finished, self.engine.state.now)
         self._callers = []
@@ -297,7 +297,7 @@ class Partition:
         return batch
 
     def _answer(self, batch: Batch) -> None:
-        """Let callers and workers have their results: the batch is on disk."""
+        """Deliver results to callers and workers once the batch is on disk."""
         self.counts.batches += bool(batch.events)
         self.counts.events += len(batch.events)
         for caller in batch.callers:
@@ -310,11 +310,11 @@ class Partition:
                     waiting.set_result(instance)
 
     def _process_due(self) -> None:
-        """Do what is to be done by itself at this time."""
+        """Process the items that are due now."""
         self._timer = None
         shortage = self._room.shortage
         if self.is_leading and len(self.engine.events) < MAX_OPEN_EVENTS and shortage is not Shortage.DISK_FULL:
-            # The failure is noted, and its item is set aside once memory is read again.
+            # The failure is recorded, and its item is set aside once memory is read again.
             with suppress(CommandFailed):
                 self.execute(self.engine.process_due, holds_tokens=shortage is Shortage.MEMORY_FULL)
         self._wake.set()
@@ -323,11 +323,11 @@ class Partition:
         """Wake up when the next thing is due, or to see whether a shortage is over."""
         due = self.engine.next_due()
         if (shortage := self._room.shortage) is not None:
-            # The same moment for a whole pause, or steady traffic would put it off for ever.
+            # Round to a fixed time, or steady traffic would postpone the timer forever.
             soon = (self._clock.read_ms() // SHORTAGE_PAUSE_MS + 1) * SHORTAGE_PAUSE_MS
             is_held = shortage in {Shortage.DISK_FULL, Shortage.MEMORY_FULL}
             due = soon if is_held or due is None else min(due, soon)
-        # After a leap of the clock the same item is due sooner than the timer was set for.
+        # After a clock jump the same item is due sooner than the timer was set for.
         if self._timer is not None and due == self._timer_due > self.engine.state.now:
             return
         if self._timer is not None:
@@ -339,7 +339,7 @@ class Partition:
             self._timer = asyncio.get_running_loop().call_later(delay, self._process_due)
 
     def _stop_leading(self, batch: Batch) -> None:
-        """Tell all who wait that this node can no longer answer them."""
+        """Fail all waiting callers and workers, because this node no longer leads."""
         self._is_leading = self._is_writing = False
         if self._timer is not None:
             self._timer.cancel()

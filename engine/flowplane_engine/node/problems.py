@@ -1,4 +1,4 @@
-"""Why a node does not start, or takes no commands: codes for programs, each with its sentence for people."""
+"""Error codes and messages for a node that cannot start or accept commands."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Problem(Enum):
 
 
 class CannotRun(Exception):
-    """The node has to end. Its data is as it was."""
+    """The node must exit. Its data is unchanged."""
 
     def __init__(self, problem: Problem, message: str) -> None:
         super().__init__(message)

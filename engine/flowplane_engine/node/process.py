@@ -1,4 +1,4 @@
-"""The process of a node: its servers for clients and for the control plane, and its end."""
+"""The node process: its client and management servers, and its shutdown."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ async def serve(settings: Settings, folder: DataFolder, log_server: LogServer) -
 
 
 async def _wait_for_end(running: asyncio.Task[None]) -> None:
-    """Return when the process is told to stop, or the node has ended by itself."""
+    """Wait for a stop signal or for the node to exit."""
     stopped = asyncio.Event()
     running.add_done_callback(lambda _: stopped.set())
     for number in (signal.SIGTERM, signal.SIGINT):
@@ -78,7 +78,7 @@ async def _wait_for_end(running: asyncio.Task[None]) -> None:
 
 
 def _read_certificate(settings: Settings) -> CertificateFiles | None:
-    """Return what clients are shown; None when they connect without TLS."""
+    """Return the server certificate, or None without TLS."""
     if settings.tls_certificate is None or settings.tls_key is None:
         return None
     try:
@@ -88,10 +88,10 @@ def _read_certificate(settings: Settings) -> CertificateFiles | None:
 
 
 def _make_token_check(settings: Settings) -> Callable[[str], None] | None:
-    """Return what checks access tokens; None when everybody may call."""
+    """Return the access token check, or None if authentication is off."""
     if settings.token_keys is None:
         return None
-    # Takes memory that an open node need not pay.
+    # Import lazily to save memory on nodes without authentication.
     from flowplane_engine.gateway.access import TokenVerifier  # noqa: PLC0415
     from flowplane_engine.gateway.token_keys import InvalidKeyFile  # noqa: PLC0415
 

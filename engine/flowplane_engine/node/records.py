@@ -28,7 +28,7 @@ class StoredBatch(msgspec.Struct, array_like=True, gc=False):
 
 
 class _Part(msgspec.Struct, array_like=True, gc=False):
-    """One record. `writer` and `batch` make it unlike every other, so that a writer knows its own again."""
+    """One record. `writer` and `batch` make it unique, so that a writer can recognize its own records."""
 
     writer: int
     batch: int
@@ -47,7 +47,7 @@ _decode_batch = msgspec.msgpack.Decoder(StoredBatch).decode
 
 
 class RecordWriter:
-    """Makes records of batches."""
+    """Splits batches into records."""
 
     def __init__(self, writer: int) -> None:
         """Mark the records with a number that no other writer has."""
@@ -66,7 +66,7 @@ class RecordWriter:
 
 
 class RecordReader:
-    """Puts the parts of batches together again."""
+    """Reassembles batches from records."""
 
     def __init__(self) -> None:
         self._expected = (0, 0, 0)

@@ -1,4 +1,4 @@
-"""Makes the engine's state again: from a snapshot, and the records that follow it."""
+"""Rebuilds the engine's state from a snapshot and the records that follow it."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class RecordNotApplied(LogDamaged):
-    """A record is whole, but its events do not fit the state. Some of them may have been applied."""
+    """A record is intact, but its events do not fit the state. Some of them may have been applied."""
 
 
 class Replay:
@@ -27,7 +27,7 @@ class Replay:
     """
 
     def __init__(self, snapshot: Snapshot | None) -> None:
-        """Begin with a snapshot, or with nothing."""
+        """Start with a snapshot, or with nothing."""
         self.engine = Engine() if snapshot is None else Engine.restore(snapshot.state)
         self.position = 0 if snapshot is None else snapshot.position
         self.read_bytes = 0

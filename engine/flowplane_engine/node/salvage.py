@@ -1,6 +1,7 @@
-"""`--salvage`: makes a folder with a damaged log usable again, with all that stands before the damage.
+"""`--salvage`: makes a damaged log usable again, keeping everything before the damage.
 
-A node never does this by itself: what stands behind the damage was acknowledged, and only a person may give it up.
+A node never does this automatically. The records after the damage were acknowledged, so only an operator may discard
+them.
 """
 
 from __future__ import annotations
@@ -30,13 +31,13 @@ UNKNOWN_RECORDS: Final = 4096
 
 
 async def salvage(folder: DataFolder) -> str:
-    """Keep what can be read as a snapshot, begin a new log behind it, and return a report. May run twice.
+    """Save the readable state as a snapshot, start a new log after it, and return a report. Safe to repeat.
 
     Raises:
         CannotRun: it could not be done. The damaged files are still there.
     """
     try:
-        # The node could not use files that another user makes, root included.
+        # The node could not use files that another user creates, root included.
         if (folder.path / "format").stat().st_uid != os.geteuid():
             raise CannotRun(Problem.FOLDER_NOT_WRITABLE, f"Run this as the user who owns {folder.path}.")
         folder.lock()
@@ -50,7 +51,7 @@ async def salvage(folder: DataFolder) -> str:
 async def _salvage(folder: DataFolder) -> str:
     snapshots = SnapshotFolder(folder.snapshots)
     replay = Replay(snapshots.load_newest())
-    if await _is_whole(folder, replay):
+    if await _is_intact(folder, replay):
         return "The data is not damaged. Nothing was changed."
     records = find_records(folder.log)
     while replay.position + 1 in records:
@@ -71,8 +72,8 @@ async def _salvage(folder: DataFolder) -> str:
     )
 
 
-async def _is_whole(folder: DataFolder, replay: Replay) -> bool:
-    """Read as far as a node would come, and leave the log's files as they are."""
+async def _is_intact(folder: DataFolder, replay: Replay) -> bool:
+    """Return whether a node could read the whole log, without changing its files."""
     log = Log(LogServer(folder.log), folder.last_position)
     try:
         await log.open()

@@ -34,7 +34,7 @@ class Address:
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What a node is told at its start. Without an `origin` it works on whatever data it finds."""
+    """A node's startup settings. Without an `origin`, the node uses whatever data it finds."""
 
     data: Path
     listen: Address
@@ -54,12 +54,12 @@ class Settings:
 
 class _Parser(argparse.ArgumentParser):
     def error(self, message: str) -> NoReturn:
-        """Say what is wrong in one sentence; `--help` has the rest."""
+        """Exit with a one-line error. `--help` has the details."""
         self.exit(Problem.INVALID_SETTING.exit_code, f"{self.prog}: {message}\n")
 
 
 def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[str, str] = os.environ) -> Settings:
-    """Return the settings; an option wins over its environment variable. End the process when one is wrong."""
+    """Return the settings, or exit if one is invalid. An option overrides its environment variable."""
     parser = _Parser(
         prog="flowplane-engine",
         description="Run a node of the engine. Each option with a value can also be set by an environment variable: "
@@ -68,97 +68,97 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
     )
 
     def add(name: str, metavar: str, text: str, **options: Any) -> None:
-        usual = options.pop("default", None)
-        value = environment.get(PREFIX + name.upper().replace("-", "_")) or usual
+        default = options.pop("default", None)
+        value = environment.get(PREFIX + name.upper().replace("-", "_")) or default
         parser.add_argument(f"--{name}", metavar=metavar, help=text, default=value, **options)
 
-    add("data", "FOLDER", "all that the node keeps; made when missing", type=Path)
+    add("data", "FOLDER", "the node's data folder; created if missing", type=Path)
     add("listen", "HOST:PORT", "where clients connect (%(default)s)", type=_parse_host, default="127.0.0.1:26500")
-    add("advertise", "HOST:PORT", "the address that clients are told, if it is another one", type=_parse_host)
+    add("advertise", "HOST:PORT", "the address reported to clients, if it differs", type=_parse_host)
     add("management", "ADDRESS", "unix:PATH or HOST:PORT (unix:FOLDER/management.sock)", type=_parse_address)
     add("tls-certificate", "FILE", "the certificate, with its chain; read again when it is replaced", type=Path)
     add("tls-key", "FILE", "the certificate's private key", type=Path)
     add("token-keys", "FILE", "public keys of access tokens; with it, clients need a token", type=Path)
-    add("audience", "TEXT", "whom access tokens must be for")
+    add("audience", "TEXT", "the required audience of access tokens")
     add(
         "disk-reserve",
         "MEGABYTES",
-        "with less free space than this, nothing new can begin (%(default)s)",
+        "with less free space than this, new work is rejected (%(default)s)",
         type=_parse_megabytes,
         default=str(DEFAULT_RESERVE_BYTES // MEGABYTE),
     )
-    add("memory-limit", "MEGABYTES", "near this, nothing new can begin (no limit)", type=_parse_megabytes)
+    add("memory-limit", "MEGABYTES", "near this, new work is rejected (no limit)", type=_parse_megabytes)
     keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY"
     add("backup-endpoint", "URL", f"the S3 store for backups; {keys}", type=_parse_endpoint)
     add("backup-bucket", "NAME", "the bucket in that store")
     add("backup-region", "NAME", "the store's region (%(default)s)", default="us-east-1")
     add("backup-addressing", "path|host", "where requests name the bucket (%(default)s)", default="path")
     add("backup-prefix", "PREFIX", "the folder of this node's backups in the bucket", type=_parse_prefix)
-    add("restore-from", "PREFIX/NUMBER", "the backup that the data of --data-epoch begins with", type=_parse_backup)
-    add("data-epoch", "NUMBER", "a higher one restores, an earlier one goes back; new data has 0", type=_parse_epoch)
-    add("require-data", "yes|no", "refuse an empty folder, as a lost volume leaves", type=_parse_yes, default="no")
+    add("restore-from", "PREFIX/NUMBER", "the backup that the --data-epoch timeline starts from", type=_parse_backup)
+    add("data-epoch", "NUMBER", "the timeline: higher restores, lower rolls back; new data is 0", type=_parse_timeline)
+    add("require-data", "yes|no", "fail on an empty folder, such as a lost volume", type=_parse_yes, default="no")
     parser.add_argument(
-        "--salvage", action="store_true", help="give up what stands behind the damage in a damaged log, and exit"
+        "--salvage", action="store_true", help="discard everything after the damage in a damaged log, and exit"
     )
     parser.add_argument("--version", action="version", version=__version__)
-    given = parser.parse_args(sys.argv[1:] if arguments is None else arguments)
-    if given.data is None:
+    args = parser.parse_args(sys.argv[1:] if arguments is None else arguments)
+    if args.data is None:
         parser.error(f"the folder for its data is missing: give --data or {PREFIX}DATA")
-    if (given.tls_certificate is None) != (given.tls_key is None):
+    if (args.tls_certificate is None) != (args.tls_key is None):
         parser.error("--tls-certificate and --tls-key belong together")
-    if (given.token_keys is None) != (not given.audience):
+    if (args.token_keys is None) != (not args.audience):
         parser.error("--token-keys and --audience belong together")
     return Settings(
-        data=given.data,
-        listen=given.listen,
-        advertise=given.advertise,
-        management=given.management or Address(socket=given.data / "management.sock"),
-        tls_certificate=given.tls_certificate,
-        tls_key=given.tls_key,
-        token_keys=given.token_keys,
-        audience=given.audience or "",
-        disk_reserve_bytes=given.disk_reserve,
-        memory_limit_bytes=given.memory_limit or 0,
-        store=_read_store(parser, given, environment),
-        origin=_read_origin(parser, given),
-        requires_data=given.require_data,
-        salvage=given.salvage,
+        data=args.data,
+        listen=args.listen,
+        advertise=args.advertise,
+        management=args.management or Address(socket=args.data / "management.sock"),
+        tls_certificate=args.tls_certificate,
+        tls_key=args.tls_key,
+        token_keys=args.token_keys,
+        audience=args.audience or "",
+        disk_reserve_bytes=args.disk_reserve,
+        memory_limit_bytes=args.memory_limit or 0,
+        store=_read_store(parser, args, environment),
+        origin=_read_origin(parser, args),
+        requires_data=args.require_data,
+        salvage=args.salvage,
     )
 
 
-def _read_store(parser: _Parser, given: argparse.Namespace, environment: Mapping[str, str]) -> StoreSettings | None:
-    if given.backup_endpoint is None and given.backup_bucket is None:
+def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[str, str]) -> StoreSettings | None:
+    if args.backup_endpoint is None and args.backup_bucket is None:
         return None
-    # The keys are no options, which a list of processes would show. One from a file often ends with a line break.
+    # The keys are not options, which the process list would show. A key read from a file often ends in a newline.
     access_key, secret_key = (
         environment.get(f"{PREFIX}BACKUP_{name}_KEY", "").strip() for name in ("ACCESS", "SECRET")
     )
     needed = {
-        "--backup-endpoint": given.backup_endpoint,
-        "--backup-bucket": given.backup_bucket,
-        "--backup-prefix": given.backup_prefix,
+        "--backup-endpoint": args.backup_endpoint,
+        "--backup-bucket": args.backup_bucket,
+        "--backup-prefix": args.backup_prefix,
         f"{PREFIX}BACKUP_ACCESS_KEY": access_key,
         f"{PREFIX}BACKUP_SECRET_KEY": secret_key,
     }
     if missing := [name for name, value in needed.items() if not value]:
         parser.error(f"backups also need {', '.join(missing)}")
-    if given.backup_addressing not in {"path", "host"}:
+    if args.backup_addressing not in {"path", "host"}:
         parser.error("--backup-addressing is path or host")
     return StoreSettings(
-        endpoint=given.backup_endpoint,
-        region=given.backup_region,
-        bucket=given.backup_bucket,
-        is_path_style=given.backup_addressing == "path",
-        prefix=given.backup_prefix,
+        endpoint=args.backup_endpoint,
+        region=args.backup_region,
+        bucket=args.backup_bucket,
+        is_path_style=args.backup_addressing == "path",
+        prefix=args.backup_prefix,
         access_key=access_key,
         secret_key=secret_key,
     )
 
 
-def _read_origin(parser: _Parser, given: argparse.Namespace) -> Origin | None:
-    if bool(given.data_epoch) != bool(given.restore_from):
+def _read_origin(parser: _Parser, args: argparse.Namespace) -> Origin | None:
+    if bool(args.data_epoch) != bool(args.restore_from):
         parser.error("--restore-from and a --data-epoch above 0 belong together")
-    return None if given.data_epoch is None else Origin(given.data_epoch, given.restore_from or "")
+    return None if args.data_epoch is None else Origin(args.data_epoch, args.restore_from or "")
 
 
 def _parse_endpoint(text: str) -> str:
@@ -187,7 +187,7 @@ def _parse_yes(text: str) -> bool:
     return text == "yes"
 
 
-def _parse_epoch(text: str) -> int:
+def _parse_timeline(text: str) -> int:
     if not text.isascii() or not text.isdigit():
         raise argparse.ArgumentTypeError(f"{text!r} is not a number")
     return int(text)

@@ -1,4 +1,4 @@
-"""Snapshots: the whole state as it was behind one record of the log, so that the log before it can go."""
+"""Snapshots: the whole state as of one log record, which allows truncating the log before it."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from flowplane_engine.node.problems import CannotRun, Problem
 
 logger = logging.getLogger(__name__)
 
-# The second one is for the day when the first turns out to be damaged.
+# The second snapshot is a fallback in case the first is damaged.
 KEPT: Final = 2
 
 # What the file is, its format and its position. The state follows, and then the SHA-256 of both. Later formats keep
@@ -35,7 +35,7 @@ class SnapshotDamaged(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """The state behind the record at `position`."""
+    """The state after the record at `position`."""
 
     position: int
     state: bytes
@@ -45,7 +45,7 @@ class SnapshotFolder:
     """The snapshots of one partition, a file each, named by their positions."""
 
     def __init__(self, path: Path) -> None:
-        """Use this folder; it is made with the first snapshot."""
+        """Use this folder; it is created with the first snapshot."""
         self._path = path
         self._damaged: list[int] = []
         for left in path.glob("*.new"):
@@ -58,7 +58,7 @@ class SnapshotFolder:
         return sorted((int(name) for name in names if name.isdecimal()), reverse=True)
 
     def load_newest(self) -> Snapshot | None:
-        """Return the newest snapshot that is whole, or None.
+        """Return the newest intact snapshot, or None.
 
         Raises:
             CannotRun: a later release wrote it.
@@ -80,10 +80,10 @@ class SnapshotFolder:
         self._damaged = []
 
     def write(self, position: int, state: bytes) -> None:
-        """Write a snapshot beside the others; it counts once `publish` has given it its name."""
+        """Write a snapshot file. It is not used until `publish` renames it."""
         self._path.mkdir(mode=0o700, exist_ok=True)
         if shutil.disk_usage(self._path).free < len(state) + FULL_BYTES:
-            # To try would take the space that the log needs.
+            # An attempt would use up the space that the log needs.
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         header = _HEADER.pack(_MAGIC, FORMAT, position)
         checksum = hashlib.sha256(header)
@@ -94,7 +94,7 @@ class SnapshotFolder:
             os.fsync(file.fileno())
 
     def publish(self, position: int) -> int:
-        """Make a written snapshot count, and delete those beyond two.
+        """Publish a written snapshot, and delete all but the newest two.
 
         Returns:
             The position up to which the log is not needed, even if this snapshot gets damaged.
@@ -106,16 +106,16 @@ class SnapshotFolder:
         return positions[KEPT - 1] if len(positions) >= KEPT else 0
 
     def save(self, position: int, state: bytes) -> None:
-        """Write a snapshot and make it count."""
+        """Write and publish a snapshot."""
         self.write(position, state)
         self.publish(position)
 
     def discard(self, position: int) -> None:
-        """Delete a written snapshot that must not count."""
+        """Delete an unpublished snapshot."""
         self._new_file(position).unlink(missing_ok=True)
 
     def link(self, position: int, target: Path) -> None:
-        """Give a snapshot a second name, under which it stays when newer ones replace it."""
+        """Hard-link a snapshot, so that it survives when newer ones replace it."""
         target.hardlink_to(self._file(position))
 
     def size(self, position: int) -> int:

@@ -1,4 +1,4 @@
-"""Decides when the next snapshot is due, has it written beside the node's work, and then cuts the log behind it."""
+"""Schedules snapshots, writes them in the background, and then truncates the log."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# As much log is read in about a second. With a larger state the interval grows, or the node would only write snapshots.
+# Replaying this much log takes about a second. The interval grows with the state, or snapshots would run constantly.
 LOG_BYTES_BETWEEN: Final = 8 * 1024 * 1024
 _RETRY_SECONDS: Final = 60.0
 _LOW_DISK_SECONDS: Final = 10.0
@@ -27,21 +27,21 @@ _POLL_SECONDS: Final = 0.05
 
 
 class SnapshotFailed(Exception):
-    """The snapshot was not written. The former ones are still there, and so is the log."""
+    """The snapshot was not written. The previous ones are still there, and so is the log."""
 
 
 class Snapshotting:
     """Takes the snapshots of one partition."""
 
     def __init__(self, snapshots: SnapshotFolder, log: Log, disk: DataDisk) -> None:
-        """Keep snapshots in this folder, and cut this log behind them. The disk learns what the next one may take."""
+        """Keep snapshots in this folder and truncate this log. Report the next snapshot's size to the disk."""
         self._snapshots = snapshots
         self._log = log
         self._disk = disk
         self._written_bytes = 0
         self._not_before = self._begun_at = 0.0
         self._running: asyncio.Task[None] | None = None
-        self._wanted: asyncio.Future[int] | None = None
+        self._requested: asyncio.Future[int] | None = None
 
     @property
     def position(self) -> int:
@@ -49,40 +49,40 @@ class Snapshotting:
         return max(self._snapshots.positions, default=0)
 
     def restart_count(self, log_bytes: int) -> None:
-        """Begin to count anew, with what stands in the log behind the newest snapshot."""
+        """Reset the count to the log bytes after the newest snapshot."""
         self._written_bytes = log_bytes
         position = self.position
         self._disk.snapshot_bytes = log_bytes + (self._snapshots.size(position) if position else 0)
 
-    def note_written(self, size: int) -> None:
-        """Count what was written to the log behind the newest snapshot."""
+    def record_written(self, size: int) -> None:
+        """Count bytes written to the log after the newest snapshot."""
         self._written_bytes += size
         # It can hold no more than the last one and what was written since.
         self._disk.snapshot_bytes += size
 
     def request(self) -> asyncio.Future[int]:
         """Have a snapshot taken with the next batch, and return its position, or raise `SnapshotFailed`."""
-        if self._wanted is None:
-            self._wanted = asyncio.get_running_loop().create_future()
-        return self._wanted
+        if self._requested is None:
+            self._requested = asyncio.get_running_loop().create_future()
+        return self._requested
 
     def take_if_due(self, engine: Engine, position: int, *, is_disk_low: bool) -> None:
-        """Begin a snapshot if it is time. The engine is as it will be behind the record at `position`."""
+        """Start a snapshot if one is due. The engine has the state as of the record at `position`."""
         if self._running is not None or not self._is_due(is_disk_low=is_disk_low):
             return
-        wanted, self._wanted = self._wanted, None
+        requested, self._requested = self._requested, None
         try:
             work = BackgroundWork(lambda: self._snapshots.write(position, engine.snapshot()))
         except OSError as error:
             self._note_failure(position, error)
-            if wanted is not None:
-                wanted.set_exception(SnapshotFailed())
+            if requested is not None:
+                requested.set_exception(SnapshotFailed())
             return
         self._written_bytes, self._begun_at = 0, time.monotonic()
-        self._running = asyncio.get_running_loop().create_task(self._finish(work, position, wanted))
+        self._running = asyncio.get_running_loop().create_task(self._finish(work, position, requested))
 
     async def take_last(self, engine: Engine) -> None:
-        """Take a snapshot now, unless the newest one says the same. Nobody is served meanwhile."""
+        """Take a snapshot now, unless the newest one is current. No clients are served meanwhile."""
         await self.cancel()
         position = self._log.last_position
         if position > self.position:
@@ -94,7 +94,7 @@ class Snapshotting:
                 self._note_failure(position, error)
 
     async def cancel(self) -> None:
-        """Give up a snapshot that is being written."""
+        """Cancel a snapshot in progress."""
         if self._running is not None:
             self._running.cancel()
             await asyncio.wait([self._running])
@@ -105,7 +105,7 @@ class Snapshotting:
         self._not_before = time.monotonic() + _RETRY_SECONDS
 
     def _is_due(self, *, is_disk_low: bool) -> bool:
-        if self._wanted is not None:
+        if self._requested is not None:
             return True
         now = time.monotonic()
         if now < self._not_before:
@@ -118,23 +118,23 @@ class Snapshotting:
         position = self.position
         return not position or self._written_bytes >= self._snapshots.size(position)
 
-    async def _finish(self, work: BackgroundWork, position: int, wanted: asyncio.Future[int] | None) -> None:
+    async def _finish(self, work: BackgroundWork, position: int, requested: asyncio.Future[int] | None) -> None:
         try:
-            # The batch that the snapshot includes is on its way to the log meanwhile.
+            # The batch that the snapshot includes is being written to the log meanwhile.
             while not work.has_ended or self._log.last_position < position:
                 await asyncio.sleep(_POLL_SECONDS)
             if not work.has_succeeded:
                 raise SnapshotFailed
             await self._publish(position)
-            if wanted is not None and not wanted.done():
-                wanted.set_result(position)
+            if requested is not None and not requested.done():
+                requested.set_result(position)
         except (OSError, SnapshotFailed, LogUnavailable, LogDamaged) as error:
             self._note_failure(position, error)
         finally:
             work.cancel()
             self._snapshots.discard(position)
-            if wanted is not None and not wanted.done():
-                wanted.set_exception(SnapshotFailed())
+            if requested is not None and not requested.done():
+                requested.set_exception(SnapshotFailed())
             self._running = None
 
     async def _publish(self, position: int) -> None:

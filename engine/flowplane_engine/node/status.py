@@ -1,4 +1,4 @@
-"""What the control plane is told of a node: its state, positions and counts."""
+"""The status that a node reports to the control plane: its state, positions and counts."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from flowplane_engine import __version__
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.folder import FORMAT
-from flowplane_engine.node.management import NOT_READY, Answer, json_answer
+from flowplane_engine.node.management import NOT_READY, HttpResponse, json_response
 from flowplane_engine.node.snapshotting import SnapshotFailed
 
 if TYPE_CHECKING:
@@ -18,37 +18,36 @@ if TYPE_CHECKING:
 
 
 class NodeStatus:
-    """Answers the management interface's requests."""
+    """The status routes of the management interface."""
 
     def __init__(self, node: Node, versions: DataVersions) -> None:
-        """Tell of this node."""
         self._node = node
         self._versions = versions
 
     @property
     def routes(self) -> Routes:
-        """What can be asked, by method and path."""
+        """The handlers, by method and path."""
         return {
-            ("GET", "/healthz"): self._tell_alive,
-            ("GET", "/readyz"): self._tell_ready,
-            ("GET", "/status"): self._tell_status,
-            ("GET", "/usage"): self._tell_usage,
-            ("GET", "/metrics"): self._tell_metrics,
+            ("GET", "/healthz"): self._get_alive,
+            ("GET", "/readyz"): self._get_ready,
+            ("GET", "/status"): self._get_status,
+            ("GET", "/usage"): self._get_usage,
+            ("GET", "/metrics"): self._get_metrics,
             ("POST", "/snapshot"): self._take_snapshot,
         }
 
-    async def _tell_alive(self, _: Query) -> Answer:
-        return json_answer({"alive": True})
+    async def _get_alive(self, _: Query) -> HttpResponse:
+        return json_response({"alive": True})
 
-    async def _tell_ready(self, _: Query) -> Answer:
+    async def _get_ready(self, _: Query) -> HttpResponse:
         is_ready = self._node.state == "serving"
-        return json_answer({"ready": is_ready}, HTTPStatus.OK if is_ready else HTTPStatus.SERVICE_UNAVAILABLE)
+        return json_response({"ready": is_ready}, HTTPStatus.OK if is_ready else HTTPStatus.SERVICE_UNAVAILABLE)
 
-    async def _tell_status(self, _: Query) -> Answer:
-        return json_answer(self.describe())
+    async def _get_status(self, _: Query) -> HttpResponse:
+        return json_response(self.describe())
 
     def describe(self) -> dict[str, Any]:
-        """Return how the node is."""
+        """Return the node's status."""
         node = self._node
         return {
             "version": __version__,
@@ -68,27 +67,27 @@ class NodeStatus:
         problem, shortage = self._node.problem, self._node.capacity.shortage
         return problem.code if problem else shortage or ""
 
-    async def _tell_usage(self, _: Query) -> Answer:
+    async def _get_usage(self, _: Query) -> HttpResponse:
         partition = self._node.partition
         try:
             partition.check_leading()
             counts = sorted(partition.engine.state.started_by_hour.items())
-            # A count that was told is billed, so no kill may take it back.
+            # Reported counts are billed, so they must survive a crash.
             await partition.wait_for_disk()
         except Unavailable:
             return NOT_READY
-        return json_answer({"instances_started": counts})
+        return json_response({"instances_started": counts})
 
-    async def _tell_metrics(self, _: Query) -> Answer:
+    async def _get_metrics(self, _: Query) -> HttpResponse:
         # Only nodes that are scraped pay for the library.
         from flowplane_engine.node.metrics import CONTENT_TYPE, render  # noqa: PLC0415
 
-        return Answer(HTTPStatus.OK, render(self._node, self.describe()), CONTENT_TYPE)
+        return HttpResponse(HTTPStatus.OK, render(self._node, self.describe()), CONTENT_TYPE)
 
-    async def _take_snapshot(self, _: Query) -> Answer:
+    async def _take_snapshot(self, _: Query) -> HttpResponse:
         try:
-            return json_answer({"position": await self._node.take_snapshot()})
+            return json_response({"position": await self._node.take_snapshot()})
         except Unavailable:
             return NOT_READY
         except SnapshotFailed:
-            return json_answer({"error": "snapshot_failed"}, HTTPStatus.INTERNAL_SERVER_ERROR)
+            return json_response({"error": "snapshot_failed"}, HTTPStatus.INTERNAL_SERVER_ERROR)

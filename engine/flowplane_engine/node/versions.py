@@ -1,7 +1,7 @@
-"""The versions of a node's data: the present one, and those that are kept for going back.
+"""The versions of a node's data: the current one, and previous ones that are kept for rollback.
 
-The present one lies at the top of the data folder. A restore or an upgrade leaves the one from before in `previous/`,
-and only `delete_previous` ever deletes one. A switch writes its moves down first, so a kill cannot leave half of it.
+The current version is at the top of the data folder. A restore or upgrade leaves the old version in `previous/`, and
+only `delete_previous` deletes it. A switch journals its moves first, so a crash cannot leave it half done.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import json
 import re
 import shutil
 import tempfile
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -28,15 +28,15 @@ _FIRST_RELEASE: Final = "1.0.0"
 
 @dataclass(frozen=True, slots=True)
 class Origin:
-    """Which data this is.
+    """The identity of a data version.
 
     Attributes:
-        epoch: 0 for what the node has made itself. Each restore has a higher one, which its operator chooses.
-        backup: the name of the backup that it began with, "" at epoch 0.
-        release: the one that opened it last.
+        timeline: 0 for the node's original data. Each restore has a higher one, which the operator chooses.
+        backup: the name of the backup that the timeline started from; "" for timeline 0.
+        release: the release that last opened the data.
     """
 
-    epoch: int = 0
+    timeline: int = 0
     backup: str = ""
     release: str = __version__
 
@@ -45,31 +45,35 @@ class Origin:
         """Return the origin of the version in a folder.
 
         Raises:
-            CannotRun: its note is damaged.
+            CannotRun: its origin file is damaged.
         """
         try:
-            note = json.loads((folder / _ORIGIN).read_bytes())
-            return cls(int(note["epoch"]), str(note["backup"]), str(note["release"]))
+            stored = json.loads((folder / _ORIGIN).read_bytes())
+            return cls(int(stored["epoch"]), str(stored["backup"]), str(stored["release"]))
         except FileNotFoundError:
             return cls(release=_FIRST_RELEASE)
         except (ValueError, LookupError, TypeError):
             raise CannotRun(
                 Problem.DATA_DAMAGED,
-                f"{folder / _ORIGIN} is damaged. Write it anew, with the --data-epoch and --restore-from that this "
-                f"data last ran with: {json.dumps(asdict(cls()))}.",
+                f"{folder / _ORIGIN} is damaged. Recreate it with the --data-epoch and --restore-from that this "
+                f"data last ran with: {cls().to_json()}.",
             ) from None
 
+    def to_json(self) -> str:
+        """Return the content of `origin.json`, where the timeline is stored as `epoch`."""
+        return json.dumps({"epoch": self.timeline, "backup": self.backup, "release": self.release})
+
     def write(self, folder: Path) -> None:
-        """Note it in a version's folder."""
-        write_durably(folder / _ORIGIN, json.dumps(asdict(self)).encode())
+        """Write the origin file into a version's folder."""
+        write_durably(folder / _ORIGIN, self.to_json().encode())
 
     def is_same_data(self, other: Origin) -> bool:
         """Compare without the release."""
-        return (self.epoch, self.backup) == (other.epoch, other.backup)
+        return (self.timeline, self.backup) == (other.timeline, other.backup)
 
     @property
     def is_of_later_release(self) -> bool:
-        """Tell whether a release after this one opened it last."""
+        """Return whether a release after this one opened it last."""
         return _rank(self.release) > _rank(__version__)
 
 
@@ -78,14 +82,13 @@ def _rank(release: str) -> list[int]:
 
 
 class DataVersions:
-    """For whoever holds the folder's lock.
+    """Manages the data versions in a folder. The caller must hold the folder's lock.
 
     Attributes:
         fetched: where a backup waits for the start that restores it.
     """
 
     def __init__(self, path: Path) -> None:
-        """Look after this data folder."""
         self.fetched = path / "fetched"
         self._path = path
         self._previous = path / "previous"
@@ -93,40 +96,40 @@ class DataVersions:
         self._moves = path / "moves.json"
 
     @property
-    def present(self) -> Origin:
-        """The origin of what the node works on."""
+    def current(self) -> Origin:
+        """The origin of the current data."""
         return Origin.read(self._path)
 
     @property
     def is_empty(self) -> bool:
-        """Tell whether no node has worked here yet."""
+        """Return whether no node has worked here yet."""
         return not any((self._path / name).exists() for name in _ENTRIES)
 
     @property
     def was_opened(self) -> bool:
-        """Tell whether a start has left its notes. A node whose files are deleted under it remakes only folders."""
+        """Whether a node has started here. Checks files, because a running node recreates deleted folders."""
         return any((self._path / name).is_file() for name in _ENTRIES)
 
     @property
     def keeps_previous(self) -> bool:
-        """Tell whether `delete_previous` has anything to delete."""
+        """Return whether `delete_previous` has anything to delete."""
         return self._previous.exists() or self.fetched.exists()
 
-    def has(self, wanted: Origin) -> bool:
-        """Tell whether this is the present data, or a previous one."""
-        return self.present.is_same_data(wanted) or bool(self.find_previous(wanted))
+    def has(self, requested: Origin) -> bool:
+        """Return whether this is the current data, or a previous one."""
+        return self.current.is_same_data(requested) or bool(self.find_previous(requested))
 
-    def is_past(self, wanted: Origin) -> bool:
-        """Tell whether this data, if it is not here, is gone: to fetch it again would undo work that nobody gave up."""
-        return wanted.epoch <= self.present.epoch
+    def is_past(self, requested: Origin) -> bool:
+        """Return whether this timeline is not ahead of the current one, so restoring it again would lose work."""
+        return requested.timeline <= self.current.timeline
 
-    def find_previous(self, wanted: Origin) -> list[Path]:
+    def find_previous(self, requested: Origin) -> list[Path]:
         """Return the folders in which this data is kept, the newest first."""
         folders = (self._previous / str(number) for number in sorted(self._numbers(), reverse=True))
-        return [folder for folder in folders if Origin.read(folder).is_same_data(wanted)]
+        return [folder for folder in folders if Origin.read(folder).is_same_data(requested)]
 
     def recover(self) -> None:
-        """Finish a switch that was cut off, and delete what was half made."""
+        """Finish an interrupted switch and delete incomplete files."""
         if self._moves.exists():
             self._move(json.loads(self._moves.read_bytes()))
         shutil.rmtree(self._scratch, ignore_errors=True)
@@ -137,10 +140,10 @@ class DataVersions:
         return Path(tempfile.mkdtemp(dir=self._scratch))
 
     def keep_copy(self, spare_bytes: int) -> None:
-        """Copy the present data into a previous version.
+        """Copy the current data into a previous version.
 
         Raises:
-            CannotRun: the node would be short of space afterwards, and never well enough to delete the copy.
+            CannotRun: the node would be short of space afterwards, and never healthy enough to delete the copy.
         """
         entries = [path for name in _ENTRIES if (path := self._path / name).exists()]
         originals = sorted(path for entry in entries for path in (entry, *entry.rglob("*")))
@@ -160,24 +163,24 @@ class DataVersions:
         rename_durably(copy, self._next_previous())
 
     def switch_to(self, folder: Path) -> None:
-        """Make the version in this folder the present one, and the present one a previous one."""
+        """Make the version in this folder the current one, and the current one a previous one."""
         sync_tree(folder)
         sync(folder.parent)
-        away = [] if self.is_empty else [(".", str(self._next_previous().relative_to(self._path)))]
-        self._move([*away, (f"{folder.parent.name}/{folder.name}", ".")])
+        move_current = [] if self.is_empty else [(".", str(self._next_previous().relative_to(self._path)))]
+        self._move([*move_current, (f"{folder.parent.name}/{folder.name}", ".")])
 
     def delete_previous(self) -> None:
-        """Give up every way back."""
+        """Delete all rollback data."""
         self.delete(self._previous)
         self.delete(self.fetched)
 
     def delete(self, folder: Path) -> None:
-        """Delete one of these folders, whole or not at all."""
+        """Delete one of these folders atomically."""
         if folder.exists():
-            doomed = self.make_scratch_folder()
-            folder.replace(doomed)
+            trash = self.make_scratch_folder()
+            folder.replace(trash)
             sync(folder.parent)
-            shutil.rmtree(doomed, ignore_errors=True)
+            shutil.rmtree(trash, ignore_errors=True)
 
     def _numbers(self) -> list[int]:
         return [int(folder.name) for folder in self._previous.glob("*") if folder.name.isdecimal()]
@@ -187,7 +190,7 @@ class DataVersions:
         return self._previous / str(max(self._numbers(), default=0) + 1)
 
     def _move(self, moves: list[tuple[str, str]]) -> None:
-        """Move versions from folder to folder. Each move may run twice, until the next one is written down."""
+        """Move versions between folders. Each move is safe to repeat until the next one is journaled."""
         for index, names in enumerate(moves):
             write_durably(self._moves, json.dumps(moves[index:]).encode())
             source, target = (self._path / name for name in names)

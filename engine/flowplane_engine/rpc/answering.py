@@ -1,4 +1,4 @@
-"""Runs the handler of a call and sends what it answers."""
+"""Runs the handler of a call and sends its response."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ _LOGGED_PLACES: Final = 5
 
 
 async def answer_call(call: Call, sender: Sender, limit_bytes: int) -> None:
-    """Answer a call whose request is whole, with its status at the end, or stop when something else ends the call.
+    """Respond to a complete request and send the status. Stop early if something else ends the call.
 
     Raises:
-        RpcError: the request is no good, or the handler says so.
+        RpcError: the request is invalid, or the handler raised it.
     """
     method = call.method
     if method is None:
@@ -50,13 +50,13 @@ async def _send_responses(call: Call, sender: Sender, responses: Any) -> None:
                 return
             await sender.send_message(call, response.SerializeToString())
     finally:
-        # A generator that waits at a `yield` would else clean up only when the garbage collector finds it.
+        # A generator that waits at a `yield` would otherwise clean up only when the garbage collector finds it.
         if hasattr(responses, "aclose"):
             await responses.aclose()
 
 
 async def _answer_http(call: Call, sender: Sender) -> None:
-    """Tell a browser, or whoever else asks in plain HTTP, what this address is for."""
+    """Explain to a browser or another plain HTTP client what this address is for."""
     sender.send_headers(call, encode_http_response(call.head.http_status, len(_HTTP_ANSWER)))
     if call.head.wants_body:
         await sender.send_data(call, _HTTP_ANSWER)
@@ -67,7 +67,7 @@ def explain_error(error: Exception, path: str) -> tuple[RpcStatus, str]:
     """Find the status and the message that a client gets for an exception.
 
     What an unexpected exception says may be a customer's data: neither the client nor the log gets it, but the log
-    tells its type and where it came from.
+    shows its type and where it came from.
     """
     if isinstance(error, RpcError):
         return error.status, error.message

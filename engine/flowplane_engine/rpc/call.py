@@ -9,7 +9,7 @@ from flowplane_engine.rpc.method import Method
 
 
 class Call:
-    """What is known of a call in progress."""
+    """The state of a call in progress."""
 
     __slots__ = (
         "awaited_since",
@@ -32,20 +32,20 @@ class Call:
     def __init__(self, stream_id: int, head: RequestHead, method: Method | None, send_window: int) -> None:
         self.stream_id = stream_id
         self.head = head
-        # None for a request that is no gRPC call.
+        # None for a request that is not a gRPC call.
         self.method = method
         self.task: asyncio.Task[None] | None = None
         self.deadline: asyncio.TimerHandle | None = None
         self.has_ended = False
 
-        # The request, whether the client has ended it, and since when we know that it has not.
+        # The request, whether it is complete, and since when it is known to be incomplete.
         self.body: bytes | bytearray = b""
         self.received_bytes = 0
         self.reserved_bytes = 0
         self.has_request = False
         self.awaited_since: float | None = None
 
-        # The response: what the client can take now, what waits for it to take more, and who waits for that.
+        # The response: the flow control window, the data that waits for it, and the waiter.
         self.send_window = send_window
         self.has_response_headers = False
         self.unsent: memoryview | None = None
@@ -53,7 +53,7 @@ class Call:
 
     @property
     def is_cut_off(self) -> bool:
-        """Whether the client has one part of a message, but not the other."""
+        """Whether the client has received only part of a message."""
         return self.unsent is not None and len(self.unsent) < memoryview(self.unsent.obj).nbytes
 
     def add_data(self, data: bytes) -> None:

@@ -18,12 +18,12 @@ from flowplane_engine.rpc.method import Method
 from flowplane_engine.rpc.sender import Sender
 from flowplane_engine.rpc.status import RpcError, RpcStatus
 
-# How many ended streams are remembered, to tell frames that were under way from broken ones.
+# How many closed streams are remembered, to distinguish late frames from invalid ones.
 _REMEMBERED_STREAMS: Final = 1_000
 
 
 class Calls:
-    """Opens the calls of one connection, has them answered, and ends them."""
+    """Opens, dispatches and closes the calls of one connection."""
 
     def __init__(
         self,
@@ -57,7 +57,7 @@ class Calls:
         """Whether a handler runs, if only to clean up after its call."""
         return bool(self._tasks)
 
-    # What the client sends
+    # Frames from the client
 
     def receive_headers(self, stream_id: int, block: bytes, ends_request: bool) -> None:
         """Open a call, or end its request with trailers."""
@@ -72,7 +72,7 @@ class Calls:
         except MalformedHeadersError:
             raise StreamFault(stream_id, ErrorCode.PROTOCOL_ERROR) from None
         most = self._limits.streams_per_connection
-        # Handlers whose calls were broken off count as well: a client could open and reset calls for ever.
+        # Handlers whose calls were cancelled count as well: a client could open and reset calls forever.
         if self.is_closed or len(self._open) >= most or len(self._tasks) >= 2 * most:
             self._remember_end(stream_id, ends_request)
             self._sender.write(frames.encode_reset(stream_id, ErrorCode.REFUSED_STREAM))
@@ -84,14 +84,14 @@ class Calls:
         if is_call:
             try:
                 self._admit(call, timeout_seconds)
-            except Exception as error:  # noqa: BLE001 - whatever it is, the client gets an answer
+            except Exception as error:  # noqa: BLE001 - the client always gets a response
                 self._end(call, *explain_error(error, head.path))
                 return
         if ends_request:
             self._start(call)
 
     def receive_data(self, stream_id: int, data: bytes, padding_bytes: int, ends_request: bool) -> None:
-        """Take a part of a request."""
+        """Receive part of a request."""
         call = self._open.get(stream_id)
         if call is None:
             self._receive_late_data(stream_id, ends_request)
@@ -116,7 +116,7 @@ class Calls:
             self._hold(call, len(data))
 
     def receive_reset(self, stream_id: int) -> bool:
-        """Break a call off that the client does not want any more; tell whether there was one."""
+        """Cancel a call that the client reset. Return whether it existed."""
         if stream_id > self.last_stream_id:
             raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "A stream was reset before it began.")
         if (call := self._open.get(stream_id)) is not None:
@@ -151,7 +151,7 @@ class Calls:
     # Ending calls
 
     def reset(self, stream_id: int, code: ErrorCode) -> None:
-        """Break a stream off because the client broke a rule on it."""
+        """Reset a stream on which the client violated the protocol."""
         self._sender.write(frames.encode_reset(stream_id, code))
         if (call := self._open.get(stream_id)) is not None:
             self._drop(call)
@@ -159,7 +159,7 @@ class Calls:
             self._remember_end(stream_id, False)
 
     def end_slow_requests(self, now: float) -> None:
-        """End the calls whose requests do not arrive, counted from when this first comes across them."""
+        """Time out calls with incomplete requests, counting from when this method first sees them."""
         for call in [call for call in self._open.values() if not call.has_request]:
             if call.awaited_since is None:
                 call.awaited_since = now
@@ -167,13 +167,13 @@ class Calls:
                 self._end(call, RpcStatus.DEADLINE_EXCEEDED, "The request took too long to arrive.")
 
     def end_all(self, status: RpcStatus, message: str) -> None:
-        """Tell the client how all its calls end, and cancel their handlers."""
+        """Send a final status for all calls and cancel their handlers."""
         for call in list(self._open.values()):
             self._end(call, status, message)
             _cancel_handler(call)
 
     def drop_all(self) -> None:
-        """Forget all calls, whose client has left, and cancel their handlers."""
+        """Drop all calls of a disconnected client and cancel their handlers."""
         for call in list(self._open.values()):
             self._drop(call)
 
@@ -182,7 +182,7 @@ class Calls:
         if call.has_ended:
             return
         if call.is_cut_off:
-            # After a status, the client would wonder about the broken message instead of reading it.
+            # The client would report the truncated message instead of reading a status.
             self._sender.write(frames.encode_reset(call.stream_id, ErrorCode.CANCEL))
         else:
             self._sender.send_status(call, status, message)
@@ -229,7 +229,7 @@ class Calls:
             self._ended[stream_id] = True
 
     def _receive_late_data(self, stream_id: int, ends_request: bool) -> None:
-        """Ignore data that was under way when we ended its call; any other has no stream."""
+        """Ignore data that was in flight when its call ended. Any other data has no stream."""
         if stream_id > self.last_stream_id:
             raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "Data came before its stream began.")
         if self._ended.get(stream_id, True):
@@ -238,7 +238,7 @@ class Calls:
             self._ended[stream_id] = True
 
     def _admit(self, call: Call, timeout_seconds: float | None) -> None:
-        """Refuse a call that its headers already condemn, and begin to measure its time."""
+        """Reject a call based on its headers, or start its deadline timer."""
         if call.head.refusal is not None:
             raise RpcError(*call.head.refusal)
         if call.method is None:
@@ -268,7 +268,7 @@ class Calls:
     # Responses
 
     def _start(self, call: Call) -> None:
-        """Have a call answered whose request is whole."""
+        """Start the handler of a call whose request is complete."""
         call.task = self._loop.create_task(self._answer(call))
         self._tasks.add(call.task)
         call.task.add_done_callback(self._forget_handler)
@@ -277,10 +277,10 @@ class Calls:
         try:
             await answer_call(call, self._sender, self._limits.message_bytes)
         except asyncio.CancelledError:
-            # Mostly its end is the reason and this does nothing, but a handler may also be cancelled from within.
+            # Usually the call has already ended and this does nothing, but a handler can also be cancelled internally.
             self._end(call, RpcStatus.CANCELLED, "The server broke the call off.")
             raise
-        except Exception as error:  # noqa: BLE001 - whatever it is, the client gets an answer
+        except Exception as error:  # noqa: BLE001 - the client always gets a response
             self._end(call, *explain_error(error, call.head.path))
             return
         if not call.has_ended:

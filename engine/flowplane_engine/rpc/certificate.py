@@ -28,25 +28,25 @@ class CertificateFiles:
         """
         self._certificate = certificate
         self._key = key
-        self._versions = self._look()
+        self._versions = self._stat_files()
         self._context = self._read()
 
     def load(self) -> ssl.SSLContext:
-        """Return the settings for the next client, with the newest certificate that is in order."""
-        versions = self._look()
+        """Return the TLS context for the next client, with the newest valid certificate."""
+        versions = self._stat_files()
         if versions != self._versions:
             try:
                 self._context = self._read()
             except CertificateError as error:
                 # Two files cannot be replaced in one step, so for a moment they may not belong together.
-                LOG.warning("Kept the former certificate: %s", error)
+                LOG.warning("Kept the previous certificate: %s", error)
             else:
                 self._versions = versions
                 LOG.info("Read the new certificate.")
         return self._context
 
-    def _look(self) -> list[tuple[int, int, int] | None]:
-        """Tell the versions of both files apart from others without reading them."""
+    def _stat_files(self) -> list[tuple[int, int, int] | None]:
+        """Return a fingerprint of both files without reading them."""
         versions: list[tuple[int, int, int] | None] = []
         for path in (self._certificate, self._key):
             try:
@@ -64,7 +64,7 @@ class CertificateFiles:
         context.set_ciphers(_CIPHERS)
         context.set_alpn_protocols(["h2"])
         try:
-            # A key with a passphrase would else ask for it on the terminal.
+            # A key with a passphrase would otherwise ask for it on the terminal.
             context.load_cert_chain(self._certificate, self._key, password="")
         except ssl.SSLError as error:
             if error.reason == "KEY_VALUES_MISMATCH":

@@ -1,4 +1,4 @@
-"""One client's connection: takes its frames, and watches that it keeps to the protocol and stays alive."""
+"""A client connection: receives frames, enforces the protocol and checks liveness."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from flowplane_engine.rpc.status import RpcStatus
 
 LOG = logging.getLogger(__name__)
 
-# What a client may send on the whole connection before we tell that we took it, which we do at half of it.
+# The connection's receive window. It is replenished when half is used.
 _RECEIVE_WINDOW: Final = 16 * MEGABYTE
-# What a client may send on a stream beyond the longest message, to be told that it is too long.
+# Extra stream window beyond the largest message, so that an oversized message gets a proper error.
 _STREAM_RESERVE: Final = 64 * 1024
-# Frames without use are compared with their limit this many at a time.
+# Unproductive frames are checked against their limit in batches of this size.
 _CONTROL_FRAMES_AT_ONCE: Final = 100
-# For one frame of data, clients widen two windows, and some also send a PING and confirm ours.
+# Per data frame, clients update two windows, and some also send a PING and acknowledge the server's.
 _CONTROL_FRAMES_PER_ANSWER: Final = 4
 
 _HTTP_1_REQUEST: Final = re.compile(rb"[A-Z]+ \S+ HTTP/1\.[01]\r\n")
@@ -34,10 +34,10 @@ _HTTP_1_ANSWER: Final = (
     b"This address speaks gRPC, which needs HTTP/2.\n"
 )
 _KEEPALIVE_PING: Final = encode_frame(frames.PING, 0, 0, b"present?")
-# Its answer shows that the client knows of the GOAWAY before it.
+# Its acknowledgement shows that the client has received the preceding GOAWAY.
 _GOAWAY_PING: Final = b"goodbye!"
-# How long a client has for that answer, and for taking the last frames.
-_FAREWELL_SECONDS: Final = 1.0
+# How long a client has to acknowledge it and to read the last frames.
+_CLOSE_TIMEOUT_SECONDS: Final = 1.0
 
 
 class Connection(asyncio.Protocol):
@@ -63,7 +63,7 @@ class Connection(asyncio.Protocol):
         self._is_leaving = False
         # Whether we no longer listen to this client.
         self._is_ending = False
-        # What has come of the client's preface, and None once it is whole.
+        # The part of the client preface received so far, or None once it is complete.
         self._preface: bytes | None = b""
         self._has_settings = False
         # The stream, flags and block of headers that the next frame continues.
@@ -74,26 +74,26 @@ class Connection(asyncio.Protocol):
         self._resets = RateLimit(limits.resets_per_second, now)
         self._control_frames = 0
         self._control_rate = RateLimit(limits.control_frames_per_second, now)
-        self._opened_at = self._heard_at = self._called_at = now
+        self._opened_at = self._received_at = self._called_at = now
         self._watch_seconds = (
             min(limits.handshake_seconds, limits.request_seconds, limits.idle_seconds, limits.keepalive_seconds) / 2
         )
         self._watch_timer: asyncio.TimerHandle | None = None
-        self._farewell_timer: asyncio.TimerHandle | None = None
+        self._close_timer: asyncio.TimerHandle | None = None
 
-    # What the event loop tells
+    # Event loop callbacks
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Begin with a connection whose TLS handshake, if any, is done."""
+        """Set up a connection after its TLS handshake, if any."""
         self._transport = cast("asyncio.Transport", transport)
         self._sender.open(self._transport)
-        self._opened_at = self._heard_at = self._called_at = self._loop.time()
+        self._opened_at = self._received_at = self._called_at = self._loop.time()
         self._watch_timer = self._loop.call_later(self._watch_seconds, self._watch)
 
     def connection_lost(self, error: Exception | None) -> None:
         """End the calls of a client that has left."""
         self._is_lost = self._is_ending = True
-        for timer in (self._watch_timer, self._farewell_timer):
+        for timer in (self._watch_timer, self._close_timer):
             if timer is not None:
                 timer.cancel()
         self._sender.close()
@@ -101,7 +101,7 @@ class Connection(asyncio.Protocol):
         self._on_quiet()
 
     def pause_writing(self) -> None:
-        """Hold data back until the client has taken more."""
+        """Stop sending data until the client has read more."""
         self._sender.pause()
 
     def resume_writing(self) -> None:
@@ -109,10 +109,10 @@ class Connection(asyncio.Protocol):
         self._sender.resume()
 
     def data_received(self, data: bytes) -> None:
-        """Take whatever the client sent."""
+        """Process bytes from the client."""
         if self._is_ending:
             return
-        self._heard_at = self._loop.time()
+        self._received_at = self._loop.time()
         try:
             if self._preface is not None:
                 data = self._receive_preface(data)
@@ -125,7 +125,7 @@ class Connection(asyncio.Protocol):
         except ConnectionFault as fault:
             self._fail(fault.code, fault.reason)
 
-    # Ending
+    # Shutdown
 
     def shut_down(self) -> None:
         """Have the client take new calls elsewhere, and close the connection when those in progress have ended."""
@@ -133,20 +133,20 @@ class Connection(asyncio.Protocol):
             self._close()
             return
         self._is_leaving = True
-        # The client may have sent calls that we have not seen, so the last one is named only when it knows.
+        # Calls may still be in flight, so send the last stream id only after the client has seen the GOAWAY.
         self._sender.write(
             frames.encode_goaway(frames.LARGEST_STREAM_ID, ErrorCode.NO_ERROR),
             encode_frame(frames.PING, 0, 0, _GOAWAY_PING),
         )
-        self._farewell_timer = self._loop.call_later(_FAREWELL_SECONDS, self._refuse_calls)
+        self._close_timer = self._loop.call_later(_CLOSE_TIMEOUT_SECONDS, self._refuse_calls)
 
     def close_now(self) -> None:
-        """Break off whatever is in progress, and close the connection."""
+        """Cancel all calls in progress and close the connection."""
         self._calls.end_all(RpcStatus.UNAVAILABLE, "The server stops.")
         self._close()
 
     def abort(self) -> None:
-        """Drop the connection without a word."""
+        """Drop the connection without notifying the client."""
         if self._transport is not None:
             self._transport.abort()
 
@@ -166,23 +166,23 @@ class Connection(asyncio.Protocol):
         self._sender.close()
         if self._transport is not None and self._transport.can_write_eof():
             self._transport.write_eof()
-        # Closed at once, with data of the client still unread, the connection would lose the last frame on its way.
-        self._schedule_farewell(self._close)
+        # Closing immediately, with unread client data, would lose the last frame in flight.
+        self._schedule_close(self._close)
 
     def _close(self) -> None:
         self._is_ending = True
         if self._transport is not None and not self._is_lost:
             self._sender.flush()
             self._transport.close()
-            self._schedule_farewell(self._transport.abort)
+            self._schedule_close(self._transport.abort)
 
-    def _schedule_farewell(self, action: Callable[[], None]) -> None:
-        if self._farewell_timer is not None:
-            self._farewell_timer.cancel()
-        self._farewell_timer = self._loop.call_later(_FAREWELL_SECONDS, action)
+    def _schedule_close(self, action: Callable[[], None]) -> None:
+        if self._close_timer is not None:
+            self._close_timer.cancel()
+        self._close_timer = self._loop.call_later(_CLOSE_TIMEOUT_SECONDS, action)
 
     def _on_quiet(self) -> None:
-        """Note that no call is in progress any more, or no handler runs."""
+        """Handle the end of the last call or the last handler."""
         self._called_at = self._loop.time()
         if self._is_lost:
             if not self._calls.has_handlers:
@@ -191,7 +191,7 @@ class Connection(asyncio.Protocol):
             self._close()
 
     def _watch(self) -> None:
-        """End a connection that does not begin, has no calls, or whose client is gone."""
+        """Close a connection that never starts, is idle, or has an unresponsive client."""
         self._watch_timer = self._loop.call_later(self._watch_seconds, self._watch)
         if self._is_ending:
             return
@@ -202,7 +202,7 @@ class Connection(asyncio.Protocol):
             return
         self._calls.end_slow_requests(now)
         if self._calls:
-            silent_seconds = now - self._heard_at
+            silent_seconds = now - self._received_at
             if silent_seconds >= 2 * self._limits.keepalive_seconds:
                 LOG.info("Dropped a connection whose client does not answer.")
                 self.abort()
@@ -214,7 +214,7 @@ class Connection(asyncio.Protocol):
     # Frames
 
     def _receive_preface(self, data: bytes) -> bytes:
-        """Take the client's first words, and return what follows them."""
+        """Consume the client preface and return the remaining bytes."""
         assert self._preface is not None
         self._preface += data
         if not self._preface.startswith(frames.CLIENT_PREFACE):
@@ -231,7 +231,7 @@ class Connection(asyncio.Protocol):
             frames.encode_settings(
                 {
                     frames.MAX_CONCURRENT_STREAMS: self._limits.streams_per_connection,
-                    # Never less than what a client takes for granted before it reads this.
+                    # Never less than the default that a client assumes before it reads this.
                     frames.INITIAL_WINDOW_SIZE: max(
                         frames.DEFAULT_WINDOW, min(self._limits.message_bytes + _STREAM_RESERVE, frames.LARGEST_WINDOW)
                     ),
@@ -331,7 +331,7 @@ class Connection(asyncio.Protocol):
             self._refuse_calls()
 
     def _receive_goaway(self, flags: int, stream_id: int, payload: bytes) -> None:
-        """Do nothing: the client speaks of streams that we would open, and closes the connection itself."""
+        """Do nothing: the frame concerns server-initiated streams, and the client closes the connection itself."""
         self._count_control_frame()
 
     def _receive_window_update(self, flags: int, stream_id: int, payload: bytes) -> None:
@@ -354,7 +354,7 @@ class Connection(asyncio.Protocol):
             return
         excess = self._control_frames - _CONTROL_FRAMES_PER_ANSWER * self._sender.take_data_frames()
         self._control_frames = 0
-        if excess > 0 and not self._control_rate.allows(self._heard_at, excess):
+        if excess > 0 and not self._control_rate.allows(self._received_at, excess):
             raise ConnectionFault(ErrorCode.ENHANCE_YOUR_CALM, "Too many frames brought no call forward.")
 
 

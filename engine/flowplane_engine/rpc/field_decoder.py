@@ -75,7 +75,7 @@ class FieldDecoder:
         return fields
 
     def _read_field(self, mask: int) -> tuple[bytes, bytes]:
-        """Read a field that brings its value, and its name unless the table has that."""
+        """Read a field with a literal value, and a literal or indexed name."""
         index = self._read_number(mask)
         name = self._table.get_by_index(index)[0] if index else self._read_text()
         return name, self._read_text()
@@ -90,7 +90,7 @@ class FieldDecoder:
         return decode_huffman(text) if is_packed else text
 
     def _read_number(self, mask: int) -> int:
-        """Read a number that begins in the masked bits of a byte and may go on in the bytes that follow."""
+        """Read a number that begins in the masked bits of a byte and may continue in the bytes that follow."""
         number = self._block[self._position] & mask
         self._position += 1
         if number < mask:

@@ -1,4 +1,4 @@
-"""HTTP/2's frames (RFC 9113, sections 4 and 6): their numbers, writing them, and cutting them out of what arrives."""
+"""HTTP/2 frames (RFC 9113, sections 4 and 6): constants, encoding and parsing."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ class ErrorCode(IntEnum):
 
 
 class ConnectionFault(Exception):
-    """The client broke the protocol so that its connection cannot go on."""
+    """The client broke the protocol so that its connection cannot continue."""
 
     def __init__(self, code: ErrorCode, reason: str) -> None:
         super().__init__(code, reason)
@@ -78,7 +78,7 @@ class ConnectionFault(Exception):
 
 
 class StreamFault(Exception):
-    """The client broke the protocol on one stream; the others go on."""
+    """The client broke the protocol on one stream; the others continue."""
 
     def __init__(self, stream_id: int, code: ErrorCode) -> None:
         super().__init__(stream_id, code)
@@ -164,7 +164,7 @@ def check_priority(stream_id: int, priority: bytes) -> None:
 
 
 class FrameReader:
-    """Cuts the bytes that arrive on a connection into frames."""
+    """Splits the bytes that arrive on a connection into frames."""
 
     __slots__ = ("_rest",)
 

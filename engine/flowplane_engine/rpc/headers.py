@@ -1,4 +1,4 @@
-"""Header blocks: reading those of requests (RFC 9113, section 8, and gRPC's own headers), and writing ours."""
+"""Header blocks: decodes those of requests (RFC 9113, section 8, plus gRPC's) and encodes those of responses."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from hpack.hpack import encode_integer
 from flowplane_engine.rpc.field_decoder import FIELD_OVERHEAD, FieldDecoder
 from flowplane_engine.rpc.status import RpcStatus
 
-# A header list this many times over the limit is not even decoded, which costs the client its connection.
+# A header list this many times over the limit is not even decoded, which closes the connection.
 DECODED_LISTS: Final = 4
 # How many different blocks, and how many different requests, are remembered for a connection.
 _REMEMBERED: Final = 32
@@ -25,7 +25,7 @@ _PSEUDO_NAMES: Final = frozenset({b":method", b":scheme", b":path", b":authority
 _FORBIDDEN_NAMES: Final = frozenset(
     {b"connection", b"proxy-connection", b"keep-alive", b"transfer-encoding", b"upgrade"}
 )
-# Were one of them there twice, different readers could see different requests.
+# If one of these appeared twice, different readers could see different requests.
 _SINGLE_NAMES: Final = frozenset(
     {b"host", b"authorization", b"content-type", b"content-length", b"grpc-timeout", b"grpc-encoding"}
 )
@@ -51,13 +51,13 @@ class MalformedHeadersError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class RequestHead:
-    """What the headers of a request say, as far as a gRPC server cares."""
+    """The request headers that matter to a gRPC server."""
 
     path: str
     authorization: str = ""
     encoding: str = "identity"
     content_length: int | None = None
-    # 200 for a gRPC call, or the status that tells another request that it is at the wrong address.
+    # 200 for a gRPC call, or the HTTP status for any other request.
     http_status: int = 200
     wants_body: bool = True
     refusal: tuple[RpcStatus, str] | None = None
@@ -77,7 +77,7 @@ class HeaderReader:
         self._known_heads: dict[tuple[tuple[bytes, bytes], ...], RequestHead] = {}
 
     def read_request(self, block: bytes) -> tuple[RequestHead, float | None]:
-        """Decode the headers that open a request; return what they say, and the seconds that the call may take.
+        """Decode the headers that open a request. Return them and the call's timeout in seconds.
 
         Raises:
             MalformedHeadersError: they break a rule of HTTP.
@@ -91,7 +91,7 @@ class HeaderReader:
         return request
 
     def read_trailers(self, block: bytes) -> bool:
-        """Decode headers that do not open a request, which the table needs, and tell whether they are in order."""
+        """Decode trailers, to keep the table in sync, and return whether they are valid."""
         fields = self._decode(block)
         try:
             for name, value in fields:
@@ -208,7 +208,7 @@ ACCEPTED_ENCODINGS: Final = encode_fields(("grpc-accept-encoding", "identity,def
 
 
 def encode_status(status: RpcStatus, message: str) -> bytes:
-    """Write the trailers that tell a call's outcome."""
+    """Write the trailers that carry a call's outcome."""
     message = message.strip()
     while len(encoded := quote(message, safe=_PLAIN_IN_MESSAGE, errors="replace")) > _LONGEST_MESSAGE:
         message = message[: len(message) * 3 // 4].rstrip()
@@ -217,7 +217,7 @@ def encode_status(status: RpcStatus, message: str) -> bytes:
 
 
 def encode_http_response(status: int, content_length: int) -> bytes:
-    """Write the headers of an answer to a request that is no gRPC call."""
+    """Write the headers of a response to a request that is not a gRPC call."""
     return encode_fields(
         (":status", str(status)),
         ("allow", "POST"),

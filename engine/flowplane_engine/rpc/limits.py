@@ -1,4 +1,4 @@
-"""What the server, one connection and one call may use."""
+"""Resource limits for the server, a connection and a call."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 MEGABYTE: Final = 1024 * 1024
-# A rate may be exceeded for a moment: the quiet seconds before count, up to this many.
+# Bursts are allowed: unused rate accumulates for up to this many seconds.
 _SAVED_SECONDS: Final = 10
 
 
@@ -15,20 +15,20 @@ class Limits:
     """Bounds within which clients are served; past one, a call or a connection is refused at once."""
 
     connections: int = 1_000
-    # Calls in progress at once.
+    # Concurrent calls.
     streams_per_connection: int = 1_000
-    # One request, unpacked. Clients have the same limit for answers unless they are told otherwise.
+    # One decompressed request. By default, clients have the same limit for responses.
     message_bytes: int = 4 * MEGABYTE
     # The headers of one call, counted as HTTP/2 does: 32 more for each header.
     header_bytes: int = 16 * 1024
 
-    # Requests that have not arrived whole, and answers that the client does not take.
+    # Incomplete requests, and responses that the client has not read.
     buffered_bytes_per_connection: int = 64 * MEGABYTE
     buffered_bytes: int = 512 * MEGABYTE
 
-    # Calls that the client breaks off. Ten times as many are accepted at once after ten quiet seconds.
+    # Calls that the client cancels. A burst of ten times as many is accepted after ten quiet seconds.
     resets_per_second: int = 500
-    # PING, WINDOW_UPDATE and other frames that bring no call forward, beyond those with which clients confirm answers.
+    # PING, WINDOW_UPDATE and other frames that advance no call, beyond those that acknowledge responses.
     control_frames_per_second: int = 5_000
 
     # From the connection's beginning to the end of the TLS handshake, and from there to the first HTTP/2 frame.
@@ -37,13 +37,12 @@ class Limits:
     request_seconds: float = 60
     # Without any call.
     idle_seconds: float = 300
-    # A client that has calls in progress and is silent for so long is asked whether it is there, and has as long to
-    # answer.
+    # A client with calls in progress is pinged after this long without traffic, and has as long to respond.
     keepalive_seconds: float = 30
 
 
 class ByteBudget:
-    """Counts the bytes that are held for clients against a limit, and against the limit of the whole."""
+    """Counts the bytes buffered for clients against a limit and the overall limit."""
 
     __slots__ = ("_limit", "_whole", "used")
 
@@ -60,14 +59,14 @@ class ByteBudget:
         return True
 
     def release(self, size: int) -> None:
-        """Count bytes as gone."""
+        """Release reserved bytes."""
         self.used -= size
         if self._whole is not None:
             self._whole.release(size)
 
 
 class RateLimit:
-    """Allows something so many times a second on average."""
+    """Limits the average number of events per second."""
 
     __slots__ = ("_counted_at", "_left", "_most", "_per_second")
 
@@ -78,7 +77,7 @@ class RateLimit:
         self._counted_at = now
 
     def allows(self, now: float, count: int = 1) -> bool:
-        """Count one or more, and tell whether they are within the limit."""
+        """Count one or more events and return whether they are within the limit."""
         self._left = min(self._most, self._left + (now - self._counted_at) * self._per_second) - count
         self._counted_at = now
         return self._left >= 0

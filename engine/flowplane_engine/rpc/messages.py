@@ -1,4 +1,4 @@
-"""The message inside a request: five bytes that tell of compression and length, and what follows them."""
+"""gRPC message framing: a five-byte prefix with compression and length, then the payload."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _WINDOW_BITS: Final = {"gzip": 31, "deflate": 15}
 
 
 def check_length(body: bytes | bytearray, limit_bytes: int) -> None:
-    """Refuse a message that is too long, or announces to be, before all of it arrives."""
+    """Reject a message whose actual or declared length is too large, before all of it arrives."""
     length = PREFIX.unpack_from(body)[1] if len(body) >= PREFIX.size else 0
     if max(length, len(body) - PREFIX.size) > limit_bytes:
         raise _too_long(limit_bytes)

@@ -1,4 +1,4 @@
-"""What a server must know of a method that it offers."""
+"""The definition of a gRPC method."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from google.protobuf.message import Message
 
 @dataclass(frozen=True, slots=True)
 class Method:
-    """One method of a service: the class of its request, and what answers it.
+    """A method of a service: its request class and its handler.
 
     A handler gets the request and returns the response (awaited) or, when `is_streaming`, an asynchronous iterator of
     responses. It ends a call with an error by raising `RpcError`. When the client leaves or its deadline passes, the

@@ -1,4 +1,4 @@
-"""Writes to one client: everything of one moment at once, and data only as fast as the client takes it."""
+"""Writes to one client, with batching and flow control."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ class Sender:
         self._ready: deque[Call] = deque()
 
     def open(self, transport: asyncio.Transport) -> None:
-        """Begin to write to a transport."""
+        """Start to write to a transport."""
         self._transport = transport
         transport.set_write_buffer_limits(high=_BATCH_BYTES)
 
@@ -69,13 +69,13 @@ class Sender:
     # Frames
 
     def write(self, *pieces: bytes) -> None:
-        """Write frames with the others of this moment."""
+        """Queue frames for the next flush."""
         if not self._pieces:
             self._loop.call_soon(self.flush)
         self._pieces += pieces
 
     def flush(self) -> None:
-        """Hand what was written to the transport."""
+        """Pass the queued frames to the transport."""
         data = b"".join(self._pieces)
         self._pieces.clear()
         self._gathered_bytes = 0
@@ -116,7 +116,7 @@ class Sender:
         await self.send_data(call, PREFIX.pack(0, len(message)) + message)
 
     def send_headers(self, call: Call, block: bytes) -> None:
-        """Begin the response of a call."""
+        """Start the response of a call."""
         call.has_response_headers = True
         self._write_headers(call, frames.END_HEADERS, block)
 
@@ -162,14 +162,14 @@ class Sender:
         self._block_start = b""
 
     def take_data_frames(self) -> int:
-        """Tell how many frames with data were sent since the last time."""
+        """Return how many data frames were sent since the last call."""
         sent, self._data_frames = self._data_frames, 0
         return sent
 
     # Flow control
 
     def pause(self) -> None:
-        """Hold data back, since the transport has enough."""
+        """Stop sending data, because the transport's buffer is full."""
         self._is_paused = True
 
     def resume(self) -> None:
@@ -178,14 +178,14 @@ class Sender:
         self._send_ready()
 
     def widen(self, increment: int) -> None:
-        """Let the connection's calls send more together."""
+        """Increase the connection's flow control window."""
         self._window += increment
         if self._window > frames.LARGEST_WINDOW:
             raise ConnectionFault(ErrorCode.FLOW_CONTROL_ERROR, "The connection's window is too large.")
         self._send_ready()
 
     def widen_call(self, call: Call, increment: int) -> None:
-        """Let one call send more, or less after a change of settings."""
+        """Adjust a call's flow control window. A settings change can shrink it."""
         was_blocked = call.send_window <= 0
         call.send_window += increment
         if was_blocked and call.send_window > 0 and call.unsent is not None:
@@ -206,7 +206,7 @@ class Sender:
         )
 
     def _send_ready(self) -> None:
-        """Send waiting data, a frame of each call in turn, until the client or the transport has enough."""
+        """Send pending data round-robin, one frame per call, until the window or the transport is full."""
         while self._ready and self._window > 0 and self._gathered_bytes < _BATCH_BYTES and not self._is_paused:
             call = self._ready.popleft()
             if call.unsent is None or call.sent is None:

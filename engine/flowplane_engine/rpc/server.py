@@ -19,7 +19,7 @@ _BACKLOG: Final = 1_024
 # Without free file descriptors or memory, the next client would fail as the last did.
 _PAUSE_AFTER_ERROR_SECONDS: Final = 0.5
 # How long clients have to take their last frames, and handlers to clean up.
-_FAREWELL_SECONDS: Final = 2.0
+_CLOSE_TIMEOUT_SECONDS: Final = 2.0
 
 
 class RpcServer:
@@ -40,25 +40,25 @@ class RpcServer:
         self._is_full = False
 
     async def start(self, host: str, port: int, certificate: CertificateFiles | None = None) -> None:
-        """Listen on an address, with TLS if there is a certificate; port 0 takes a free one, which `port` then tells.
+        """Listen on an address, with TLS if there is a certificate. Port 0 picks a free port, stored in `port`.
 
         Raises:
-            OSError: the address cannot be had.
+            OSError: the address is unavailable.
         """
         self._certificate = certificate
         loop = asyncio.get_running_loop()
-        # A name can stand for several addresses; a server has one.
+        # A name can resolve to several addresses; a server has one.
         found = await loop.getaddrinfo(host or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
         family, _, _, _, address = found[0]
         self._listener = socket.create_server(address, family=family, backlog=_BACKLOG)
         self._listener.setblocking(False)
-        # Small answers would else wait for more; connections inherit this.
+        # Small responses would otherwise wait for more; connections inherit this.
         self._listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.port = self._listener.getsockname()[1]
         self._accepting = loop.create_task(self._accept(self._listener))
 
     async def stop(self, grace_seconds: float) -> None:
-        """Take no new calls, let those in progress end within the grace time, and break off the others."""
+        """Stop accepting calls, let those in progress finish within the grace period, and cancel the rest."""
         if self._listener is None or self._accepting is None:
             return
         self._accepting.cancel()
@@ -74,7 +74,7 @@ class RpcServer:
         if not await self._wait_until_empty(grace_seconds):
             for connection in list(self._connections):
                 connection.close_now()
-            if not await self._wait_until_empty(_FAREWELL_SECONDS):
+            if not await self._wait_until_empty(_CLOSE_TIMEOUT_SECONDS):
                 LOG.warning("Stopped with %d connections whose handlers still run.", len(self._connections))
 
     async def _wait_until_empty(self, seconds: float) -> bool:

@@ -1,4 +1,4 @@
-"""The outcomes that gRPC knows, and the exception that carries one."""
+"""gRPC status codes, and the exception that carries one."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Kills a start at each of its changes to the folder, and starts again: `cutting.py RELEASE FOLDER OPTIONS...`.
 
-Each time on a copy of the folder. It prints a line for each: how many instances the present data and each previous
+Each time on a copy of the folder. It prints a line for each: how many instances the current data and each previous
 version have then.
 """
 

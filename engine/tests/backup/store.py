@@ -24,7 +24,7 @@ class Store(NamedTuple):
 
     @contextmanager
     def frozen(self):
-        """It takes connections, and answers nothing."""
+        """Make the store accept connections but never respond."""
         self.process.suspend()
         try:
             yield
@@ -57,8 +57,8 @@ class Prefix:
         self._address = store.endpoint.removeprefix("http://")
         self._folder = store.folder / self.name
 
-    def restoring(self, number, epoch=1):
-        return (*self.options, "--data-epoch", str(epoch), "--restore-from", f"{self.name}/{number}")
+    def restoring(self, number, timeline=1):
+        return (*self.options, "--data-epoch", str(timeline), "--restore-from", f"{self.name}/{number}")
 
     def file(self, number, name):
         return self._folder / "1" / str(number) / name
@@ -68,8 +68,8 @@ class Prefix:
         client = Minio(self._address, ACCESS_KEY, SECRET_KEY, secure=False, region="local")
         client.put_object(BUCKET, f"{self.name}/1/{number}/{name}", io.BytesIO(content), len(content))
 
-    def fetch(self, node, number, epoch=1):
-        return finish(node, f"/restore?epoch={epoch}&from={self.name}/{number}")
+    def fetch(self, node, number, timeline=1):
+        return finish(node, f"/restore?epoch={timeline}&from={self.name}/{number}")
 
 
 def progress(node, path):
@@ -78,7 +78,7 @@ def progress(node, path):
 
 
 def finish(node, path):
-    """Begin something, and return "done" or the reason why not."""
+    """Start a task and return "done" or the reason why it failed."""
     assert node.ask(path, "POST")[0] == 200
     node.wait_until(lambda: progress(node, path) != "running")
     return progress(node, path)

@@ -38,7 +38,7 @@ def test_a_backup_under_load_has_all_that_was_acknowledged_before_it_and_no_gap(
         assert not copy.status()["keeps_previous"]
 
 
-def test_a_backup_of_several_parts_and_one_of_nothing_come_back(prefix, tmp_path):
+def test_multipart_and_empty_backups_are_restored(prefix, tmp_path):
     with NodeProcess(tmp_path / "data", *prefix.options) as node:
         assert back_up(node, 1) == "done"
         restart(node, *prefix.restoring(1))
@@ -48,12 +48,12 @@ def test_a_backup_of_several_parts_and_one_of_nothing_come_back(prefix, tmp_path
             node.create({"text": text})
         assert back_up(node, 2) == "done"
 
-        restart(node, *prefix.restoring(2, epoch=2))
+        restart(node, *prefix.restoring(2, timeline=2))
 
         assert [json.loads(job.variables)["text"] for job in node.take_jobs()] == texts
 
 
-def test_a_restore_happens_once_and_can_be_taken_back_until_the_previous_data_is_deleted(node, prefix, store):
+def test_a_restore_runs_once_and_can_be_rolled_back_until_the_previous_data_is_deleted(node, prefix, store):
     early = node.create()
     back_up(node)
     assert prefix.fetch(node, 1) == "done"
@@ -79,13 +79,13 @@ def test_a_restore_happens_once_and_can_be_taken_back_until_the_previous_data_is
     assert node.fail_to_start()[0] == 12
 
 
-def test_a_key_from_the_time_that_was_undone_names_no_other_job(node, prefix):
+def test_keys_issued_after_the_backup_are_not_reused(node, prefix):
     back_up(node)
     keys = []
-    for epoch in (1, 2):
+    for timeline in (1, 2):
         node.create()
         keys += [job.key for job in node.take_jobs()]
-        restart(node, *prefix.restoring(1, epoch))
+        restart(node, *prefix.restoring(1, timeline))
 
     assert node.create() > keys[1] > keys[0]
     with pytest.raises(grpc.RpcError) as refusal:
@@ -93,7 +93,7 @@ def test_a_key_from_the_time_that_was_undone_names_no_other_job(node, prefix):
     assert refusal.value.code() == grpc.StatusCode.NOT_FOUND
 
 
-def test_a_restore_mends_damaged_data_and_keeps_its_files(node, prefix):
+def test_a_restore_replaces_damaged_data_and_keeps_its_files(node, prefix):
     waiting = node.create()
     back_up(node)
     node.stop()
@@ -144,7 +144,7 @@ def test_a_backup_that_cannot_be_used_is_refused_and_changes_nothing(node, prefi
     assert node.waiting_instances() == {waiting}
 
 
-def test_a_silent_store_holds_up_no_client_and_a_backup_that_was_killed_is_taken_anew(node, prefix, store):
+def test_a_hanging_store_blocks_no_client_and_a_killed_backup_can_be_retried(node, prefix, store):
     with store.frozen():
         node.ask("/backup?number=1", "POST")
         uploader = wait_for_transfer(node)
@@ -192,7 +192,7 @@ def test_a_complete_backup_is_never_written_over(node, prefix):
     assert prefix.file(1, "snapshot").read_bytes() == before
 
 
-def test_a_store_that_is_missing_away_or_refusing_is_told_apart(node, prefix, monkeypatch):
+def test_missing_unreachable_and_refusing_stores_have_distinct_reasons(node, prefix, monkeypatch):
     restart(node)
     assert back_up(node) == "no_store"
     with socket.socket() as closed:

@@ -1,4 +1,4 @@
-"""Upgrades with their way back, and kills while one version of the data takes another's place."""
+"""Upgrades and rollbacks, including kills during a switch of data versions."""
 
 import shutil
 import subprocess
@@ -20,7 +20,7 @@ def upgrade(node):
     node.start(*later_release())
 
 
-def test_going_back_keeps_what_the_later_release_has_acknowledged(node):
+def test_rollback_keeps_what_the_later_release_acknowledged(node):
     before = node.create()
     upgrade(node)
     assert (node.status()["version"], node.status()["keeps_previous"]) == ("1.0.1", True)
@@ -31,7 +31,7 @@ def test_going_back_keeps_what_the_later_release_has_acknowledged(node):
     assert node.waiting_instances() == {before, after}
 
 
-def test_a_release_that_damages_the_data_and_never_serves_is_left_for_the_copy(node):
+def test_rollback_uses_the_copy_if_the_later_release_never_served(node):
     before = node.create()
     node.kill()
     for _ in range(2):
@@ -44,7 +44,7 @@ def test_a_release_that_damages_the_data_and_never_serves_is_left_for_the_copy(n
     assert node.waiting_instances() == {before}
 
 
-def test_data_of_a_later_format_is_left_for_the_copy_and_without_one_refused(node):
+def test_rollback_from_a_later_format_requires_the_copy(node):
     before = node.create()
     upgrade(node)
     (node.folder / "format").write_text("2")
@@ -76,7 +76,7 @@ def outcomes_of_kills(node, release, *options):
     return set(lines)
 
 
-def test_a_kill_anywhere_in_a_restore_or_its_way_back_changes_nothing(node, prefix):
+def test_a_kill_anywhere_in_a_restore_or_its_rollback_changes_nothing(node, prefix):
     node.create()
     back_up(node)
     node.create()
@@ -87,7 +87,7 @@ def test_a_kill_anywhere_in_a_restore_or_its_way_back_changes_nothing(node, pref
     assert outcomes_of_kills(node, "1.0.0", "--data-epoch", "0") == {"[2, [1]]"}
 
 
-def test_a_kill_anywhere_in_an_upgrade_or_its_way_back_changes_nothing(node):
+def test_a_kill_anywhere_in_an_upgrade_or_its_rollback_changes_nothing(node):
     node.create()
 
     assert outcomes_of_kills(node, "1.0.1") == {"[1, [1]]"}

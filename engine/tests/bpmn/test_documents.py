@@ -80,7 +80,7 @@ def test_a_file_is_read_however_it_was_saved(file):
         ),
     ],
 )
-def test_what_is_no_executable_process_is_refused_in_a_sentence(file, problem):
+def test_a_file_without_an_executable_process_is_refused_with_a_message(file, problem):
     with pytest.raises(ModelError) as refused:
         read_resource(file)
     assert refused.value.problems == [problem]
@@ -103,7 +103,7 @@ def test_entities_that_grow_without_end_are_refused(encoding, use):
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16-be"])
-def test_a_file_cannot_have_another_one_read(tmp_path, encoding):
+def test_external_entities_are_not_loaded(tmp_path, encoding):
     secret = tmp_path / "secret.txt"
     secret.write_text("opensesame")
     types = f'<?xml version="1.0"?><!DOCTYPE definitions [<!ENTITY secret SYSTEM "{secret.as_uri()}">]>'

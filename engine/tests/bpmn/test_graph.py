@@ -186,7 +186,7 @@ def test_a_call_says_which_variables_go_and_which_come_back():
     assert [(each.passes_all_variables, each.returns_all_variables) for each in calls] == [(True, True), (False, False)]
 
 
-def test_a_repeated_activity_lies_in_a_loop_that_has_its_flows():
+def test_a_repeated_activity_is_wrapped_in_a_loop_that_has_its_flows():
     repeated = service_task("pay", loop=loop("=bills", "bill", "receipts", "=receipt.id", until="=enough"))
     _, by_id = read(start(), repeated, end(), [boundary("failed", "pay", error()), end("stopped")])
     around = by_id["pay"]
@@ -297,7 +297,7 @@ def test_a_file_gives_all_processes_that_are_marked_as_executable():
     assert [each.id for each in read_resource(resource(*parts, drawing))] == ["a", "b"]
 
 
-def test_what_only_explains_a_process_changes_nothing():
+def test_annotations_are_ignored():
     notes = """
       <documentation>How to pay</documentation>
       <laneSet id="lanes"><lane id="lane"><flowNodeRef>pay</flowNodeRef></lane></laneSet>

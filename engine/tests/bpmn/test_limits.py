@@ -59,7 +59,7 @@ def test_an_expression_has_a_longest_length_and_a_constant_has_none():
     assert read.by_id["pay"].inputs[0].source.text == text
 
 
-def test_subprocesses_lie_in_each_other_up_to_a_limit():
+def test_subprocess_nesting_is_limited():
     inner = [task("innermost")]
     for number in range(51):
         inner = [subprocess(f"level-{number}", start(f"start-{number}"), *inner)]

@@ -1,4 +1,4 @@
-"""What is wrong with a model is told for each element by its id, all at once."""
+"""All problems of a model are reported together, each with its element id."""
 
 import pytest
 from flowplane_engine.bpmn.reader import ModelError, read_resource
@@ -43,7 +43,7 @@ def problems(file):
     return refused.value.problems
 
 
-def test_all_problems_of_a_file_are_told_at_once():
+def test_all_problems_of_a_file_are_reported_together():
     first = definition(start(), service_task("pay", ""), element("complexGateway", "mix"), end(), process_id="first")
     second = definition(task("think"), call("ask", ""), process_id="second")
     assert problems(resource(first, second)) == [
@@ -260,7 +260,7 @@ def test_an_expression_that_cannot_be_read_is_named_with_its_place():
         ("http://flowable.org/bpmn", "Flowable"),
     ],
 )
-def test_a_file_for_another_product_is_told_so_first(namespace, product):
+def test_a_file_for_another_product_is_reported_first(namespace, product):
     model = process(start(), element("serviceTask", "pay"), end())
     other = f'<definitions xmlns:other="{namespace}" '.encode()
     assert problems(

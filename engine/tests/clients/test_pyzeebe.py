@@ -16,7 +16,7 @@ from pyzeebe.errors import (
 )
 from tests.bpmn.build import boundary, catch, end, error, message, process, service_task, signal, start
 
-PATIENCE_MS = 20_000
+TIMEOUT_MS = 20_000
 
 
 @pytest.fixture
@@ -78,7 +78,7 @@ def test_a_worker_serves_an_instance_to_its_result(run, stream_enabled):
         async with working(worker):
             results = await asyncio.gather(
                 *(
-                    ZeebeClient(channel).run_process_with_result(name, {"price": price}, timeout=PATIENCE_MS)
+                    ZeebeClient(channel).run_process_with_result(name, {"price": price}, timeout=TIMEOUT_MS)
                     for price in range(20)
                 )
             )
@@ -118,7 +118,7 @@ def test_a_worker_that_fails_gets_its_job_again_and_an_error_is_handled(run):
             return {"reminded": True}
 
         async with working(worker):
-            result = await ZeebeClient(channel).run_process_with_result("py-failing", timeout=PATIENCE_MS)
+            result = await ZeebeClient(channel).run_process_with_result("py-failing", timeout=TIMEOUT_MS)
 
         assert result.variables == {"reminded": True}
         assert retries == [3, 2]
@@ -136,7 +136,7 @@ def test_messages_and_signals_move_an_instance_on(run):
             end(),
             process_id="py-events",
         )
-        waiting = asyncio.create_task(client.run_process_with_result("py-events", {"order": "1"}, timeout=PATIENCE_MS))
+        waiting = asyncio.create_task(client.run_process_with_result("py-events", {"order": "1"}, timeout=TIMEOUT_MS))
 
         await client.publish_message("py-paid", "1", {"amount": 3}, time_to_live_in_milliseconds=60_000)
         # Whether the instance waits for the signal yet, no call tells.

@@ -36,7 +36,7 @@ class Scenario:
                 self.check()
 
     def change_node(self):
-        """Go on with an engine that another node has restored from a snapshot."""
+        """Continue with an engine that another node has restored from a snapshot."""
         engine = Engine.restore(self.engine.snapshot())
         engine.state.now = self.engine.state.now
         self.engine = engine
@@ -104,7 +104,7 @@ class Scenario:
         return json.loads(self.engine.state.instances[key].variables)
 
     def root(self, instance):
-        """The process instance that somebody has started, from anything in it."""
+        """Return the top-level process instance of any element instance."""
         while instance.parent is not None:
             instance = instance.parent
         return instance
@@ -126,7 +126,7 @@ class Scenario:
             assert self._has_reason(instance), f"{instance} waits for nothing"
 
     def _has_reason(self, instance):
-        """Tell whether an instance is active for a reason; in a join that is a missing token."""
+        """Return whether an instance is active for a reason; in a join that is a missing token."""
         is_definition = instance.key in self.engine.state.processes
         # What is undone has its turn after its younger siblings.
         has_turn = not instance.is_compensating or instance.next_sibling is None

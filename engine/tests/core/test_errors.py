@@ -65,7 +65,7 @@ def test_an_error_end_event_that_nothing_catches_is_an_incident():
     assert scenario.results == {key: None}
 
 
-def test_an_escalation_lets_its_scope_go_on_unless_the_event_interrupts():
+def test_an_escalation_lets_its_scope_continue_unless_the_event_interrupts():
     for interrupting, jobs in ((False, ["go-on", "help"]), (True, ["help"])):
         scope = subprocess("scope", start("s1"), throw("ask", escalation("HELP")), service_task("go-on"), end("e1"))
         catcher = [boundary("asked", "scope", escalation("HELP"), interrupting), service_task("help"), end("helped")]

@@ -52,7 +52,7 @@ def test_an_exclusive_gateway_takes_the_first_way_whose_condition_holds():
         assert scenario.jobs() == [job]
 
 
-def test_a_gateway_without_a_true_condition_is_an_incident_until_the_variables_are_mended():
+def test_a_gateway_without_a_true_condition_is_an_incident_until_the_variables_are_fixed():
     scenario = Scenario(process(start(), exclusive("choose"), when("=price > 100"), service_task("insure"), end()))
     key = scenario.start({"price": 3})
     assert scenario.problems() == ["No condition of the flows out of 'choose' is true, and none is the default."]
@@ -79,7 +79,7 @@ def test_an_inclusive_gateway_waits_for_the_ways_that_were_taken():
     assert scenario.jobs() == ["send"]
 
 
-def test_an_inclusive_gateway_goes_on_with_a_single_token():
+def test_an_inclusive_gateway_continues_with_a_single_token():
     for size, job in ((2, "pack"), (1, "ask")):
         scenario = Scenario(SELECTION)
         scenario.start({"size": size})
@@ -87,7 +87,7 @@ def test_an_inclusive_gateway_goes_on_with_a_single_token():
         assert scenario.jobs() == ["send"]
 
 
-def test_an_inclusive_gateway_goes_on_when_the_token_it_waits_for_takes_another_way():
+def test_an_inclusive_gateway_continues_when_the_token_it_waits_for_takes_another_way():
     scenario = Scenario(
         process(
             start(),
@@ -108,7 +108,7 @@ def test_an_inclusive_gateway_goes_on_when_the_token_it_waits_for_takes_another_
     assert scenario.jobs() == ["excuse", "send"]
 
 
-def test_two_inclusive_gateways_that_wait_for_each_other_go_on():
+def test_two_inclusive_gateways_that_wait_for_each_other_continue():
     scenario = Scenario(
         process(
             start(),
@@ -197,7 +197,7 @@ def test_the_first_event_behind_a_gateway_decides():
     assert scenario.jobs() == ["remind"]
 
 
-def test_a_link_goes_on_where_it_is_caught():
+def test_a_link_continues_where_it_is_caught():
     scenario = Scenario(
         process(start(), throw("to", link("far")), [catch("from", link("far")), service_task("there"), end()])
     )

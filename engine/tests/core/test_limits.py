@@ -65,7 +65,7 @@ def test_an_endless_loop_leaves_time_for_others_and_can_be_cancelled():
     assert scenario.active() == ["pay"] * 3
 
 
-def test_a_process_that_calls_itself_for_ever_becomes_an_incident():
+def test_a_process_that_calls_itself_forever_becomes_an_incident():
     scenario = Recorder(process(start(), call("call", "process"), end()))
     key = scenario.start()
     for _ in range(10):
@@ -105,7 +105,7 @@ def test_mappings_that_make_too_much_are_an_incident():
     assert scenario.jobs() == ["pay"]
 
 
-def test_a_script_that_doubles_a_text_for_ever_is_stopped():
+def test_a_script_that_doubles_a_text_forever_is_stopped():
     scenario = Recorder(process(start(), exclusive("again"), script_task("double", "=a + a", "a"), "again"))
     scenario.start({"a": text(0.01)})
     for _ in range(10):
@@ -121,7 +121,7 @@ def test_results_of_a_loop_have_a_limit():
     assert "The results of 'each' take more than 8 MB." in scenario.problems()
 
 
-def test_a_loop_that_calls_with_large_variables_goes_on_in_pieces():
+def test_a_loop_that_calls_with_large_variables_continues_in_pieces():
     called = process(start(), service_task("work"), end(), process_id="called")
     scenario = Recorder(called, process(start(), call("call", "called", loop=loop("=items")), end()))
     scenario.start({"a": text(3), "items": list(range(20))})
@@ -173,7 +173,7 @@ def test_a_large_file_with_many_processes_is_refused():
         Recorder(resource(*processes, extra=f"<!--{text(2)}-->"))
 
 
-def test_timers_that_are_due_together_are_done_in_turns():
+def test_timers_that_are_due_together_fire_in_batches():
     scenario = Recorder(process(start(), catch("pause", timer("PT1M")), service_task("next"), end()))
     for _ in range(4000):
         scenario.start()
@@ -184,7 +184,7 @@ def test_timers_that_are_due_together_are_done_in_turns():
     assert len(scenario.jobs()) == 4000
 
 
-def test_a_gateway_that_splits_for_ever_is_cancelled_in_one_go():
+def test_a_gateway_that_splits_forever_is_cancelled_in_one_go():
     scenario = Recorder(process(start(), exclusive("again"), parallel("fork"), "again", ["fork", service_task("a")]))
     key = scenario.start()
     scenario.wait(0.01)
@@ -202,7 +202,7 @@ def test_a_condition_that_never_comes_true_does_not_stop_the_engine():
     assert key not in scenario.engine.state.instances
 
 
-def come_to_rest(scenario):
+def are_stopped(scenario):
     for _ in range(100):
         if scenario.engine.next_due() is None:
             return
@@ -211,24 +211,24 @@ def come_to_rest(scenario):
     pytest.fail("it still goes on")
 
 
-def test_tokens_that_double_for_ever_come_to_rest():
+def test_tokens_that_double_forever_are_stopped():
     scenario = Recorder(process(start(), exclusive("again"), parallel("fork"), "again", ["fork", task("a"), "again"]))
     scenario.start()
-    come_to_rest(scenario)
+    are_stopped(scenario)
     assert len(scenario.active()) == limits.MAX_TOKENS_IN_A_SCOPE
     assert "'fork' would make more than" in scenario.problems()[0]
 
 
-def test_calls_that_double_for_ever_come_to_rest(monkeypatch):
+def test_calls_that_double_forever_are_stopped(monkeypatch):
     monkeypatch.setattr(limits, "MAX_ACTIVE_ELEMENTS", 5000)
     scenario = Recorder(process(start(), call("call", "process", loop=loop("=[1,2]"))))
     scenario.start()
-    come_to_rest(scenario)
+    are_stopped(scenario)
     assert "More than 5,000 elements are active" in scenario.problems()[0]
 
 
 @pytest.mark.parametrize(("script", "megabytes"), [("=count(for i in 1..100000 return i)", 0), ("=1", 3)])
-def test_costly_steps_have_shorter_turns(script, megabytes):
+def test_costly_steps_are_postponed_sooner(script, megabytes):
     scenario = Recorder(process(start(), *(script_task(f"step-{number}", script, "n") for number in range(20))))
     for _ in range(3):
         scenario.start({"a": text(megabytes)})
@@ -236,7 +236,7 @@ def test_costly_steps_have_shorter_turns(script, megabytes):
     scenario.do(scenario.engine.process_due)
     assert scenario.largest < 30
     assert scenario.engine.next_due() == scenario.engine.state.now
-    come_to_rest(scenario)
+    are_stopped(scenario)
     assert not scenario.active()
 
 
@@ -264,10 +264,10 @@ def test_many_copies_of_a_variable_are_stopped_before_they_are_made():
     assert scenario.problems() == ["The mappings up to that to 'copy9' make too much data."]
 
 
-def test_a_value_that_is_nested_for_ever_stays_readable():
+def test_a_value_that_is_nested_forever_stays_readable():
     scenario = Scenario(process(start(), exclusive("again"), script_task("wrap", "=[a]", "a"), "again"))
     key = scenario.start()
-    come_to_rest(scenario)
+    are_stopped(scenario)
     assert "nested too deeply" in scenario.problems()[0]
     assert scenario.engine.state.instances[key].variables.count(b"[") < 300
 

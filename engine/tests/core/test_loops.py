@@ -21,7 +21,7 @@ def repeated(**options):
     return process(start(), service_task("pay", loop=loop("=bills", item="bill", **options), outputs=outputs), end())
 
 
-def test_side_by_side_each_item_has_a_job_of_its_own():
+def test_in_parallel_each_item_has_a_job_of_its_own():
     scenario = Scenario(repeated(results="paid", result="=sum"))
     key = scenario.start({"bills": [10, 20, 30]})
     jobs = scenario.take("pay", 3)
@@ -56,7 +56,7 @@ def test_a_completion_condition_ends_the_others(sequential):
     assert not scenario.all_jobs()
 
 
-def test_something_else_than_a_list_is_an_incident():
+def test_anything_but_a_list_is_an_incident():
     scenario = Scenario(repeated())
     key = scenario.start({"bills": 3})
     (problem,) = scenario.problems()

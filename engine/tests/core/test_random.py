@@ -88,7 +88,7 @@ def test_an_instance_can_be_disturbed_between_any_two_steps(seed, monkeypatch):
 
 
 def disturb(scenario, random, wait):
-    """Do something to what waits. Return whether a join may now wait for a token that somebody has taken away."""
+    """Do something to what waits. Return whether a join may now wait for a token that was removed."""
     engine = scenario.engine
     match random.choice(["time", "node", "migrate", "end", "repeat", "variables", "nonsense", *["event"] * 5]):
         case "time":

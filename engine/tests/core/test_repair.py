@@ -109,7 +109,7 @@ def test_an_instance_begins_at_the_elements_that_are_named():
 # Migration ------------------------------------------------------------------------------------------------------------
 
 
-def test_a_migrated_instance_keeps_its_job_and_goes_on_as_the_new_version_says():
+def test_a_migrated_instance_keeps_its_job_and_continues_as_the_new_version_says():
     scenario = Scenario(process(start(), service_task("a"), end()))
     key = scenario.start()
     (job,) = scenario.take("a")

@@ -95,7 +95,7 @@ def test_a_signal_reaches_all_who_wait_and_starts_processes():
     assert scenario.complete("b") == {"speed": 3}
 
 
-def test_a_process_throws_a_signal_to_others_and_goes_on():
+def test_a_process_throws_a_signal_to_others_and_continues():
     waits = process(start(), catch("wait", signal("go")), service_task("a"), end(), process_id="waits")
     throws = process(start(), throw("tell", signal("go"), inputs={"speed": "=fast"}), service_task("b"), end())
     scenario = Scenario(waits, throws)

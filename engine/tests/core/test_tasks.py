@@ -39,7 +39,7 @@ def test_a_job_is_given_to_one_worker_until_its_time_is_over():
     assert scenario.take("pay") == [job]
 
 
-def test_a_failed_job_comes_again_after_its_back_off_and_then_becomes_an_incident():
+def test_a_failed_job_comes_again_after_its_backoff_and_then_becomes_an_incident():
     scenario = Scenario(ONE_TASK)
     scenario.start()
     (job,) = scenario.take("pay")

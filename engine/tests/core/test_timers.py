@@ -47,7 +47,7 @@ def test_a_date_in_the_past_is_due_at_once():
 
 
 @pytest.mark.parametrize("value", [None, 5, "soon", "PT", [1]])
-def test_something_else_than_a_time_is_an_incident(value):
+def test_anything_but_a_time_is_an_incident(value):
     scenario = Scenario(pause(duration="=pause"))
     key = scenario.start({"pause": value})
     (problem,) = scenario.problems()
@@ -76,7 +76,7 @@ def test_an_endless_cycle_ends_with_its_activity():
     assert scenario.jobs() == ["remind"] * 4
 
 
-def test_missed_times_are_made_up_for_by_one():
+def test_missed_repetitions_fire_once():
     scenario = Scenario(reminder("R/PT5S"))
     scenario.start()
     scenario.wait(3600)

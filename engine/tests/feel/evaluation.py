@@ -24,7 +24,7 @@ def evaluate(text, *expected, **limits):
 
 
 def written(text):
-    """Give the result as `string()` writes it within a list, so that "1" is not 1."""
+    """Return the result as `string()` writes it within a list, so that "1" is not 1."""
     return as_text([evaluate(text)])[1:-1]
 
 

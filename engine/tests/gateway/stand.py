@@ -82,7 +82,7 @@ class Stand:
 
     @contextmanager
     def log_stopped(self):
-        """Let nothing reach the log, so that nobody hears of anything, until the block ends."""
+        """Block log writes, and so all responses, until the block ends."""
         self._loop.call_soon_threadsafe(self._can_write.clear)
         yield
         self._loop.call_soon_threadsafe(self._can_write.set)
@@ -98,11 +98,11 @@ class Stand:
         self.run(process_due())
 
     def wait_for_workers(self, count):
-        """Wait until so many workers wait for jobs."""
+        """Wait until this many workers wait for jobs."""
         self.wait_until(lambda: self.partition.jobs.waiting_workers == count)
 
     def wait_until(self, condition):
-        """Wait until something is so, as the server's thread sees it."""
+        """Wait until a condition is true in the server's thread."""
 
         async def wait():
             while not condition():
@@ -119,7 +119,7 @@ class Stand:
         return self.run(find())
 
     def stop_leading(self):
-        """Let the partition take no more commands, while the server goes on."""
+        """Let the partition take no more commands, while the server continues."""
 
         async def stop():
             self.partition.stop()
@@ -127,7 +127,7 @@ class Stand:
 
         self.run(stop())
 
-    # What tests say often ---------------------------------------------------------------------------------------------
+    # Common calls -----------------------------------------------------------------------------------------------------
 
     def deploy(self, *files):
         """Deploy BPMN files and return the processes."""

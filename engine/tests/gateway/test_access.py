@@ -65,12 +65,12 @@ def test_a_call_without_a_bearer_token_is_told_what_is_missing(verifier, header)
     assert refused.value.status is RpcStatus.UNAUTHENTICATED
 
 
-def test_a_token_of_another_engine_or_an_earlier_access_epoch_is_refused(verifier, issuer):
+def test_a_token_of_another_engine_or_an_earlier_token_version_is_refused(verifier, issuer):
     of_another_engine = issuer.token(aud=["00000000-0000-0000-0000-00000000beef/1"])
-    of_another_epoch = issuer.token(aud=[AUDIENCE + "0"])
+    of_another_version = issuer.token(aud=[AUDIENCE + "0"])
 
     assert "another engine, or was revoked" in refusal(verifier, of_another_engine)
-    assert "another engine, or was revoked" in refusal(verifier, of_another_epoch)
+    assert "another engine, or was revoked" in refusal(verifier, of_another_version)
 
 
 def test_a_token_that_has_expired_or_never_does_is_refused(verifier, issuer):
@@ -89,7 +89,7 @@ def test_a_token_is_refused_once_it_has_expired_although_it_was_accepted(verifie
     assert "expired" in refusal(verifier, token)
 
 
-def test_a_clock_that_is_a_little_behind_the_issuers_refuses_nobody(verifier, issuer, monkeypatch):
+def test_small_clock_skew_is_tolerated(verifier, issuer, monkeypatch):
     token = issuer.token()
     now = access.time.time()
     monkeypatch.setattr(access.time, "time", lambda: now - 300)
@@ -143,12 +143,12 @@ def test_accepted_issuers_change_without_a_restart(verifier, issuer):
     verifier.authorize(f"Bearer {token}")
     assert not verifier.checks_issuers
 
-    issuer.publish(issuers=["https://former.example.com"])
+    issuer.publish(issuers=["https://previous.example.com"])
     assert "no access tokens of that issuer" in refusal(verifier, token)
     assert "no access tokens of that issuer" in refusal(verifier, issuer.token(iss=None))
     assert verifier.checks_issuers
 
-    issuer.publish(issuers=["https://former.example.com", ISSUER])
+    issuer.publish(issuers=["https://previous.example.com", ISSUER])
     verifier.authorize(f"Bearer {token}")
 
 
@@ -159,7 +159,7 @@ def test_an_empty_list_of_issuers_accepts_none(verifier, issuer):
 
 
 @pytest.mark.parametrize("content", [None, "", "{}", '{"keys": []}', '{"keys": [{"kty": "RSA"}]}', '{"keys": 1}'])
-def test_a_damaged_key_file_leaves_the_former_keys_valid(verifier, issuer, content, caplog):
+def test_a_damaged_key_file_leaves_the_previous_keys_valid(verifier, issuer, content, caplog):
     token = issuer.token()
     issuer.path.unlink()
     if content is not None:
@@ -187,7 +187,7 @@ def test_keys_without_an_audience_are_refused(issuer):
         TokenVerifier(issuer.path, "")
 
 
-def test_only_so_many_tokens_are_remembered(verifier, issuer, monkeypatch):
+def test_the_token_cache_is_bounded(verifier, issuer, monkeypatch):
     monkeypatch.setattr(access, "MAX_REMEMBERED_TOKENS", 3)
 
     for number in range(5):

@@ -19,7 +19,7 @@ def create(stand, **fields):
 
 
 def run(stand, timeout_ms=10_000, names=(), **fields):
-    """Start an instance and return the answer that tells its result."""
+    """Start an instance and return the response that tells its result."""
     request = pb.CreateProcessInstanceRequest(**{"bpmnProcessId": "process", "version": -1} | fields)
     return stand.gateway.CreateProcessInstanceWithResult(
         pb.CreateProcessInstanceWithResultRequest(request=request, requestTimeout=timeout_ms, fetchVariables=names)
@@ -62,7 +62,7 @@ def test_the_result_holds_all_variables_or_those_named(stand):
     assert (named.bpmnProcessId, named.version) == ("process", 1)
 
 
-def test_who_waits_too_long_for_a_result_is_told_that_the_instance_goes_on(stand):
+def test_a_result_timeout_reports_that_the_instance_continues(stand):
     stand.deploy(process(start(), service_task("pay"), end()))
 
     with refused(StatusCode.DEADLINE_EXCEEDED, "within 50 ms. It goes on."):
@@ -200,7 +200,7 @@ def test_an_instance_is_moved_to_another_element(stand):
         )
 
 
-def test_an_instance_goes_on_with_another_version(stand):
+def test_an_instance_continues_with_another_version(stand):
     stand.deploy(process(start(), service_task("pay"), end()))
     key = stand.start()
     (target,) = stand.deploy(process(start(), service_task("charge", "pay"), service_task("ship"), end()))

@@ -103,7 +103,7 @@ def test_a_worker_gets_more_time_while_it_works(stand):
         complete(stand, job)
 
 
-def test_a_failed_job_comes_again_after_its_back_off(stand):
+def test_a_failed_job_comes_again_after_its_backoff(stand):
     stand.start({"price": 3})
     (job,) = stand.activate("pay")
 
@@ -207,7 +207,7 @@ def open_stream(stand, **fields):
     return stand.gateway.StreamActivatedJobs(request)
 
 
-def test_a_stream_brings_each_job_as_it_appears(stand):
+def test_a_stream_delivers_each_job_as_it_appears(stand):
     early = stand.start({"price": 3, "name": "ink"})
     jobs = open_stream(stand, fetchVariable=["price"])
     first = next(jobs)

@@ -19,7 +19,7 @@ from tests.gateway.tokens import AUDIENCE, Issuer
 SERVING, NOT_SERVING = health_pb2.HealthCheckResponse.SERVING, health_pb2.HealthCheckResponse.NOT_SERVING
 
 
-def test_the_topology_tells_of_one_healthy_node(stand):
+def test_the_topology_reports_one_healthy_node(stand):
     topology = stand.gateway.Topology(pb.TopologyRequest())
 
     (node,) = topology.brokers
@@ -30,7 +30,7 @@ def test_the_topology_tells_of_one_healthy_node(stand):
 
 
 @pytest.mark.parametrize("service", ["", "gateway_protocol.Gateway"])
-def test_the_standard_health_service_tells_that_commands_are_taken(stand, service):
+def test_the_standard_health_service_reports_serving(stand, service):
     request = health_pb2.HealthCheckRequest(service=service)
     watched = stand.health.Watch(request)
     assert stand.health.Check(request).status == SERVING
@@ -136,7 +136,7 @@ def test_nothing_new_begins_on_a_full_disk_but_work_is_completed(stand):
     stand.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
 
 
-def test_calls_that_the_engine_lacks_are_refused_in_a_sentence(stand):
+def test_unsupported_calls_are_refused_with_a_message(stand):
     with refused(StatusCode.UNIMPLEMENTED, "runs no decisions"):
         stand.gateway.EvaluateDecision(pb.EvaluateDecisionRequest(decisionId="rates"))
     with refused(StatusCode.UNIMPLEMENTED, "none can be deleted"):

@@ -66,7 +66,7 @@ class NodeProcess:
         self._reserved.close()
         self._beside.cleanup()
 
-    # Its life ---------------------------------------------------------------------------------------------------------
+    # Lifecycle --------------------------------------------------------------------------------------------------------
 
     def launch(self, *program):
         """Start the process without waiting for it."""
@@ -130,7 +130,7 @@ class NodeProcess:
         self.channel.close()
         return code
 
-    # What tests ask ---------------------------------------------------------------------------------------------------
+    # Queries ----------------------------------------------------------------------------------------------------------
 
     def ask(self, path, method="GET"):
         """Ask the management interface, and return status and body."""
@@ -159,7 +159,7 @@ class NodeProcess:
         return self.gateway.CreateProcessInstance(request, **options).processInstanceKey
 
     def waiting_instances(self):
-        """Return the instances whose job is on offer. The jobs are taken."""
+        """Activate all available jobs and return their instances."""
         return {job.processInstanceKey for job in self.take_jobs()}
 
     def take_jobs(self, job_type="pay", limit=100_000, timeout_ms=600_000, wait_ms=-1):

@@ -153,7 +153,7 @@ def test_a_record_that_a_power_failure_tore_was_never_acknowledged_and_is_droppe
 
 
 @pytest.mark.parametrize("is_cut", [False, True])
-def test_damage_that_a_snapshot_covers_costs_none_of_the_records_behind_it(node, is_cut):
+def test_damage_that_a_snapshot_covers_loses_no_later_records(node, is_cut):
     node.deploy()
     keys = create(node, 1, 2)
     if is_cut:

@@ -72,7 +72,7 @@ def test_on_a_nearly_full_disk_nothing_begins_and_running_work_is_completed(node
     assert {node.create()} == node.waiting_instances()
 
 
-def test_on_a_full_disk_the_node_waits_and_goes_on_by_itself(node, disk):
+def test_on_a_full_disk_the_node_waits_and_resumes_automatically(node, disk):
     keys = {node.create()}
     disk.fill(free_megabytes=0)
     wait_for(node, "blocked", "disk_full")

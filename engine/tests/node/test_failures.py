@@ -57,7 +57,7 @@ def test_a_timer_that_always_fails_becomes_an_incident(node):
     assert {node.create()} == node.waiting_instances()
 
 
-def test_a_node_that_cannot_take_snapshots_goes_on_serving(node):
+def test_a_node_that_cannot_take_snapshots_continues_serving(node):
     restart_with(node, NO_FORK)
 
     for _ in range(12):
@@ -73,7 +73,7 @@ def test_a_record_of_an_unknown_kind_is_not_skipped(node):
     async def write():
         log = Log(LogServer(node.folder / "log"), 0)
         await log.open()
-        log.confirm_whole()
+        log.confirm_intact()
         await log.append(b"of a later release")
         await log.close()
 

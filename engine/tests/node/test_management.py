@@ -15,7 +15,7 @@ def metrics(node):
     return {each.name.removeprefix("flowplane_engine_"): each.value for family in families for each in family.samples}
 
 
-def test_it_counts_the_work_and_repeats_nothing_of_it(node):
+def test_it_counts_work_without_exposing_its_content(node):
     node.deploy(process(start(), service_task("canary-task"), end(), process_id="canary-process"))
     node.create({"canary-name": "canary-value"}, "canary-process")
     (job,) = node.take_jobs("canary-task")
@@ -42,7 +42,7 @@ def test_instances_are_counted_in_the_hour_of_their_start(node):
     assert first_hour <= hour <= time.time() // 3600
 
 
-def test_a_count_is_told_only_when_it_is_on_the_disk(node):
+def test_a_count_is_reported_only_when_it_is_on_disk(node):
     node.deploy()
     server = node.log_server()
     server.suspend()
@@ -62,7 +62,7 @@ def test_a_count_is_told_only_when_it_is_on_the_disk(node):
     assert call.exception() is None
 
 
-def test_snapshots_come_by_themselves_and_the_log_is_cut_behind_them(node):
+def test_snapshots_are_automatic_and_truncate_the_log(node):
     node.deploy(process(start(), end()))
     for _ in range(3):
         before = node.status()["snapshot_position"]

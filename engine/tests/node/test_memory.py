@@ -1,4 +1,4 @@
-"""A node with a memory limit stops growing there, and goes on when instances have ended."""
+"""A node with a memory limit stops growing there, and continues when instances have ended."""
 
 import grpc
 import pytest
@@ -28,7 +28,7 @@ def test_new_instances_are_refused_until_others_have_ended(node):
     assert {node.create()} == node.waiting_instances()
 
 
-def test_a_model_that_starts_itself_without_end_comes_to_rest(node):
+def test_an_endlessly_recursive_model_stops_growing(node):
     node.deploy(process(start(event=signal("go")), throw("again", signal("go")), service_task("pay"), end()))
     node.gateway.BroadcastSignal(pb.BroadcastSignalRequest(signalName="go"))
 

@@ -15,7 +15,7 @@ REFUSAL = "50 % of „Größe“ is missing.\nTry again."
 class Service:
     """Listens on a free port of this machine until the block ends.
 
-    Its methods: `Echo` answers with what it got, `Wait` answers when `let_go` is called, `Count` streams so many
+    Its methods: `Echo` answers with what it got, `Wait` answers when released, `Count` streams this many
     numbers, `Flood` streams blocks of 100 kB without end, `Refuse` and `Break` fail.
     """
 
@@ -30,7 +30,7 @@ class Service:
             "/test.Service/Break": Method(StringValue, self._break),
         }
         self._changed = threading.Condition()
-        # What went wrong in the server without reaching a caller, which is always a fault of ours.
+        # Server errors that reached no caller. Each is a bug.
         self.errors = []
         self.begun = self.cancelled = self.closed = self.sent = 0
 
@@ -66,10 +66,10 @@ class Service:
         self.begin_stop(grace_seconds).result(20)
 
     def begin_stop(self, grace_seconds):
-        """Stop the server while the test goes on; return what tells when it has stopped."""
+        """Stop the server while the test continues; return what tells when it has stopped."""
         return asyncio.run_coroutine_threadsafe(self.server.stop(grace_seconds), self._loop)
 
-    def let_go(self):
+    def release_waiters(self):
         """Have the calls of `Wait` answered."""
         self._loop.call_soon_threadsafe(self._gate.set)
 
@@ -79,7 +79,7 @@ class Service:
             assert self._changed.wait_for(condition, 20), vars(self)
 
     def wait_for_connections(self, count):
-        """Return when the server has so many connections left."""
+        """Return when the server has this many connections left."""
         self.run(self._wait_for_connections(count))
 
     async def _wait_for_connections(self, count):
@@ -133,7 +133,7 @@ class Client:
 
     def __init__(self, port, *, credentials=None, options=(), **more):
         address = f"127.0.0.1:{port}"
-        # Channels would else share connections.
+        # Channels would otherwise share connections.
         options = [("grpc.use_local_subchannel_pool", 1), *options]
         if credentials is None:
             self.channel = grpc.insecure_channel(address, options, **more)

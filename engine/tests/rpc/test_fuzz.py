@@ -115,7 +115,7 @@ def talk(port, number):
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_whatever_clients_send_the_server_goes_on(seed, caplog):
+def test_whatever_clients_send_the_server_continues(seed, caplog):
     with Service() as service, Client(service.port) as client:
         for number in range(seed * CLIENTS, (seed + 1) * CLIENTS):
             # The server ends the connections of many of them early.

@@ -1,4 +1,4 @@
-"""What one client can take from the others: nothing past the limits, however it goes about it."""
+"""Limits stop one client from exhausting resources that others need."""
 
 import asyncio
 import resource
@@ -49,7 +49,7 @@ def test_calls_past_the_limit_are_refused_so_that_clients_may_repeat_them():
         wire.send(*(wire.call(stream_id, "/test.Service/Wait") for stream_id in (1, 3, 5)))
 
         assert wire.answer(5) == {"reset": ErrorCode.REFUSED_STREAM}
-        service.let_go()
+        service.release_waiters()
         assert wire.answer(3)["grpc-status"] == "0"
 
 
@@ -57,12 +57,12 @@ def test_grpcs_client_queues_calls_past_the_limit():
     with Service(Limits(streams_per_connection=2)) as service, Client(service.port) as client:
         calls = [client.wait.future(StringValue(value=str(number))) for number in range(6)]
         service.wait_until(lambda: service.begun == 2)
-        service.let_go()
+        service.release_waiters()
 
         assert [call.result().value for call in calls] == list("012345")
 
 
-def test_long_headers_are_refused_and_the_connection_goes_on(service):
+def test_long_headers_are_refused_and_the_connection_continues(service):
     with Wire(service.port) as wire:
         wire.send(wire.call(1, extra=[("note", "x" * 10_000)]))
         assert wire.answer(1)["grpc-status"] == "0"
@@ -80,14 +80,14 @@ def test_long_headers_are_refused_and_the_connection_goes_on(service):
         assert wire.answer(5)["grpc-status"] == "0"
 
 
-def test_headers_without_end_cost_the_connection(service):
+def test_endless_headers_close_the_connection(service):
     with Wire(service.port) as wire:
         wire.send(encode_frame(frames.HEADERS, 0, 1, b""))
 
         assert wire.repeat_until_refused(encode_frame(frames.CONTINUATION, 0, 1, bytes(10_000)))
 
 
-def test_a_small_block_that_unpacks_to_much_costs_the_connection(service):
+def test_a_header_compression_bomb_closes_the_connection(service):
     with Wire(service.port) as wire:
         wire.send(wire.call(1, extra=[("note", "x" * 3_000)]))
         wire.answer(1)
@@ -112,7 +112,7 @@ def test_a_small_block_that_unpacks_to_much_costs_the_connection(service):
     ],
     ids=["ping", "settings", "priority", "empty data", "small window", "unknown", "goaway"],
 )
-def test_floods_of_frames_that_bring_nothing_end_the_connection(frame):
+def test_floods_of_unproductive_frames_close_the_connection(frame):
     with Service(Limits(control_frames_per_second=10, resets_per_second=10)) as service, Wire(service.port) as wire:
         wire.send(wire.headers(1))
         wire.send(frame * 50)
@@ -171,7 +171,7 @@ def test_answers_that_are_not_read_are_refused_past_the_room_for_them():
         assert service.begun == 20
 
 
-def test_a_client_that_never_speaks_is_let_go():
+def test_a_client_that_sends_nothing_is_disconnected():
     with Service(Limits(handshake_seconds=0.2)) as service, Wire(service.port, greets=False) as wire:
         assert wire.wait_for_end() == ErrorCode.SETTINGS_TIMEOUT
 
@@ -194,7 +194,7 @@ def test_an_idle_client_is_asked_to_leave_and_comes_back_when_it_calls():
                 service.run(asyncio.sleep(2.5))
 
 
-def test_a_client_that_is_gone_without_a_word_loses_its_calls():
+def test_an_unresponsive_client_loses_its_calls():
     with Service(Limits(keepalive_seconds=2)) as service, Wire(service.port) as wire:
         wire.send(wire.call(1, "/test.Service/Wait"))
         service.wait_until(lambda: service.cancelled == 1)
@@ -208,7 +208,7 @@ def test_a_client_that_waits_for_its_answer_stays():
     with Service(limits) as service, Client(service.port) as client:
         call = client.wait.future(StringValue(value="patient"))
         service.run(asyncio.sleep(6))
-        service.let_go()
+        service.release_waiters()
 
         assert call.result().value == "patient"
 
@@ -222,6 +222,6 @@ def test_the_clients_own_keepalive_is_answered():
     with Service() as service, Client(service.port, options=options) as client:
         call = client.wait.future(StringValue(value="patient"))
         service.run(asyncio.sleep(1.5))
-        service.let_go()
+        service.release_waiters()
 
         assert call.result().value == "patient"

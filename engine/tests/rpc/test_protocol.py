@@ -28,7 +28,7 @@ def test_a_call_may_arrive_byte_by_byte(service):
         assert wire.answer(1)["data"] == pack_message(b"\n\x01a")
 
 
-def test_the_server_ends_a_call_at_its_deadline_by_itself(service):
+def test_the_server_enforces_the_deadline_of_a_call(service):
     with Wire(service.port) as wire:
         wire.send(wire.call(1, "/test.Service/Wait", extra=[("grpc-timeout", "50m")]))
 
@@ -159,14 +159,14 @@ def test_a_stopping_server_ends_what_is_in_progress_and_takes_nothing_new(servic
         wire.send(wire.call(1, "/test.Service/Wait"))
         service.wait_until(lambda: service.begun == 1)
         stopping = service.begin_stop(20)
-        # Calls that were under way when the client learned of it are still taken.
+        # Calls that were in flight when the client learned of it are still taken.
         assert wire.wait_for(frames.GOAWAY)[:4] == b"\x7f\xff\xff\xff"
         farewell = wire.wait_for(frames.PING)
         wire.send(wire.call(3), encode_frame(frames.PING, frames.ACK, 0, farewell))
         assert wire.wait_for(frames.GOAWAY)[:4] == b"\0\0\0\3"
         wire.send(wire.call(5))
         assert wire.answer(5) == {"reset": ErrorCode.REFUSED_STREAM}
-        service.let_go()
+        service.release_waiters()
 
         assert wire.answer(1)["grpc-status"] == "0"
         assert wire.wait_for_end() is None

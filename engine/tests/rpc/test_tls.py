@@ -65,7 +65,7 @@ def test_a_replaced_certificate_is_shown_to_the_next_client_and_disturbs_no_othe
         assert caught.value.code() is grpc.StatusCode.UNAVAILABLE
 
 
-def test_the_former_certificate_serves_until_the_new_one_is_whole(files):
+def test_the_previous_certificate_serves_until_the_new_one_is_whole(files):
     first = files.renew()
     with Service(certificate=files.read()) as service:
         second, key = issue()
@@ -105,7 +105,7 @@ def test_http_2_is_agreed_on_in_the_handshake(files):
         assert client.selected_alpn_protocol() == "h2"
 
 
-def test_a_client_that_does_not_finish_its_handshake_is_let_go(files):
+def test_a_client_that_does_not_finish_its_handshake_is_disconnected(files):
     files.renew()
     with (
         Service(Limits(handshake_seconds=0.2), certificate=files.read()) as service,

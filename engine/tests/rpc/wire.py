@@ -36,7 +36,7 @@ class Wire:
         self._socket.sendall(b"".join(pieces))
 
     def repeat_until_refused(self, data):
-        """Send the same for ever, without reading, until the server has closed the connection."""
+        """Send the same forever, without reading, until the server has closed the connection."""
         while True:
             try:
                 self.send(data)
@@ -78,11 +78,11 @@ class Wire:
             self._received += self._frames.read(data)
         return self._received.pop(0)
 
-    def wait_for(self, wanted, stream_id=None):
+    def wait_for(self, expected, stream_id=None):
         """The payload of the next frame of a type; others are passed over."""
         while (frame := self.receive()) is not None:
             kind, _, stream, payload = frame
-            if kind == wanted and stream_id in (None, stream):
+            if kind == expected and stream_id in (None, stream):
                 return payload
         raise AssertionError("The server closed the connection.")
 

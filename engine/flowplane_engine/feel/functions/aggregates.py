@@ -1,4 +1,4 @@
-"""Functions that make one value of a whole list; f(1, 2) is f([1, 2]), and an empty list has none: null."""
+"""Functions that reduce a list to one value. f(1, 2) is f([1, 2]), and an empty list gives null."""
 
 from __future__ import annotations
 
@@ -35,27 +35,27 @@ def multiply_all(items: list[Any]) -> Any:
 
 @builtin("mean(list: list)", takes_items=True)
 def mean(items: list[Any]) -> Any:
-    """Give the average."""
+    """Return the average."""
     return arithmetic.divide(add_up(items), len(items)) if items else None
 
 
 @builtin("min(list: list)", takes_items=True)
 def least(items: list[Any]) -> Any:
-    """Give the least value."""
+    """Return the least value."""
     check_order(items)
     return min(items, default=None)
 
 
 @builtin("max(list: list)", takes_items=True)
 def greatest(items: list[Any]) -> Any:
-    """Give the greatest value."""
+    """Return the greatest value."""
     check_order(items)
     return max(items, default=None)
 
 
 @builtin("median(list: list)", takes_items=True)
 def median(items: list[Any]) -> Any:
-    """Give the value in the middle, or the average of the two there."""
+    """Return the value in the middle, or the average of the two there."""
     check_order(items)
     ordered = sorted(items)
     middle = len(items) // 2
@@ -64,7 +64,7 @@ def median(items: list[Any]) -> Any:
 
 @builtin("stddev(list: list)", takes_items=True)
 def standard_deviation(items: list[Number]) -> Number | None:
-    """Give the standard deviation of a sample, which has at least two items."""
+    """Return the standard deviation of a sample, which has at least two items."""
     if len(items) < 2:
         return None
     average = mean(items)
@@ -82,7 +82,7 @@ def most_frequent(items: list[Any]) -> list[Any]:
 
 
 def _check_booleans(items: list[Any]) -> None:
-    # Other than with `and` and `or`, one value that is no boolean spoils the result.
+    # Unlike with `and` and `or`, a single non-boolean value invalidates the result.
     if not all(type(item) is bool for item in items):
         raise TypeError("not every item is a boolean")
 
@@ -90,7 +90,7 @@ def _check_booleans(items: list[Any]) -> None:
 @builtin("and(list: list)", takes_items=True)  # the name in older models
 @builtin("all(list: list)", takes_items=True)
 def all_true(items: list[Any]) -> bool:
-    """Tell whether no item is false."""
+    """Return whether no item is false."""
     _check_booleans(items)
     return all(items)
 
@@ -98,6 +98,6 @@ def all_true(items: list[Any]) -> bool:
 @builtin("or(list: list)", takes_items=True)  # the name in older models
 @builtin("any(list: list)", takes_items=True)
 def any_true(items: list[Any]) -> bool:
-    """Tell whether an item is true."""
+    """Return whether an item is true."""
     _check_booleans(items)
     return any(items)

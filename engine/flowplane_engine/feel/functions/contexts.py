@@ -10,13 +10,13 @@ from flowplane_engine.feel.functions.registry import builtin
 @builtin("get value(context: context, key: string)")
 @builtin("get value(m: context, key: string)")
 def get_value(context: dict[str, Any], key: str) -> Any:
-    """Give the value of a key, or null without it."""
+    """Return the value of a key, or null without it."""
     return context.get(key)
 
 
 @builtin("get value(context: context, keys: list)")
 def get_value_by_path(context: Any, keys: list[str]) -> Any:
-    """Give the value at the end of a path of keys, or null without it."""
+    """Return the value at the end of a path of keys, or null without it."""
     for key in keys:
         if type(context) is not dict:
             return None
@@ -33,7 +33,7 @@ def get_entries(context: dict[str, Any]) -> list[dict[str, Any]]:
 
 @builtin("context(entries: list)")
 def make_context(entries: list[dict[str, Any]]) -> dict[str, Any]:
-    """Make a context out of keys with their values."""
+    """Create a context out of keys with their values."""
     context = {entry["key"]: entry["value"] for entry in entries}
     if len(context) != len(entries) or not all(type(key) is str for key in context):
         raise ValueError("each key is a string, and stands there once")

@@ -32,13 +32,13 @@ def _parse(value: Any) -> Any:
 
 @builtin("now()", takes_context=True)
 def now(context: Context) -> DateTime:
-    """Give the time of the context, in UTC."""
+    """Return the time of the context, in UTC."""
     return at_ms(context.now_ms)
 
 
 @builtin("today()", takes_context=True)
 def today(context: Context) -> Date:
-    """Give the date of the context, in UTC."""
+    """Return the date of the context, in UTC."""
     return Date(at_ms(context.now_ms).day)
 
 
@@ -53,7 +53,7 @@ def to_date(value: Any) -> Date:
 
 @builtin("date(year: number, month: number, day: number)")
 def make_date(year: Number, month: Number, day: Number) -> Date:
-    """Make a date of its parts."""
+    """Create a date of its parts."""
     if not -_GREATEST_YEAR <= year <= _GREATEST_YEAR:
         raise ValueError("the year is out of range")
     return Date(day_of(int(year), int(month), int(day)))
@@ -72,7 +72,7 @@ def to_time(value: Any) -> Time:
 
 @builtin("time(hour: number, minute: number, second: number, offset?: days and time duration|null)")
 def make_time(hour: Number, minute: Number, second: Number, offset: TimeDuration | None = None) -> Time:
-    """Make a time of its parts."""
+    """Create a time of its parts."""
     zone: Zone = None if offset is None else int(offset.position / SECOND)
     return Time(count_time(int(hour), int(minute), int(second * SECOND), zone) % days.DAY, zone)
 
@@ -90,13 +90,13 @@ def to_date_time(value: Any) -> DateTime:
 
 @builtin("date and time(date: date|date and time, time: time)")
 def join_date_time(date: Date | DateTime, time: Time) -> DateTime:
-    """Make a date and time of a date and a time."""
+    """Create a date and time of a date and a time."""
     return DateTime(date.day, time.nanosecond, time.zone)
 
 
 @builtin("date and time(date: date and time, timezone: string)")
 def move_to_zone(moment: DateTime, zone: str) -> DateTime:
-    """Give the same moment in another time zone; a local time without a zone is taken in UTC."""
+    """Return the same moment in another time zone; a local time without a zone is taken in UTC."""
     return DateTime.from_utc(moment.position, 0 if zone == "Z" else zone)
 
 
@@ -111,19 +111,19 @@ def to_duration(value: Any) -> Temporal:
 
 @builtin("cycle(interval: duration)")
 def make_endless_cycle(interval: Temporal) -> str:
-    """Write the cycle of a timer that repeats for ever."""
+    """Write the cycle of a timer that repeats forever."""
     return f"R/{interval}"
 
 
 @builtin("cycle(repetitions: number, interval: duration)")
 def make_cycle(repetitions: Number, interval: Temporal) -> str:
-    """Write the cycle of a timer that happens so many times."""
+    """Write the cycle of a timer that happens this many times."""
     return f"R{repetitions}/{interval}"
 
 
 @builtin("years and months duration(from: date|date and time, to: date|date and time)")
 def months_between(start: Date | DateTime, end: Date | DateTime) -> MonthsDuration:
-    """Give the whole months from one date to another."""
+    """Return the whole months from one date to another."""
     if start.day > end.day:
         return MonthsDuration(-months_between(end, start).position)
     start_year, start_month, start_day = date_of(start.day)
@@ -133,30 +133,30 @@ def months_between(start: Date | DateTime, end: Date | DateTime) -> MonthsDurati
 
 @builtin("day of year(date: date|date and time)")
 def day_of_year(date: Date | DateTime) -> int:
-    """Give the day of its year."""
+    """Return the day of its year."""
     return days.day_of_year(date.day)
 
 
 @builtin("day of week(date: date|date and time)")
 def day_of_week(date: Date | DateTime) -> str:
-    """Give the name of the day."""
+    """Return the name of the day."""
     return _WEEKDAYS[days.weekday_of(date.day) - 1]
 
 
 @builtin("month of year(date: date|date and time)")
 def month_of_year(date: Date | DateTime) -> str:
-    """Give the name of the month."""
+    """Return the name of the month."""
     return _MONTHS[date_of(date.day)[1] - 1]
 
 
 @builtin("week of year(date: date|date and time)")
 def week_of_year(date: Date | DateTime) -> int:
-    """Give the week of its year, as ISO 8601 counts it."""
+    """Return the week of its year, as ISO 8601 counts it."""
     return days.week_of_year(date.day)
 
 
 @builtin("last day of month(date: date|date and time)")
 def last_day_of_month(date: Date | DateTime) -> Date:
-    """Give the last day of the same month."""
+    """Return the last day of the same month."""
     first = date.day - date_of(date.day)[2] + 1
     return Date(days.add_months(first, 1) - 1)

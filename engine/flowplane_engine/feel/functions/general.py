@@ -14,25 +14,25 @@ from flowplane_engine.feel.values import equals
 
 @builtin("not(negand: boolean)")
 def negate(value: bool) -> bool:
-    """Give the opposite."""
+    """Return the opposite."""
     return not value
 
 
 @builtin("is defined(value: any)")
 def is_defined(value: Any) -> bool:
-    """Tell whether a value is not null."""
+    """Return whether a value is not null."""
     return value is not None
 
 
 @builtin("get or else(value: any, default: any)")
 def get_or_else(value: Any, default: Any) -> Any:
-    """Give the value, or the other if it is null."""
+    """Return the value, or the other if it is null."""
     return default if value is None else value
 
 
 @builtin("assert(value: any, condition: any, cause?: string|null)")
 def assert_value(value: Any, condition: Any, cause: str | None = None) -> Any:
-    """Give the value if the condition is true, and end the evaluation otherwise."""
+    """Return the value if the condition is true, and end the evaluation otherwise."""
     if condition is not True:
         raise EvaluationError(cause or "the condition of an assertion is not true")
     return value
@@ -40,7 +40,7 @@ def assert_value(value: Any, condition: Any, cause: str | None = None) -> Any:
 
 @builtin("is(value1?: any, value2?: any)", takes_context=True)
 def is_same(context: Context, first: Any = None, second: Any = None) -> bool:
-    """Tell whether two values are equal and, if they are times, written in the same zone."""
+    """Return whether two values are equal and, if they are times, written in the same zone."""
     is_equal = equals(first, second, context) is True
     return is_equal and (not isinstance(first, Temporal) or first.zone == second.zone)
 

@@ -1,4 +1,4 @@
-"""Functions that look into lists and make new ones."""
+"""Functions that inspect and build lists."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def index_of(items: list[Any], position: Number, *, may_follow: bool = False) ->
 
 @builtin("list contains(list: list, element: any)", takes_context=True)
 def list_contains(context: Context, items: list[Any], element: Any) -> bool:
-    """Tell whether an item is equal to the element."""
+    """Return whether an item is equal to the element."""
     return any(equals(item, element, context) for item in items)
 
 
@@ -40,7 +40,7 @@ def find_positions(context: Context, items: list[Any], match: Any) -> list[int]:
 
 @builtin("sublist(list: list, start position: number, length?: number)")
 def cut_list(items: list[Any], start: Number, length: Number | None = None) -> list[Any]:
-    """Give the items from a position on."""
+    """Return the items from a position on."""
     begin = index_of(items, start)
     if length is None:
         return items[begin:]
@@ -94,7 +94,7 @@ def replace_matching(items: list[Any], match: Function, new_item: Any) -> list[A
 
 @builtin("reverse(list: list)")
 def reverse(items: list[Any]) -> list[Any]:
-    """Give the items from the last to the first."""
+    """Return the items from the last to the first."""
     return items[::-1]
 
 
@@ -121,7 +121,7 @@ def sort(items: list[Any], precedes: Function | None = None) -> list[Any]:
 
 
 def _make_key(context: Context, value: Any) -> Any:
-    """Give something with a hash that is the same exactly for equal values."""
+    """Return a hashable key that is equal exactly for equal values."""
     key = value
     if type(value) is list:
         context.spend(_KEY_STEPS * len(value))
@@ -133,7 +133,7 @@ def _make_key(context: Context, value: Any) -> Any:
 
 
 def _count_equal(context: Context, items: list[Any]) -> list[tuple[Any, int]]:
-    """List each distinct value with how often it stands in the list."""
+    """List each distinct value with how often it occurs in the list."""
     values: dict[Any, Any] = {}
     counts: Counter[Any] = Counter()
     for item in items:
@@ -145,19 +145,19 @@ def _count_equal(context: Context, items: list[Any]) -> list[tuple[Any, int]]:
 
 @builtin("distinct values(list: list)", takes_context=True)
 def distinct(context: Context, items: list[Any]) -> list[Any]:
-    """Leave out what has stood before."""
+    """Remove duplicates."""
     return [value for value, _ in _count_equal(context, items)]
 
 
 @builtin("duplicate values(list: list)", takes_context=True)
 def duplicates(context: Context, items: list[Any]) -> list[Any]:
-    """List what stands there more than once."""
+    """List the values that occur more than once."""
     return [value for value, count in _count_equal(context, items) if count > 1]
 
 
 @builtin("union(...list: list)", takes_context=True)
 def union(context: Context, *lists: list[Any]) -> list[Any]:
-    """Join lists, without what has stood before."""
+    """Concatenate lists and remove duplicates."""
     return distinct(context, concatenate(*lists))
 
 
@@ -172,7 +172,7 @@ def partition(items: list[Any], size: Number) -> list[list[Any]]:
 
 @builtin("is empty(list: list)")
 def is_empty(items: list[Any]) -> bool:
-    """Tell whether a list has no items."""
+    """Return whether a list has no items."""
     return not items
 
 

@@ -18,7 +18,7 @@ _LEAST_SCALE, _GREATEST_SCALE = -6111, 6176
 def _register_rounding(signature: str, rounding: str) -> None:
     @builtin(signature)
     def round_number(number: Number, scale: Number = 0) -> Number:
-        """Round to so many digits after the point, or with a negative scale before it."""
+        """Round to this many digits after the point, or with a negative scale before it."""
         digits = int(scale)
         if not _LEAST_SCALE <= digits <= _GREATEST_SCALE:
             raise ValueError(f"the scale goes from {_LEAST_SCALE} to {_GREATEST_SCALE}")
@@ -39,13 +39,13 @@ _register_rounding("round half down(n: number, scale: number)", decimal.ROUND_HA
 
 @builtin("abs(n: number|duration)")
 def absolute(value: Any) -> Any:
-    """Give a number or a duration without its sign."""
+    """Return a number or a duration without its sign."""
     return max(value, arithmetic.multiply(value, -1))
 
 
 @builtin("modulo(dividend: number, divisor: number)")
 def modulo(dividend: Number, divisor: Number) -> Number:
-    """Give the remainder of a division, with the sign of the divisor."""
+    """Return the remainder of a division, with the sign of the divisor."""
     remainder = DECIMAL128.remainder(dividend, divisor)
     if remainder and (remainder < 0) != (divisor < 0):
         remainder = DECIMAL128.add(remainder, divisor)
@@ -54,7 +54,7 @@ def modulo(dividend: Number, divisor: Number) -> Number:
 
 @builtin("log(number: number)")
 def logarithm(number: Number) -> Number:
-    """Give the natural logarithm."""
+    """Return the natural logarithm."""
     if number <= 0:
         raise ValueError("only numbers above 0 have a logarithm")
     return simplify(DECIMAL128.ln(number))
@@ -62,7 +62,7 @@ def logarithm(number: Number) -> Number:
 
 @builtin("sqrt(number: number)")
 def square_root(number: Number) -> Number:
-    """Give the square root."""
+    """Return the square root."""
     return simplify(DECIMAL128.sqrt(number))
 
 
@@ -74,14 +74,14 @@ def exponential(number: Number) -> Number:
 
 @builtin("random number()")
 def make_random_number() -> Number:
-    """Give any number from 0 to below 1."""
+    """Return a random number in [0, 1)."""
     return simplify(Decimal(repr(_random.random())))
 
 
 def _register_parity(name: str, remainder: int) -> None:
     @builtin(f"{name}(number: number)")
     def has_parity(number: Number) -> bool:
-        """Tell whether a whole number is even, or odd."""
+        """Return whether a whole number is even, or odd."""
         found = modulo(number, 2)
         if found not in (0, 1):
             raise ValueError("a fraction is neither even nor odd")

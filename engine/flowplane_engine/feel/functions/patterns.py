@@ -63,7 +63,7 @@ def _remove_space(pattern: str) -> str:
 
 
 def _translate(pattern: str, flags: str) -> str:
-    """Write a regular expression of XPath as the package `regex` has it."""
+    """Translate an XPath regular expression to the syntax of the `regex` package."""
     depth = 0  # of classes in classes
 
     def translate_part(found: re.Match[str]) -> str:
@@ -87,7 +87,7 @@ def _translate(pattern: str, flags: str) -> str:
 
 
 def search(context: Context, text: str, pattern: str, flags: str | None = None) -> Iterator[regex.Match[str]]:
-    """Go through the matches of a pattern, in what is left of the time for all patterns of the context.
+    """Iterate over the matches of a pattern, within the context's remaining time for patterns.
 
     Raises:
         EvaluationError: The time is over.
@@ -109,7 +109,7 @@ def search(context: Context, text: str, pattern: str, flags: str | None = None) 
 
 @builtin("matches(input: string, pattern: string, flags?: string|null)", takes_context=True)
 def matches(context: Context, text: str, pattern: str, flags: str | None = None) -> bool:
-    """Tell whether the pattern matches anywhere in the text."""
+    """Return whether the pattern matches anywhere in the text."""
     return next(search(context, text, pattern, flags), None) is not None
 
 

@@ -49,7 +49,7 @@ def _read_end(node: syntax.Node) -> Any:
 
 
 class _Span(NamedTuple):
-    """A range with ends that can be compared: an excluded one lies just inside its value."""
+    """A range with ends that can be compared: an excluded one is just inside its value."""
 
     start: tuple[Any, int]
     end: tuple[Any, int]
@@ -80,7 +80,7 @@ _RELATIONS: tuple[tuple[str, str, _Relation], ...] = (  # the relation, the same
 def _register_relation(name: str, holds: _Relation, *, is_reversed: bool) -> None:
     @builtin(f"{name}(range1: any, range2: any)")
     def compare(first: Any, second: Any) -> bool:
-        """Tell how two ranges or points lie to each other."""
+        """Test how two ranges or points relate."""
         spans = _span_of(first), _span_of(second)
         if type_name(spans[0].start[0]) != type_name(spans[1].start[0]):
             raise TypeError("the ranges have different types")

@@ -41,7 +41,7 @@ class Builtin(NamedTuple):
     takes_items: bool  # f(1, 2) is f([1, 2])
 
     def accepts(self, count: int, names: list[str]) -> bool:
-        """Tell whether it can be called with so many arguments, or with arguments of these names."""
+        """Return whether it can be called with this many arguments, or with arguments of these names."""
         required = {parameter.name for parameter in self.parameters if not parameter.is_optional}
         if names:
             return required <= set(names) <= {parameter.name for parameter in self.parameters}
@@ -50,9 +50,9 @@ class Builtin(NamedTuple):
         )
 
     def convert(self, arguments: list[Any]) -> list[Any] | None:
-        """Give the arguments as the function takes them, or None if a type does not fit.
+        """Return the arguments as the function takes them, or None if a type does not fit.
 
-        Where a list is wanted, a single value becomes one; where none is, a list of one value gives that value.
+        A single value is wrapped if a list is expected, and a one-item list is unwrapped if not.
         """
         converted = []
         for index, value in enumerate(arguments):

@@ -38,7 +38,7 @@ def parse_number(text: str, grouping: str | None = None, decimal_separator: str 
 
 @builtin("substring(string: string, start position: number, length?: number)")
 def cut(text: str, start: Number, length: Number | None = None) -> str:
-    """Give the text from a position on, counted from 1, or backwards from -1."""
+    """Return the text from a position on, counted from 1, or backwards from -1."""
     position = int(start)
     if position == 0 or (length is not None and length < 1):
         raise ValueError("positions begin at 1 or -1, and the length is at least 1")
@@ -48,20 +48,20 @@ def cut(text: str, start: Number, length: Number | None = None) -> str:
 
 @builtin("substring before(string: string, match: string)")
 def cut_before(text: str, match: str) -> str:
-    """Give the text before the first match; without one, nothing."""
+    """Return the text before the first match; without one, nothing."""
     return text[: max(text.find(match), 0)]
 
 
 @builtin("substring after(string: string, match: string)")
 def cut_after(text: str, match: str) -> str:
-    """Give the text after the first match; without one, nothing."""
+    """Return the text after the first match; without one, nothing."""
     position = text.find(match)
     return "" if position < 0 else text[position + len(match) :]
 
 
 @builtin("contains(string: string, match: string)")
 def contains(text: str, match: str) -> bool:
-    """Tell whether the text holds another."""
+    """Return whether the text holds another."""
     return match in text
 
 
@@ -85,13 +85,13 @@ def join_within(context: Context, texts: list[str | None], *around: str | None) 
 
 @builtin("uuid()")
 def make_uuid() -> str:
-    """Make a text that no other call makes."""
+    """Return a new UUID."""
     return str(uuid.uuid4())
 
 
 @builtin("is blank(string: string)")
 def is_blank(text: str) -> bool:
-    """Tell whether a text holds nothing but white space."""
+    """Return whether a text holds nothing but white space."""
     return not text.strip()
 
 
