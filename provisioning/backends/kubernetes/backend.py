@@ -109,7 +109,7 @@ class KubernetesBackend:
             and not workload.template.requires_data
         ):
             # Every cluster gets here once, when it first serves. Any other drift is left to the next comparison.
-            stateful_set = self._charts.render_workload(workload.render_input(desired))
+            stateful_set = self._charts.render_stateful_set(workload.render_input(desired))
             apply.apply_objects(self._api, fenced, apply.finalize([stateful_set], workload, starts=workload.starts))
             return
         is_start = not is_repair and not workload.replicas

@@ -98,7 +98,7 @@ class Charts:
         substitutions = self._substitutions(inputs.desired, secrets)
         return tuple(_substitute(obj, substitutions) for obj in self._render_cached(inputs))
 
-    def render_workload(self, inputs: RenderInput) -> Object:
+    def render_stateful_set(self, inputs: RenderInput) -> Object:
         """Return only the StatefulSet, which contains no certificate or key."""
         rendered = self.render(inputs, ClusterSecrets(KeyPair(b"", b""), ""))
         return next(obj for obj in rendered if obj["kind"] == STATEFUL_SET.name)

@@ -45,10 +45,8 @@ def diff_object(rendered: Object, live: Object) -> str:
     """Return the path at which a live object differs from the rendered one, or "" if they match."""
     if path := diff_value(_comparable(rendered), live):
         return path
-    has_other_spec = rendered["kind"] in POLICY_KINDS and _normalize(rendered.get("spec")) != _normalize(
-        live.get("spec")
-    )
-    return ".spec" if has_other_spec else ""
+    differs = rendered["kind"] in POLICY_KINDS and _normalize(rendered.get("spec")) != _normalize(live.get("spec"))
+    return ".spec" if differs else ""
 
 
 def diff_value(desired: Any, live: Any, path: str = "") -> str:

@@ -96,7 +96,7 @@ def acquire(
     Raises:
         Fenced: a newer reconciliation has taken over.
         Permanent: the namespace does not belong to the cluster.
-        Temporary: the namespace is terminating, or every attempt hit a conflict.
+        Temporary: every attempt hit a conflict.
     """
     name = namespace_of(cluster_id)
     for _ in range(ATTEMPTS):
@@ -185,7 +185,7 @@ def require_held(api: Api, fenced: FencedNamespace) -> None:
 
 
 def record_deletion(api: Api, cluster_id: UUID, fencing_token: int, *, is_first: bool) -> None:
-    """Record the fencing token of a deletion. Takes one request if `is_first` is right, otherwise two or three.
+    """Record the fencing token of a deletion. Takes one request for a correct `is_first=True`, else two or three.
 
     All deletions write to one ConfigMap, each to its own key. The patch tests that key's value instead of the resource
     version. Otherwise a hundred concurrent deletions would keep forcing each other to retry.

@@ -88,7 +88,7 @@ class KubernetesFormerEngines:
 
     def _delete(self, kind: Kind, objects: Iterable[Object]) -> None:
         for metadata in map(meta, objects):
-            # Let the owner delete its pod. It would replace a pod that is deleted directly.
+            # A pod is deleted along with its owner, which would otherwise replace it.
             if metadata.get("deletionTimestamp") or (kind is POD and metadata.get("ownerReferences")):
                 continue
             # Foreground deletion keeps an owner until its pods are gone, so no pod can appear after an empty list.

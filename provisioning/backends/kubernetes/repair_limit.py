@@ -36,7 +36,7 @@ class RepairLimit:
             times.popleft()
         if len(times) >= MAX_REPAIRS:
             raise Temporary(
-                "Something in the region keeps changing this cluster's objects, so repairs are paused for a while. "
+                "Something in the region keeps changing this cluster's objects, so repairs are skipped for a while. "
                 "Find out what is changing them.",
                 retry_after_seconds=min(RETRY_SECONDS, WINDOW_SECONDS - (now - times[0])),
             )

@@ -2,7 +2,7 @@
 
 Events are only hints, and an idle connection is a fault. The server closes each watch after a minute, so a reflector
 that receives nothing for 75 s reconnects at its last version. If that version has expired, it lists once and reports
-what was added, changed or deleted. Any other reflector failure stops the generator, so that the process exits.
+what was added, changed or deleted. A fatal reflector error stops the generator, so that the process exits.
 """
 
 from __future__ import annotations

@@ -82,7 +82,7 @@ def test_draining_region_refuses_new_clusters_and_serves_existing_ones(
     desired = desired_of(cluster.pk)
     before = region.uid(desired)
     regions.start_draining(actor=SYSTEM, slug=SLUG)
-    with pytest.raises(InvalidSpec, match="has been emptied since"):
+    with pytest.raises(InvalidSpec, match="has been draining since"):
         newcomer.create()
 
     region.namespace(desired).kubectl("delete", "service/gateway")

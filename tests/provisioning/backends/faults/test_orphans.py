@@ -188,7 +188,7 @@ def test_deleted_namespace_is_reported_and_not_replaced_by_an_empty_cluster(
     entry = Orphan.objects.get(cluster_id=cluster.pk)
     assert (entry.kind, entry.state, entry.ended_at) == ("loss", OrphanState.MISSING, None)
     detail = read.cluster(customer.person.actor, cluster.pk)
-    assert "All of this cluster is gone from its region" in str(detail.conditions)
+    assert "This cluster and its data are missing from the region" in str(detail.conditions)
 
     customer.request_change(services.suspend_cluster, cluster)
     customer.run(cluster)
