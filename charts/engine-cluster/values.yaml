@@ -54,7 +54,7 @@ quota:
   extraMemoryMiB: 0
   extraDiskMiB: 0
 
-# Number of pods. Defaults to size.brokers. 0 suspends the cluster and keeps its volume.
+# Number of pods. Defaults to `size.brokers`. 0 suspends the cluster and keeps its volume.
 replicas: null
 
 # The data timeline, as a string. "0" is the cluster's original data, and each restore adds one.
@@ -214,8 +214,8 @@ monitoring:
 updateStrategy: RollingUpdate
 
 namespace:
-  # Also create the Namespace, with Pod Security "restricted". Only for `helm template | kubectl apply`, because `helm
-  # install` needs the namespace to exist.
+  # Also create the Namespace, with Pod Security "restricted". Only for `helm template | kubectl apply`, because
+  # `helm install` needs the namespace to exist.
   create: false
   # Flowplane also adds these to the namespaces that it creates.
   annotations: {}

@@ -53,16 +53,16 @@ async def run_callers(clients: list[Client], process_id: str, callers: int, seco
     end = time.perf_counter() + seconds
 
     async def call_repeatedly(client: Client) -> None:
-        while (begun := time.perf_counter()) < end:
+        while (start_time := time.perf_counter()) < end:
             await client.call("CreateProcessInstanceWithResult", request)
-            durations.append(time.perf_counter() - begun)
+            durations.append(time.perf_counter() - start_time)
 
     await asyncio.gather(*(call_repeatedly(clients[index % len(clients)]) for index in range(callers)))
     return durations
 
 
 async def start_instances(clients: list[Client], process_id: str, count: int) -> None:
-    """Start instances that nobody waits for."""
+    """Start instances without waiting for their results."""
     request = messages.CreateProcessInstanceRequest(bpmnProcessId=process_id, version=-1, variables=VARIABLES)
     left = count
 
@@ -77,15 +77,15 @@ async def start_instances(clients: list[Client], process_id: str, count: int) ->
 
 async def work(client: Client, job_type: str, *, streams: bool) -> None:
     """Complete jobs of one type as they come."""
-    under_way: set[asyncio.Task[None]] = set()
+    in_progress: set[asyncio.Task[None]] = set()
 
     async def complete(job_key: int) -> None:
         await client.call("CompleteJob", messages.CompleteJobRequest(jobKey=job_key, variables='{"done":true}'))
 
     def begin(job: Any) -> None:
         task = asyncio.create_task(complete(job.key))
-        under_way.add(task)
-        task.add_done_callback(under_way.discard)
+        in_progress.add(task)
+        task.add_done_callback(in_progress.discard)
 
     if streams:
         stream = messages.StreamActivatedJobsRequest(type=job_type, worker="load", timeout=60_000)
@@ -112,9 +112,9 @@ async def _main(options: argparse.Namespace) -> None:
     if options.start:
         await start_instances(clients, options.process, options.start)
         return
-    begun = time.perf_counter()
+    start_time = time.perf_counter()
     durations = sorted(await run_callers(clients, options.process, options.callers, options.seconds))
-    seconds = time.perf_counter() - begun
+    seconds = time.perf_counter() - start_time
     answer = {
         "instances": len(durations),
         "seconds": seconds,

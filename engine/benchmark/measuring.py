@@ -55,7 +55,7 @@ def run_callers(node: RunningNode, process_id: str, callers: int, seconds: float
 
 
 def compare_cpu(node: RunningNode, baseline: RunningNode, process_id: str, callers: int, seconds: float) -> float:
-    """Return a node's CPU for an instance over the baseline's. They take turns, because a machine's speed drifts."""
+    """Return a node's CPU for an instance over the baseline's. They alternate, because a machine's speed drifts."""
     options = ["--process", process_id, "--callers", str(callers), "--seconds", str(seconds * ROUNDS / PAIRS)]
     pairs = [(_run_round(node, *options), _run_round(baseline, *options)) for _ in range(PAIRS)]
     # Means, so that the rounds with a snapshot count.
@@ -75,7 +75,7 @@ def _run_round(node: RunningNode, *options: str) -> Run:
 
 
 def start_instances(node: RunningNode, process_id: str, count: int) -> None:
-    """Start instances that nobody waits for."""
+    """Start instances without waiting for their results."""
     subprocess.run([*_load(node, "callers"), "--process", process_id, "--start", str(count)], check=True)
 
 

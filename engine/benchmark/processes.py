@@ -40,7 +40,7 @@ def memory_mb(pids: list[int]) -> float:
 
 
 def free_port() -> int:
-    """Return a port of loopback that a server can listen on, and that the system gives to nobody else for a minute."""
+    """Return a free loopback port that the system will not assign to another process for a minute."""
     # The side that closes a connection first keeps its port in TIME_WAIT.
     with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()):
         listener.accept()[0].close()

@@ -42,18 +42,18 @@ class RunningNode:
 
     def start(self) -> float:
         """Start the node, and return after how many seconds it has answered a client."""
-        begun = time.perf_counter()
+        start_time = time.perf_counter()
         command: list[str | Path] = [*self.program, "--data", self.folder / "data", "--listen", self.address]
         command += ["--tls-certificate", self.folder / "tls.crt", "--tls-key", self.folder / "tls.key"]
         command += ["--token-keys", self.folder / "keys.json", "--audience", AUDIENCE]
         with (self.folder / "node.log").open("ab") as log:
             self._process = subprocess.Popen(command, stdout=log, stderr=log)
         while not self._answers():
-            if self._process.poll() is not None or time.perf_counter() > begun + START_SECONDS:
+            if self._process.poll() is not None or time.perf_counter() > start_time + START_SECONDS:
                 self._process.kill()
                 raise RuntimeError(f"The node did not start:\n{(self.folder / 'node.log').read_text()}")
             time.sleep(0.01)
-        return time.perf_counter() - begun
+        return time.perf_counter() - start_time
 
     def kill(self) -> None:
         """End the node without a warning."""

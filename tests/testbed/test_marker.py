@@ -49,7 +49,7 @@ def test_kubeconfig_from_the_shell_is_ignored(inside: NestedTestbed) -> None:
     assert inside.run(*as_in_a_shell, "kubectl", "get", "--raw", "/readyz").stdout == "ok"
     refused = inside.run(*as_in_a_shell, *CHOOSE)
     assert refused.returncode != 0
-    assert "There is no Kubernetes for this test: run `make test-kubernetes`" in refused.stderr
+    assert "There is no Kubernetes cluster for this test: run `make test-kubernetes`" in refused.stderr
 
 
 def test_unmarked_cluster_is_rejected(inside: NestedTestbed) -> None:
@@ -57,5 +57,5 @@ def test_unmarked_cluster_is_rejected(inside: NestedTestbed) -> None:
     inside.run("kubectl", "-n", "kube-system", "delete", "configmap", "flowplane-testbed")
     refused = inside.run(*CHOOSE)
     assert refused.returncode != 0
-    assert "does not carry the marker of one for tests" in refused.stderr
+    assert "is not marked as a test cluster" in refused.stderr
     assert inside.run("kubectl", "get", "--raw", "/readyz").stdout == "ok"

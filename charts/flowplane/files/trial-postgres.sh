@@ -3,7 +3,7 @@
 set -eu -o pipefail
 umask 077
 PATH="$PATH:$(printf '%s:' /usr/lib/postgresql/*/bin)"
-data=/data/made fresh=/data/fresh
+made=/data/made fresh=/data/fresh
 
 password() { # extracts the password from a URL: postgresql://role:PASSWORD@host/name
   address="$(cat "/etc/trial/$1")"
@@ -11,7 +11,7 @@ password() { # extracts the password from a URL: postgresql://role:PASSWORD@host
   printf '%s' "${address%%@*}"
 }
 
-if [ ! -e "$data" ]; then
+if [ ! -e "$made" ]; then
   rm -rf "$fresh"
   initdb --pgdata "$fresh" --username postgres --encoding UTF8 --no-locale --auth-local trust --auth-host scram-sha-256 >/dev/null
   echo "host flowplane flowplane_owner,flowplane_app,flowplane_system all scram-sha-256" >>"$fresh/pg_hba.conf"
@@ -26,8 +26,8 @@ if [ ! -e "$data" ]; then
   done
   pg_ctl --pgdata "$fresh" --silent --wait --mode fast stop
   unset PGHOST PGUSER PGDATABASE
-  mv "$fresh" "$data"
+  mv "$fresh" "$made"
 fi
 # The log must not contain the data of failed statements (docs/production.md).
-exec postgres -D "$data" -c listen_addresses='*' -c unix_socket_directories=/run/postgresql \
+exec postgres -D "$made" -c listen_addresses='*' -c unix_socket_directories=/run/postgresql \
   -c log_min_error_statement=panic -c log_error_verbosity=terse -c shared_buffers=32MB

@@ -39,13 +39,13 @@ async def run_orders(address: str, count: int) -> float:
         form.add_field("order.bpmn", _model(), filename="order.bpmn")
         await (await session.post("deployment/create", data=form)).read()
         load = _Load(session, count)
-        begun = time.perf_counter()
+        start_time = time.perf_counter()
         async with asyncio.TaskGroup() as group:
             for _ in range(START_CALLERS):
                 group.create_task(load.start_orders())
             for topic in ORDER:
                 group.create_task(load.work(topic))
-        return time.perf_counter() - begun
+        return time.perf_counter() - start_time
 
 
 class _Load:
