@@ -99,11 +99,11 @@ def backup_blocked_reason(detail: ClusterDetail) -> str:
     if refusal := _rollout_refusal(detail.row):
         return refusal
     if detail.row.lifecycle == Lifecycle.SUSPENDED:
-        return "Only a healthy engine can be backed up. Resume the cluster first."
+        return "Only a healthy cluster can be backed up. Resume the cluster first."
     if not detail.is_available and detail.row.region.maintenance_since:
         return "Backups are available again when the region’s maintenance ends."
     if not detail.is_available:
-        return "Only a healthy engine can be backed up. See the Overview tab for its status."
+        return "Only a healthy cluster can be backed up. See the Overview tab for its status."
     return (
         "You can back up this cluster when the current operation has finished." if detail.current_operation_id else ""
     )

@@ -118,6 +118,13 @@ _FIELDS = {
     "drill_every_days": "Days between restore tests",
 }
 
+# Titles for the audit keys whose stored spelling differs from the name that users know.
+_AUDIT_FIELDS = _FIELDS | {
+    "access_epoch": "Token version",
+    "data_epoch": "Timeline",
+    "hold": "Pause reason",
+}
+
 _EMPTY: tuple[object, ...] = (None, "", [])
 
 ROLE_DESCRIPTIONS = {
@@ -186,7 +193,7 @@ def changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, str]]:
 def audited_changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, str]]:
     """Return the title and "before → after" of each audit event field that had or has a value."""
     return [
-        (_FIELDS.get(name) or name.removeprefix("is_").replace("_", " ").capitalize(), _before_and_after(*pair))
+        (_AUDIT_FIELDS.get(name) or name.removeprefix("is_").replace("_", " ").capitalize(), _before_and_after(*pair))
         for name, pair in changes.items()
         if any(value not in _EMPTY for value in pair)
     ]

@@ -21,7 +21,7 @@ def record(actor: Actor, *, action: str, target: Model, changes: Changes | None 
     the user's own account.
 
     Args:
-        action: `noun.verb_in_past`, such as `cluster.created`.
+        action: a noun and a past-tense verb, such as `cluster.created`.
         changes: field name -> (before, after). Never a secret, never workflow data.
     """
     record_about(

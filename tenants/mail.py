@@ -33,7 +33,7 @@ MAX_ATTEMPTS = 8
 # 10 s, 40 s, 2.7 min, 11 min, 43 min, 2.8 h, 11 h: about 15 hours of retries, longer than most mail server outages.
 FIRST_RETRY = timedelta(seconds=10)
 RETRY_FACTOR = 4
-# Gives the task sent on commit time to run first. Polling only picks up mails that the task missed.
+# Lets the on-commit task run first. Polling only picks up mails that the task missed.
 POLL_GRACE = timedelta(seconds=5)
 
 # Many servers reject the client only at the recipient step, when they are shutting down or require a login.

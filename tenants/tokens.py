@@ -113,17 +113,17 @@ def ensure_signing_key() -> None:
 
 
 @transaction.atomic
-def rotate_signing_key(*, withdraw: bool = False) -> SigningKey:
+def rotate_signing_key(*, revoke_old: bool = False) -> SigningKey:
     """Publish a new key that signs after `ACTIVATION_DELAY`. Older keys retire after their last token expires.
 
-    Use `withdraw` for compromised keys: the new key signs immediately and all others are unpublished. The API rejects
+    Use `revoke_old` for compromised keys: the new key signs immediately and all others are unpublished. The API rejects
     their tokens immediately, and an engine does so from its next start. Needs the system role.
     """
     ensure_signing_key()
     _serialize_key_changes()
-    key = _create_signing_key(database_now() + (timedelta() if withdraw else ACTIVATION_DELAY))
+    key = _create_signing_key(database_now() + (timedelta() if revoke_old else ACTIVATION_DELAY))
     others = SigningKey.objects.exclude(pk=key.pk)
-    if withdraw:
+    if revoke_old:
         others.filter(_not_retired()).update(retires_at=Now())
     else:
         last_token_expires = key.activates_at + timedelta(seconds=settings.TOKEN_LIFETIME_SECONDS)
@@ -357,7 +357,7 @@ def verify_api_token(token: str, *, source_address: str = "", request_id: str = 
     )
 
 
-# This registry only checks that the claims are present. `_enter` checks the expiry against database time.
+# This registry only checks that the claims are present. `_load_secret` checks the expiry against database time.
 _CLAIMS = jwt.BaseClaimsRegistry(
     iss={"essential": True},
     aud={"essential": True},
@@ -371,7 +371,7 @@ def _load_secret(claims: Mapping[str, Any], kid: str) -> CredentialSecret | None
     """Set the scope to the token's organization and return its secret, or None if that is no longer active.
 
     Raises:
-        InvalidToken: the token has expired, or its key was withdrawn. A stolen key must grant no access.
+        InvalidToken: the token has expired, or its key was revoked. A stolen key must grant no access.
     """
     if organization_id := claims.get("org"):
         scope(organization_id=UUID(str(organization_id)))
@@ -383,7 +383,7 @@ def _load_secret(claims: Mapping[str, Any], kid: str) -> CredentialSecret | None
     if found is None:
         return None
     if not found.is_published:
-        raise InvalidToken(_NOT_VALID, internal="the key was withdrawn")
+        raise InvalidToken(_NOT_VALID, internal="the key was revoked")
     if claims["exp"] <= found.now.timestamp():
         raise InvalidToken(_NOT_VALID, internal="expired")
     if not organization_id:
@@ -408,7 +408,7 @@ def _verified_claims(token: str) -> tuple[dict[str, Any], str]:
 
 
 def _require_well_formed(claims: Mapping[str, Any]) -> None:
-    """Reject malformed claims with the usual message, because the holder of a withdrawn key can sign anything."""
+    """Reject malformed claims with the usual message, because the holder of a revoked key can sign anything."""
     try:
         for name in ("sid", "org"):
             UUID(str(claims.get(name) or UUID(int=0)))

@@ -46,7 +46,7 @@ def user_page(view: ActorView[_P]) -> PlainView[_P]:
 
 
 def organization_page(view: ActorView[_P]) -> PlainView[_P]:
-    """Decorate a view that requires an organization. Users without one are redirected to create one."""
+    """Decorate a view that needs an organization. Users without one are redirected to create one."""
 
     @user_page
     @wraps(view)

@@ -214,17 +214,17 @@ def ensure_signing_key() -> None:
 
 
 @transaction.atomic
-def rotate_signing_key(*, actor: Actor, withdraw: bool = False) -> None:
+def rotate_signing_key(*, actor: Actor, revoke_old: bool = False) -> None:
     """Publish a new signing key, which becomes active once every engine has had time to load it.
 
-    With `withdraw`, it is active immediately and tokens signed by older keys are invalid. Needs the system role.
+    With `revoke_old`, it is active immediately and tokens signed by older keys are invalid. Needs the system role.
     """
-    key = tokens.rotate_signing_key(withdraw=withdraw)
+    key = tokens.rotate_signing_key(revoke_old=revoke_old)
     audit.record(
         actor,
         action="signing_key.rotated",
         target=key,
-        changes={"activates_at": (None, key.activates_at), "withdraw": (None, withdraw)},
+        changes={"activates_at": (None, key.activates_at), "withdraw": (None, revoke_old)},
     )
 
 

@@ -52,16 +52,16 @@ def test_a_backup_is_taken_with_a_button(browser: Browser, alice: Person, health
     assert f'hx-get="{url}?rows=1"' in text
     assert "<title>" not in text_of(session, f"{url}?rows=1")
     again = session.post(page("cluster_back_up", healthy.pk), follow=True).content.decode()
-    assert "A backup of this cluster is being taken" in again
+    assert "A backup of this cluster is in progress" in again
 
 
 def test_an_unhealthy_cluster_has_no_backup_button(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     session = browser(alice)
     text = text_of(session, page("cluster_backups", orders.row.pk))
     assert "Back up now" not in text
-    assert "Only a healthy engine can be backed up" in text
+    assert "Only a healthy cluster can be backed up" in text
     response = session.post(page("cluster_back_up", orders.row.pk), follow=True).content.decode()
-    assert "Resume it, or wait until it is healthy" in response
+    assert "Resume this cluster, or wait until it is healthy" in response
 
 
 def test_backup_pages_poll_only_while_work_is_in_progress(browser: Browser, alice: Person, backup: Backup) -> None:
@@ -73,7 +73,7 @@ def test_backup_pages_poll_only_while_work_is_in_progress(browser: Browser, alic
     for url in urls:
         text = text_of(session, url)
         assert 'hx-trigger="every 3s"' in text
-        assert "est in progress" in text
+        assert ">Test in progress<" in text or "restore test</a> is in progress" in text
 
 
 def test_restore_test_results_are_shown(browser: Browser, alice: Person, healthy: Cluster) -> None:
@@ -139,8 +139,8 @@ def test_an_interval_set_through_the_api_is_kept(browser: Browser, alice: Person
 @pytest.mark.parametrize(
     ("change", "message"),
     [
-        ({"backups_kept": 0}, "“Backups to keep” is a number from 1 to 100; 0 is not"),
-        ({"backups_kept": 1000}, "“Backups to keep” is a number from 1 to 100"),
+        ({"backups_kept": 0}, "“Backups to keep” must be between 1 and 100, not 0"),
+        ({"backups_kept": 1000}, "“Backups to keep” must be between 1 and 100"),
         ({"backup_every_hours": "often"}, "often is not one of the available choices"),
         ({"generation": 9}, "has changed since you read it"),
     ],
@@ -169,7 +169,7 @@ def test_starting_a_restore_test_shows_its_operation(browser: Browser, alice: Pe
     assert copy.name not in text_of(session, page("clusters"))
     assert "temporary copy" in text_of(session, page("cluster", copy.pk))
     again = session.post(page("backup_drill", backup.pk), follow=True).content.decode()
-    assert "is being proven already" in again
+    assert "of this backup is already in progress" in again
 
 
 def test_a_restore_test_can_be_cancelled(browser: Browser, alice: Person, backup: Backup) -> None:
@@ -186,7 +186,7 @@ def test_a_restore_test_can_be_cancelled(browser: Browser, alice: Person, backup
 def test_restoring_needs_the_name(browser: Browser, alice: Person, backup: Backup) -> None:
     session, url = browser(alice), page("backup_restore", backup.pk)
     text = text_of(session, url)
-    assert "Fetch the backup’s data ahead of the start" in text
+    assert "Download the backup" in text
     assert "Cannot be undone once completed." in text
     response = session.post(url, {"generation": 1, "typed_name": "order"})
     assert response.status_code == 422
@@ -200,7 +200,7 @@ def test_restoring_needs_the_name(browser: Browser, alice: Person, backup: Backu
 def test_an_incompatible_backup_shows_the_reason(browser: Browser, alice: Person, healthy: Cluster) -> None:
     backup = make_backup(healthy, partitions=3)
     text = text_of(browser(alice), page("backup_restore", backup.pk))
-    assert "The backup was taken of 3 partitions" in text
+    assert "The backup has 3 partitions" in text
     assert "Replace cluster data" not in text
 
 
@@ -218,7 +218,7 @@ def test_the_cluster_form_is_prefilled_from_a_backup(browser: Browser, alice: Pe
     form_data = {"name": "copy", "stage": "dev", "region": "nowhere", "plan_type": "small", "release": "stable/1.0.0"}
     form_data |= {"from_backup": str(backup.pk)}
     preview = session.post(page("cluster_preview"), form_data).content.decode()
-    assert "Fetch the backup’s data" in preview
+    assert "Download the backup" in preview
     session.post(page("cluster_new"), form_data)
     copy = clusters(alice).get(name="copy")
     assert copy.data_source == backup
@@ -252,7 +252,7 @@ def test_a_backup_is_deleted_after_confirmation(browser: Browser, alice: Person,
     response = session.post(url, follow=True)
     assert ">Deleting<" in response.content.decode()
     again = session.post(url, follow=True).content.decode()
-    assert "wait for the end of that" in again
+    assert "Wait for that to finish" in again
     Backup.objects.filter(pk=backup.pk).update(state=BackupState.REMOVED)
     assert ">Deleted<" in text_of(session, page("backup", backup.pk))
     assert "No backups yet" in text_of(session, page("backups"))

@@ -59,18 +59,18 @@ def test_a_cluster_being_deleted_has_no_resize_or_upgrade_button(
 def test_an_upgrade_shows_a_preview_first(browser: Browser, alice: Person, healthy: Cluster) -> None:
     session, url = browser(alice), page("cluster_upgrade", healthy.pk)
     text = text_of(session, url)
-    steps = ("Take a backup", "Make the engine release ready", "Stop the engine, keeping its data")
+    steps = ("Create a backup", "Prepare the engine release", "Stop the engine, keeping its data")
     assert sorted(steps, key=text.index) == list(steps)
     assert "Usually takes about" in text
     assert "Downtime:" in text
-    assert "goes back by itself to the former release" in text
+    assert "rolls back automatically to the previous release" in text
     assert operations(alice).count() == 1
     without_backup = {"generation": 1, "release": "1.0.1", "without_backup": "on"}
     preview = session.post(page("cluster_upgrade_preview", healthy.pk), without_backup).content.decode()
-    assert "Take a backup" not in preview
+    assert "Create a backup" not in preview
     assert "<title>" not in preview
     full_page = session.post(url, {**without_backup, "foresee": "yes"}).content.decode()
-    assert "Take a backup" not in full_page
+    assert "Create a backup" not in full_page
     assert operations(alice).count() == 1
     response = session.post(url, {"generation": 1, "release": "1.0.1", "accept": "yes"})
     assert response.headers["Location"] == page("cluster", healthy.pk)
@@ -88,7 +88,7 @@ def test_a_resize_shows_a_preview_first(browser: Browser, alice: Person, healthy
     session, url = browser(alice), page("cluster_resize", healthy.pk)
     text = text_of(session, url)
     assert "Small plus: 1 node, 1 partition" in text
-    assert "Give it its former size again" in text
+    assert "Resize the cluster to its previous size" in text
     session.post(url, {"generation": 1, "plan_type": "small-plus"})
     assert clusters(alice).get().size_id == "small-plus"
 
@@ -116,7 +116,7 @@ def test_a_rejected_change_shows_the_reason_instead_of_a_preview(
 ) -> None:
     services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
     text = text_of(browser(alice), page("cluster_upgrade", healthy.pk))
-    assert "An upgrade begins with a healthy engine" in text
+    assert "Only a healthy cluster can be upgraded" in text
 
 
 def test_a_deletion_shows_its_report(browser: Browser, alice: Person, healthy: Cluster) -> None:
@@ -141,7 +141,7 @@ def test_a_blocked_deletion_can_be_forced(browser: Browser, alice: Person, healt
     session, url = browser(alice), page("operation_force", operation.pk)
     assert url not in text_of(session, page("operation", operation.pk))
     assert "Force delete is not available" in text_of(session, url)
-    assert "Only a deletion that does not get on" in session.post(url, follow=True).content.decode()
+    assert "Only a stuck or failed deletion" in session.post(url, follow=True).content.decode()
     Operation.objects.filter(pk=operation.pk).update(error_code="region_unreachable", error_message="No response.")
     assert url in text_of(session, page("operation", operation.pk))
     assert "are recorded and deleted as soon as the region allows" in text_of(session, url)

@@ -29,12 +29,12 @@ def page(name: str, *args: object) -> str:
 
 
 def clusters(person: Person) -> ClusterQuerySet:
-    """Return the clusters of a person's organization."""
+    """Return the clusters of a user's organization."""
     return Cluster.objects.for_organization(person.organization.pk)
 
 
 def operations(person: Person) -> OrganizationQuerySet[Operation]:
-    """Return the operations of a person's organization."""
+    """Return the operations of a user's organization."""
     return Operation.objects.for_organization(person.organization.pk)
 
 
@@ -87,7 +87,7 @@ def test_several_regions_allow_placement_by_name_or_label(
     placements = {row.name: row.region_id for row in clusters(alice)}
     assert placements == {"anywhere": "berlin", "german": "berlin", "named": "madrid"}
     refused = session.post(page("cluster_new"), {**form_data, "region": "country=es"})
-    assert "No region can take this cluster." in refused.content.decode()
+    assert "No region can accept this cluster." in refused.content.decode()
     assert "madrid: it has been in maintenance since" in refused.content.decode()
 
 
@@ -120,7 +120,7 @@ def test_a_duplicate_name_is_a_field_error(
     browser: Browser, alice: Person, orders: ClusterDetail, form_data: dict[str, str]
 ) -> None:
     response = browser(alice).post(page("cluster_new"), {**form_data, "name": "orders"})
-    assert "You have a cluster named “orders” already" in response.context["form"].errors["name"][0]
+    assert "You already have a cluster named “orders”" in response.context["form"].errors["name"][0]
 
 
 def test_exceeding_the_plan_limit_shows_an_error(
@@ -135,14 +135,14 @@ def test_exceeding_the_plan_limit_shows_an_error(
 
 def test_the_preview_writes_nothing(browser: Browser, alice: Person, form_data: dict[str, str]) -> None:
     text = browser(alice).post(page("cluster_preview"), form_data).content.decode()
-    assert "Make the engine release ready" in text
+    assert "Prepare the engine release" in text
     assert "Usually takes about" in text
     assert not operations(alice).exists()
 
 
 def test_the_preview_works_without_javascript(browser: Browser, alice: Person, form_data: dict[str, str]) -> None:
     text = browser(alice).post(page("cluster_new"), {**form_data, "foresee": "yes"}).content.decode()
-    assert "Make the engine release ready" in text
+    assert "Prepare the engine release" in text
     assert not clusters(alice).exists()
 
 
@@ -286,7 +286,7 @@ def test_retrying_an_operation_that_did_not_fail_shows_an_error(
     browser: Browser, alice: Person, orders: ClusterDetail
 ) -> None:
     response = browser(alice).post(page("operation_retry", orders.current_operation_id), follow=True)
-    assert "There is nothing to try again" in response.content.decode()
+    assert "There is nothing to retry" in response.content.decode()
 
 
 def test_the_operation_list_is_paginated(browser: Browser, alice: Person, orders: ClusterDetail) -> None:

@@ -141,6 +141,7 @@ def test_conditions_become_display_rows(kind: ConditionType, status: ConditionSt
 def test_audited_changes_show_no_raw_names() -> None:
     assert audited_changes_of({"is_protected": [True, False], "scopes": [None, []]}) == [("Protected", "yes → no")]
     assert audited_changes_of({"scopes": [None, ["clusters:read"]]}) == [("Scopes", "View clusters")]
+    assert audited_changes_of({"data_epoch": [0, 4]}) == [("Timeline", "0 → 4")]
 
 
 @pytest.mark.parametrize("versions", [["1.9.0", "1.10.0"], ["1.1.0-rc.1", "1.1.0"], ["1.1.0-beta.2", "1.1.0-rc.1"]])

@@ -19,13 +19,14 @@ class Command(BaseCommand):
         """Add the option for compromised keys."""
         parser.add_argument(
             "--withdraw",
+            dest="revoke_old",
             action="store_true",
             help="after a compromise: stop publishing the old keys. Also revoke access to each cluster.",
         )
 
-    def handle(self, *args: Any, withdraw: bool, **options: Any) -> None:
+    def handle(self, *args: Any, revoke_old: bool, **options: Any) -> None:
         """Rotate the key."""
-        services.rotate_signing_key(actor=SYSTEM, withdraw=withdraw)
+        services.rotate_signing_key(actor=SYSTEM, revoke_old=revoke_old)
         self.stdout.write(
-            "The new key is published." if not withdraw else "The new key is active. All others are withdrawn."
+            "The new key is published." if not revoke_old else "The new key is active. All others are revoked."
         )
