@@ -22,7 +22,7 @@ from tenants.idempotency import StoredResponse
 KEY_HEADER = "Idempotency-Key"
 REPLAY_HEADER = "Idempotent-Replay"
 
-SECRET_OMITTED_NOTICE = (
+REDACTION_NOTICE = (
     "This is a replayed response, so the secret is omitted. It was shown once, in the first response. If it is lost, "
     "add a second secret and revoke this one."
 )
@@ -93,4 +93,4 @@ def _redact(data: Any, secret_fields: Sequence[str]) -> Any:
             holder = holder.get(parent) or {}
         if name in holder:
             holder[name] = None
-    return redacted | {"notice": SECRET_OMITTED_NOTICE}
+    return redacted | {"notice": REDACTION_NOTICE}
