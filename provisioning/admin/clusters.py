@@ -307,7 +307,7 @@ class ClusterAdmin(OperatorAdmin):
         row = self._get_cluster(cluster_id)
         context = self.admin_site.each_context(request) | {"title": f"Preview for {row.name}", "cluster": row}
         try:
-            subject, observed, action = reconciler.preview_action(cluster_id)
+            inputs, observed, action = reconciler.preview_action(cluster_id)
         except Unmanaged as error:
             return TemplateResponse(
                 request, "admin/provisioning/cluster/preview.html", context | {"error": error.message}
@@ -321,9 +321,9 @@ class ClusterAdmin(OperatorAdmin):
             return TemplateResponse(request, "admin/provisioning/cluster/recorded_preview.html", context)
         context |= {
             "next_action": STEP_TITLES[action.step] if action else "",
-            "steps": [STEP_TITLES[step] for step in planner.simulate(subject.desired, observed)],
+            "steps": [STEP_TITLES[step] for step in planner.simulate(inputs.desired, observed)],
             "tables": [
-                ("Desired state", _desired_rows(subject.desired)),
+                ("Desired state", _desired_rows(inputs.desired)),
                 ("Observed state", sorted(asdict(observed).items())),
             ],
         }

@@ -114,7 +114,7 @@ class OperationAdmin(OperatorAdmin):
             row,
             partial(services.retry_operation, actor=_operator_in_organization(request, row), operation_id=row.pk),
             title="Retry the operation",
-            explanation="A worker will retry the failed step. The organization’s audit trail will record you as the actor.",
+            explanation="A worker will retry the failed step. The organization’s audit trail will name you.",
             success="A worker will retry the operation within seconds.",
         )
 
@@ -128,7 +128,7 @@ class OperationAdmin(OperatorAdmin):
             row,
             partial(services.cancel_operation, actor=_operator_in_organization(request, row), operation_id=row.pk),
             title="Cancel the operation",
-            explanation=f"The cluster {effect}. The organization’s audit trail will record you as the actor.",
+            explanation=f"The cluster {effect}. The organization’s audit trail will name you.",
             success="The operation was cancelled.",
         )
 

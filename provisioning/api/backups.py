@@ -11,7 +11,7 @@ from rest_framework.response import Response
 
 from provisioning import selectors, services
 from provisioning.api import represent
-from provisioning.api import serializers as shapes
+from provisioning.api import serializers as schemas
 from provisioning.api.base import (
     ACCEPTED,
     IF_MATCH,
@@ -28,7 +28,7 @@ from tenants.api.idempotency import idempotent
 from tenants.api.serializers import EmptyBody
 from tenants.api.strict import accepts
 
-_BACKUP_PAGE = page_serializer("Backup", shapes.BackupSchema)
+_BACKUP_PAGE = page_serializer("Backup", schemas.BackupSchema)
 
 
 class ClusterBackupsView(WriteView):
@@ -61,13 +61,13 @@ class ClusterBackupsView(WriteView):
     "Replace the cluster's data with a backup. The current data is kept until the engine is healthy on the backup's "
     "data, and the cluster rolls back if it is not healthy in time. After a successful restore, everything since the "
     "backup is lost.",
-    shapes.BackupRestore,
+    schemas.BackupRestore,
 )
 class RestoreBackupView(ClusterActionView):
     """Restores a backup to an existing cluster."""
 
     service = staticmethod(services.restore_backup)
-    body = shapes.BackupRestore
+    body = schemas.BackupRestore
 
 
 class BackupsView(ActorView):
@@ -83,7 +83,7 @@ class BackupsView(ActorView):
 class BackupView(WriteView):
     """One backup."""
 
-    @extend_schema(operation_id="get_backup", summary="Read a backup", responses=shapes.BackupSchema)
+    @extend_schema(operation_id="get_backup", summary="Read a backup", responses=schemas.BackupSchema)
     def get(self, request: Request, backup_id: UUID) -> Response:
         """Return the backup's metadata. Its data stays in the backup store and never passes through this API."""
         return Response(represent.backup(selectors.backup(self.actor, backup_id)))
@@ -93,7 +93,7 @@ class BackupView(WriteView):
         summary="Delete a backup",
         request=None,
         responses={
-            202: OpenApiResponse(shapes.BackupSchema, "Accepted. The backup is being removed from the store."),
+            202: OpenApiResponse(schemas.BackupSchema, "Accepted. The backup is being removed from the store."),
             200: PREVIEW,
         },
     )

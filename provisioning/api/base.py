@@ -19,7 +19,7 @@ from rest_framework.views import APIView
 from common.errors import InvalidRequest
 from provisioning import selectors, services
 from provisioning.api import represent
-from provisioning.api import serializers as shapes
+from provisioning.api import serializers as schemas
 from provisioning.api.queries import DryRunQuery
 from tenants.actor import Actor
 from tenants.api.base import actor_in, read_body
@@ -34,8 +34,8 @@ IF_MATCH = OpenApiParameter(
     pattern=r'^(\*|"[0-9]{1,9}")$',
     description="The cluster's ETag: its spec_generation in quotes. Returns 412 if the cluster has changed since.",
 )
-PREVIEW = OpenApiResponse(shapes.PreviewSchema, "The result of a dry run.")
-OPERATION = OpenApiResponse(shapes.OperationSchema, "Accepted. `Location` is the operation's URL.")
+PREVIEW = OpenApiResponse(schemas.PreviewSchema, "The result of a dry run.")
+OPERATION = OpenApiResponse(schemas.OperationSchema, "Accepted. `Location` is the operation's URL.")
 ACCEPTED = {
     202: OPERATION,
     200: PREVIEW,

@@ -12,7 +12,7 @@ from rest_framework.response import Response
 
 from provisioning import access, envfile, selectors, services
 from provisioning.api import represent
-from provisioning.api import serializers as shapes
+from provisioning.api import serializers as schemas
 from provisioning.api.base import (
     ACCEPTED,
     IF_MATCH,
@@ -35,7 +35,7 @@ from tenants.api.serializers import CredentialChangeBody, CredentialShape, Empty
 from tenants.api.strict import accepts
 from tenants.services import NewSecret
 
-_OPERATION_PAGE = page_serializer("Operation", shapes.OperationSchema)
+_OPERATION_PAGE = page_serializer("Operation", schemas.OperationSchema)
 
 # Fields omitted from a replayed response.
 _SECRET_FIELDS = ("client_secret", "env.ZEEBE_CLIENT_SECRET", "env_files")
@@ -50,7 +50,7 @@ class CatalogueView(ActorView):
     @extend_schema(
         operation_id="get_catalogue",
         summary="List the options for a new cluster",
-        responses=shapes.CatalogueSchema,
+        responses=schemas.CatalogueSchema,
     )
     def get(self, request: Request) -> Response:
         """Return the available regions, sizes (`plan_types`), channels with their releases, and stages."""
@@ -63,7 +63,7 @@ class ClustersView(WriteView):
     @extend_schema(
         operation_id="list_clusters",
         summary="List clusters",
-        responses=page_serializer("Cluster", shapes.ClusterSchema),
+        responses=page_serializer("Cluster", schemas.ClusterSchema),
     )
     @accepts(ClusterQuery)
     def get(self, request: Request) -> Response:
@@ -73,9 +73,9 @@ class ClustersView(WriteView):
     @extend_schema(
         operation_id="create_cluster",
         summary="Create a cluster",
-        request=shapes.ClusterCreation,
+        request=schemas.ClusterCreation,
         responses={
-            202: OpenApiResponse(shapes.CreatedClusterSchema, "Accepted. `Location` is the operation's URL."),
+            202: OpenApiResponse(schemas.CreatedClusterSchema, "Accepted. `Location` is the operation's URL."),
             200: PREVIEW,
         },
     )
@@ -83,7 +83,7 @@ class ClustersView(WriteView):
     @idempotent()
     def post(self, request: Request) -> Response:
         """Accept the request and return immediately. Poll the operation for progress."""
-        body = read_body(shapes.ClusterCreation, request)
+        body = read_body(schemas.ClusterCreation, request)
         cluster_request = ClusterRequest(**{**body, "labels": tuple(body["labels"])})
         if self.is_dry_run:
             return Response(
@@ -102,7 +102,7 @@ class ClustersView(WriteView):
 class ClusterView(WriteView):
     """One cluster."""
 
-    @extend_schema(operation_id="get_cluster", summary="Read a cluster", responses=shapes.ClusterSchema)
+    @extend_schema(operation_id="get_cluster", summary="Read a cluster", responses=schemas.ClusterSchema)
     def get(self, request: Request, cluster_id: UUID) -> Response:
         """Return the cluster, with an ETag to use in `If-Match`."""
         view = selectors.cluster(self.actor, cluster_id)
@@ -111,14 +111,14 @@ class ClusterView(WriteView):
     @extend_schema(
         operation_id="update_cluster",
         summary="Change a cluster",
-        request=shapes.ClusterChange,
+        request=schemas.ClusterChange,
         responses=ACCEPTED,
     )
     @accepts(DryRunQuery, IF_MATCH)
     @idempotent()
     def patch(self, request: Request, cluster_id: UUID) -> Response:
         """Change the cluster's name, stage, deletion protection, or backup and restore test schedule."""
-        fields = read_body(shapes.ClusterChange, request)
+        fields = read_body(schemas.ClusterChange, request)
         return self.submit_cluster_change(cluster_id, services.update_cluster, **fields)
 
     @extend_schema(
@@ -170,13 +170,13 @@ class RevokeAccessView(ClusterActionView):
     "resize_cluster",
     "Resize a cluster",
     "The new size must have the same partition count and replication factor.",
-    shapes.Resize,
+    schemas.Resize,
 )
 class ResizeView(ClusterActionView):
     """Resizes a cluster."""
 
     service = staticmethod(services.resize_cluster)
-    body = shapes.Resize
+    body = schemas.Resize
 
 
 @describe_action(
@@ -184,13 +184,13 @@ class ResizeView(ClusterActionView):
     "Upgrade a cluster to a later release",
     "A backup is taken first, unless `without_backup` is true. The cluster rolls back automatically if the engine is "
     "not healthy on the new release in time. Once it is healthy, the upgrade cannot be undone.",
-    shapes.Upgrade,
+    schemas.Upgrade,
 )
 class UpgradeView(ClusterActionView):
     """Upgrades a cluster."""
 
     service = staticmethod(services.upgrade_cluster)
-    body = shapes.Upgrade
+    body = schemas.Upgrade
 
 
 @describe_action(
@@ -199,13 +199,13 @@ class UpgradeView(ClusterActionView):
     "For a cluster whose `is_managed` is false. The former engine stops permanently, and its data and backups are "
     "kept. The cluster keeps its id, name, endpoint, credentials and history. It starts empty, so redeploy your "
     "processes.",
-    shapes.NewEngineStart,
+    schemas.NewEngineStart,
 )
 class StartOnNewEngineView(ClusterActionView):
     """Moves a cluster from a former engine to the new one."""
 
     service = staticmethod(services.start_on_new_engine)
-    body = shapes.NewEngineStart
+    body = schemas.NewEngineStart
 
 
 @describe_action(
@@ -258,7 +258,7 @@ class OperationsView(ActorView):
 class OperationView(ActorView):
     """One operation."""
 
-    @extend_schema(operation_id="get_operation", summary="Read an operation", responses=shapes.OperationSchema)
+    @extend_schema(operation_id="get_operation", summary="Read an operation", responses=schemas.OperationSchema)
     def get(self, request: Request, operation_id: UUID) -> Response:
         """Return the operation with its verdict, its steps, and what each step is waiting for."""
         return Response(represent.operation(selectors.operation(self.actor, operation_id)))
@@ -332,13 +332,13 @@ class CredentialsView(ActorView):
     @extend_schema(
         operation_id="create_cluster_credential",
         summary="Create a credential for a cluster",
-        request=shapes.CredentialCreation,
-        responses={201: shapes.NewClusterCredentialSchema},
+        request=schemas.CredentialCreation,
+        responses={201: schemas.NewClusterCredentialSchema},
     )
     @idempotent(secret_fields=_SECRET_FIELDS)
     def post(self, request: Request, cluster_id: UUID) -> Response:
         """Create a credential. Its secret appears only in this response."""
-        fields = read_body(shapes.CredentialCreation, request)
+        fields = read_body(schemas.CredentialCreation, request)
         new = access.create_credential(actor=self.actor, cluster_id=cluster_id, **fields)
         body = self._read_credential(cluster_id, new.credential.pk) | {
             "client_secret": new.secret,
@@ -394,7 +394,7 @@ class SecretsView(ActorView):
         operation_id="add_cluster_credential_secret",
         summary="Add a second secret to a cluster's credential",
         request=None,
-        responses={201: shapes.NewClusterSecretSchema},
+        responses={201: schemas.NewClusterSecretSchema},
     )
     @idempotent(secret_fields=_SECRET_FIELDS)
     def post(self, request: Request, cluster_id: UUID, credential_id: UUID) -> Response:

@@ -23,7 +23,7 @@ from tenants.roles import Permission
 
 
 def request_backup(row: Cluster, reason: BackupReason) -> Backup:
-    """Create a pending backup for the reconciler to take. `row` must be locked and annotated with `now`."""
+    """Create a pending backup for the reconciler to take. `row` must be locked."""
     if Backup.objects.filter(cluster=row, state=BackupState.PENDING).exists():
         raise OperationInProgress("A backup of this cluster is in progress. Wait for it to finish, or cancel it first.")
     release = row.previous_release or row.release

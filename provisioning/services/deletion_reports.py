@@ -10,12 +10,12 @@ from provisioning.models import Backup, Operation, OperationStep
 from provisioning.placement import format_minute
 
 
-def record_deletion_report(subject: read.ReconcileInput, resources: Sequence[str]) -> None:
+def record_deletion_report(inputs: read.ReconcileInput, resources: Sequence[str]) -> None:
     """Store the cluster's resources and backups on its delete operation, if it has one. Three statements.
 
     Call this just before removing the cluster. Only the first call writes, because later lists may be incomplete.
     """
-    row, operation_id = subject.row, subject.open_operation_id
+    row, operation_id = inputs.row, inputs.open_operation_id
     if operation_id is None:
         return
     steps = OperationStep.objects.filter(operation=operation_id, kind=StepKind.UNDO_WINDOW)

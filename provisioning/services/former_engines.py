@@ -27,28 +27,28 @@ _COMPLETED = {FormerState.STOPPING: FormerState.STOPPED, FormerState.DELETING: F
 
 @transaction.atomic
 def record_former_observation(
-    subject: read.ReconcileInput, observed: FormerEngine | None, *, due_in_seconds: float
+    inputs: read.ReconcileInput, observed: FormerEngine | None, *, due_in_seconds: float
 ) -> None:
     """Record an observe-only reconciliation and release its lease. `observed` is None if the region did not respond.
 
     Cancels any operation that an earlier Flowplane release left open.
     """
-    row = subject.row
+    row = inputs.row
     fields: dict[str, Any] = {"worker_crashes": 0, "failures": 0}
     if observed is not None:
-        fields |= _observed_fields(observed, subject.now) | {"conditions": _conditions(row, observed, subject.now)}
+        fields |= _observed_fields(observed, inputs.now) | {"conditions": _conditions(row, observed, inputs.now)}
         # A database from before the move to the new engine has no record of the new data, so the cluster stays paused.
         if not observed.has_successor:
             fields["pause_reason"] = PauseReason.NONE.value
     held_lease = Cluster.objects.release_lease(row, due_in_seconds=due_in_seconds, **fields)
-    if held_lease and (subject.open_operation_id or subject.desired.backup):
+    if held_lease and (inputs.open_operation_id or inputs.desired.backup):
         supersede_operations(row, error_code=Unmanaged.code, message=Unmanaged.of(row.release_id).message)
 
 
-def completed_fields(subject: read.ReconcileInput, observed: FormerEngine) -> dict[str, Any]:
+def completed_fields(inputs: read.ReconcileInput, observed: FormerEngine) -> dict[str, Any]:
     """Return the cluster fields to write once the region has carried out the owner's request."""
-    state = _COMPLETED[FormerState(subject.row.former_engine_state)]
-    return {"former_engine_state": state.value, **_observed_fields(observed, subject.now)}
+    state = _COMPLETED[FormerState(inputs.row.former_engine_state)]
+    return {"former_engine_state": state.value, **_observed_fields(observed, inputs.now)}
 
 
 def _observed_fields(observed: FormerEngine, now: datetime) -> dict[str, Any]:

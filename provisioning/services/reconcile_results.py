@@ -78,73 +78,73 @@ class ReconcileResult:
         return isinstance(self.action, planner.FinishDeletion) and not self.error_code
 
 
-def record_reconciliation(subject: read.ReconcileInput, result: ReconcileResult) -> None:
+def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) -> None:
     """Save a reconciliation's result and release its lease. One statement when no operation is open.
 
     Raises:
         Fenced: another reconciliation has taken the lease, and nothing was written.
     """
-    if subject.open_operation_id is None and not result.finishes_deletion:
-        _write_observed(subject, result)
+    if inputs.open_operation_id is None and not result.finishes_deletion:
+        _write_observed(inputs, result)
         return
     with transaction.atomic():
-        _write_observed(subject, result)
-        _write_backup(subject, result)
+        _write_observed(inputs, result)
+        _write_backup(inputs, result)
         operation = None
-        if subject.open_operation_id is not None:
-            operation = _write_progress(subject.open_operation_id, subject, result)
+        if inputs.open_operation_id is not None:
+            operation = _write_progress(inputs.open_operation_id, inputs, result)
         if result.finishes_deletion:
-            _finish_deletion(subject, operation)
+            _finish_deletion(inputs, operation)
         if operation is not None and operation.state == OperationState.SUCCEEDED:
-            _handle_success(subject, operation)
+            _handle_success(inputs, operation)
 
 
-def _write_backup(subject: read.ReconcileInput, result: ReconcileResult) -> None:
+def _write_backup(inputs: read.ReconcileInput, result: ReconcileResult) -> None:
     """Update the pending backup's row from the state that the engine reports."""
-    if subject.desired.backup is None:
+    if inputs.desired.backup is None:
         return
     if result.observed is not None and result.observed.backup is TaskState.DONE:
-        backups.complete_pending(subject.row)
+        backups.complete_pending(inputs.row)
     elif result.is_permanent or result.is_rolled_back:
-        backups.fail_pending(subject.row, result.error_message)
+        backups.fail_pending(inputs.row, result.error_message)
 
 
-def _finish_deletion(subject: read.ReconcileInput, operation: Operation | None) -> None:
-    tenancy.close_audience(subject.row.audience_id)
+def _finish_deletion(inputs: read.ReconcileInput, operation: Operation | None) -> None:
+    tenancy.close_audience(inputs.row.audience_id)
     has_window = operation is None or operation.steps.filter(kind=StepKind.UNDO_WINDOW).exists()
-    if not has_window and subject.row.drill_of_id is None:
-        backups.purge_backups(subject.row)
+    if not has_window and inputs.row.drill_of_id is None:
+        backups.purge_backups(inputs.row)
 
 
-def _handle_success(subject: read.ReconcileInput, operation: Operation) -> None:
+def _handle_success(inputs: read.ReconcileInput, operation: Operation) -> None:
     """Finish the rollout or restore test of an operation that succeeded."""
-    row = subject.row
+    row = inputs.row
     if row.is_rolling_out or row.previous_release_id is not None:
         Cluster.objects.filter(pk=row.pk).update(previous_release=None, is_rolling_out=False, rollout_deadline=None)
     # During maintenance the recovery time is unknown. The test is cancelled when the maintenance ends.
     is_measured = row.drill_of_id is not None and row.region.maintenance_since is None
     if operation.kind == OperationKind.CREATE and is_measured:
-        drills.record_success(row, subject.now)
+        drills.record_success(row, inputs.now)
 
 
-def _write_observed(subject: read.ReconcileInput, result: ReconcileResult) -> None:
+def _write_observed(inputs: read.ReconcileInput, result: ReconcileResult) -> None:
     """Write only the fields that changed since the claim. Most reconciliations find no change."""
-    row = subject.row
-    changed = {name: value for name, value in _observed_fields(subject, result).items() if value != getattr(row, name)}
+    row = inputs.row
+    changed = {name: value for name, value in _observed_fields(inputs, result).items() if value != getattr(row, name)}
     if result.former is not None:
-        changed |= former_engines.completed_fields(subject, result.former)
+        changed |= former_engines.completed_fields(inputs, result.former)
     elif result.error_code == FormerEngineRestarted.code:
         changed |= former_engines.RESTARTED_FIELDS
     due = result.due_in_seconds
-    if not Cluster.objects.release_lease(row, due_in_seconds=due, is_closed=result.finishes_deletion, **changed):
+    if not Cluster.objects.release_lease(row, due_in_seconds=due, is_deleted=result.finishes_deletion, **changed):
         raise Fenced("Another reconciliation took over.")
 
 
-def _observed_fields(subject: read.ReconcileInput, result: ReconcileResult) -> dict[str, Any]:
-    row, observed = subject.row, result.observed
+def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> dict[str, Any]:
+    row, observed = inputs.row, result.observed
     previous = from_json(row.conditions)
     derived = derive(
-        subject.desired,
+        inputs.desired,
         observed,
         result.action,
         deletion_requested=row.lifecycle == Lifecycle.DELETED,
@@ -152,13 +152,13 @@ def _observed_fields(subject: read.ReconcileInput, result: ReconcileResult) -> d
         unobserved_reason=result.error_code,
         message=result.error_message or result.waits_for,
     )
-    conditions = with_transitions(derived, previous, now=subject.now.isoformat())
+    conditions = with_transitions(derived, previous, now=inputs.now.isoformat())
     fields: dict[str, Any] = {
         "conditions": to_json(conditions),
         "was_healthy": row.was_healthy or is_true(conditions, ConditionType.AVAILABLE),
         "failures": row.failures + 1 if result.error_code else 0,
         "worker_crashes": row.worker_crashes if result.error_code == ClusterQuarantined.code else 0,
-        "observed_at": subject.now,
+        "observed_at": inputs.now,
     }
     if not result.error_code:
         fields["observed_generation"] = row.spec_generation
@@ -166,11 +166,11 @@ def _observed_fields(subject: read.ReconcileInput, result: ReconcileResult) -> d
         fields |= {"endpoint_grpc": observed.endpoint.grpc, "endpoint_rest": observed.endpoint.rest}
     is_start = isinstance(result.action, planner.StartEngine) and bool(result.action.node_ids) and result.executed
     if is_start:
-        fields |= _start_backoff_fields(subject)
-    elif _should_reset_start_attempts(subject, result):
+        fields |= _start_backoff_fields(inputs)
+    elif _should_reset_start_attempts(inputs, result):
         fields |= {"start_attempts": 0, "start_after": None}
-    if row.is_rolling_out and row.rollout_deadline is None and (is_start or _runs_desired_state(subject, observed)):
-        fields["rollout_deadline"] = subject.now + ROLLOUT_TIMEOUT
+    if row.is_rolling_out and row.rollout_deadline is None and (is_start or _runs_desired_state(inputs, observed)):
+        fields["rollout_deadline"] = inputs.now + ROLLOUT_TIMEOUT
     if result.error_code == Fenced.code:
         # This worker holds the lease, so the region's higher fencing token came from a newer database.
         fields["pause_reason"] = PauseReason.STALE_DATABASE.value
@@ -180,58 +180,58 @@ def _observed_fields(subject: read.ReconcileInput, result: ReconcileResult) -> d
         # The observed state matches the desired state, so unpausing is safe.
         fields["pause_reason"] = PauseReason.NONE.value
     if result.finishes_deletion:
-        fields |= {"deleted_at": subject.now, "endpoint_grpc": "", "endpoint_rest": ""}
+        fields |= {"deleted_at": inputs.now, "endpoint_grpc": "", "endpoint_rest": ""}
     return fields
 
 
-def _should_reset_start_attempts(subject: read.ReconcileInput, result: ReconcileResult) -> bool:
+def _should_reset_start_attempts(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
     """Return whether the engine was stopped deliberately, or is steady after its backoff has expired."""
     if isinstance(result.action, planner.StopEngine) and result.executed:
         return True
-    after, observed = subject.row.start_after, result.observed
-    has_passed = after is not None and after <= subject.now
-    return has_passed and observed is not None and planner.is_steady(subject.desired, observed)
+    after, observed = inputs.row.start_after, result.observed
+    has_passed = after is not None and after <= inputs.now
+    return has_passed and observed is not None and planner.is_steady(inputs.desired, observed)
 
 
-def _start_backoff_fields(subject: read.ReconcileInput) -> dict[str, Any]:
-    attempts = subject.row.start_attempts + 1
-    return {"start_attempts": attempts, "start_after": subject.now + timedelta(seconds=min(300, 2**attempts))}
+def _start_backoff_fields(inputs: read.ReconcileInput) -> dict[str, Any]:
+    attempts = inputs.row.start_attempts + 1
+    return {"start_attempts": attempts, "start_after": inputs.now + timedelta(seconds=min(300, 2**attempts))}
 
 
-def _runs_desired_state(subject: read.ReconcileInput, observed: ObservedCluster | None) -> bool:
+def _runs_desired_state(inputs: read.ReconcileInput, observed: ObservedCluster | None) -> bool:
     """Return whether a node runs the release and data being rolled out, regardless of what started it.
 
     The worker that started it may have crashed before recording that, or the region may have restarted it. Until an
     upgrade's backup completes, the desired state is still the previous one and does not count.
     """
-    if observed is None or subject.awaits_upgrade_backup:
+    if observed is None or inputs.awaits_upgrade_backup:
         return False
-    digest = subject.desired.digest
+    digest = inputs.desired.digest
     return any(node.running and node.digest == digest and node.has_desired_data for node in observed.nodes)
 
 
-def _write_progress(operation_id: UUID, subject: read.ReconcileInput, result: ReconcileResult) -> Operation | None:
+def _write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: ReconcileResult) -> Operation | None:
     """Derive the step states from the planner's next action. States are not accumulated, so repeating this is safe."""
     operation = Operation.objects.select_for_update().get(pk=operation_id)
-    if operation.state not in OPEN_STATES or operation.spec_generation != subject.row.spec_generation:
+    if operation.state not in OPEN_STATES or operation.spec_generation != inputs.row.spec_generation:
         return None
     steps = _steps_of(operation, result)
-    current = _current_position(steps, subject, result)
+    current = _current_position(steps, inputs, result)
     for index, step in enumerate(steps):
-        _update_step(step, index - current, result, subject.now)
+        _update_step(step, index - current, result, inputs.now)
     OperationStep.objects.bulk_update(steps, ["state", "waits_for", "started_at", "finished_at", "attempts"])
-    operation.started_at = operation.started_at or subject.now
+    operation.started_at = operation.started_at or inputs.now
     operation.error_code, operation.error_message = result.error_code, result.error_message
     operation.state = OperationState.RUNNING
     if result.is_permanent or result.is_rolled_back:
-        operation.state, operation.finished_at = OperationState.FAILED, subject.now
-    elif current == len(steps) and _is_converged(result) and not subject.awaits_upgrade_backup:
-        operation.state, operation.finished_at = OperationState.SUCCEEDED, subject.now
+        operation.state, operation.finished_at = OperationState.FAILED, inputs.now
+    elif current == len(steps) and _is_converged(result) and not inputs.awaits_upgrade_backup:
+        operation.state, operation.finished_at = OperationState.SUCCEEDED, inputs.now
     operation.save()
     if result.is_rolled_back:
         _roll_back(operation)
-    if result.is_permanent and subject.row.drill_of_id is not None and operation.kind == OperationKind.CREATE:
-        drills.record_failure(subject.row, result.error_message)
+    if result.is_permanent and inputs.row.drill_of_id is not None and operation.kind == OperationKind.CREATE:
+        drills.record_failure(inputs.row, result.error_message)
     return operation
 
 
@@ -261,19 +261,19 @@ def _is_converged(result: ReconcileResult) -> bool:
     return result.finishes_deletion or (not result.error_code and result.action is None)
 
 
-def _current_position(steps: Sequence[OperationStep], subject: read.ReconcileInput, result: ReconcileResult) -> int:
+def _current_position(steps: Sequence[OperationStep], inputs: read.ReconcileInput, result: ReconcileResult) -> int:
     """Return the index of the current step, or `len(steps)` when all are done."""
     if result.observed is None and result.action is None:
         return next((i for i, step in enumerate(steps) if step.state not in PASSED_STEPS), 0)
     kind = result.action.step if result.action else None
-    if kind is None and subject.desired.lifecycle is not Lifecycle(subject.row.lifecycle):
+    if kind is None and inputs.desired.lifecycle is not Lifecycle(inputs.row.lifecycle):
         kind = StepKind.UNDO_WINDOW
     if kind is StepKind.FINISH_DELETION:
         kind = None
     first_open = next((i for i, step in enumerate(steps) if step.state not in PASSED_STEPS), len(steps))
     position = next((index for index, step in enumerate(steps) if step.kind == kind), first_open)
     if kind is None:
-        position = first_open + 1 if subject.awaits_upgrade_backup else len(steps)
+        position = first_open + 1 if inputs.awaits_upgrade_backup else len(steps)
     # The start step is complete when the call returns. Waiting for the engine is the next step.
     return position + 1 if result.executed and kind is StepKind.START_ENGINE else position
 

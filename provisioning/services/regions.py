@@ -146,10 +146,9 @@ def _extend_rollout_deadlines(region: Region, since: datetime, *, until: datetim
 
 def record_unreachable(slug: str, reason: str) -> None:
     """Record that a region did not respond, and why. One or two statements."""
-    if not Region.objects.filter(pk=slug, unreachable_since=None).update(
-        unreachable_since=Now(), unreachable_reason=reason[:300]
-    ):
-        Region.objects.filter(pk=slug).exclude(unreachable_reason=reason[:300]).update(unreachable_reason=reason[:300])
+    rows, reason = Region.objects.filter(pk=slug), reason[:300]
+    if not rows.filter(unreachable_since=None).update(unreachable_since=Now(), unreachable_reason=reason):
+        rows.exclude(unreachable_reason=reason).update(unreachable_reason=reason)
 
 
 def poll_sooner(slug: str) -> None:

@@ -51,6 +51,7 @@ def has_failed_irreversibly(row: Cluster) -> bool:
 
 def rolled_back_fields(operation: Operation) -> dict[str, Any]:
     """Return the cluster's field values from before an operation, based on its recorded changes."""
+    # The keys are the stored names from `audit.key_of`, which can differ from the field names.
     before = {name: pair[0] for name, pair in operation.changes.items()}
     match OperationKind(operation.kind):
         case OperationKind.UPGRADE:
@@ -82,9 +83,8 @@ def commit_rollout(row: Cluster) -> None:
     Raises:
         Fenced: another reconciliation or a new change has taken over.
     """
-    if row.is_rolling_out and not Cluster.objects.filter(pk=row.pk, fencing_token=row.fencing_token).update(
-        **_END_FIELDS
-    ):
+    leased = Cluster.objects.filter(pk=row.pk, fencing_token=row.fencing_token)
+    if row.is_rolling_out and not leased.update(**_END_FIELDS):
         raise Fenced("A newer change superseded this reconciliation.")
 
 

@@ -27,7 +27,7 @@ CLOCK_JUMP_THRESHOLD = timedelta(minutes=1)
 # A change is timestamped when its statement runs, but only becomes visible when its transaction commits.
 LONGEST_TRANSACTION = timedelta(minutes=1)
 
-# An older copy is still detected, but its credential report is incomplete.
+# How far back a region record lists credentials. An older database is still detected, with an incomplete report.
 CREDENTIAL_HISTORY = timedelta(days=30)
 MAX_RECORDED_CREDENTIALS = 5000
 

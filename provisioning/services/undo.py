@@ -39,8 +39,8 @@ _UNDO_TEXTS: dict[OperationKind, str] = {
     OperationKind.BACK_UP: "Cancel the backup, or delete it later. The engine and its data are not affected.",
     OperationKind.RESTORE_BACKUP: (
         "The current data is kept until the engine is healthy on the backup’s data. Until then you can cancel the "
-        "restore, and the cluster rolls back automatically if it is not healthy in time. After that, everything "
-        "since the backup is permanently lost."
+        "restore, and the cluster rolls back automatically if it is not healthy in time. Once the restore completes, "
+        "everything since the backup is permanently lost."
     ),
     OperationKind.START_NEW_ENGINE: (
         "Flowplane cannot start the former engine again. The new engine starts empty: running instances are not "

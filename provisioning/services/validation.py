@@ -238,6 +238,7 @@ def _name_taken(name: str) -> NameTaken:
 
 
 def simulate_creation(row: Cluster) -> tuple[StepKind, ...]:
+    """Return the steps that creating this cluster is expected to take."""
     observed = ObservedCluster(
         release=_guess_release_state(row.region, row.release), data=TaskState.ABSENT if row.timeline else TaskState.DONE
     )
@@ -258,6 +259,8 @@ def validate_update(
     is_protected: bool | None,
     schedule: Schedule = Schedule(),
 ) -> ChangeValidator:
+    """Return a validator for changing settings. None leaves a setting unchanged."""
+
     def validate(row: Cluster) -> ValidatedChange:
         fields: dict[str, Any] = _schedule_fields(row, schedule)
         if name is not None and (cleaned := clean_name(name)) != row.name:
@@ -308,6 +311,7 @@ def validate_resume(row: Cluster) -> ValidatedChange:
 
 
 def validate_revoke_access(row: Cluster) -> ValidatedChange:
+    """Validate revoking all tokens. This also increments the audience's token version in the database."""
     rollouts.require_no_rollout(row)
     before = read.last_observed(row)
     version = tenancy.increment_token_version(row.audience_id)
@@ -364,10 +368,8 @@ def validate_upgrade(version: str, *, without_backup: bool) -> ChangeValidator:
         release = _get_release(row.channel, version)
         _require_upgrade_path(row.release, release)
         _require_available(row, "Only a healthy cluster can be upgraded")
-        before, previous = (
-            replace(read.last_observed(row), release=_guess_release_state(row.region, release)),
-            row.release,
-        )
+        before = replace(read.last_observed(row), release=_guess_release_state(row.region, release))
+        previous = row.release
         row.release = release
         steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle.RUNNING), before)
         row.release = previous
@@ -467,6 +469,8 @@ def require_unprotected(row: Cluster) -> None:
 
 
 def validate_deletion(purge: bool) -> ChangeValidator:
+    """Return a validator for a deletion. `purge` skips the undo window."""
+
     def validate(row: Cluster) -> ValidatedChange:
         require_unprotected(row)
         window = timedelta(seconds=0 if purge else settings.UNDO_WINDOW_SECONDS)

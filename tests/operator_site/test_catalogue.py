@@ -79,12 +79,13 @@ def test_only_valid_rows_are_saved_and_unused_rows_can_be_deleted(site, model):
     rows = model.objects.filter(pk=GOOD[model][model._meta.pk.name])
     assert delete(site, rows.get()) == 302
     assert not rows.exists()
-    assert AuditEvent.objects.filter(action=f"operator.{model._meta.model_name}.removed").exists()
+    kind = "plantype" if model is Size else model._meta.model_name
+    assert AuditEvent.objects.filter(action=f"operator.{kind}.removed").exists()
 
 
 def test_size_ranges_match_the_chart_schema():
     schema = json.loads((settings.CHART / "values.schema.json").read_text())["properties"]["size"]["properties"]
-    rules = {name.lower(): rule for name, rule in schema.items()}
+    rules = {name.lower(): rule for name, rule in schema.items()} | {"nodes": schema["brokers"]}
     for name, (minimum, maximum) in SIZE_RANGES.items():
         rule = rules[name.replace("_", "")]
         assert (minimum, maximum) == (rule["minimum"], rule.get("maximum", maximum))

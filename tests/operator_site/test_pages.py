@@ -103,8 +103,8 @@ def test_clusters_can_be_filtered_by_condition(site: WebClient, cluster: Cluster
 
 def test_preview_shows_steps_without_executing_them(site: WebClient, cluster: Cluster, region: FakeRegion) -> None:
     text = page(site, "provisioning_cluster_preview", cluster.pk)
-    assert "Make the engine release ready" in text
-    assert "Wait until the engine reports every partition healthy" in text
+    assert "Prepare the engine release" in text
+    assert "Wait until all partitions are healthy" in text
     assert "license_key" not in text
     assert not [call for call in region.calls if "observe" not in str(call)]
     assert Operation.objects.get(cluster=cluster).state == "pending"
@@ -237,7 +237,7 @@ def test_new_kubernetes_region_gets_a_default_limit(site: WebClient) -> None:
         reverse("admin:provisioning_region_add"),
         {"slug": "k3", "name": "k3", "domain": "k.example", "backend": "kubernetes", "labels": "gold"},
     )
-    assert "“gold” is no label. Write it as name=value" in refused.content.decode()
+    assert "“gold” is not a label. Use name=value" in refused.content.decode()
 
 
 def test_a_mistyped_release_is_refused(site: WebClient) -> None:

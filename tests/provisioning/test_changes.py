@@ -134,7 +134,7 @@ def test_slow_removal_is_polled_at_the_removal_interval(
     for _ in range(2):
         make_due(healthy)
         assert not reconciler.reconcile_once(healthy.pk)
-        assert latest_operation(healthy, alice).waits_for == "What there is of the cluster is being removed."
+        assert latest_operation(healthy, alice).waits_for == "The cluster’s resources are being deleted."
         row = reloaded(healthy)
         assert row.due_at is not None
         assert row.observed_at is not None
@@ -237,7 +237,7 @@ def test_upgrade_rolls_back_when_the_new_release_crashes(
         reconciler.reconcile_once(cluster.pk)
     operation.refresh_from_db()
     assert (operation.state, operation.error_code) == (OperationState.FAILED, "upgrade_failed")
-    assert "goes back to 1.0.0" in operation.error_message
+    assert "is rolled back to 1.0.0" in operation.error_message
     row = reloaded(cluster)
     assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.0.0", None, False)
     assert selectors.cluster(alice.actor, cluster.pk).phase is Phase.HEALTHY
@@ -261,7 +261,7 @@ def test_rolling_upgrade_that_fails_midway_keeps_serving_and_can_be_retried(
         reconciler.reconcile_once(three_nodes.pk)
     operation.refresh_from_db()
     assert (operation.state, operation.error_code) == (OperationState.FAILED, "upgrade_failed")
-    assert "no way back but the backup" in operation.error_message
+    assert "only the pre-upgrade backup can undo this" in operation.error_message
     view = selectors.cluster(alice.actor, three_nodes.pk)
     assert view.is_available
     assert view.row.previous_release_id == "1.0.0"

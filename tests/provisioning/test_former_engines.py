@@ -97,7 +97,7 @@ def test_rest_shows_what_a_worker_observed(
 def test_unreachable_region_keeps_the_last_observation(old: Cluster, region: FakeRegion) -> None:
     reconcile_fully(old)
     observed_at = old.former_engine_observed_at
-    region.faults["look"] = [errors.RegionUnreachable("No response.")]
+    region.faults["observe_former"] = [errors.RegionUnreachable("No response.")]
     Cluster.objects.filter(pk=old.pk).update(due_at=Now())
     reconciler.reconcile_once(old.pk)
     old.refresh_from_db()

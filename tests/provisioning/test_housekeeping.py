@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any, cast
 from uuid import UUID, uuid4
@@ -268,7 +269,7 @@ def test_unknown_backups_keep_a_removal_open_until_they_are_gone(region: FakeReg
         make_orphans_due()
     entry = Orphan.objects.get(cluster_id=orphan.cluster_id)
     assert entry.state == OrphanState.REMOVING
-    assert f"remove the folder {orphan.cluster_id}/ from the store" in entry.error_message
+    assert f"Delete the folder {orphan.cluster_id}/ from the store" in entry.error_message
     region.orphans.clear()
     periodic.take_inventories()
     periodic.clean_up_regions()
@@ -482,9 +483,7 @@ def soft_delete_clusters(committed: Person) -> Iterator[None]:
 @pytest.mark.usefixtures("soft_delete_clusters")
 def test_only_one_of_two_concurrent_drills_starts(committed: Person) -> None:
     backups = [committed_backup(committed, name) for name in ("a", "b")]
-    results = race(
-        [lambda pk=backup.pk: services.drill_backup(actor=committed.actor, backup_id=pk) for backup in backups]
-    )  # type: ignore[misc]
+    results = race([partial(services.drill_backup, actor=committed.actor, backup_id=backup.pk) for backup in backups])
     assert sorted(result.code if result else "" for result in results) == ["", "change_under_way"]
     copies = Cluster.objects.filter(organization=committed.organization, drill_of__isnull=False)
     assert copies.count() == 1

@@ -79,10 +79,10 @@ def test_force_fences_off_a_running_reconciliation(alice: Person, healthy: Clust
     reconcile_now(healthy)
     make_due(healthy)
     assert Cluster.objects.claim(healthy.pk, ttl=timedelta(seconds=20))
-    subject = selectors.load_reconcile_input(healthy.pk)
+    inputs = selectors.load_reconcile_input(healthy.pk)
     services.force_operation(actor=alice.actor, operation_id=operation.pk)
     with pytest.raises(ControlPlaneError, match="took over"):
-        services.record_reconciliation(subject, services.ReconcileResult(None, None, due_in_seconds=1))
+        services.record_reconciliation(inputs, services.ReconcileResult(None, None, due_in_seconds=1))
     assert fresh(healthy).due_at is None
 
 

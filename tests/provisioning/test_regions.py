@@ -156,7 +156,7 @@ def test_least_utilized_region_is_the_default(team: Person, make_region: RegionF
         create(team, name="one more", region="")
     assert "berlin: it is full" in caught.value.message
     assert "pretend: it is full" in caught.value.message
-    assert "local: it takes no new clusters" in caught.value.message
+    assert "local: it accepts no new clusters" in caught.value.message
 
 
 def test_labels_select_a_region_and_a_named_region_must_have_them(team: Person, make_region: RegionFactory) -> None:
@@ -164,9 +164,9 @@ def test_labels_select_a_region_and_a_named_region_must_have_them(team: Person, 
     make_region("munich", labels=["country=de"], max_clusters=100)
     assert create(team, name="a", region="", labels=("class=gold",)).cluster.region_id == "berlin"
     assert create(team, name="b", region="", labels=("country=de",)).cluster.region_id == "munich"
-    with pytest.raises(InvalidSpec, match="cannot accept this cluster: it is not class=gold"):
+    with pytest.raises(InvalidSpec, match="cannot accept this cluster: it is not labelled class=gold"):
         create(team, name="c", region="munich", labels=("class=gold",))
-    with pytest.raises(NoRegionAvailable, match="munich: it is not class=silver"):
+    with pytest.raises(NoRegionAvailable, match="munich: it is not labelled class=silver"):
         create(team, name="c", region="", labels=("class=silver",))
     with pytest.raises(InvalidSpec, match="is not a valid label"):
         create(team, name="c", region="", labels=("gold",))
@@ -180,7 +180,7 @@ def test_region_that_is_unreachable_or_in_maintenance_is_skipped_unless_named(
     assert create(team, name="a", region="").cluster.region_id == "berlin"
     regions.record_unreachable("berlin", "No response.")
     with pytest.raises(
-        NoRegionAvailable, match=r"berlin: it has not answered since .* pretend: it has been in maintenance"
+        NoRegionAvailable, match=r"berlin: it has been unreachable since .* pretend: it has been in maintenance"
     ):
         create(team, name="b", region="")
     assert create(team, name="b").cluster.region_id == "pretend"
@@ -310,7 +310,7 @@ def test_draining_region_rejects_new_clusters_and_manages_existing_ones(team: Pe
     cluster = create(team).cluster
     reconcile_repeatedly(cluster)
     regions.start_draining(actor=SYSTEM, slug="pretend")
-    with pytest.raises(InvalidSpec, match="has been emptied since"):
+    with pytest.raises(InvalidSpec, match="has been draining since"):
         create(team, name="next")
     services.suspend_cluster(actor=team.actor, cluster_id=cluster.pk)
     reconcile_repeatedly(cluster)
@@ -372,7 +372,7 @@ def test_unreachable_region_is_recorded_with_its_reason_and_recovers(team: Perso
     assert region.verbs() == ["publish_keys"], "an unreachable region only gets record reads and key updates"
     reconcile_repeatedly(cluster, times=1)
     message = selectors.operation(team.actor, cluster.operations.get().pk).error_message
-    assert message == f"The region is unreachable. This has been so since {since:%Y-%m-%d %H:%M} UTC."
+    assert message == f"The region is unreachable. It has been unreachable since {since:%Y-%m-%d %H:%M} UTC."
     periodic.sync_region_records()
     assert get_region().unreachable_since == since
     Cluster.objects.filter(pk=cluster.pk).update(due_at=Now() + timedelta(minutes=5))
@@ -398,7 +398,7 @@ def test_unexpected_error_in_one_region_does_not_affect_others(make_region: Regi
     assert isinstance(region, FakeRegion)
     region.faults["read_region_record"] = [ValueError("surprise")]
     periodic.sync_region_records()
-    assert get_region().unreachable_reason == "Something unexpected went wrong. The clock's log has it."
+    assert get_region().unreachable_reason == "An unexpected error occurred. See the clock process's log."
     assert get_region("berlin").unreachable_since is None
     assert berlin.region_record["beat"]
 
@@ -444,13 +444,13 @@ def test_check_regions_reports_each_regions_status(
     make_region("berlin")
     check = partial(call_command, "check_regions", "pretend", "berlin")
     check()
-    assert capsys.readouterr().out == "berlin: answers\npretend: answers\n"
+    assert capsys.readouterr().out == "berlin: reachable\npretend: reachable\n"
     region = executor.backend_of("pretend", "pretend")
     assert isinstance(region, FakeRegion)
     region.faults["read_region_record"] = [RegionUnreachable("Renew the credentials.")]
     with pytest.raises(CommandError, match="1 of 2 regions cannot be used"):
         check()
-    assert capsys.readouterr().out == "berlin: answers\npretend: Renew the credentials.\n"
+    assert capsys.readouterr().out == "berlin: reachable\npretend: Renew the credentials.\n"
     with pytest.raises(CommandError, match="no region “mars”"):
         call_command("check_regions", "mars")
 

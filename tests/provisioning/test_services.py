@@ -60,7 +60,7 @@ def test_accepted_change_has_an_operation_steps_and_an_audit_event(alice: Person
     [
         ({"region": "mars"}, InvalidSpec, "region"),
         ({"region": "a\0b"}, InvalidSpec, "region"),
-        ({"plan_type": "huge"}, InvalidSpec, "plan_type"),
+        ({"size": "huge"}, InvalidSpec, "plan_type"),
         ({"channel": "nightly"}, InvalidSpec, "channel"),
         ({"release": "9.9.9"}, InvalidSpec, "release"),
         ({"release": "1.0.1"}, InvalidSpec, "release"),

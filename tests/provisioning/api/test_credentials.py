@@ -54,7 +54,7 @@ def test_replayed_creation_omits_the_secret_with_a_notice(api: Api, alice: Perso
     assert again.json()["id"] == first.json()["id"]
     assert again.json()["client_secret"] is None
     assert again.json()["env"]["ZEEBE_CLIENT_SECRET"] is None
-    assert "repeated request" in again.json()["notice"]
+    assert "replayed response" in again.json()["notice"]
     assert len(client.get(url).json()["items"]) == 1
     stored = json.dumps(list(IdempotencyRecord.objects.values("body", "headers")))
     assert first.json()["client_secret"] not in stored

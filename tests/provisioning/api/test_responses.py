@@ -123,6 +123,11 @@ def test_the_filter_by_phase_looks_past_the_first_batch(rest, alice, monkeypatch
     assert names_on_pages(rest, CLUSTERS, phase="creating") == [["b"], ["a"]]
 
 
+def test_clusters_are_filtered_by_size(rest, cluster):
+    for size, count in (("small", 1), ("small-plus", 0)):
+        assert len(rest.get(CLUSTERS, {"plan_type": size}).json()["items"]) == count
+
+
 def test_organizations_are_paged_like_every_list(rest):
     rest.post("/api/v1/organizations", {"name": "Elm"}, format="json")
     assert names_on_pages(rest, "/api/v1/organizations") == [["Acorn"], ["Elm"]]
