@@ -232,9 +232,9 @@ class FakeRegion:
         self._raise("restore", self.faults_after)
 
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        for node in self._enter_cluster("let_go", desired.cluster_id, fencing_token).nodes.values():
+        for node in self._enter_cluster("discard_previous", desired.cluster_id, fencing_token).nodes.values():
             node.previous = None
-        self._raise("let_go", self.faults_after)
+        self._raise("discard_previous", self.faults_after)
 
     def delete(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         self._fence(cluster_id, fencing_token)
@@ -245,7 +245,7 @@ class FakeRegion:
         return True
 
     def list_resources(self, cluster_id: UUID) -> tuple[str, ...]:
-        self._raise("belongings", self.faults)
+        self._raise("list_resources", self.faults)
         nodes = self.clusters.get(cluster_id, FakeCluster()).nodes
         return (*(f"Broker {node_id}" for node_id in sorted(nodes)), *self.former.observe(cluster_id).locations)
 
@@ -262,7 +262,7 @@ class FakeRegion:
         self.region_record = record
 
     def read_region_record(self) -> Mapping[str, Any]:
-        self._raise("read_register", self.faults)
+        self._raise("read_region_record", self.faults)
         return self.region_record
 
     def inventory(self) -> Iterator[FoundCluster]:
@@ -331,7 +331,7 @@ class FakeFormerEngines:
     region: FakeRegion
 
     def observe(self, cluster_id: UUID) -> FormerEngine:
-        self.region._raise("look", self.region.faults)
+        self.region._raise("observe_former", self.region.faults)
         return self.region.former_engines.get(cluster_id, FormerEngine())
 
     def stop(self, cluster_id: UUID, *, fencing_token: int) -> bool:

@@ -309,7 +309,7 @@ VERBS = {
     planner.Rescale: "rescale",
     planner.RetireNodes: "retire",
     planner.Rebalance: "rebalance",
-    planner.DiscardPrevious: "let_go",
+    planner.DiscardPrevious: "discard_previous",
     planner.RemoveCluster: "delete",
     planner.StopFormerEngine: "stop_former",
     planner.DeleteFormerData: "delete_former",
@@ -318,11 +318,11 @@ VERBS = {
 
 # Failures that are rolled back automatically, not retried: in a reversible upgrade or restore, or in a restore test.
 ROLLED_BACK = {
-    "upgrade": {"back_up", "stop", "start", "let_go"},
+    "upgrade": {"back_up", "stop", "start", "discard_previous"},
     "upgrade three nodes": {"back_up", "stop", "start"},
     "rolled-back upgrade": {"back_up", "stop", "start"},
-    "restore a backup": {"stop", "restore", "start", "let_go"},
-    "restore a backup of three nodes": {"stop", "restore", "start", "rebalance", "let_go"},
+    "restore a backup": {"stop", "restore", "start", "discard_previous"},
+    "restore a backup of three nodes": {"stop", "restore", "start", "rebalance", "discard_previous"},
     "drill": {"restore", "start"},
 }
 
