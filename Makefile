@@ -8,7 +8,7 @@ SETUP := $(PYTHON) -m embedded.setup
 EMBEDDED := $(BIN)/python -m embedded
 TESTBED := $(BIN)/python -m testbed
 PYTEST := $(EMBEDDED) bench -- $(BIN)/python -m pytest
-# With FLOWPLANE_TEST_KUBECONFIG set, tests run on that cluster instead of the test bed.
+# With FLOWPLANE_TEST_KUBECONFIG set, tests run on that cluster instead of the testbed.
 PYTEST_ON_KUBERNETES = $(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around -- )$(PYTEST) $(call report,kubernetes)
 # Many tests wait for processes, so there are more workers than cores. A selection runs in one process.
 WORKERS = $(if $(ARGS),0,4)
@@ -93,7 +93,7 @@ test-engine: setup-development ## Run the engine's tests
 test-here: setup-development
 	$(PYTEST) -m "not chaos and not kubernetes" -n $(WORKERS) $(call report,control-plane) $(ARGS)
 
-test-kubernetes: setup-development ## Run the Kubernetes tests on the test bed (root)
+test-kubernetes: setup-development ## Run the Kubernetes tests on the testbed (root)
 ifdef ARGS
 	$(PYTEST_ON_KUBERNETES) -m "kubernetes and not chaos" $(ARGS)
 else
@@ -111,9 +111,9 @@ test-kubernetes-long: setup-development ## Run the slow Kubernetes tests, with F
 		-m "kubernetes and chaos" --ignore tests/provisioning/backends/faults \
 		--ignore tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)
 
-chaos-k8s: chaos-k8s-simulated chaos-k8s-engines ## Test region faults and worker crashes at every step, on the test bed (root; 20 minutes)
+chaos-k8s: chaos-k8s-simulated chaos-k8s-engines ## Test region faults and worker crashes at every step, on the testbed (root; 20 minutes)
 
-# These tests kill and freeze Kubernetes components, so they always start their own test bed.
+# These tests kill and freeze Kubernetes components, so they always start their own testbed.
 chaos-k8s-simulated chaos-k8s-engines: export FLOWPLANE_TEST_KUBECONFIG =
 
 chaos-k8s-simulated: setup-development ## Run the first half of chaos-k8s: faults, with simulated pods
@@ -126,13 +126,13 @@ chaos-k8s-engines: setup-development ## Run the second half of chaos-k8s: killed
 testbed-build: setup-development
 	$(TESTBED) build
 
-testbed-up: setup-development ## Start the Kubernetes test bed (TIER=control, simulated, node or all)
+testbed-up: setup-development ## Start the Kubernetes testbed (TIER=control, simulated, node or all)
 	@exec $(TESTBED) up $(TIER)
 
-testbed-down: setup-development ## Stop the test bed and delete its state
+testbed-down: setup-development ## Stop the testbed and delete its state
 	@exec $(TESTBED) down
 
-testbed-status: setup-development ## Show the test bed's running components, their addresses and memory use
+testbed-status: setup-development ## Show the testbed's running components, their addresses and memory use
 	@exec $(TESTBED) status
 
 chaos-engine: setup-development ## Kill the node or log server 100 times at random under load (SEED=1)

@@ -258,11 +258,11 @@ KEY = "DROP_COLUMN provisioning_cluster.was_healthy"
 def test_exception_allows_only_the_named_violation(database: BaseDatabaseWrapper) -> None:
     exceptions = {KEY: "Release 0.3 was the last one to read it."}
     assert lint(database, REMOVAL, exceptions=exceptions) == []
-    others = lint(database, REMOVAL, migrations.RemoveField("cluster", "seen_at"), exceptions=exceptions)
+    others = lint(database, REMOVAL, migrations.RemoveField("cluster", "observed_at"), exceptions=exceptions)
     assert ['"DROP_COLUMN provisioning_cluster.seen_at"' in message for message in others] == [True]
 
 
-def test_unexplained_or_unused_exception_is_rejected(database: BaseDatabaseWrapper) -> None:
+def test_unjustified_or_unused_exception_is_rejected(database: BaseDatabaseWrapper) -> None:
     (message,) = lint(database, REMOVAL, exceptions={KEY: "it is fine"})
     assert "has no reason" in message
     (message,) = lint(database, data(), exceptions={KEY: "Release 0.3 was the last one to read it."})

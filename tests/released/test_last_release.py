@@ -131,7 +131,7 @@ def test_demo_creates_a_second_cluster_and_reports_the_old_one(
     stack: Stack, ada: Customer, old: FormerCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
     Journey(stack.home, Terminal(), ada, ADA).ensure_cluster()
-    assert "“orders” is on the former engine 8.5.8 and stays as it is" in " ".join(capsys.readouterr().out.split())
+    assert "“orders” is on the former engine 8.5.8 and stays unchanged" in " ".join(capsys.readouterr().out.split())
     assert ada.api("GET", "/clusters")["items"][0]["name"] == "orders 2"
     assert old.is_untouched()
 

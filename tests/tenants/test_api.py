@@ -58,7 +58,7 @@ def test_rate_limits_apply_per_organization(
     assert problem(refused) == (
         429,
         "too_many_requests",
-        "Your organization asks for too much at once. Ask again in 10 s.",
+        "Your organization has sent too many requests. Retry in 10 s.",
     )
     assert refused["Retry-After"] == "10"
     assert [session.post("/api/v1/invitations", {}, format="json").status_code for _ in range(3)] == [400, 400, 429]
@@ -91,7 +91,7 @@ def test_api_credential_cannot_create_an_organization(bearer: Any, alice: Person
     ("body", "code", "fragment"),
     [
         ({}, "invalid_request", "name"),
-        ({"name": ""}, "invalid_name", "it is empty"),
+        ({"name": ""}, "invalid_name", "Enter a name."),
         ({"name": "x" * 51}, "invalid_name", "has 51 characters"),
         ({"name": "a\u202eb"}, "invalid_name", "U+202E"),
         ({"name": "bell\x07"}, "invalid_name", "U+0007"),

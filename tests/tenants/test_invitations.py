@@ -55,7 +55,7 @@ def test_an_invitation_works_once(alice: Person) -> None:
     guest = make_person()
     _, token = make_invitation(alice.organization, email=guest.user.email)
     accept(guest, token)
-    with pytest.raises(InvitationUnusable, match="accepted before"):
+    with pytest.raises(InvitationUnusable, match="already been accepted"):
         accept(guest, token)
 
 
@@ -82,7 +82,7 @@ def test_expired_or_revoked_invitation_is_rejected(alice: Person) -> None:
         accept(guest, old)
     fresh = invite(alice, guest.user.email)
     services.revoke_invitation(actor=alice.actor, invitation_id=fresh.pk)
-    with pytest.raises(InvitationUnusable, match="was withdrawn"):
+    with pytest.raises(InvitationUnusable, match="was revoked"):
         accept(guest, tokens.invitation_token(fresh.pk, fresh.expires_at))
 
 
@@ -105,7 +105,7 @@ def test_resending_invalidates_the_old_link(alice: Person) -> None:
 
 @pytest.mark.parametrize("email", ["", "nobody", "a@b", "x@example.com\nBcc: y@example.com"])
 def test_an_invalid_address_is_refused(alice: Person, email: str) -> None:
-    with pytest.raises(InvalidMember, match="not an e-mail address"):
+    with pytest.raises(InvalidMember, match="Enter a valid e-mail address"):
         invite(alice, email)
 
 
@@ -114,13 +114,13 @@ def test_a_member_and_an_invited_address_are_not_invited_again(alice: Person, bo
         invite(alice, bob.user.email)
     guest = f"{unique('guest')}@example.com"
     invite(alice, guest)
-    with pytest.raises(InvalidMember, match="invited already"):
+    with pytest.raises(InvalidMember, match="already been invited"):
         invite(alice, guest.title())
 
 
 @pytest.mark.parametrize("role", ["owner", "king", ""])
 def test_ungrantable_role_is_rejected(alice: Person, role: str) -> None:
-    with pytest.raises(InvalidMember, match="not a role that you can give"):
+    with pytest.raises(InvalidMember, match="not a role that you can grant"):
         invite(alice, f"{unique('guest')}@example.com", role)
 
 
@@ -143,7 +143,7 @@ def test_a_member_does_not_join_twice(alice: Person) -> None:
     guest = make_person()
     _, token = make_invitation(alice.organization, email=guest.user.email)
     Membership.objects.create(organization=alice.organization, user=guest.user, role="viewer")
-    with pytest.raises(InvalidMember, match="member of this organization already"):
+    with pytest.raises(InvalidMember, match="already a member of this organization"):
         accept(guest, token)
 
 

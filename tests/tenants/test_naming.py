@@ -24,7 +24,7 @@ def test_names_are_unicode_normalized() -> None:
 
 def test_name_length_is_limited() -> None:
     assert clean_name("x" * MAX_NAME_LENGTH)
-    with pytest.raises(InvalidName, match="51 characters; 50 is the most"):
+    with pytest.raises(InvalidName, match=r"51 characters\. The maximum is 50"):
         clean_name("x" * (MAX_NAME_LENGTH + 1))
 
 

@@ -40,9 +40,9 @@ def test_creator_owns_the_organization(charlie: Person) -> None:
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        ("", "it is empty"),
-        ("   ", "it is empty"),
-        ("x" * 51, "has 51 characters; 50 is the most"),
+        ("", "Enter a name."),
+        ("   ", "Enter a name."),
+        ("x" * 51, "has 51 characters. The maximum is 50"),
         ("line\nbreak", "invisible or a control character"),
         ("abc\u202edef", "(U+202E) is invisible"),
         ("zero\u200bwidth", "(U+200B) is invisible"),

@@ -22,7 +22,7 @@ def test_a_limit_outside_one_to_a_hundred_is_refused(limit: str) -> None:
 
 @given(st.text(min_size=1, max_size=60))
 def test_arbitrary_cursors_are_rejected(cursor: str) -> None:
-    with pytest.raises(InvalidRequest, match="not one we gave out"):
+    with pytest.raises(InvalidRequest, match="cursor is not valid"):
         parse_page("", cursor)
 
 

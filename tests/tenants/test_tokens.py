@@ -276,7 +276,7 @@ def test_revoking_a_secret_invalidates_its_tokens(alice: Person, bearer: Any) ->
 
 def test_engine_token_is_rejected_by_the_api(client: WebClient, worker: NewSecret) -> None:
     token = request_token(client, grant(worker)).json()["access_token"]
-    with pytest.raises(InvalidToken, match="for something else"):
+    with pytest.raises(InvalidToken, match="for another audience"):
         tokens.verify_api_token(token)
 
 
@@ -458,7 +458,7 @@ def test_a_key_retires_after_its_last_token(settings: Any) -> None:
     assert old.kid not in {key["kid"] for key in tokens.public_jwks()["keys"]}
 
 
-def test_withdrawal_unpublishes_old_keys_and_activates_the_new_one(client: WebClient, worker: NewSecret) -> None:
+def test_key_revocation_unpublishes_old_keys_and_activates_the_new_one(client: WebClient, worker: NewSecret) -> None:
     old = tokens.public_jwks()["keys"]
     call_command("rotate_signing_key", withdraw=True, stdout=StringIO())
     (only,) = tokens.public_jwks()["keys"]
@@ -481,7 +481,7 @@ def signer_of(client: WebClient, worker: NewSecret) -> str:
     return str(json.loads(base64.urlsafe_b64decode(header + "=="))["kid"])
 
 
-def test_a_token_of_a_withdrawn_key_is_refused_at_once(alice: Person) -> None:
+def test_a_token_of_a_revoked_key_is_refused_at_once(alice: Person) -> None:
     created = make_credential(alice, scopes=["clusters:read"])
     token = tokens.issue_token(
         client_id=created.credential.client_id, client_secret=created.secret, audience="", source_address=""
