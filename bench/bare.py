@@ -42,7 +42,7 @@ class BareCluster(serializers.ModelSerializer[Cluster]):
             "conditions",
             "endpoint_grpc",
             "endpoint_rest",
-            "backup_every_hproduct_patterns",
+            "backup_every_hours",
             "backups_kept",
             "drill_every_days",
             "backup_due_at",

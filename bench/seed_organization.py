@@ -43,7 +43,7 @@ INSERT INTO provisioning_operation (id, kind, state, changes, spec_generation, a
 SELECT md5('operation ' || cluster)::uuid, 'create', 'succeeded', '{"release": [null, "1.0.0"]}', 3, 'person',
     'person@example.com', at, at, at + interval '5 seconds', '', '', 1, cluster, organization FROM seed;
 
-INSERT INTO provisioning_backup (id, number, reason, state, brokers, partitions, replication_factor, created_at,
+INSERT INTO provisioning_backup (id, number, reason, state, "brokers", partitions, replication_factor, created_at,
     finished_at, error_message, verified_at, recovery_seconds, loss_seconds, cluster_id, organization_id, release_id)
 SELECT md5('backup ' || cluster)::uuid, 1, 'asked_for', 'completed', 1, 1, 1, at, at + interval '2 seconds', '',
     at + interval '1 hour', 21.5, 3600, cluster, organization, '1.0.0' FROM seed;

@@ -149,7 +149,7 @@ def counted_crashes(stack: Stack) -> Iterator[Callable[[], int]]:
         )
         admin.execute(
             "CREATE TRIGGER count_crash AFTER UPDATE ON provisioning_cluster FOR EACH ROW "
-            "WHEN (NEW.deaths > OLD.deaths) EXECUTE FUNCTION count_crash()"
+            'WHEN (NEW."deaths" > OLD."deaths") EXECUTE FUNCTION count_crash()'
         )
 
         def count() -> int:

@@ -132,10 +132,8 @@ class Node:
 
     def backup_state(self, backup: BackupRef) -> tuple[TaskState, str]:
         """Return a backup's state and a message."""
-        return self._progress(f"backup?number={backup.number}", "The engine is writing the backup.") or (
-            TaskState.ABSENT,
-            "",
-        )
+        progress = self._progress(f"backup?number={backup.number}", "The engine is writing the backup.")
+        return progress or (TaskState.ABSENT, "")
 
     def restore(self, data: DesiredData) -> None:
         """Start fetching a backup while the node keeps serving its current data."""

@@ -111,7 +111,7 @@ class StoreClient:
         return client
 
     def _objects(self, backup: BackupRef) -> Iterator[Object]:
-        """Yield a backup's objects. Each partition is listed separately, because keys start with the partition.
+        """Yield a backup's objects. Each partition is listed separately, because the number follows it in the key.
 
         The trailing slash keeps backup 12 from matching backup 123.
         """

@@ -151,6 +151,7 @@ def _find_backups(store: StoreClient | None, found: defaultdict[UUID, _FoundReso
         return
     try:
         for cluster_id in store.cluster_ids():
+            # `orphans.IN_STORE` must match this text exactly.
             found[cluster_id].add("Backups in the region's store.")
     except Temporary as error:
         logger.warning("cannot list backups for the inventory: %s (%s)", error.message, error.internal)

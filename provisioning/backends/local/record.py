@@ -87,9 +87,10 @@ class EngineRecord:
 
 
 def read_exit_status(cluster: ClusterFolder) -> int:
-    """Return a node's exit status from its last log line, or 0 if unknown. The node is not a child process.
+    """Return a node's exit status, or 0 if unknown.
 
-    No other output is passed on, because it may contain workflow data.
+    The node is not a child process, so the status is read from its last log line. No other output is passed on, because
+    it may contain workflow data.
     """
     output = tail(cluster.console)
     return next((status for status, (code, _) in EXITS.items() if f"[{code}]".encode() in output), 0)
