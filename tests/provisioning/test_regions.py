@@ -451,7 +451,7 @@ def test_check_regions_reports_each_regions_status(
     with pytest.raises(CommandError, match="1 of 2 regions cannot be used"):
         check()
     assert capsys.readouterr().out == "berlin: reachable\npretend: Renew the credentials.\n"
-    with pytest.raises(CommandError, match="no region “mars”"):
+    with pytest.raises(CommandError, match="Unknown region “mars”"):
         call_command("check_regions", "mars")
 
 
