@@ -1,7 +1,7 @@
-"""The programs of the testbed, compiled from Go modules.
+"""Compile the testbed's programs from Go modules.
 
-The module `box` has our own few lines; its go.mod and go.sum are the lock. What has to be changed in a dependency is
-changed in a copy while we build, and the copy is thrown away.
+The module `box` holds the glue code, and its go.mod and go.sum lock the versions. The build patches one dependency in a
+temporary copy.
 """
 
 from __future__ import annotations
@@ -15,18 +15,18 @@ from pathlib import Path
 
 from embedded.errors import SetupError
 from embedded.setup import Tool, find_python, provide_tools
-from testbed.shelf import files_below, keep
+from testbed.cache import build_cached, read_files
 from testbed.steps import step
 from testbed.toolchain import run_go
 
 BOX = Path(__file__).resolve().parent / "box"
-# Only the program that is compiled for a real node has these.
+# Only the build with the `node` tag has these components.
 NODE_COMPONENTS = frozenset({"kubelet", "kube-proxy", "containerd", "ctr", "coredns", "network-policies"})
 HELM = "helm.sh/helm/v4/cmd/helm@v4.3.1"
 SHIM = "github.com/containerd/containerd/v2/cmd/containerd-shim-runc-v2"
 POLICIES = "sigs.k8s.io/kube-network-policies"
 SIMULATOR = "sigs.k8s.io/kwok"
-# How simulated nodes and pods come to life and go, as the simulator's own module has it.
+# The simulator's own lifecycle definitions for nodes and pods.
 STAGES = (
     "node/fast/node-initialize.yaml",
     "node/heartbeat-with-lease/node-heartbeat-with-lease.yaml",
@@ -34,21 +34,21 @@ STAGES = (
     "pod/fast/pod-complete.yaml",
     "pod/fast/pod-delete.yaml",
 )
-# nftables' "queue" needs CONFIG_NFT_QUEUE, which small kernels lack; queue.go.txt says what stands for it.
+# nftables' "queue" needs CONFIG_NFT_QUEUE, which small kernels lack. queue.go.txt has the replacement.
 QUEUE = re.compile(
     r"queue := &expr\.Queue\{Num: uint16\(c\.config\.QueueID\)\}\n"
     r"\tif c\.config\.FailOpen \{\n\t\tqueue\.Flag = expr\.QueueFlagBypass\n\t\}"
 )
-QUEUE_PLACES = 2
+EXPECTED_QUEUES = 2
 CNI_FOLDER = Path("/usr/lib/cni")
 TOOLS = (
     Tool("nft", ("nftables",), "shows what a testbed leaves behind"),
-    Tool("ip", ("iproute2",), "makes the testbed's network"),
-    Tool("openssl", ("openssl",), "makes certificates"),
+    Tool("ip", ("iproute2",), "creates the testbed's network"),
+    Tool("openssl", ("openssl",), "creates certificates"),
     Tool("mount", ("mount",), "separates the testbed from the machine"),
 )
 NODE_TOOLS = (
-    Tool("mmdebstrap", ("mmdebstrap",), "makes the images' file systems"),
+    Tool("mmdebstrap", ("mmdebstrap",), "creates the images' file systems"),
     Tool("runc", ("runc",), "runs containers"),
     Tool(str(CNI_FOLDER / "ptp"), ("containernetworking-plugins",), "connects pods"),
 )
@@ -56,13 +56,13 @@ NODE_TOOLS = (
 
 @dataclass(frozen=True)
 class Programs:
-    """Where the compiled programs lie."""
+    """The locations of the compiled programs."""
 
     folder: Path
 
     @property
     def node_folder(self) -> Path:
-        """Those that only a real node needs; `provide_for_node` fills it."""
+        """The folder of the programs that only a real node needs; `provide_for_node` fills it."""
         return self.folder.with_name(f"node-{self.folder.name}")
 
     @property
@@ -79,11 +79,11 @@ class Programs:
 
     @property
     def path(self) -> str:
-        """What comes first on the PATH of a program inside."""
+        """The PATH prefix for processes inside the testbed."""
         return f"{self.folder}:{self.node_folder}"
 
     def box_with(self, component: str) -> Path:
-        """The program that has this component."""
+        """Return the program that contains this component."""
         return (self.node_folder if component in NODE_COMPONENTS else self.folder) / "box"
 
 
@@ -91,27 +91,27 @@ def provide(cache: Path) -> Programs:
     """Return the programs, compiled the first time (about seven minutes of two cores, 1 GB of modules).
 
     Raises:
-        SetupError: a Debian package or a Go that is new enough is missing, or the compiler's words.
+        SetupError: a Debian package or a recent Go is missing, or compilation failed.
     """
     provide_tools(TOOLS, find_python())
-    return Programs(keep(cache, "programs", _inputs(), _build))
+    return Programs(build_cached(cache, "programs", _inputs(), _build))
 
 
 def provide_for_node(cache: Path) -> Programs:
-    """Return the same, with what a real node needs as well.
+    """Return the programs, including those that a real node needs.
 
     Raises:
         SetupError: as with `provide`.
     """
     programs = provide(cache)
     provide_tools(NODE_TOOLS, find_python())
-    made = keep(cache, "node-programs", _inputs(), _build_for_node)
-    assert made == programs.node_folder
+    folder = build_cached(cache, "node-programs", _inputs(), _build_for_node)
+    assert folder == programs.node_folder
     return programs
 
 
 def _inputs() -> list[bytes]:
-    return [*files_below(BOX), HELM.encode(), Path(__file__).read_bytes()]
+    return [*read_files(BOX), HELM.encode(), Path(__file__).read_bytes()]
 
 
 def _build(folder: Path) -> None:
@@ -121,7 +121,7 @@ def _build(folder: Path) -> None:
         run_go(folder, "install", "-trimpath", "-ldflags", "-s -w", HELM, GOBIN=str(folder))
     stages = _folder_of(source, SIMULATOR) / "kustomize" / "stage"
     (folder / "stages.yaml").write_text("---\n".join((stages / name).read_text() for name in STAGES))
-    # For tests and people, under its own name.
+    # Tests and developers call kubectl by its usual name.
     (folder / "kubectl").symlink_to("box")
     shutil.rmtree(source)
 
@@ -136,7 +136,7 @@ def _build_for_node(folder: Path) -> None:
 
 
 def _prepare(folder: Path) -> Path:
-    """Return a copy of our module that can be compiled: with the dependency that is changed beside it."""
+    """Return a copy of the `box` module that includes the patched dependency."""
     source = folder / "source"
     shutil.copytree(BOX, source)
     with step("patched the dependencies"):
@@ -148,11 +148,11 @@ def _build_box(source: Path, folder: Path, *flags: str) -> None:
     kubernetes = _version_of(source, "k8s.io/kubernetes")
     with step(f"compiled and linked Kubernetes {kubernetes}"):
         target = ("-o", str(folder / "box"), ".")
-        run_go(source, "build", "-trimpath", *flags, "-ldflags", _stamp(kubernetes), *target)
+        run_go(source, "build", "-trimpath", *flags, "-ldflags", _version_flags(kubernetes), *target)
 
 
 def tidy() -> None:
-    """Bring go.mod and go.sum in step with the imports and with versions that were changed by hand."""
+    """Update go.mod and go.sum after a change to imports or versions."""
     with tempfile.TemporaryDirectory() as folder:
         source = Path(folder) / "source"
         shutil.copytree(BOX, source)
@@ -163,30 +163,30 @@ def tidy() -> None:
 
 
 def _patch_policies(source: Path) -> None:
-    """Put a changed copy where go.mod looks for it."""
+    """Write a patched copy of kube-network-policies to the path in go.mod's `replace` directive."""
     version = _version_of(source, POLICIES)
     target = source / "third_party" / "kube-network-policies"
     downloaded = json.loads(run_go(source.parent, "mod", "download", "-json", f"{POLICIES}@{version}"))
     shutil.copytree(downloaded["Dir"], target)
-    _open(target)
+    _make_writable(target)
     package = target / "pkg" / "dataplane"
     controller = package / "controller.go"
-    text, places = QUEUE.subn(
+    text, count = QUEUE.subn(
         "queue := queueTarget(uint16(c.config.QueueID), c.config.FailOpen)", controller.read_text()
     )
-    if places != QUEUE_PLACES:
-        raise SetupError(f"{POLICIES} {version} has the queue in {places} places, and we know {QUEUE_PLACES}.")
+    if count != EXPECTED_QUEUES:
+        raise SetupError(f"{POLICIES} {version} creates the queue {count} times; expected {EXPECTED_QUEUES}.")
     controller.write_text(text)
     shutil.copy(source / "queue.go.txt", package / "queue.go")
 
 
-def _open(folder: Path) -> None:
-    """Make a copy out of the write-protected module cache ours to change."""
+def _make_writable(folder: Path) -> None:
+    """Add write permission, which copies from Go's module cache lack."""
     for path in (folder, *folder.rglob("*")):
         path.chmod(path.stat().st_mode | 0o200)
 
 
-def _stamp(version: str) -> str:
+def _version_flags(version: str) -> str:
     """Return linker flags that tell Kubernetes which version it is: without one it refuses to start."""
     major, minor, _ = version.removeprefix("v").split(".")
     values = {"gitVersion": version, "gitMajor": major, "gitMinor": minor, "gitTreeState": "archive"}

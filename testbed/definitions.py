@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from embedded.errors import SetupError
-from testbed.shelf import keep
+from testbed.cache import build_cached
 from testbed.toolchain import run_go
 
 
@@ -50,7 +50,7 @@ def provide(cache: Path) -> Path:
     Raises:
         SetupError: Go failed, or a checksum does not match.
     """
-    return keep(cache, "definitions", [repr(SOURCES).encode()], _fetch)
+    return build_cached(cache, "definitions", [repr(SOURCES).encode()], _fetch)
 
 
 def _fetch(folder: Path) -> None:

@@ -11,8 +11,8 @@ from tempfile import TemporaryDirectory
 
 from embedded.setup import CHECKOUT
 from testbed import layers, oci
+from testbed.cache import build_cached
 from testbed.oci import Image
-from testbed.shelf import keep
 
 REPOSITORY = "localhost/flowplane-engine"
 # The same code under two numbers, for tests of upgrades.
@@ -80,7 +80,10 @@ def provide(cache: Path) -> list[Path]:
             ]
             oci.write_archive(folder / oci.ARCHIVE, images, without=base_layers)
 
-    return [base, keep(cache, "engine-images", [bytes(base), *layers.read_sources(sources)], build) / oci.ARCHIVE]
+    return [
+        base,
+        build_cached(cache, "engine-images", [bytes(base), *layers.read_sources(sources)], build) / oci.ARCHIVE,
+    ]
 
 
 def _write_code(scratch: Path, release: str) -> Path:

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from testbed import engine_image, layers, oci
 from testbed.build import Programs
+from testbed.cache import build_cached
 from testbed.oci import Image
-from testbed.shelf import keep
 
 SUITE = "trixie"
 # Diagnostic tools for tests, plus HAProxy for the edge. A separate file system for HAProxy would double the build time.
@@ -31,7 +31,7 @@ def provide(cache: Path, programs: Programs) -> list[Path]:
     def build(folder: Path) -> None:
         _write_images(folder, root, programs)
 
-    return [keep(cache, "images", inputs, build) / oci.ARCHIVE, *engine_image.provide(cache)]
+    return [build_cached(cache, "images", inputs, build) / oci.ARCHIVE, *engine_image.provide(cache)]
 
 
 def _write_images(folder: Path, base: Path, programs: Programs) -> None:

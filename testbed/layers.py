@@ -12,7 +12,7 @@ from pathlib import Path
 from embedded.processes import run
 from embedded.setup import CHECKOUT, VENV
 from testbed import oci
-from testbed.shelf import keep
+from testbed.cache import build_cached
 from testbed.steps import step
 
 # Debian bookworm's; trixie's is newer than pyproject.toml allows.
@@ -27,7 +27,9 @@ def provide_debian(cache: Path, suite: str, packages: str, *hooks: str) -> Path:
     def build(folder: Path) -> None:
         _build_rootfs(folder / "rootfs.tar", suite, packages, hooks)
 
-    return keep(cache, "rootfs", map(str.encode, (suite, packages, *hooks, *EXCLUDED_PATHS)), build) / "rootfs.tar"
+    return (
+        build_cached(cache, "rootfs", map(str.encode, (suite, packages, *hooks, *EXCLUDED_PATHS)), build) / "rootfs.tar"
+    )
 
 
 def provide_wheels(cache: Path, lock: Path, destination: str) -> Path:
@@ -42,7 +44,9 @@ def provide_wheels(cache: Path, lock: Path, destination: str) -> Path:
         oci.write_layer(folder / "wheels.tar", [(wheels, destination)])
         shutil.rmtree(wheels)
 
-    return keep(cache, "wheels", [lock.read_bytes(), destination.encode(), PYTHON.encode()], build) / "wheels.tar"
+    return (
+        build_cached(cache, "wheels", [lock.read_bytes(), destination.encode(), PYTHON.encode()], build) / "wheels.tar"
+    )
 
 
 def provide_base(cache: Path, name: str, layers: Sequence[Path]) -> Path:
@@ -51,7 +55,7 @@ def provide_base(cache: Path, name: str, layers: Sequence[Path]) -> Path:
     def build(folder: Path) -> None:
         oci.write_archive(folder / oci.ARCHIVE, [oci.Image(f"localhost/{name}:testbed", layers)])
 
-    return keep(cache, name, [*map(bytes, layers), Path(oci.__file__).read_bytes()], build) / oci.ARCHIVE
+    return build_cached(cache, name, [*map(bytes, layers), Path(oci.__file__).read_bytes()], build) / oci.ARCHIVE
 
 
 def read_sources(files: Iterable[Path]) -> list[bytes]:

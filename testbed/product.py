@@ -12,8 +12,8 @@ from embedded.errors import SetupError
 from embedded.setup import CHECKOUT
 from testbed import layers, oci
 from testbed.build import Programs
+from testbed.cache import build_cached
 from testbed.oci import Image
-from testbed.shelf import keep
 
 FLOWPLANE = "localhost/flowplane:dev"
 SERVERS = "localhost/trial-servers:testbed"
@@ -45,7 +45,10 @@ def provide(cache: Path, programs: Programs) -> list[Path]:
     def build(folder: Path) -> None:
         _write_images(folder, base_layers, programs)
 
-    return [base, keep(cache, "product-images", [bytes(base), bytes(programs.folder), *sources], build) / oci.ARCHIVE]
+    return [
+        base,
+        build_cached(cache, "product-images", [bytes(base), bytes(programs.folder), *sources], build) / oci.ARCHIVE,
+    ]
 
 
 def _sources() -> list[Path]:

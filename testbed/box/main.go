@@ -1,6 +1,5 @@
-// Box is one static program that carries a whole Kubernetes: etcd, the control plane, what the tests need beside them,
-// and, compiled with the tag `node`, a node's agents. One program because everything is compiled and linked once, against
-// one set of versions; each of these programs alone would link the same libraries again.
+// Box is one static program that contains etcd, the Kubernetes control plane and the add-ons that tests need. The build
+// tag `node` adds a node's agents. A single program links the shared libraries once, against one set of versions.
 //
 //	box COMPONENT [flags]      or a link with the component's name
 package main
@@ -25,7 +24,7 @@ import (
 	scheduler "k8s.io/kubernetes/cmd/kube-scheduler/app"
 )
 
-// A component takes its arguments, without its own name, and returns how it ended.
+// A component takes its arguments, without its own name, and runs until it exits.
 type component func(arguments []string) error
 
 var components = map[string]component{
@@ -38,7 +37,7 @@ var components = map[string]component{
 	"folder-volumes":          runFolderVolumes,
 }
 
-// command runs one of Kubernetes' own programs, which end the process themselves.
+// command runs one of Kubernetes' own programs, which exit the process themselves.
 func command(make func() *cobra.Command) component {
 	return func(arguments []string) error {
 		root := make()
@@ -60,7 +59,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: box COMPONENT [flags], with one of", strings.Join(names, ", "))
 		os.Exit(2)
 	}
-	// Several of them look at os.Args itself: it must be what they would have been given alone.
+	// Some components read os.Args directly, so it must look as it would in a standalone program.
 	os.Args = append([]string{name}, arguments...)
 	if err := run(arguments); err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)

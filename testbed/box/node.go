@@ -22,7 +22,7 @@ import (
 	kubelet "k8s.io/kubernetes/cmd/kubelet/app"
 )
 
-// What a real node consists of: a fifth of all packages, and simulated nodes do without.
+// A real node's components are a fifth of all packages. Simulated nodes do not need them.
 func init() {
 	components["kubelet"] = command(func() *cobra.Command { return kubelet.NewKubeletCommand(context.Background()) })
 	components["kube-proxy"] = command(proxy.NewProxyCommand)
@@ -37,7 +37,7 @@ func runContainerd([]string) error { return containerd.App().Run(context.Backgro
 func runCtr([]string) error { return ctr.New().Run(context.Background(), os.Args) }
 
 // runCoreDNS has the plugins of a cluster's name server, and `template` for the region's domain. Their order here is
-// the order in which they are asked.
+// the order in which they handle a query.
 func runCoreDNS([]string) error {
 	dnsserver.Directives = []string{"errors", "health", "ready", "cache", "template", "kubernetes"}
 	coremain.Run()

@@ -18,9 +18,9 @@ import (
 	"sigs.k8s.io/kube-network-policies/pkg/podinfo"
 )
 
-// runNetworkPolicies judges the first packet of every connection by the NetworkPolicies of the cluster. Pods are known
-// from the API server only: asking the container runtime as well would close the moment between a pod's first packet
-// and the news of its address, in which the packet passes; no test depends on that moment.
+// runNetworkPolicies checks the first packet of every connection against the cluster's NetworkPolicies. It learns pod
+// addresses from the API server only, so a new pod's packets pass until its address is reported. Querying the container
+// runtime would close that gap, but no test depends on it.
 func runNetworkPolicies(arguments []string) error {
 	options := policies.NewOptions()
 	flags := flag.NewFlagSet("network-policies", flag.ExitOnError)
@@ -46,10 +46,10 @@ func runNetworkPolicies(arguments []string) error {
 		return err
 	}
 	known := podinfo.NewInformerProvider(pods, namespaces, nil, []podinfo.IPResolver{byAddress})
-	judge := networkpolicy.NewStandardNetworkPolicy(
+	evaluator := networkpolicy.NewStandardNetworkPolicy(
 		options.HostnameOverride, namespaces, pods, cluster.Networking().V1().NetworkPolicies())
 	cluster.Start(ctx.Done())
-	engine := networkpolicy.NewPolicyEngine(known, []api.PolicyEvaluator{judge})
+	engine := networkpolicy.NewPolicyEngine(known, []api.PolicyEvaluator{evaluator})
 	policies.Start(ctx, engine, dataplane.Config{
 		FailOpen: options.FailOpen, QueueID: options.QueueID,
 		NetfilterBug1766Fix: options.NetfilterBug1766Fix, StrictMode: options.StrictMode,

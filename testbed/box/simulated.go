@@ -8,9 +8,9 @@ import (
 	"sigs.k8s.io/kwok/pkg/utils/signals"
 )
 
-// runKwok plays the kubelets of simulated nodes.
+// runKwok acts as the kubelets of simulated nodes.
 func runKwok(arguments []string) error {
-	// Kubernetes' libraries have put their own --version there, which is no switch as kwok's is: cobra would mix them up.
+	// The Kubernetes libraries register a global --version that is not boolean, unlike kwok's. Cobra would confuse them.
 	pflag.CommandLine = pflag.NewFlagSet("kwok", pflag.ExitOnError)
 	// The configuration is read before cobra sees the arguments, so this first reading ignores all other flags.
 	first := pflag.NewFlagSet("configuration", pflag.ContinueOnError)

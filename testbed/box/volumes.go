@@ -20,28 +20,28 @@ const (
 	folderKey       = "testbed.flowplane.dev/folder"
 )
 
-// folderVolumes makes a folder for each claim. It needs no pods to do so, as other provisioners of this kind do: the
-// one real node and we share a file system.
+// folderVolumes creates a folder for each claim. It needs no helper pods, because it shares a file system with the only
+// real node.
 type folderVolumes struct{ root string }
 
-// Provision makes the folder, open to every user: Kubernetes does not apply a pod's fsGroup to such volumes.
-func (v folderVolumes) Provision(_ context.Context, wish controller.ProvisionOptions) (
+// Provision creates the folder, writable by every user: Kubernetes does not apply a pod's fsGroup to such volumes.
+func (v folderVolumes) Provision(_ context.Context, options controller.ProvisionOptions) (
 	*core.PersistentVolume, controller.ProvisioningState, error) {
-	folder := filepath.Join(v.root, wish.PVC.Namespace+"_"+wish.PVC.Name+"_"+wish.PVName)
+	folder := filepath.Join(v.root, options.PVC.Namespace+"_"+options.PVC.Name+"_"+options.PVName)
 	if err := os.MkdirAll(folder, 0o777); err != nil {
 		return nil, controller.ProvisioningFinished, err
 	}
-	if err := os.Chmod(folder, 0o777); err != nil { // whatever the umask made of it
+	if err := os.Chmod(folder, 0o777); err != nil { // overrides the umask
 		return nil, controller.ProvisioningFinished, err
 	}
 	mustExist := core.HostPathDirectory
 	return &core.PersistentVolume{
-		ObjectMeta: meta.ObjectMeta{Name: wish.PVName, Annotations: map[string]string{folderKey: folder}},
+		ObjectMeta: meta.ObjectMeta{Name: options.PVName, Annotations: map[string]string{folderKey: folder}},
 		Spec: core.PersistentVolumeSpec{
-			PersistentVolumeReclaimPolicy: *wish.StorageClass.ReclaimPolicy,
-			AccessModes:                   wish.PVC.Spec.AccessModes,
+			PersistentVolumeReclaimPolicy: *options.StorageClass.ReclaimPolicy,
+			AccessModes:                   options.PVC.Spec.AccessModes,
 			Capacity: core.ResourceList{
-				core.ResourceStorage: wish.PVC.Spec.Resources.Requests[core.ResourceStorage],
+				core.ResourceStorage: options.PVC.Spec.Resources.Requests[core.ResourceStorage],
 			},
 			PersistentVolumeSource: core.PersistentVolumeSource{
 				HostPath: &core.HostPathVolumeSource{Path: folder, Type: &mustExist},
@@ -50,18 +50,18 @@ func (v folderVolumes) Provision(_ context.Context, wish controller.ProvisionOpt
 	}, controller.ProvisioningFinished, nil
 }
 
-// Delete removes the folder, and only one that lies where we put folders.
+// Delete removes the folder, if it is directly under the root.
 func (v folderVolumes) Delete(_ context.Context, volume *core.PersistentVolume) error {
 	folder := volume.Annotations[folderKey]
 	if filepath.Dir(folder) != filepath.Clean(v.root) {
-		return &controller.IgnoredError{Reason: "not a folder of ours"}
+		return &controller.IgnoredError{Reason: "not under this provisioner's root"}
 	}
 	return os.RemoveAll(folder)
 }
 
 func runFolderVolumes(arguments []string) error {
 	flags := flag.NewFlagSet("folder-volumes", flag.ExitOnError)
-	kubeconfig := flags.String("kubeconfig", "", "file that says where the API server is")
+	kubeconfig := flags.String("kubeconfig", "", "path of the kubeconfig file")
 	root := flags.String("root", "", "folder that holds the volumes")
 	if err := flags.Parse(arguments); err != nil {
 		return err

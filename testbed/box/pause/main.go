@@ -1,5 +1,5 @@
-// Pause holds a pod's namespaces open until it is told to end. It is the whole of the image that containerd starts
-// first in every pod, so it is static and takes its place as process 1 of pods that share process numbers.
+// Pause keeps a pod's namespaces open until it is terminated. It is the only file in the sandbox image, so it is linked
+// statically. It is process 1 in pods that share a PID namespace.
 package main
 
 import (
@@ -15,7 +15,7 @@ func main() {
 		if received != syscall.SIGCHLD {
 			return
 		}
-		for { // take leave of every orphan, or they stay as zombies
+		for { // reap zombies
 			if pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil); pid <= 0 || err != nil {
 				break
 			}

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
 
-def keep(cache: Path, name: str, inputs: Iterable[bytes], build: Callable[[Path], None]) -> Path:
+def build_cached(cache: Path, name: str, inputs: Iterable[bytes], build: Callable[[Path], None]) -> Path:
     """Return the cached folder for these inputs, calling `build` to fill it on a miss. Builds run one at a time."""
     root = cache / "testbed"
     root.mkdir(parents=True, exist_ok=True)
@@ -38,7 +38,7 @@ def keep(cache: Path, name: str, inputs: Iterable[bytes], build: Callable[[Path]
     return folder
 
 
-def files_below(folder: Path) -> list[bytes]:
+def read_files(folder: Path) -> list[bytes]:
     """Return the names and contents of all files under a folder, in a stable order."""
     found: list[bytes] = []
     for path in sorted(folder.rglob("*")):

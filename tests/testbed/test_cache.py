@@ -4,14 +4,14 @@ from pathlib import Path
 
 import pytest
 
-from testbed.shelf import files_below, keep
+from testbed.cache import build_cached, read_files
 
 
 def test_same_inputs_are_built_once(tmp_path: Path) -> None:
     builds: list[Path] = []
-    first = keep(tmp_path, "thing", [b"a", b"b"], builds.append)
-    assert keep(tmp_path, "thing", [b"a", b"b"], builds.append) == first
-    assert keep(tmp_path, "thing", [b"a", b"c"], builds.append) != first
+    first = build_cached(tmp_path, "thing", [b"a", b"b"], builds.append)
+    assert build_cached(tmp_path, "thing", [b"a", b"b"], builds.append) == first
+    assert build_cached(tmp_path, "thing", [b"a", b"c"], builds.append) != first
     assert len(builds) == 2
 
 
@@ -22,12 +22,12 @@ def test_failed_build_leaves_nothing_behind(tmp_path: Path) -> None:
         raise OSError("the disk is full")
 
     with pytest.raises(OSError, match="full"):
-        keep(tmp_path, "thing", [b"a"], fail)
+        build_cached(tmp_path, "thing", [b"a"], fail)
     assert not list((tmp_path / "testbed").iterdir())
 
 
 def test_renaming_a_file_changes_the_inputs(tmp_path: Path) -> None:
     (tmp_path / "one").write_text("same")
-    before = files_below(tmp_path)
+    before = read_files(tmp_path)
     (tmp_path / "one").rename(tmp_path / "two")
-    assert files_below(tmp_path) != before
+    assert read_files(tmp_path) != before
