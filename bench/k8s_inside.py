@@ -47,16 +47,7 @@ from bench.pairs import interleaved, ratio_of  # noqa: E402
 from common.errors import Temporary  # noqa: E402
 from embedded.database import SUPERUSER  # noqa: E402
 from provisioning.backends.kubernetes.api import Api  # noqa: E402
-from provisioning.backends.kubernetes.kinds import (  # noqa: E402
-    CLAIM,
-    CONFIG_MAP,
-    NAMESPACE,
-    SERVICE,
-    Kind,
-    Object,
-    meta,
-    name_in,
-)
+from provisioning.backends.kubernetes.kinds import CLAIM, CONFIG_MAP, NAMESPACE, SERVICE, Kind, Object, meta, name_in  # noqa: E402
 from provisioning.backends.kubernetes.names import namespace_of  # noqa: E402
 from provisioning.management.commands.clock import REGION_RECORD_EVERY_SECONDS, TICK_SECONDS  # noqa: E402
 from provisioning.services.stale_database import LONGEST_TRANSACTION  # noqa: E402

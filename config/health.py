@@ -11,14 +11,7 @@ from threading import Event
 
 from django.db import DatabaseError, connection, transaction
 from django.db.migrations.executor import MigrationExecutor
-from django.db.models import (
-    Count,
-    DurationField,
-    ExpressionWrapper,
-    Min,
-    Model,
-    QuerySet,
-)
+from django.db.models import Count, DurationField, ExpressionWrapper, Min, Model, QuerySet
 from django.db.models.functions import Now
 from django.http import HttpRequest, HttpResponse, HttpResponsePermanentRedirect, JsonResponse
 from django.middleware.common import CommonMiddleware

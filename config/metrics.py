@@ -9,14 +9,7 @@ from datetime import datetime
 from ipaddress import ip_address
 
 from django.conf import settings
-from django.db.models import (
-    Count,
-    DurationField,
-    ExpressionWrapper,
-    Max,
-    Min,
-    Q,
-)
+from django.db.models import Count, DurationField, ExpressionWrapper, Max, Min, Q
 from django.db.models.functions import Now
 from django.http import HttpRequest, HttpResponse
 from django.views.decorators.cache import never_cache

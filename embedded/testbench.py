@@ -14,13 +14,7 @@ import psycopg
 
 from embedded import binaries, broker, certificates, database, keyring, store
 from embedded.accounts import service_account
-from embedded.environment import (
-    TEST_KUBECONFIG,
-    TEST_KUBECONFIG_INSIDE,
-    ServerPorts,
-    base_environment,
-    environment,
-)
+from embedded.environment import TEST_KUBECONFIG, TEST_KUBECONFIG_INSIDE, ServerPorts, base_environment, environment
 from embedded.errors import SetupError
 from embedded.home import Home, locate, prepare
 from embedded.processes import (

@@ -37,17 +37,7 @@ from provisioning.enums import (
     summarize,
 )
 from provisioning.errors import InMaintenance, Unmanaged
-from provisioning.models import (
-    Announcement,
-    Backup,
-    Channel,
-    Cluster,
-    Operation,
-    OperationStep,
-    Region,
-    Release,
-    Size,
-)
+from provisioning.models import Announcement, Backup, Channel, Cluster, Operation, OperationStep, Region, Release, Size
 from provisioning.spec import (
     MANAGED_RELEASES,
     BackupRef,

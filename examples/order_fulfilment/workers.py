@@ -12,13 +12,7 @@ import grpc
 from pyzeebe import Job, JobController, ZeebeWorker
 from pyzeebe.errors import BusinessError
 
-from examples.order_fulfilment.decisions import (
-    Order,
-    PaymentUnavailable,
-    backoff_ms,
-    decide_payment,
-    is_in_stock,
-)
+from examples.order_fulfilment.decisions import Order, PaymentUnavailable, backoff_ms, decide_payment, is_in_stock
 from examples.order_fulfilment.ledger import Fact, Ledger
 from examples.order_fulfilment.retries import enable_retries
 

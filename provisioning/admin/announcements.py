@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from django.contrib import admin
 
-from provisioning.models import (
-    Announcement,
-)
+from provisioning.models import Announcement
 from tenants.admin.base import OperatorAdmin
 
 

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from django.contrib import admin
 
-from provisioning.models import (
-    Backup,
-)
+from provisioning.models import Backup
 from tenants.admin.base import OperatorAdmin
 
 

@@ -23,15 +23,7 @@ from provisioning.enums import (
     StepState,
     label_of,
 )
-from provisioning.models import (
-    IS_MANAGED,
-    Channel,
-    Cluster,
-    ClusterQuerySet,
-    Operation,
-    OperationStep,
-    Release,
-)
+from provisioning.models import IS_MANAGED, Channel, Cluster, ClusterQuerySet, Operation, OperationStep, Release
 from provisioning.spec import Lifecycle
 
 

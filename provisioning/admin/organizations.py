@@ -11,9 +11,7 @@ from django.http import HttpRequest
 from django.utils.safestring import SafeString
 
 from provisioning.admin.usage import ALLOTTED, format_gib
-from provisioning.models import (
-    Cluster,
-)
+from provisioning.models import Cluster
 from tenants.admin import people
 from tenants.admin.display import link, list_of
 from tenants.models import Organization

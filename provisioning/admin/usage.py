@@ -5,9 +5,7 @@ from __future__ import annotations
 from django.db.models import BigIntegerField, Count, F, Q, Sum
 from django.db.models.functions import Cast
 
-from provisioning.models import (
-    IS_MANAGED,
-)
+from provisioning.models import IS_MANAGED
 from provisioning.spec import Lifecycle
 
 

@@ -17,15 +17,7 @@ from django.db.models.functions import Now
 from common.errors import NotFound
 from provisioning import selectors as read
 from provisioning import workqueue
-from provisioning.enums import (
-    OPEN_STATES,
-    BackupReason,
-    OperationKind,
-    OperationState,
-    StepKind,
-    StepState,
-    label_of,
-)
+from provisioning.enums import OPEN_STATES, BackupReason, OperationKind, OperationState, StepKind, StepState, label_of
 from provisioning.errors import (
     AlreadyDeleting,
     NotCancellable,

@@ -19,11 +19,7 @@ from django.utils.html import format_html
 from common.errors import NotPermitted
 from tenants.admin.base import ChangeForm, OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.admin.display import yes_or_no
-from tenants.models import (
-    Membership,
-    Organization,
-    User,
-)
+from tenants.models import Membership, Organization, User
 from tenants.services import organizations, support
 
 

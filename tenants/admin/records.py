@@ -5,14 +5,7 @@ from __future__ import annotations
 from django.contrib import admin
 
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline
-from tenants.models import (
-    AuditEvent,
-    Credential,
-    CredentialSecret,
-    Invitation,
-    OutgoingMail,
-    SigningKey,
-)
+from tenants.models import AuditEvent, Credential, CredentialSecret, Invitation, OutgoingMail, SigningKey
 
 
 @admin.register(Invitation)

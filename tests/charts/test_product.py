@@ -12,16 +12,7 @@ import pytest
 import yaml
 
 from tests.charts.cases import Object, Values, assert_matches_golden, find_ignored_values, get_object, run_helm
-from tests.charts.product_cases import (
-    ALL,
-    CHART,
-    EXTERNAL,
-    NAMESPACE,
-    RELEASE,
-    external,
-    golden_texts,
-    render,
-)
+from tests.charts.product_cases import ALL, CHART, EXTERNAL, NAMESPACE, RELEASE, external, golden_texts, render
 
 pytestmark = pytest.mark.kubernetes
 

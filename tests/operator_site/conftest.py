@@ -6,17 +6,10 @@ import pytest
 
 from billing.models import Plan, Subscription
 from provisioning import access, services
-from provisioning.models import (
-    Announcement,
-    Cluster,
-)
+from provisioning.models import Announcement, Cluster
 from provisioning.services import stale_database
 from tenants import services as tenancy
-from tenants.models import (
-    MailKind,
-    OutgoingMail,
-    User,
-)
+from tenants.models import MailKind, OutgoingMail, User
 from tests.conftest import WebClient
 from tests.factories import Person, make_invitation, make_user
 from tests.operator_site.pages import make_orphan

@@ -9,10 +9,7 @@ from django.db.models import Model
 from django.urls import reverse
 
 from provisioning.backends.base import FoundCluster
-from provisioning.models import (
-    Orphan,
-    Region,
-)
+from provisioning.models import Orphan, Region
 from provisioning.services import orphans
 from tenants.admin.display import page_of
 from tests.conftest import WebClient

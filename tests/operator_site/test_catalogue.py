@@ -10,16 +10,9 @@ from django.core.management import CommandError, call_command
 
 from billing.models import Plan
 from provisioning.catalogue import SIZE_RANGES
-from provisioning.models import (
-    Channel,
-    Region,
-    Release,
-    Size,
-)
+from provisioning.models import Channel, Region, Release, Size
 from tenants.admin.display import page_of
-from tenants.models import (
-    AuditEvent,
-)
+from tenants.models import AuditEvent
 from tests.operator_site.pages import add, change, initial_form_data
 
 pytestmark = pytest.mark.django_db
@@ -81,6 +74,13 @@ def test_only_valid_rows_are_saved_and_unused_rows_can_be_deleted(site, model):
     assert not rows.exists()
     kind = "plantype" if model is Size else model._meta.model_name
     assert AuditEvent.objects.filter(action=f"operator.{kind}.removed").exists()
+
+
+def test_audit_events_use_the_names_of_table_and_columns(site):
+    assert not add(site, Size, **GOOD[Size])
+
+    event = AuditEvent.objects.get(action="operator.plantype.added")
+    assert (event.target_kind, event.changes["brokers"]) == ("plantype", [None, 1])
 
 
 def test_size_ranges_match_the_chart_schema():

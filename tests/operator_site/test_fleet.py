@@ -13,15 +13,9 @@ from django.urls import reverse
 
 from provisioning import selectors, services
 from provisioning.enums import PauseReason
-from provisioning.models import (
-    Cluster,
-    Region,
-    Release,
-)
+from provisioning.models import Cluster, Region, Release
 from tenants.admin.display import page_of
-from tenants.models import (
-    AuditEvent,
-)
+from tenants.models import AuditEvent
 from tests.factories import make_organization
 from tests.operator_site.pages import page
 from tests.provisioning.conftest import cluster_request, make_clusters

@@ -16,25 +16,9 @@ from django.urls import reverse
 
 from billing.models import Subscription
 from provisioning.enums import OrphanState, PauseReason
-from provisioning.models import (
-    Channel,
-    Cluster,
-    Installation,
-    Operation,
-    Orphan,
-    Region,
-    Release,
-)
+from provisioning.models import Channel, Cluster, Installation, Operation, Orphan, Region, Release
 from provisioning.services import orphans, stale_database
-from tenants.models import (
-    AuditEvent,
-    Credential,
-    CredentialSecret,
-    Invitation,
-    Organization,
-    SigningKey,
-    User,
-)
+from tenants.models import AuditEvent, Credential, CredentialSecret, Invitation, Organization, SigningKey, User
 from tests.conftest import WebClient
 from tests.factories import Person
 from tests.operator_site.pages import initial_form_data, make_orphan, page

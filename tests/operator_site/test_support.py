@@ -8,16 +8,9 @@ from django.core.management import call_command
 from django.db.models.functions import Now
 from django.urls import reverse
 
-from provisioning.models import (
-    Announcement,
-)
+from provisioning.models import Announcement
 from tenants.admin.display import page_of
-from tenants.models import (
-    AuditEvent,
-    Membership,
-    OutgoingMail,
-    User,
-)
+from tenants.models import AuditEvent, Membership, OutgoingMail, User
 from tests.factories import make_person, make_user
 from tests.operator_site.pages import add, change, page
 

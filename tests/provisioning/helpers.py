@@ -9,17 +9,14 @@ from importlib import import_module
 from typing import Any
 
 import pytest
-from django.apps import apps
 from django.db import connection
+from django.db.migrations.loader import MigrationLoader
 from django.db.models import F
 from django.db.models.functions import Now
 
 from common.errors import ControlPlaneError
 from provisioning import reconciler, selectors, services
-from provisioning.enums import (
-    OPEN_STATES,
-    BackupState,
-)
+from provisioning.enums import OPEN_STATES, BackupState
 from provisioning.models import Backup, Cluster, Operation
 from tenants.actor import Actor, PrincipalKind
 from tests.factories import Person
@@ -102,5 +99,8 @@ def race(changes: list[Callable[[], object]]) -> list[ControlPlaneError | None]:
 
 
 def migrate_catalogue() -> None:
-    for step in import_module("provisioning.migrations.0017_catalogue_of_our_own_engine").Migration.operations:
-        step.code(apps, None)
+    """Run the catalogue's data migration again, with its historical models."""
+    loader, key = MigrationLoader(None), ("provisioning", "0017_catalogue_of_our_own_engine")
+    historical_apps = loader.project_state(key).apps
+    for step in import_module(f"provisioning.migrations.{key[1]}").Migration.operations:
+        step.code(historical_apps, None)

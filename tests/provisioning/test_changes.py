@@ -16,15 +16,7 @@ from django.utils import timezone
 
 from common.errors import NotFound, Temporary
 from provisioning import reconciler, selectors, services, verdicts, workqueue
-from provisioning.enums import (
-    BackupReason,
-    BackupState,
-    OperationKind,
-    OperationState,
-    Phase,
-    StepKind,
-    StepState,
-)
+from provisioning.enums import BackupReason, BackupState, OperationKind, OperationState, Phase, StepKind, StepState
 from provisioning.errors import NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Backup, Channel, Cluster, Operation, Orphan, Region, Release
 from provisioning.services import orphans, schedules

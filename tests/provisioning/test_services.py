@@ -52,6 +52,7 @@ def test_accepted_change_has_an_operation_steps_and_an_audit_event(alice: Person
     assert event.source_address == alice.actor.source_address
     assert event.request_id == alice.actor.request_id
     assert event.changes["name"] == [None, "orders"]
+    assert event.changes["plan_type"] == [None, "small"]
     assert operation.cluster.due_at is not None
 
 

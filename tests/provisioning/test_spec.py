@@ -3,7 +3,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from provisioning.catalogue import SIZES
-from provisioning.spec import Gateway, Lifecycle
+from provisioning.spec import DesiredSize, Gateway, Lifecycle
 from tests.provisioning.snapshots import RELEASE, SIZE, desired
 
 
@@ -34,3 +34,5 @@ def test_running_nodes_keep_their_digest() -> None:
     base = replace(desired(), audience="a/1", host_name="a.example")
     assert replace(base, size=sizes["small"]).digest == "620a5261c365140f"
     assert replace(base, size=sizes["small-plus"]).digest == "6d86832acc911e33"
+    replicated = replace(base, size=DesiredSize(5, 6, 3, 1024, 256, 4096), gateway=Gateway.STANDALONE)
+    assert replicated.digest == "c943b8f08f84eb9f"

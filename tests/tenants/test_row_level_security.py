@@ -15,14 +15,7 @@ from tenants.models import AuditEvent, Credential, Membership, Organization
 from tenants.roles import Role
 from tenants.scoping import OrganizationQuerySet, scope
 from tests.conftest import RestClient, set_role, web_role
-from tests.factories import (
-    Person,
-    make_audience,
-    make_credential,
-    make_invitation,
-    make_organization,
-    make_person,
-)
+from tests.factories import Person, make_audience, make_credential, make_invitation, make_organization, make_person
 
 pytestmark = pytest.mark.django_db
 
