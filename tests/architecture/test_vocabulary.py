@@ -57,6 +57,7 @@ BARE_NAME = re.compile(
 )
 EXTERNAL_NAMES_IN = {
     "provisioning/sql.py": {"deaths"},
+    "tests/provisioning/sizes.py": {"brokers"},
     "provisioning/api/serializers.py": {"brokers", "foreseen", "plan type", "plan types", "way back"},
 }
 

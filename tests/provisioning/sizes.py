@@ -11,7 +11,7 @@ from provisioning.models import Size
 LARGER_SIZES = (
     SizeEntry("medium", "Medium", 1, 3, 1, memory_mib=1024, disk_mib=2048),
     SizeEntry("resilient", "Resilient", 3, 3, 3, memory_mib=768, disk_mib=2048),
-    SizeEntry("resilient-4", "Resilient, four nodes", 4, 3, 3, memory_mib=768, disk_mib=2048),
+    SizeEntry("resilient-4", "Resilient, four brokers", 4, 3, 3, memory_mib=768, disk_mib=2048),
     SizeEntry("large", "Large", 3, 6, 3, memory_mib=1536, disk_mib=8192),
 )
 
