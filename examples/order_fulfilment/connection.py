@@ -67,7 +67,7 @@ def is_token_rejected(error: ZeebeError) -> bool:
 
 def explain_error(error: ZeebeError, environ: Mapping[str, str] = os.environ) -> str:
     """Return a message that describes a failed engine call and what to check."""
-    address, token_url = environ["ZEEBE_ADDRESS"], environ["ZEEBE_AUTHORIZATION_SERVER_URL"]
+    address = environ["ZEEBE_ADDRESS"]
     code, details = error.grpc_error.code(), error.grpc_error.details() or "no details"
     if is_token_rejected(error):
         return (
@@ -75,6 +75,7 @@ def explain_error(error: ZeebeError, environ: Mapping[str, str] = os.environ) ->
             "access was revoked. If it was, load the env file of a new credential."
         )
     if "metadata from plugin failed" in details:
+        token_url = environ["ZEEBE_AUTHORIZATION_SERVER_URL"]
         return (
             f"No token from {token_url}: {details}. Check ZEEBE_AUTHORIZATION_SERVER_URL, ZEEBE_CLIENT_ID and "
             "ZEEBE_CLIENT_SECRET, and REQUESTS_CA_BUNDLE if the certificate is not trusted."

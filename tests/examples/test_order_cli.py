@@ -89,6 +89,16 @@ def test_engine_errors_say_what_to_check(code: grpc.StatusCode, details: str, ex
     assert "secret" not in message.replace("ZEEBE_CLIENT_SECRET", "")
 
 
+@pytest.mark.parametrize(
+    "code", [grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.INTERNAL]
+)
+def test_engine_errors_are_explained_without_token_settings(code: grpc.StatusCode) -> None:
+    settings = {"ZEEBE_ADDRESS": "localhost:26500", "ZEEBE_INSECURE_CONNECTION": "true"}
+    check_settings(settings)
+
+    assert "localhost:26500" in explain_error(make_error(code, "failed"), settings)
+
+
 def test_every_fact_has_a_message() -> None:
     assert set(FACT_MESSAGES) == set(Fact)
 
