@@ -244,7 +244,7 @@ def test_both_secrets_work_during_a_rotation(client: WebClient, alice: Person, w
     assert [request_token(client, grant(secret)).status_code for secret in (worker, second)] == [401, 200]
 
 
-# --- REST API tokens ----------- --------------------------------------------------------------------------------------
+# --- REST API tokens --------------------------------------------------------------------------------------------------
 
 
 def test_an_api_token_acts_with_the_credentials_scopes(alice: Person, bearer: Any) -> None:
