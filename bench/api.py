@@ -70,7 +70,7 @@ class _Figures:
 
     def __init__(self, bench: Testbench, rows: int, pairs: int) -> None:
         self._bench, self._rows, self._pairs = bench, rows, pairs
-        self._inputs_file = bench.home.root / "facts.json"
+        self._inputs_file = bench.home.root / "inputs.json"
         self._notes: list[str] = []
         # Each block of creations needs a fresh organization, because every creation counts the organization's clusters.
         # There are three sides, with and without Redis, and up to three tries per round.

@@ -327,11 +327,6 @@ def _print_costs(
         print(" | ".join(cells) + " |", flush=True)
 
 
-COST_HEAD = """
-| request | side | wall | CPU, web | CPU, database backend | Flowplane : side, web CPU | Flowplane : side, total CPU |
-|---|---|---|---|---|---|---|"""
-
-
 def create(inputs: BenchInputs, *, has_broker: bool) -> None:
     """Compare accepting a creation with a bare insert."""
     product, plain = Application(), _plain_handler()

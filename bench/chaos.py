@@ -139,8 +139,8 @@ class Killer:
 class Customer:
     """A customer who keeps requesting changes, and retries each request until it gets a response."""
 
-    def __init__(self, visitor: UserClient, tally: Tally, seed: str) -> None:
-        self._visitor = visitor
+    def __init__(self, client: UserClient, tally: Tally, seed: str) -> None:
+        self._client = client
         self._tally = tally
         self._random = random.Random(seed)
         self.clusters: dict[str, OwnedCluster] = {}
@@ -194,7 +194,7 @@ class Customer:
         deadline = time.monotonic() + TIMEOUT_SECONDS
         while True:
             with contextlib.suppress(requests.RequestException):
-                response = self._visitor.request(method, path, body, headers=key)
+                response = self._client.request(method, path, body, headers=key)
                 if response.status_code < requests.codes.internal_server_error:
                     return response
                 if response.status_code == requests.codes.internal_server_error:

@@ -44,16 +44,16 @@ def _measure_creation() -> dict[str, object]:
     with temporary_home() as home, contextlib.redirect_stdout(sys.stderr):
         machine = prepare_machine(home, chosen_ports())
         with running(machine, lambda _title: contextlib.nullcontext()):
-            visitor = sign_up(machine)
-            seconds = [_time_creation(visitor) for _ in range(CLUSTERS)]
+            client = sign_up(machine)
+            seconds = [_time_creation(client) for _ in range(CLUSTERS)]
     return _figure("create accepted → first successful call", seconds, 2, "credential and token included")
 
 
-def _time_creation(visitor: UserClient) -> float:
-    cluster_id = create_cluster(visitor)["cluster"]["id"]
+def _time_creation(client: UserClient) -> float:
+    cluster_id = create_cluster(client)["cluster"]["id"]
     accepted_at = time.perf_counter()
-    wait_for(lambda: visitor.api("GET", f"/clusters/{cluster_id}")["endpoint"], seconds=60, what="The endpoint")
-    variables = visitor.api("POST", f"/clusters/{cluster_id}/credentials", {"name": "bench"})["env"]
+    wait_for(lambda: client.api("GET", f"/clusters/{cluster_id}")["endpoint"], seconds=60, what="The endpoint")
+    variables = client.api("POST", f"/clusters/{cluster_id}/credentials", {"name": "bench"})["env"]
     token = requests.post(
         variables["ZEEBE_AUTHORIZATION_SERVER_URL"],
         data={"grant_type": "client_credentials", "audience": variables["ZEEBE_TOKEN_AUDIENCE"]},
@@ -63,7 +63,7 @@ def _time_creation(visitor: UserClient) -> float:
     ).json()["access_token"]
     wait_for(lambda: _publish(variables, token), seconds=60, what="The engine's first response")
     seconds = time.perf_counter() - accepted_at
-    remove_cluster(visitor, cluster_id)
+    remove_cluster(client, cluster_id)
     return seconds
 
 

@@ -40,9 +40,9 @@ def main() -> int:
     with temporary_home() as home:
         machine = prepare_machine(home, chosen_ports())
         with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
-            visitor = sign_up(machine)
-            _show("accepted -> healthy", _accepted_to_healthy(visitor))
-            cluster_id = _healthy_cluster(visitor)[0]
+            client = sign_up(machine)
+            _show("accepted -> healthy", _accepted_to_healthy(client))
+            cluster_id = _healthy_cluster(client)[0]
             _show_inside("no-op reconciliation", machine, "noop", cluster_id)
             _show_inside("enqueue -> reconciliation recorded", machine, "enqueue", cluster_id)
             time.sleep(20)
@@ -72,56 +72,56 @@ def _show(title: str, *lines: str) -> None:
 
 def sign_up(machine: Machine, name: str = "ada") -> UserClient:
     """Sign up a user and create an organization. Each user needs a unique name."""
-    visitor = UserClient(machine.ports.public_url)
+    client = UserClient(machine.ports.public_url)
     login = replace(keyring.make_login(), email=f"{name}@demo.example")
     keyring.save_login(machine.home, login)  # otherwise the previous login would be reused
-    journey = Journey(machine.home, Terminal(), visitor, login)
+    journey = Journey(machine.home, Terminal(), client, login)
     journey.ensure_signed_in()
     journey.ensure_organization()
-    return visitor
+    return client
 
 
 # --- Accepted to healthy ---
 
 
-def _accepted_to_healthy(visitor: UserClient) -> str:
+def _accepted_to_healthy(client: UserClient) -> str:
     """Time cluster creations in sequence, deleting each cluster before the next."""
     durations = []
     for _ in range(CLUSTERS):
-        cluster_id, seconds = _healthy_cluster(visitor)
+        cluster_id, seconds = _healthy_cluster(client)
         durations.append(seconds)
-        remove_cluster(visitor, cluster_id)
+        remove_cluster(client, cluster_id)
     return _spread(durations)
 
 
-def _healthy_cluster(visitor: UserClient) -> tuple[str, float]:
+def _healthy_cluster(client: UserClient) -> tuple[str, float]:
     """Create a cluster. Return its id and the seconds from accepted to healthy, by the operation's timestamps.
 
     Polls rarely, because on two cores polling would slow the engine's start.
     """
-    created = create_cluster(visitor)
+    created = create_cluster(client)
     cluster_id: str = created["cluster"]["id"]
     operation = created["operation"]
     while operation["state"] != "succeeded":
         time.sleep(1.0)
-        operation = visitor.api("GET", f"/operations/{operation['id']}")
+        operation = client.api("GET", f"/operations/{operation['id']}")
     accepted, healthy = (datetime.fromisoformat(operation[name]) for name in ("created_at", "finished_at"))
     return cluster_id, (healthy - accepted).total_seconds()
 
 
-def create_cluster(visitor: UserClient) -> Any:
+def create_cluster(client: UserClient) -> Any:
     """Request a small cluster and return the response."""
     body = {"name": f"bench-{uuid4().hex[:6]}", "stage": "dev", "region": "local", "plan_type": "small"}
-    return visitor.api("POST", "/clusters", {**body, "channel": "stable"})
+    return client.api("POST", "/clusters", {**body, "channel": "stable"})
 
 
-def remove_cluster(visitor: UserClient, cluster_id: str) -> None:
+def remove_cluster(client: UserClient, cluster_id: str) -> None:
     """Delete a cluster, and wait until it is gone."""
-    visitor.api("DELETE", f"/clusters/{cluster_id}?purge=true")
+    client.api("DELETE", f"/clusters/{cluster_id}?purge=true")
 
     def gone() -> bool | None:
         return (
-            True if visitor.request("GET", f"/clusters/{cluster_id}").status_code == requests.codes.not_found else None
+            True if client.request("GET", f"/clusters/{cluster_id}").status_code == requests.codes.not_found else None
         )
 
     wait_for(gone, seconds=60, what="The deletion")

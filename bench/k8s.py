@@ -35,7 +35,7 @@ FIGURES = ("one", "healthy", "burst", "fleet", "fair")
 # This figure runs real engines on the one real node.
 REAL = "healthy"
 NODES = 5
-# A node has capacity for three hundred.
+# A simulated Kubernetes node has capacity for three hundred tenants.
 TENANTS_PER_NODE = 200
 # Typical chart values of a region.
 VALUES = {

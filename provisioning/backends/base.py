@@ -101,7 +101,7 @@ class ClusterBackend(Protocol):
         """Return the kinds and names of all resources that `delete` removes, worded for the customer."""
 
     def drop_backup(self, backup: BackupRef) -> bool:
-        """Delete part of a backup from the store, without using the engine. Return True if nothing is left."""
+        """Delete a batch of a backup's objects from the store, without the engine. Return True if none is left."""
 
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:
         """Replace the region's copy of the public token keys. Engines read this copy, never the control plane."""

@@ -33,7 +33,7 @@ class FormerEngines(Protocol):
         """Return the observed state. Writes nothing and sends no request to the engine."""
 
     def stop(self, cluster_id: UUID, *, fencing_token: int) -> bool:
-        """Stop the former engine permanently and keep its data. Return True once it has fully stopped.
+        """Request a permanent stop of the former engine, keeping its data. Return True once it has fully stopped.
 
         After that, `ClusterBackend.start` can start the new engine, with no data and at the same endpoint.
         """

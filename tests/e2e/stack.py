@@ -117,16 +117,16 @@ class Stack:
 
     def customer(self) -> Customer:
         """Sign up a new user through the console's forms and create an organization."""
-        visitor = Customer(self.public_url)
+        user = Customer(self.public_url)
         email, password = f"{uuid4().hex[:10]}@example.com", f"pw-{uuid4().hex}"
-        assert visitor.submit("/accounts/signup/", email=email, password1=password)
+        assert user.submit("/accounts/signup/", email=email, password1=password)
         link = wait_for(
-            lambda: confirmation_path(visitor.page(f"/mailbox?to={email}")), seconds=60, what="The confirmation mail"
+            lambda: confirmation_path(user.page(f"/mailbox?to={email}")), seconds=60, what="The confirmation mail"
         )
-        assert visitor.submit(link)
-        assert visitor.submit("/accounts/login/", login=email, password=password)
-        visitor.api("POST", "/organizations", {"name": f"Org {uuid4().hex[:6]}"})
-        return visitor
+        assert user.submit(link)
+        assert user.submit("/accounts/login/", login=email, password=password)
+        user.api("POST", "/organizations", {"name": f"Org {uuid4().hex[:6]}"})
+        return user
 
     def run_example(self, variables: Mapping[str, str], *arguments: str) -> subprocess.CompletedProcess[str]:
         """Run the order-fulfilment example with exactly an env file's variables, as a customer would."""

@@ -295,7 +295,7 @@ def test_a_worker_with_an_expired_lease_does_no_harm(stack: Stack, customer: Cus
         return any("reconciliation was superseded" in line and cluster["id"] in line for line in lines) or None
 
     wait_for(is_fenced, seconds=60, what="The fencing of the stale worker")
-    assert stack.engines(cluster["id"]) == [], "the stale worker's desired state is still running"
+    assert stack.engines(cluster["id"]) == [], "the stale worker must not start the engine"
     customer.wait_for_phase(cluster["id"], "suspended")
     customer.wait_for_operation(customer.api("POST", f"/clusters/{cluster['id']}/resume"))
     customer.wait_for_phase(cluster["id"], "healthy")

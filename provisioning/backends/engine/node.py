@@ -45,7 +45,10 @@ _TRANSFER_FAILURES = {
     "backup_missing": "The backup store does not have this backup any more. Choose another one.",
     "backup_damaged": "The backup is damaged in the store: it does not match its checksums. Choose another one.",
     "newer_format": "This backup is from a later release. Upgrade the cluster first, or choose an earlier backup.",
-    "data_not_kept": "The engine's data is newer than requested, and the earlier data is gone. Nothing has changed.",
+    "data_not_kept": (
+        "The engine's data is newer than requested, and the earlier data is gone. The engine keeps running on its "
+        "current data."
+    ),
     "disk_full": "The engine's disk has no space for the backup. Try again when an operator has freed some.",
     "timed_out": "The backup was not copied within 15 minutes. Try again when an operator has checked the store.",
 }

@@ -185,7 +185,7 @@ def require_held(api: Api, fenced: FencedNamespace) -> None:
 
 
 def record_deletion(api: Api, cluster_id: UUID, fencing_token: int, *, is_first: bool) -> None:
-    """Record the fencing token of a deletion. Takes one request for a correct `is_first=True`, else two or three.
+    """Record the fencing token of a deletion. Takes one request the first time, otherwise two or three.
 
     All deletions write to one ConfigMap, each to its own key. The patch tests that key's value instead of the resource
     version. Otherwise a hundred concurrent deletions would keep forcing each other to retry.
@@ -230,9 +230,9 @@ def _read_deletions(api: Api) -> Mapping[str, str]:
 
 
 def _evict_records(api: Api, written: Object, latest: UUID) -> None:
-    """Evict a random tenth of the records at the limit. They only matter to a reconciliation that outlived its lease.
+    """Evict a random tenth of the records once there are `MAX_DELETION_RECORDS`.
 
-    After a conflict, the eviction is left to the next writer.
+    Only a reconciliation that outlived its lease needs a record. After a conflict, the next writer evicts instead.
     """
     names = [name for name in written["data"] if name not in (_ABOUT, str(latest))]
     if len(names) >= MAX_DELETION_RECORDS:

@@ -95,6 +95,7 @@ def _find_backups(store: StoreClient | None, found: defaultdict[UUID, _ClusterPa
         return
     try:
         for cluster_id in store.cluster_ids():
+            # `orphans.IN_STORE` must match this text exactly.
             found[cluster_id].descriptions.append("Backups in the region's store.")
     except Temporary as error:
-        logger.warning("backups are missing from the inventory: %s (%s)", error.message, error.internal)
+        logger.warning("cannot list backups for the inventory: %s (%s)", error.message, error.internal)

@@ -12,7 +12,7 @@ from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.spec import DesiredCluster, Endpoint, ObservedCluster, ObservedNode, ReleaseState, TaskState
 
-# On some networks the API server cannot reach pods. A pod that has been ready this long is healthy without a response.
+# On some networks the API server cannot reach pods. A pod that has been ready this long counts as healthy anyway.
 TRUST_READINESS_SECONDS = 30.0
 # The edge kinds that expose the cluster's own Service, and the field with the port that clients use.
 SERVICE_EDGES = {"nodePort": "nodePort", "loadBalancer": "port"}
@@ -77,6 +77,7 @@ class Observation:
             absent,
             exists=True,
             nodes=(node,) if pod or self._workload.has_claim else (),
+            # There is no proxy on Kubernetes. Reporting it as down makes the planner reapply the drifted objects.
             proxy=False if self._objects.drift else None,
             available=node.healthy,
             healthy_partitions=int(node.healthy),

@@ -28,7 +28,7 @@ def acquire(folder: ClusterFolder, fencing_token: int) -> Iterator[None]:
         if fencing_token < highest:
             raise Fenced(
                 "A newer reconciliation has taken over this cluster.",
-                internal=f"{folder.cluster_id}: token {fencing_token} < {highest}",
+                internal=f"{folder.cluster_id}: fencing token {fencing_token} < {highest}",
             )
         if fencing_token > highest:
             # Written in place at fixed width, so the file keeps its lock and the launcher never reads it empty.

@@ -87,10 +87,10 @@ class EngineRecord:
 
 
 def read_exit_status(cluster: ClusterFolder) -> int:
-    """Return a node's exit status, or 0 if unknown.
+    """Return the exit status of a node that could not run, or 0 if its log names none.
 
-    The node is not a child process, so the status is read from its last log line. No other output is passed on, because
-    it may contain workflow data.
+    The node is not a child process, so the status is derived from the error code in its last log line. No other output
+    is passed on, because it may contain workflow data.
     """
     output = tail(cluster.console)
     return next((status for status, (code, _) in EXITS.items() if f"[{code}]".encode() in output), 0)

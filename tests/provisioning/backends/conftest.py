@@ -42,7 +42,7 @@ SLEEPER = "#!/bin/sh\nexec /bin/sleep 300\n"
 
 
 @dataclass
-class LocalStage:
+class LocalHarness:
     """A local region with test helpers."""
 
     settings: LocalSettings
@@ -175,10 +175,10 @@ def can_connect(port: int, address: str = "127.0.0.1") -> bool:
 
 
 @pytest.fixture
-def stage(open_folder: Path, region_ports: range) -> Iterator[LocalStage]:
+def harness(open_folder: Path, region_ports: range) -> Iterator[LocalHarness]:
     """A new region for each test."""
     with local_region(open_folder, region_ports) as settings:
-        yield LocalStage(settings)
+        yield LocalHarness(settings)
 
 
 @contextmanager

@@ -27,7 +27,7 @@ from tests.provisioning.backends.tokens import Issuer
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 CHART = CHECKOUT / "charts" / "engine-cluster"
-RIGHTS = CHECKOUT / "docs" / "region-rights.yaml"
+RBAC_FILE = CHECKOUT / "docs" / "region-rights.yaml"
 ACCOUNT = """
 apiVersion: v1
 kind: ServiceAccount
@@ -48,7 +48,7 @@ IMAGE = "registry.invalid/engine"
 
 
 @dataclass
-class KubernetesStage:
+class KubernetesHarness:
     """A test region, with helpers to create and inspect clusters."""
 
     settings: KubernetesSettings
@@ -115,7 +115,7 @@ class KubernetesStage:
 
 def limited_account(cluster: Kubernetes, folder: Path) -> Path:
     """Write a kubeconfig for an account with only the documented permissions."""
-    cluster.apply(RIGHTS.read_text())
+    cluster.apply(RBAC_FILE.read_text())
     cluster.apply(ACCOUNT)
     token = cluster.kubectl("-n", "kube-system", "create", "token", "flowplane-region", "--duration=24h").strip()
     content = yaml.safe_load(cluster.kubeconfig.read_text())

@@ -14,101 +14,103 @@ from provisioning.errors import Fenced
 from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes, eventually
 from tests.provisioning.backends.contract import TIMEOUT_SECONDS, await_observed, with_retries
-from tests.provisioning.backends.kubernetes_stage import KubernetesStage, make_settings
+from tests.provisioning.backends.kubernetes_stage import KubernetesHarness, make_settings
 
 pytestmark = [pytest.mark.kubernetes]
 
 
 @pytest.fixture(scope="module")
-def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> KubernetesStage:
-    return KubernetesStage(make_settings(kubernetes, tmp_path_factory.mktemp("region")), kubernetes)
+def harness(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> KubernetesHarness:
+    return KubernetesHarness(make_settings(kubernetes, tmp_path_factory.mktemp("region")), kubernetes)
 
 
 @pytest.fixture
-def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
+def cluster(harness: KubernetesHarness) -> Iterator[DesiredCluster]:
     """A cluster for this test only, deleted afterwards."""
-    desired = stage.desired()
+    desired = harness.desired()
     yield desired
-    with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
+    with_retries(harness.backend.delete, desired.cluster_id, fencing_token=harness.next_token())
 
 
 # --- Lifecycle --------------------------------------------------------------------------------------------------------
 
 
 def test_resources_are_listed_before_a_deletion_and_gone_after_it(
-    stage: KubernetesStage, cluster: DesiredCluster
+    harness: KubernetesHarness, cluster: DesiredCluster
 ) -> None:
-    assert with_retries(stage.backend.list_resources, cluster.cluster_id) == ()
-    stage.start(cluster)
-    resources = set(with_retries(stage.backend.list_resources, cluster.cluster_id))
-    with_retries(stage.backend.delete, cluster.cluster_id, fencing_token=stage.next_token())
-    gone = await_observed(stage.backend, cluster, lambda observed: not observed.exists)
+    assert with_retries(harness.backend.list_resources, cluster.cluster_id) == ()
+    harness.start(cluster)
+    resources = set(with_retries(harness.backend.list_resources, cluster.cluster_id))
+    with_retries(harness.backend.delete, cluster.cluster_id, fencing_token=harness.next_token())
+    gone = await_observed(harness.backend, cluster, lambda observed: not observed.exists)
 
     assert {f"Namespace fp-{cluster.cluster_id}", "Pod engine-0", "StatefulSet engine"} <= resources
     assert (gone.nodes, gone.endpoint) == ((), None)
-    assert with_retries(stage.backend.list_resources, cluster.cluster_id) == ()
+    assert with_retries(harness.backend.list_resources, cluster.cluster_id) == ()
 
 
-def test_deleted_pod_is_replaced_without_flowplane(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+def test_deleted_pod_is_replaced_without_flowplane(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
     """Kubernetes recreates the pod from the objects in its namespace alone."""
-    namespace = stage.namespace(cluster)
-    stage.start(cluster)
-    before, requests = stage.pod_uids(cluster), stage.backend.requests
+    namespace = harness.namespace(cluster)
+    harness.start(cluster)
+    before, requests = harness.pod_uids(cluster), harness.backend.requests
     namespace.kubectl("delete", "pod/engine-0", "--wait=true")
     namespace.kubectl("wait", "--for=create", "pod/engine-0", "--timeout=120s")
     namespace.kubectl("wait", "--for=condition=Ready", "pod/engine-0", "--timeout=120s")
 
-    assert stage.pod_uids(cluster) != before
-    assert stage.backend.requests == requests
+    assert harness.pod_uids(cluster) != before
+    assert harness.backend.requests == requests
 
 
-def test_pod_without_a_stateful_set_is_stopped(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    stage.start(cluster)
-    stage.namespace(cluster).kubectl("delete", "statefulset/engine", "--cascade=orphan")
-    with_retries(stage.backend.stop, cluster, cluster.node_ids, fencing_token=stage.next_token())
+def test_pod_without_a_stateful_set_is_stopped(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
+    harness.start(cluster)
+    harness.namespace(cluster).kubectl("delete", "statefulset/engine", "--cascade=orphan")
+    with_retries(harness.backend.stop, cluster, cluster.node_ids, fencing_token=harness.next_token())
 
-    assert await_observed(stage.backend, cluster, lambda observed: not observed.running).nodes
+    assert await_observed(harness.backend, cluster, lambda observed: not observed.running).nodes
 
 
 # --- Ownership and fencing --------------------------------------------------------------------------------------------
 
 
-def test_foreign_namespace_is_neither_used_nor_deleted(stage: KubernetesStage) -> None:
-    desired = stage.desired()
+def test_foreign_namespace_is_neither_used_nor_deleted(harness: KubernetesHarness) -> None:
+    desired = harness.desired()
     name = f"fp-{desired.cluster_id}"
-    stage.cluster.kubectl("create", "namespace", name)
+    harness.cluster.kubectl("create", "namespace", name)
     try:
         for call in (
-            lambda: stage.backend.observe(desired),
-            lambda: stage.backend.start(desired, desired.node_ids, fencing_token=stage.next_token()),
-            lambda: stage.backend.stop(desired, desired.node_ids, fencing_token=stage.next_token()),
-            lambda: stage.backend.delete(desired.cluster_id, fencing_token=stage.next_token()),
+            lambda: harness.backend.observe(desired),
+            lambda: harness.backend.start(desired, desired.node_ids, fencing_token=harness.next_token()),
+            lambda: harness.backend.stop(desired, desired.node_ids, fencing_token=harness.next_token()),
+            lambda: harness.backend.delete(desired.cluster_id, fencing_token=harness.next_token()),
         ):
             with pytest.raises(Permanent, match="not labelled as this cluster's"):
                 call()
-        left = stage.cluster.get("namespace", name)
+        left = harness.cluster.get("namespace", name)
         assert "deletionTimestamp" not in left["metadata"]
-        assert stage.cluster.inside(name).get("statefulset")["items"] == []
+        assert harness.cluster.inside(name).get("statefulset")["items"] == []
     finally:
-        stage.cluster.kubectl("delete", "namespace", name, "--wait=false")
+        harness.cluster.kubectl("delete", "namespace", name, "--wait=false")
 
 
-def test_older_reconciliation_is_fenced_between_two_requests(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+def test_older_reconciliation_is_fenced_between_two_requests(
+    harness: KubernetesHarness, cluster: DesiredCluster
+) -> None:
     """A newer reconciliation acts after the older one has checked the fence and read the StatefulSet."""
-    stage.start(cluster)
-    old, new = stage.next_token(), stage.next_token()
-    slow_backend = KubernetesBackend(stage.settings)
+    harness.start(cluster)
+    old, new = harness.next_token(), harness.next_token()
+    slow_backend = KubernetesBackend(harness.settings)
     apply_all = slow_backend._apply_all
 
     def apply_late(*args: Any, **options: Any) -> Any:
-        with_retries(stage.backend.start, replace(cluster, audience="newer"), cluster.node_ids, fencing_token=new)
+        with_retries(harness.backend.start, replace(cluster, audience="newer"), cluster.node_ids, fencing_token=new)
         return apply_all(*args, **options)
 
     slow_backend._apply_all = apply_late  # type: ignore[method-assign]
     with pytest.raises((Temporary, Fenced)):
         slow_backend.start(replace(cluster, audience="older"), cluster.node_ids, fencing_token=old)
-    annotations = stage.namespace(cluster).get("statefulset/engine")["spec"]["template"]["metadata"]["annotations"]
-    with_retries(stage.backend.start, cluster, (), fencing_token=stage.next_token())
+    annotations = harness.namespace(cluster).get("statefulset/engine")["spec"]["template"]["metadata"]["annotations"]
+    with_retries(harness.backend.start, cluster, (), fencing_token=harness.next_token())
 
     assert annotations["flowplane.dev/digest"] == replace(cluster, audience="newer").digest
 
@@ -116,31 +118,31 @@ def test_older_reconciliation_is_fenced_between_two_requests(stage: KubernetesSt
 # --- Wait reasons -----------------------------------------------------------------------------------------------------
 
 
-def test_unschedulable_pod_is_reported(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+def test_unschedulable_pod_is_reported(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
     huge = replace(cluster, size=replace(cluster.size, memory_mib=900_000))
-    with_retries(stage.backend.start, huge, huge.node_ids, fencing_token=stage.next_token())
-    observed = await_observed(stage.backend, huge, lambda observed: "cannot be scheduled" in observed.waits_for)
+    with_retries(harness.backend.start, huge, huge.node_ids, fencing_token=harness.next_token())
+    observed = await_observed(harness.backend, huge, lambda observed: "cannot be scheduled" in observed.waits_for)
 
     assert observed.waits_for.endswith(".")
     assert not observed.available
 
 
-def test_blocked_namespace_deletion_reports_the_cause(stage: KubernetesStage) -> None:
-    desired = stage.desired()
-    with_retries(stage.backend.start, replace(desired), (), fencing_token=stage.next_token())
-    namespace = stage.namespace(desired)
+def test_blocked_namespace_deletion_reports_the_cause(harness: KubernetesHarness) -> None:
+    desired = harness.desired()
+    with_retries(harness.backend.start, replace(desired), (), fencing_token=harness.next_token())
+    namespace = harness.namespace(desired)
     namespace.kubectl("create", "configmap", "stuck")
     namespace.kubectl(
         "patch", "configmap/stuck", "--type=merge", "-p", '{"metadata":{"finalizers":["other.example/x"]}}'
     )
     try:
-        assert not with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
-        observed = await_observed(stage.backend, desired, lambda observed: "other.example/x" in observed.waits_for)
+        assert not with_retries(harness.backend.delete, desired.cluster_id, fencing_token=harness.next_token())
+        observed = await_observed(harness.backend, desired, lambda observed: "other.example/x" in observed.waits_for)
     finally:
         namespace.kubectl("patch", "configmap/stuck", "--type=merge", "-p", '{"metadata":{"finalizers":null}}')
 
     assert "cannot be deleted yet" in observed.waits_for
     assert eventually(
-        lambda: with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token()),
+        lambda: with_retries(harness.backend.delete, desired.cluster_id, fencing_token=harness.next_token()),
         seconds=TIMEOUT_SECONDS,
     )

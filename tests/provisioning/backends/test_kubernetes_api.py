@@ -33,7 +33,7 @@ from provisioning.backends.kubernetes.system import TokenKeys
 from provisioning.backends.kubernetes.throttle import FAILURES_TO_OPEN, OPEN_SECONDS, Throttle
 from provisioning.backends.kubernetes.watch import KubernetesWatch, Reflector
 from provisioning.errors import NoCapacity, RegionUnreachable
-from tests.provisioning.backends.apiserver import HANG_SECONDS, Reply, client_of, kubeconfig, scripted
+from tests.provisioning.backends.apiserver import HANG_SECONDS, Reply, ScriptedServer, client_of, kubeconfig, scripted
 
 UNAUTHORIZED = Reply(401, {"kind": "Status", "message": "Unauthorized"})
 TERMINATING = {"reason": "Forbidden", "details": {"causes": [{"reason": "NamespaceTerminating"}]}}
@@ -245,13 +245,26 @@ def running_reflector(
 ) -> Iterator[queue.SimpleQueue[Any]]:
     """Run a reflector on this list and these events, and yield its queue."""
     lines = tuple({"type": event, "object": found} for event, found in events)
+    with (
+        scripted(start, Reply(lines=lines, hangs=True)) as server,
+        reflector_of(server, folder, kind, terminating) as reported,
+    ):
+        yield reported
+
+
+@contextmanager
+def reflector_of(
+    server: ScriptedServer, folder: Path, kind: Kind, terminating: set[UUID] | None = None
+) -> Iterator[queue.SimpleQueue[Any]]:
+    """Run a reflector against a server and yield its queue. Unlike a watch, the queue keeps repeated ids."""
     reported: queue.SimpleQueue[Any] = queue.SimpleQueue()
     stopped = threading.Event()
-    with scripted(start, Reply(lines=lines, hangs=True)) as server:
-        client = client_of(kubeconfig(folder, server.port))
-        reflector = Reflector(client, kind, reported, set() if terminating is None else terminating)
-        threading.Thread(target=reflector.run, args=[stopped], daemon=True).start()
+    client = client_of(kubeconfig(folder, server.port))
+    reflector = Reflector(client, kind, reported, set() if terminating is None else terminating)
+    threading.Thread(target=reflector.run, args=[stopped], daemon=True).start()
+    try:
         yield reported
+    finally:
         stopped.set()
 
 
@@ -353,9 +366,18 @@ def test_expired_watch_relists_once_and_reports_the_differences(
 ) -> None:
     monkeypatch.setattr("provisioning.backends.kubernetes.watch.JITTER_SECONDS", 0.0)
     gone = {"type": "ERROR", "object": {"code": 410, "reason": "Expired"}}
-    script = (list_reply("5", "a", "b"), Reply(lines=(gone,)), list_reply("50", "b", "c"), Reply(lines=(), hangs=True))
-    with scripted(*script) as server:
-        assert set(take(client_of(kubeconfig(tmp_path, server.port)), 3)) == {cluster("a"), cluster("b"), cluster("c")}
+    last = {"type": "ADDED", "object": make_object("d", "51")}
+    script = (
+        list_reply("5", "a", "b"),
+        Reply(lines=(gone,)),
+        list_reply("50", "b", "c"),
+        Reply(lines=(last,), hangs=True),
+    )
+    with scripted(*script) as server, reflector_of(server, tmp_path, NAMESPACE) as reported:
+        assert [str(reported.get()) for _ in range(2)] == [cluster("a"), cluster("b")]
+        # The second list shows that `a` was deleted, `b` is unchanged and `c` was added.
+        differences = iter(lambda: str(reported.get()), cluster("d"))
+        assert sorted(differences) == sorted([cluster("a"), cluster("c")])
         lists = [request for request in server.requests if "watch=true" not in request.path]
         assert len(lists) == 2
 
@@ -412,7 +434,7 @@ def test_requested_namespace_deletion_is_only_reported_when_complete(tmp_path: P
         assert [str(reported.get()) for _ in range(3)] == [cluster("a"), cluster("b"), cluster("a")]
 
 
-def test_terminating_namespace_is_reported_when_its_finalizers_change(tmp_path: Path) -> None:
+def test_terminating_namespace_is_reported_again_only_when_its_finalizers_change(tmp_path: Path) -> None:
     def deleting(version: str, *finalizers: str) -> dict[str, Any]:
         metadata = {"annotations": {"flowplane.dev/epoch": "1"}, "deletionTimestamp": "2026-11-29T12:00:00Z"}
         found = make_object("a", version)
@@ -439,15 +461,12 @@ def test_fencing_token_change_is_not_reported(tmp_path: Path) -> None:
         return found
 
     start = Reply(body={"metadata": {"resourceVersion": "5"}, "items": [fenced("1", "5")]})
-    raised = {"type": "MODIFIED", "object": fenced("2", "6")}
-    other = {"type": "MODIFIED", "object": make_object("b", "7")}
-    with scripted(start, Reply(lines=(raised, other), hangs=True)) as server:
-        assert take(client_of(kubeconfig(tmp_path, server.port)), 2) == [cluster("a"), cluster("b")]
-    annotated = {"type": "MODIFIED", "object": fenced("2", "6", note="x")}
-    with scripted(start, Reply(lines=(annotated,), hangs=True)) as server:
-        changes = KubernetesWatch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE,), lambda _: None).run()
-        assert str(next(changes)) == cluster("a")
-        changes.close()
+    raised, last = ("MODIFIED", fenced("2", "6")), ("MODIFIED", make_object("b", "7"))
+    with running_reflector(tmp_path, NAMESPACE, start, raised, last) as reported:
+        assert [str(reported.get()) for _ in range(2)] == [cluster("a"), cluster("b")]
+    annotated = ("MODIFIED", fenced("2", "6", note="x"))
+    with running_reflector(tmp_path, NAMESPACE, start, annotated, last) as reported:
+        assert [str(reported.get()) for _ in range(2)] == [cluster("a"), cluster("a")]
 
 
 def test_repair_limit_pauses_repairs_for_a_while() -> None:

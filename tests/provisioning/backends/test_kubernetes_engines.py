@@ -11,92 +11,92 @@ from provisioning.backends.engine.node import NodeStatus
 from provisioning.spec import DesiredCluster, DesiredData
 from tests.kubernetes import Kubernetes, eventually
 from tests.provisioning.backends.contract import await_observed, with_retries
-from tests.provisioning.backends.contract_stages import BROKEN, back_up, client, new_cluster, reconcile_fully
-from tests.provisioning.backends.kubernetes_stage import KubernetesStage, real_region
+from tests.provisioning.backends.contract_harnesses import BROKEN, back_up, client, new_cluster, reconcile_fully
+from tests.provisioning.backends.kubernetes_stage import KubernetesHarness, real_region
 from tests.provisioning.backends.tokens import EngineClient
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.engine, pytest.mark.timeout(600)]
 
 
 @pytest.fixture(scope="module")
-def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubernetesStage]:
+def harness(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubernetesHarness]:
     with real_region(kubernetes, tmp_path_factory.mktemp("region")) as region:
-        yield KubernetesStage(region, kubernetes)
+        yield KubernetesHarness(region, kubernetes)
 
 
 @pytest.fixture(scope="module")
-def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
+def cluster(harness: KubernetesHarness) -> Iterator[DesiredCluster]:
     """A serving cluster with process instance 1 waiting."""
-    with new_cluster(stage) as desired:
-        reconcile_fully(stage, desired)
-        with client(stage, desired) as engine:
+    with new_cluster(harness) as desired:
+        reconcile_fully(harness, desired)
+        with client(harness, desired) as engine:
             engine.deploy()
             engine.create(1)
         yield desired
 
 
-def test_a_missing_image_is_named(stage: KubernetesStage) -> None:
-    with new_cluster(stage, release=BROKEN) as desired:
-        with_retries(stage.backend.start, desired, desired.node_ids, fencing_token=stage.next_token())
+def test_a_missing_image_is_named(harness: KubernetesHarness) -> None:
+    with new_cluster(harness, release=BROKEN) as desired:
+        with_retries(harness.backend.start, desired, desired.node_ids, fencing_token=harness.next_token())
         observed = await_observed(
-            stage.backend, desired, lambda observed: "is waiting for its image" in observed.waits_for
+            harness.backend, desired, lambda observed: "is waiting for its image" in observed.waits_for
         )
 
-    assert f"{stage.settings.image}:{BROKEN.version}" in observed.waits_for
+    assert f"{harness.settings.image}:{BROKEN.version}" in observed.waits_for
     assert not observed.available
 
 
-def test_clients_can_connect_again_after_drift_is_repaired(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+def test_clients_can_connect_again_after_drift_is_repaired(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
     def is_reached() -> bool:
-        token = stage.issuer.token(cluster.audience)
-        with EngineClient(f"{cluster.host_name}:443", stage.settings.ca_cert, token) as engine:
+        token = harness.issuer.token(cluster.audience)
+        with EngineClient(f"{cluster.host_name}:443", harness.settings.ca_cert, token) as engine:
             return engine.probe(token, seconds=2) == "OK"
 
-    before = stage.pod_uids(cluster)
+    before = harness.pod_uids(cluster)
     assert eventually(is_reached)
-    stage.namespace(cluster).edit("service/gateway", lambda obj: obj["spec"]["selector"].update(matches="nothing"))
+    harness.namespace(cluster).edit("service/gateway", lambda obj: obj["spec"]["selector"].update(matches="nothing"))
     assert eventually(lambda: not is_reached())
 
-    repair(stage, cluster)
+    repair(harness, cluster)
 
     assert eventually(is_reached)
-    assert stage.pod_uids(cluster) == before
+    assert harness.pod_uids(cluster) == before
 
 
 @pytest.mark.parametrize(
     ("setting", "status"), [(f"DISK_RESERVE={2**40}", NodeStatus.DISK_LOW), ("MEMORY_LIMIT=10", NodeStatus.MEMORY_FULL)]
 )
 def test_a_shortage_is_described_and_workers_still_reach_the_engine(
-    stage: KubernetesStage, cluster: DesiredCluster, setting: str, status: NodeStatus
+    harness: KubernetesHarness, cluster: DesiredCluster, setting: str, status: NodeStatus
 ) -> None:
-    namespace = stage.namespace(cluster)
+    namespace = harness.namespace(cluster)
     namespace.kubectl("set", "env", "statefulset/engine", f"FLOWPLANE_ENGINE_{setting}")
     namespace.kubectl("delete", "pod/engine-0")
-    observed = await_observed(stage.backend, cluster, lambda observed: observed.waits_for == status.message)
-    repair(stage, cluster)
+    observed = await_observed(harness.backend, cluster, lambda observed: observed.waits_for == status.message)
+    repair(harness, cluster)
 
     assert not observed.available
-    with client(stage, cluster) as engine:
+    with client(harness, cluster) as engine:
         assert engine.list_waiting() == {1}
 
 
-def test_deleted_claim_is_reported_and_a_backup_restores_the_data(stage: KubernetesStage) -> None:
-    with new_cluster(stage) as desired:
-        reconcile_fully(stage, desired)
-        with client(stage, desired) as engine:
+def test_deleted_claim_is_reported_and_a_backup_restores_the_data(harness: KubernetesHarness) -> None:
+    with new_cluster(harness) as desired:
+        reconcile_fully(harness, desired)
+        with client(harness, desired) as engine:
             engine.deploy()
             engine.create(1)
-        backup = back_up(stage, desired, 1)
+        backup = back_up(harness, desired, 1)
 
-        stage.namespace(desired).kubectl("delete", "pvc/data-engine-0", "pod/engine-0")
-        assert not await_observed(stage.backend, desired, lambda observed: bool(observed.damage)).available
+        harness.namespace(desired).kubectl("delete", "pvc/data-engine-0", "pod/engine-0")
+        assert not await_observed(harness.backend, desired, lambda observed: bool(observed.damage)).available
 
         restored = replace(desired, data=DesiredData(1, backup))
-        reconcile_fully(stage, restored)
-        with client(stage, restored) as engine:
+        reconcile_fully(harness, restored)
+        with client(harness, restored) as engine:
             assert engine.list_waiting() == {1}
 
 
-def repair(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    await_observed(stage.backend, cluster, lambda observed: observed.proxy is False)
-    with_retries(stage.backend.start, cluster, (), fencing_token=stage.next_token())
+def repair(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
+    await_observed(harness.backend, cluster, lambda observed: observed.proxy is False)
+    with_retries(harness.backend.start, cluster, (), fencing_token=harness.next_token())

@@ -18,9 +18,9 @@ from provisioning.errors import Fenced
 from provisioning.spec import DesiredCluster, Endpoint
 from tests.kubernetes import Kubernetes, Namespace, eventually
 from tests.provisioning.backends.contract import with_retries
-from tests.provisioning.backends.contract_stages import reconcile_fully
+from tests.provisioning.backends.contract_harnesses import reconcile_fully
 from tests.provisioning.backends.kubernetes_former import create_former_objects
-from tests.provisioning.backends.kubernetes_stage import KubernetesStage, node_address, real_region
+from tests.provisioning.backends.kubernetes_stage import KubernetesHarness, node_address, real_region
 from tests.provisioning.backends.tokens import EngineClient
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.timeout(600)]
@@ -59,30 +59,30 @@ def read_claims(namespace: Namespace) -> dict[str, object]:
 def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
     kubernetes: Kubernetes, region: KubernetesSettings, nodes: int, gateways: int, edge: str
 ) -> None:
-    stage = KubernetesStage(replace(region, values={**region.values, "edge": {"kind": edge}}), kubernetes)
-    desired = stage.desired(manifest={"release": "1.0.0"})
-    namespace, former, cluster_id = stage.namespace(desired), stage.backend.former, desired.cluster_id
+    harness = KubernetesHarness(replace(region, values={**region.values, "edge": {"kind": edge}}), kubernetes)
+    desired = harness.desired(manifest={"release": "1.0.0"})
+    namespace, former, cluster_id = harness.namespace(desired), harness.backend.former, desired.cluster_id
     create_former_objects(
         namespace, desired, nodes=nodes, gateways=gateways, service_type="NodePort" if gateways else "ClusterIP"
     )
     try:
         port, claims = namespace.get("service/gateway")["spec"]["ports"][0].get("nodePort", 443), read_claims(namespace)
-        check_untouched(stage, desired)
+        check_untouched(harness, desired)
         locations = with_retries(former.observe, cluster_id).locations
         assert [location.split()[1] for location in locations] == [f"data-broker-{number}" for number in range(nodes)]
 
-        assert eventually(lambda: with_retries(former.stop, cluster_id, fencing_token=stage.next_token()))
+        assert eventually(lambda: with_retries(former.stop, cluster_id, fencing_token=harness.next_token()))
         assert namespace.get("pods")["items"] == []
-        check_new_engine(stage, desired, port)
+        check_new_engine(harness, desired, port)
         rendered = {
             f"{obj['kind']}/{obj['metadata']['name']}"
-            for obj in Charts(stage.settings).render_placeholders(RenderInput(desired))
+            for obj in Charts(harness.settings).render_placeholders(RenderInput(desired))
         }
         assert set(versions(namespace)) == {*rendered, *claims, "Pod/engine-0", "PersistentVolumeClaim/data-engine-0"}
 
-        pods = stage.pod_uids(desired)
-        with_retries(stage.backend.start, desired, (), fencing_token=stage.next_token())
-        assert with_retries(former.stop, cluster_id, fencing_token=stage.next_token())
+        pods = harness.pod_uids(desired)
+        with_retries(harness.backend.start, desired, (), fencing_token=harness.next_token())
+        assert with_retries(former.stop, cluster_id, fencing_token=harness.next_token())
         with pytest.raises(Fenced):
             with_retries(former.delete_data, cluster_id, fencing_token=1)
         assert claims.items() <= read_claims(namespace).items()
@@ -90,19 +90,19 @@ def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
             is_running=False, locations=locations, has_successor=True
         )
 
-        assert eventually(lambda: with_retries(former.delete_data, cluster_id, fencing_token=stage.next_token()))
-        reconcile_fully(stage, desired)
+        assert eventually(lambda: with_retries(former.delete_data, cluster_id, fencing_token=harness.next_token()))
+        reconcile_fully(harness, desired)
         assert with_retries(former.observe, cluster_id) == FormerEngine(has_successor=True)
         assert list(read_claims(namespace)) == ["PersistentVolumeClaim/data-engine-0"]
         assert namespace.get("quota/engine")["spec"]["hard"]["persistentvolumeclaims"] == "1"
-        assert stage.pod_uids(desired) == pods
+        assert harness.pod_uids(desired) == pods
     finally:
         kubernetes.kubectl("delete", "namespace", namespace.name, "--wait=false")
 
 
-def check_untouched(stage: KubernetesStage, desired: DesiredCluster) -> None:
+def check_untouched(harness: KubernetesHarness, desired: DesiredCluster) -> None:
     """Assert that only the token keys change. Without new keys, the engine would reject clients after a rotation."""
-    namespace, backend, token = stage.namespace(desired), stage.another_backend(), stage.next_token()
+    namespace, backend, token = harness.namespace(desired), harness.another_backend(), harness.next_token()
     before = versions(namespace, f"namespaces,{KINDS}")
     for call in (
         lambda: backend.observe(desired),
@@ -120,19 +120,19 @@ def check_untouched(stage: KubernetesStage, desired: DesiredCluster) -> None:
         with_retries(backend.former.stop, desired.cluster_id, fencing_token=0)
     assert with_retries(backend.former.observe, desired.cluster_id).is_running
     assert desired.cluster_id in [found.cluster_id for found in with_retries(lambda: list(backend.inventory()))]
-    with_retries(backend.publish_keys, stage.issuer.jwks())
+    with_retries(backend.publish_keys, harness.issuer.jwks())
 
     changed = {name for name, _ in before.items() ^ versions(namespace, f"namespaces,{KINDS}").items()}
     assert changed == {"ConfigMap/token-keys"}
-    assert json.loads(namespace.get("configmap/token-keys")["data"]["certs"]) == stage.issuer.jwks()
+    assert json.loads(namespace.get("configmap/token-keys")["data"]["certs"]) == harness.issuer.jwks()
 
 
-def check_new_engine(stage: KubernetesStage, desired: DesiredCluster, port: int) -> None:
+def check_new_engine(harness: KubernetesHarness, desired: DesiredCluster, port: int) -> None:
     """Assert that the new engine serves on the former engine's port."""
-    assert reconcile_fully(stage, desired).endpoint == Endpoint(f"{desired.host_name}:{port}")
-    host = node_address(stage.cluster) if stage.settings.edge == "nodePort" else desired.host_name
-    token = stage.issuer.token(desired.audience)
-    with EngineClient(f"{host}:{port}", stage.settings.ca_cert, token, name=desired.host_name) as engine:
+    assert reconcile_fully(harness, desired).endpoint == Endpoint(f"{desired.host_name}:{port}")
+    host = node_address(harness.cluster) if harness.settings.edge == "nodePort" else desired.host_name
+    token = harness.issuer.token(desired.audience)
+    with EngineClient(f"{host}:{port}", harness.settings.ca_cert, token, name=desired.host_name) as engine:
         engine.await_ready()
         engine.deploy()
         engine.create(1)
@@ -140,27 +140,27 @@ def check_new_engine(stage: KubernetesStage, desired: DesiredCluster, port: int)
 
 
 def test_a_stopped_former_cluster_is_deleted_like_any_other(kubernetes: Kubernetes, region: KubernetesSettings) -> None:
-    stage = KubernetesStage(region, kubernetes)
-    desired, former = stage.desired(), stage.backend.former
+    harness = KubernetesHarness(region, kubernetes)
+    desired, former = harness.desired(), harness.backend.former
     cluster_id = desired.cluster_id
-    create_former_objects(stage.namespace(desired), desired, nodes=1, gateways=0, service_type="ClusterIP")
+    create_former_objects(harness.namespace(desired), desired, nodes=1, gateways=0, service_type="ClusterIP")
     # The engine counts as running until it is stopped, even while its evicted pod cannot be replaced.
-    stage.namespace(desired).kubectl("delete", "serviceaccount/engine", "pod/broker-0")
+    harness.namespace(desired).kubectl("delete", "serviceaccount/engine", "pod/broker-0")
     assert with_retries(former.observe, cluster_id).is_running
 
-    assert eventually(lambda: with_retries(former.stop, cluster_id, fencing_token=stage.next_token()))
-    assert any("data-broker-0" in resource for resource in with_retries(stage.backend.list_resources, cluster_id))
-    assert eventually(lambda: with_retries(stage.backend.delete, cluster_id, fencing_token=stage.next_token()))
+    assert eventually(lambda: with_retries(former.stop, cluster_id, fencing_token=harness.next_token()))
+    assert any("data-broker-0" in resource for resource in with_retries(harness.backend.list_resources, cluster_id))
+    assert eventually(lambda: with_retries(harness.backend.delete, cluster_id, fencing_token=harness.next_token()))
 
     assert with_retries(former.observe, cluster_id) == FormerEngine()
-    assert with_retries(former.stop, cluster_id, fencing_token=stage.next_token())
-    assert with_retries(former.delete_data, cluster_id, fencing_token=stage.next_token())
+    assert with_retries(former.stop, cluster_id, fencing_token=harness.next_token())
+    assert with_retries(former.delete_data, cluster_id, fencing_token=harness.next_token())
 
 
 def test_refused_values_are_found_before_a_former_engine_is_stopped(
     kubernetes: Kubernetes, region: KubernetesSettings
 ) -> None:
-    desired = KubernetesStage(region, kubernetes).desired()
+    desired = KubernetesHarness(region, kubernetes).desired()
     KubernetesBackend(region).check_move(desired)
     with pytest.raises(Permanent, match="rejects this region's values"):
         KubernetesBackend(replace(region, values={**region.values, "replicas": 3})).check_move(desired)

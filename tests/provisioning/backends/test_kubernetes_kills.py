@@ -63,7 +63,7 @@ ROLLED_BACK = "upgrade rolled back"
 SCENARIOS: dict[str, Callable[[Customer], Operation]] = {
     "back up": from_healthy(services.back_up_cluster),
     "restore a backup": restore_scenario("small"),
-    "copy": request_clone,
+    "clone": request_clone,
     "drill": request_drill,
     "upgrade": upgrading,
     ROLLED_BACK: upgrading,

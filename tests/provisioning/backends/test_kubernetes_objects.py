@@ -21,7 +21,7 @@ from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.contract import await_change, await_observed, follow, is_healthy, with_retries
 from tests.provisioning.backends.kubernetes_edits import EDITS
-from tests.provisioning.backends.kubernetes_stage import KubernetesStage, make_settings
+from tests.provisioning.backends.kubernetes_stage import KubernetesHarness, make_settings
 
 pytestmark = [pytest.mark.kubernetes]
 NOTICE_SECONDS = 20.0
@@ -36,30 +36,30 @@ def eager_repairs(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture(scope="module")
-def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> KubernetesStage:
-    return KubernetesStage(make_settings(kubernetes, tmp_path_factory.mktemp("region")), kubernetes)
+def harness(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> KubernetesHarness:
+    return KubernetesHarness(make_settings(kubernetes, tmp_path_factory.mktemp("region")), kubernetes)
 
 
 @pytest.fixture(scope="module")
-def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
+def cluster(harness: KubernetesHarness) -> Iterator[DesiredCluster]:
     """A healthy cluster. Each test leaves it healthy."""
-    desired = stage.desired()
-    stage.start(desired)
+    desired = harness.desired()
+    harness.start(desired)
     yield desired
-    with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
+    with_retries(harness.backend.delete, desired.cluster_id, fencing_token=harness.next_token())
 
 
-def test_a_first_start_costs_about_one_request_for_each_object(stage: KubernetesStage) -> None:
-    desired = stage.desired()
-    backend = stage.another_backend()
+def test_a_first_start_costs_about_one_request_for_each_object(harness: KubernetesHarness) -> None:
+    desired = harness.desired()
+    backend = harness.another_backend()
     backend.observe(desired)
     started_at = time.monotonic()
-    backend.start(desired, desired.node_ids, fencing_token=stage.next_token())
+    backend.start(desired, desired.node_ids, fencing_token=harness.next_token())
     applied_seconds = time.monotonic() - started_at
     requests = backend.requests
-    await_observed(stage.backend, desired, is_healthy(desired))
+    await_observed(harness.backend, desired, is_healthy(desired))
     ready_seconds = time.monotonic() - started_at
-    rendered = Charts(stage.settings).render_placeholders(RenderInput(desired, 1))
+    rendered = Charts(harness.settings).render_placeholders(RenderInput(desired, 1))
     objects = len(rendered) + 1
 
     def count_requests() -> int:
@@ -72,14 +72,14 @@ def test_a_first_start_costs_about_one_request_for_each_object(stage: Kubernetes
     observe_requests = with_retries(count_requests)
     print(f"\n{requests} requests for {objects} objects in {applied_seconds:.2f} s; ready after {ready_seconds:.1f} s")
     print(f"observing a steady cluster: {observe_requests} requests")
-    with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
+    with_retries(harness.backend.delete, desired.cluster_id, fencing_token=harness.next_token())
 
     assert requests / objects <= 1.5
     assert observe_requests == OBSERVE_REQUESTS
 
 
-def test_steady_cluster_has_no_drift(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    observed = await_observed(stage.backend, cluster, lambda observed: next_action(cluster, observed) is None)
+def test_steady_cluster_has_no_drift(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
+    observed = await_observed(harness.backend, cluster, lambda observed: next_action(cluster, observed) is None)
 
     assert observed.proxy is None
 
@@ -87,11 +87,11 @@ def test_steady_cluster_has_no_drift(stage: KubernetesStage, cluster: DesiredClu
 @pytest.mark.parametrize("name", EDITS)
 @pytest.mark.parametrize("change", ["edited", pytest.param("deleted", marks=pytest.mark.chaos)])
 def test_manual_change_to_an_object_is_reverted(
-    stage: KubernetesStage, cluster: DesiredCluster, name: str, change: str
+    harness: KubernetesHarness, cluster: DesiredCluster, name: str, change: str
 ) -> None:
-    namespace = stage.namespace(cluster)
+    namespace = harness.namespace(cluster)
     before = namespace.get(name)
-    uids = stage.pod_uids(cluster)
+    uids = harness.pod_uids(cluster)
     if change == "edited":
         namespace.edit(name, EDITS[name])
     elif name == "statefulset/engine":
@@ -99,64 +99,64 @@ def test_manual_change_to_an_object_is_reverted(
     else:
         namespace.kubectl("delete", name, "--wait=true")
     observed = await_observed(
-        stage.backend, cluster, lambda observed: next_action(cluster, observed) == StartEngine(())
+        harness.backend, cluster, lambda observed: next_action(cluster, observed) == StartEngine(())
     )
 
     assert observed.proxy is False
-    with_retries(stage.backend.start, cluster, (), fencing_token=stage.next_token())
+    with_retries(harness.backend.start, cluster, (), fencing_token=harness.next_token())
     await_observed(
-        stage.backend,
+        harness.backend,
         cluster,
         lambda observed: is_healthy(cluster)(observed) and next_action(cluster, observed) is None,
     )
     if name != "secret/engine-tls":
         assert namespace.get(name).get("spec") == before.get("spec") or change == "deleted"
         assert namespace.get(name).get("data") == before.get("data")
-    assert stage.pod_uids(cluster) == uids
+    assert harness.pod_uids(cluster) == uids
 
 
 def test_third_party_additions_are_kept_and_extra_managed_objects_are_pruned(
-    stage: KubernetesStage, cluster: DesiredCluster
+    harness: KubernetesHarness, cluster: DesiredCluster
 ) -> None:
-    namespace = stage.namespace(cluster)
+    namespace = harness.namespace(cluster)
     namespace.kubectl("annotate", "service/gateway", "other.example/note=kept")
-    assert with_retries(stage.backend.observe, cluster).proxy is None
+    assert with_retries(harness.backend.observe, cluster).proxy is None
     labels = ("app.kubernetes.io/managed-by=flowplane", f"flowplane.dev/cluster={cluster.cluster_id}")
     namespace.kubectl("create", "configmap", "left-over")
     namespace.kubectl("label", "configmap/left-over", *labels)
     namespace.kubectl("create", "configmap", "foreign")
-    await_observed(stage.backend, cluster, lambda observed: observed.proxy is False)
+    await_observed(harness.backend, cluster, lambda observed: observed.proxy is False)
 
-    with_retries(stage.backend.start, cluster, (), fencing_token=stage.next_token())
+    with_retries(harness.backend.start, cluster, (), fencing_token=harness.next_token())
 
     names = {obj["metadata"]["name"] for obj in namespace.get("configmap")["items"]}
     assert "left-over" not in names
     assert "foreign" in names
     assert "other.example/note" in namespace.get("service/gateway")["metadata"]["annotations"]
-    assert with_retries(stage.backend.observe, cluster).proxy is None
+    assert with_retries(harness.backend.observe, cluster).proxy is None
 
 
-def test_watch_reports_a_pod_change(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    namespace = stage.namespace(cluster)
+def test_watch_reports_a_pod_change(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
+    namespace = harness.namespace(cluster)
     labelled_at: list[float] = []
 
     def label() -> None:
         namespace.kubectl("label", "pod/engine-0", f"a.example/b=v{time.time():.0f}", "--overwrite")
         labelled_at.append(time.monotonic())
 
-    with follow(stage.another_backend(), cluster.cluster_id, label) as changes:
+    with follow(harness.another_backend(), cluster.cluster_id, label) as changes:
         reported_at = await_change(changes, cluster.cluster_id, lambda: bool(labelled_at))
     assert reported_at - labelled_at[0] < NOTICE_SECONDS
 
 
-def test_policy_repair_keeps_third_party_annotations(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    namespace = stage.namespace(cluster)
+def test_policy_repair_keeps_third_party_annotations(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
+    namespace = harness.namespace(cluster)
     before = namespace.get("networkpolicy/default-deny")
     namespace.kubectl("annotate", "networkpolicy/default-deny", "other.example/note=kept")
     patch = {"spec": {"podSelector": {"matchLabels": {"a": "b"}}}}
     namespace.kubectl("patch", "networkpolicy/default-deny", "--type=merge", "-p", json.dumps(patch))
 
-    with_retries(stage.another_backend().start, cluster, (), fencing_token=stage.next_token())
+    with_retries(harness.another_backend().start, cluster, (), fencing_token=harness.next_token())
 
     after = namespace.get("networkpolicy/default-deny")
     assert after["spec"] == before["spec"]
@@ -164,12 +164,12 @@ def test_policy_repair_keeps_third_party_annotations(stage: KubernetesStage, clu
     assert after["metadata"]["uid"] == before["metadata"]["uid"]
 
 
-def test_edge_objects_are_created_watched_and_pruned(stage: KubernetesStage) -> None:
-    backend = with_edge(stage, "ingress")
-    desired = unschedulable_cluster(stage)
-    namespace = stage.namespace(desired)
+def test_edge_objects_are_created_watched_and_pruned(harness: KubernetesHarness) -> None:
+    backend = with_edge(harness, "ingress")
+    desired = unschedulable_cluster(harness)
+    namespace = harness.namespace(desired)
     labels = {"app.kubernetes.io/managed-by": "flowplane", "flowplane.dev/cluster": str(desired.cluster_id)}
-    with_retries(backend.start, desired, (), fencing_token=stage.next_token())
+    with_retries(backend.start, desired, (), fencing_token=harness.next_token())
     try:
         ingress = namespace.get("ingress/grpc")
         left_over = {**ingress, "metadata": {"name": "left-over", "labels": labels}}
@@ -178,39 +178,39 @@ def test_edge_objects_are_created_watched_and_pruned(stage: KubernetesStage) -> 
         namespace.kubectl("create", "-f", "-", objects=json.dumps(left_over))
         assert next(changes) == desired.cluster_id
         changes.close()
-        with_retries(backend.start, desired, (), fencing_token=stage.next_token())
+        with_retries(backend.start, desired, (), fencing_token=harness.next_token())
 
         assert ingress["spec"]["rules"][0]["host"] == desired.host_name
         assert [obj["metadata"]["name"] for obj in namespace.get("ingress")["items"]] == ["grpc"]
         # After the region's edge changes, the previous edge's objects must stop routing clients here. The reconciler
         # has to detect this although it does not list disabled kinds.
-        after = with_edge(stage, "none")
+        after = with_edge(harness, "none")
         await_observed(after, desired, lambda observed: next_action(desired, observed) == StartEngine(()))
-        with_retries(after.start, desired, (), fencing_token=stage.next_token())
+        with_retries(after.start, desired, (), fencing_token=harness.next_token())
         assert namespace.get("ingress")["items"] == []
     finally:
-        with_retries(backend.delete, desired.cluster_id, fencing_token=stage.next_token())
+        with_retries(backend.delete, desired.cluster_id, fencing_token=harness.next_token())
 
 
-def with_edge(stage: KubernetesStage, edge: str) -> KubernetesBackend:
+def with_edge(harness: KubernetesHarness, edge: str) -> KubernetesBackend:
     """Return a backend for the same region with another edge."""
-    return KubernetesBackend(replace(stage.settings, values={**stage.settings.values, "edge": {"kind": edge}}))
+    return KubernetesBackend(replace(harness.settings, values={**harness.settings.values, "edge": {"kind": edge}}))
 
 
-def unschedulable_cluster(stage: KubernetesStage) -> DesiredCluster:
+def unschedulable_cluster(harness: KubernetesHarness) -> DesiredCluster:
     """Return a cluster that is too large for any node, so its pod never runs."""
-    return stage.desired(size=replace(stage.desired().size, memory_mib=900_000))
+    return harness.desired(size=replace(harness.desired().size, memory_mib=900_000))
 
 
-def test_node_port_edge_gives_each_cluster_its_own_port(stage: KubernetesStage) -> None:
-    desired = stage.desired()
-    backend = with_edge(stage, "nodePort")
-    with_retries(backend.start, desired, desired.node_ids, fencing_token=stage.next_token())
+def test_node_port_edge_gives_each_cluster_its_own_port(harness: KubernetesHarness) -> None:
+    desired = harness.desired()
+    backend = with_edge(harness, "nodePort")
+    with_retries(backend.start, desired, desired.node_ids, fencing_token=harness.next_token())
     try:
         observed = await_observed(backend, desired, is_healthy(desired))
-        ports = stage.namespace(desired).get("service/gateway")["spec"]["ports"]
+        ports = harness.namespace(desired).get("service/gateway")["spec"]["ports"]
     finally:
-        with_retries(backend.delete, desired.cluster_id, fencing_token=stage.next_token())
+        with_retries(backend.delete, desired.cluster_id, fencing_token=harness.next_token())
 
     assert observed.endpoint is not None
     host, _, port = observed.endpoint.grpc.partition(":")
@@ -218,22 +218,22 @@ def test_node_port_edge_gives_each_cluster_its_own_port(stage: KubernetesStage) 
     assert {int(port)} == {entry["nodePort"] for entry in ports if entry["name"] == "grpc"}
 
 
-def test_missing_objects_of_an_unready_engine_are_recreated(stage: KubernetesStage) -> None:
+def test_missing_objects_of_an_unready_engine_are_recreated(harness: KubernetesHarness) -> None:
     """A missing object may be why the engine is down, and without the policy its network is open."""
-    desired = unschedulable_cluster(stage)
-    namespace = stage.namespace(desired)
-    with_retries(stage.backend.start, desired, desired.node_ids, fencing_token=stage.next_token())
+    desired = unschedulable_cluster(harness)
+    namespace = harness.namespace(desired)
+    with_retries(harness.backend.start, desired, desired.node_ids, fencing_token=harness.next_token())
     try:
         await_observed(
-            stage.backend, desired, lambda observed: next_action(desired, observed) == Wait(StepKind.AWAIT_HEALTHY)
+            harness.backend, desired, lambda observed: next_action(desired, observed) == Wait(StepKind.AWAIT_HEALTHY)
         )
         namespace.kubectl("delete", "networkpolicy/default-deny", "service/engines", "--wait=true")
-        await_observed(stage.backend, desired, lambda observed: next_action(desired, observed) == StartEngine(()))
-        backend = stage.another_backend()
-        with_retries(backend.start, desired, (), fencing_token=stage.next_token())
+        await_observed(harness.backend, desired, lambda observed: next_action(desired, observed) == StartEngine(()))
+        backend = harness.another_backend()
+        with_retries(backend.start, desired, (), fencing_token=harness.next_token())
         # The first observation compares all objects. An unready pod alone must not count as drift.
         assert with_retries(backend.observe, desired).proxy is None
         assert namespace.get("networkpolicy/default-deny")["spec"]["podSelector"] == {}
         assert namespace.get("service/engines")["spec"]["clusterIP"] == "None"
     finally:
-        with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
+        with_retries(harness.backend.delete, desired.cluster_id, fencing_token=harness.next_token())

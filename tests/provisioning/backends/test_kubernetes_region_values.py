@@ -21,8 +21,8 @@ from provisioning.spec import DesiredCluster, DesiredRelease
 from tests.charts.cases import ARBITRARY_USER, ROUTE, merged
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.contract import with_retries
-from tests.provisioning.backends.contract_stages import back_up, client, new_cluster, reconcile_fully
-from tests.provisioning.backends.kubernetes_stage import SMALL, KubernetesStage, real_region
+from tests.provisioning.backends.contract_harnesses import back_up, client, new_cluster, reconcile_fully
+from tests.provisioning.backends.kubernetes_stage import SMALL, KubernetesHarness, real_region
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.engine, pytest.mark.timeout(600)]
 
@@ -56,9 +56,9 @@ def with_values(region: KubernetesSettings, values: dict[str, Any]) -> Kubernete
 
 
 @pytest.fixture(scope="module")
-def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubernetesStage]:
+def harness(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubernetesHarness]:
     with real_region(kubernetes, tmp_path_factory.mktemp("region")) as region:
-        configured = KubernetesStage(with_values(region, VALUES), kubernetes)
+        configured = KubernetesHarness(with_values(region, VALUES), kubernetes)
         assert region.store is not None
         put(kubernetes, "Secret", "registry", type=PULL, stringData={".dockerconfigjson": "{}"})
         put(kubernetes, "Secret", "authority", stringData={"ca.crt": region.ca_cert.read_text(), "ca.key": "private"})
@@ -68,20 +68,20 @@ def stage(kubernetes: Kubernetes, tmp_path_factory: pytest.TempPathFactory) -> I
 
 
 @pytest.fixture(scope="module")
-def cluster(stage: KubernetesStage) -> Iterator[DesiredCluster]:
-    with new_cluster(stage) as desired:
-        reconcile_fully(stage, desired)
+def cluster(harness: KubernetesHarness) -> Iterator[DesiredCluster]:
+    with new_cluster(harness) as desired:
+        reconcile_fully(harness, desired)
         yield desired
 
 
 def test_engine_runs_as_any_user_with_copies_of_referenced_objects(
-    stage: KubernetesStage, cluster: DesiredCluster
+    harness: KubernetesHarness, cluster: DesiredCluster
 ) -> None:
-    namespace = stage.namespace(cluster)
-    with client(stage, cluster) as engine:
+    namespace = harness.namespace(cluster)
+    with client(harness, cluster) as engine:
         engine.deploy()
         engine.create(1)
-    back_up(stage, cluster, 1)
+    back_up(harness, cluster, 1)
 
     output = namespace.in_pod("engine-0", "sh", "-c", f'id -u; echo $SITE; python3 -c "{COUNT_TRUSTED_CAS}"')
     assert output.split() == [str(ARBITRARY_USER["runAsUser"]), "north", "1"]
@@ -89,38 +89,40 @@ def test_engine_runs_as_any_user_with_copies_of_referenced_objects(
     assert namespace.get("secret/authority")["data"].keys() == {"ca.crt"}
 
 
-def test_the_namespace_gets_and_keeps_the_regions_metadata(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    namespace = f"namespace/{stage.namespace(cluster).name}"
+def test_the_namespace_gets_and_keeps_the_regions_metadata(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
+    namespace = f"namespace/{harness.namespace(cluster).name}"
     for verb, removal in (("label", "istio-injection-"), ("annotate", "owner-")):
-        stage.cluster.kubectl(verb, namespace, removal)
-        reconcile_fully(stage, cluster)
-        metadata = stage.cluster.get(namespace)["metadata"]
+        harness.cluster.kubectl(verb, namespace, removal)
+        reconcile_fully(harness, cluster)
+        metadata = harness.cluster.get(namespace)["metadata"]
         labels = metadata["labels"]
         assert (labels["istio-injection"], labels["cost-centre"], labels[ENFORCE]) == ("disabled", "42", "restricted")
         assert metadata["annotations"]["owner"] == "us"
 
 
-def test_copies_follow_their_originals_and_leave_others_alone(stage: KubernetesStage, cluster: DesiredCluster) -> None:
-    namespace, before = stage.namespace(cluster), stage.pod_uids(cluster)
-    put(stage.cluster, "ConfigMap", "shared", data={"SITE": "north"})
-    reconcile_fully(stage, cluster)
+def test_copies_follow_their_originals_and_leave_others_alone(
+    harness: KubernetesHarness, cluster: DesiredCluster
+) -> None:
+    namespace, before = harness.namespace(cluster), harness.pod_uids(cluster)
+    put(harness.cluster, "ConfigMap", "shared", data={"SITE": "north"})
+    reconcile_fully(harness, cluster)
     assert namespace.get("configmap/shared")["data"] == {"SITE": "north"}
 
-    put(stage.cluster, "Secret", "registry", type="kubernetes.io/dockercfg", stringData={".dockercfg": "{}"})
-    put(stage.cluster, "Secret", "reflected", namespace.name, stringData={"from": "another tool"})
-    put(stage.cluster, "Secret", "reflected", stringData={"from": "us"})
-    stage.cluster.inside(SYSTEM).kubectl("delete", "configmap/shared")
-    reconcile_fully(stage, cluster)
+    put(harness.cluster, "Secret", "registry", type="kubernetes.io/dockercfg", stringData={".dockercfg": "{}"})
+    put(harness.cluster, "Secret", "reflected", namespace.name, stringData={"from": "another tool"})
+    put(harness.cluster, "Secret", "reflected", stringData={"from": "us"})
+    harness.cluster.inside(SYSTEM).kubectl("delete", "configmap/shared")
+    reconcile_fully(harness, cluster)
 
     assert namespace.get("secret/registry")["data"].keys() == {".dockercfg"}
     assert base64.b64decode(namespace.get("secret/reflected")["data"]["from"]) == b"another tool"
     assert namespace.get("configmap/shared")["data"] == {"SITE": "north"}
-    assert stage.pod_uids(cluster) == before
+    assert harness.pod_uids(cluster) == before
 
 
-def test_configuration_check_returns_warnings(stage: KubernetesStage) -> None:
+def test_configuration_check_returns_warnings(harness: KubernetesHarness) -> None:
     values = {"image": {"pullSecrets": ["absent"]}, "caBundle": {"key": "typo"}, "edge": {"kind": "ingress"}}
-    output = " ".join(with_retries(KubernetesBackend(with_values(stage.settings, values)).check_configuration))
+    output = " ".join(with_retries(KubernetesBackend(with_values(harness.settings, values)).check_configuration))
     assert "the Secret absent. Create it in the namespace flowplane-system" in output
     assert "read typo from the Secret authority" in output
     assert "ingress-nginx, which is retired" in output
@@ -137,10 +139,10 @@ def test_configuration_check_returns_warnings(stage: KubernetesStage) -> None:
     ],
 )
 def test_the_command_names_a_wrong_value(
-    stage: KubernetesStage, monkeypatch: pytest.MonkeyPatch, values: dict[str, Any], message: str
+    harness: KubernetesHarness, monkeypatch: pytest.MonkeyPatch, values: dict[str, Any], message: str
 ) -> None:
     Region.objects.create(slug="north", name="North", backend="kubernetes", domain="north.example")
-    backend, output = KubernetesBackend(with_values(stage.settings, values)), StringIO()
+    backend, output = KubernetesBackend(with_values(harness.settings, values)), StringIO()
     monkeypatch.setattr("provisioning.executor.backend_of", lambda *_: backend)
     with pytest.raises(CommandError, match="1 of 1 regions"):
         call_command("check_regions", "north", stdout=output, stderr=output)
@@ -148,21 +150,23 @@ def test_the_command_names_a_wrong_value(
     assert message in output.getvalue()
 
 
-def test_chart_error_names_the_source_of_the_value(stage: KubernetesStage) -> None:
+def test_chart_error_names_the_source_of_the_value(harness: KubernetesHarness) -> None:
     with pytest.raises(Permanent, match="the memory of this cluster's size"):
-        stage.backend.check_move(stage.desired(size=replace(SMALL, memory_mib=100)))
+        harness.backend.check_move(harness.desired(size=replace(SMALL, memory_mib=100)))
     with pytest.raises(Permanent, match="this cluster's release"):
-        stage.backend.check_move(stage.desired(release=DesiredRelease("latest")))
+        harness.backend.check_move(harness.desired(release=DesiredRelease("latest")))
     with pytest.raises(Permanent, match="Correct FLOWPLANE_ENGINE_IMAGE"):
-        KubernetesBackend(replace(stage.settings, image="Not an image")).check_move(stage.desired())
+        KubernetesBackend(replace(harness.settings, image="Not an image")).check_move(harness.desired())
 
 
-def test_a_version_of_tls_route_that_is_not_served_is_named(stage: KubernetesStage, cluster: DesiredCluster) -> None:
+def test_a_version_of_tls_route_that_is_not_served_is_named(
+    harness: KubernetesHarness, cluster: DesiredCluster
+) -> None:
     edge = {"kind": "tlsRoute", "tlsRoute": {**ROUTE, "apiVersion": "gateway.networking.k8s.io/v9"}}
     # The documented permissions do not cover routes.
-    region = replace(with_values(stage.settings, {"edge": edge}), kubeconfig=stage.cluster.kubeconfig)
+    region = replace(with_values(harness.settings, {"edge": edge}), kubeconfig=harness.cluster.kubeconfig)
     backend = KubernetesBackend(region)
     with pytest.raises(Permanent, match=r"set edge\.tlsRoute\.apiVersion"):
         with_retries(backend.check_configuration)
     with pytest.raises(Permanent, match=r"set edge\.tlsRoute\.apiVersion"):
-        with_retries(backend.start, cluster, (), fencing_token=stage.next_token())
+        with_retries(backend.start, cluster, (), fencing_token=harness.next_token())

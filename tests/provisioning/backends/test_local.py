@@ -70,14 +70,14 @@ def launch(spec):
 
 
 @pytest.fixture
-def cluster(stage):
-    return stage.desired()
+def cluster(harness):
+    return harness.desired()
 
 
 @pytest.fixture
-def folder(stage, cluster):
+def folder(harness, cluster):
     """A prepared cluster folder whose fencing token is 5."""
-    folder = stage.folder(cluster)
+    folder = harness.folder(cluster)
     folder.log.mkdir(parents=True)
     folder.data.mkdir()
     folder.data_marker.touch()
@@ -141,14 +141,14 @@ def test_a_launcher_that_fails_between_lock_and_exec_leaves_the_lock_free(folder
     assert launch(launch_spec(folder, ["/bin/true"])) == {"outcome": "started"}
 
 
-def test_a_killed_launcher_releases_the_lock(stage, cluster, folder):
+def test_a_killed_launcher_releases_the_lock(harness, cluster, folder):
     # The console is a pipe without a reader, so the launcher blocks after writing the record and before exec.
     os.mkfifo(folder.console)
     stuck = threading.Thread(target=launch, args=[launch_spec(folder, ["/bin/sleep", "60"])])
     stuck.start()
     wait_until(lambda: EngineRecord.read(folder) is not None)
-    observed = stage.backend.observe(cluster)
-    stage.record(cluster).process.signal(signal.SIGKILL)
+    observed = harness.backend.observe(cluster)
+    harness.record(cluster).process.signal(signal.SIGKILL)
     stuck.join(10)
     folder.console.unlink()
 
@@ -170,26 +170,26 @@ def test_a_reused_pid_counts_as_exited_and_is_never_signalled(sleeper):
 
 def test_a_zombie_counts_as_exited():
     child = subprocess.Popen(["/bin/sleep", "60"])
-    identity = process_id_of(child.pid)
-    assert identity.is_alive()
+    process = process_id_of(child.pid)
+    assert process.is_alive()
 
     child.kill()
-    assert identity.wait(5)
-    assert not identity.is_alive()
+    assert process.wait(5)
+    assert not process.is_alive()
     child.wait()
 
 
 # --- starting and stopping ---
 
 
-def test_an_engine_starts_once_stops_and_restarts_at_the_same_address(stage, cluster):
-    before = stage.backend.observe(cluster)
-    first = stage.start(cluster)
-    again = stage.start(cluster)
-    running = stage.backend.observe(cluster)
-    stage.backend.stop(cluster, cluster.node_ids, fencing_token=stage.next_token())
-    stopped = await_observed(stage.backend, cluster, lambda observed: not observed.running)
-    second = stage.start(cluster)
+def test_an_engine_starts_once_stops_and_restarts_at_the_same_address(harness, cluster):
+    before = harness.backend.observe(cluster)
+    first = harness.start(cluster)
+    again = harness.start(cluster)
+    running = harness.backend.observe(cluster)
+    harness.backend.stop(cluster, cluster.node_ids, fencing_token=harness.next_token())
+    stopped = await_observed(harness.backend, cluster, lambda observed: not observed.running)
+    second = harness.start(cluster)
 
     assert not before.exists
     assert first == again
@@ -202,29 +202,29 @@ def test_an_engine_starts_once_stops_and_restarts_at_the_same_address(stage, clu
     assert (second.ports, second.starts) == (first.ports, 2)
 
 
-def test_an_engine_outlives_the_process_that_started_it(stage, cluster):
-    payload = pickle.dumps((stage.settings, cluster, stage.next_token()))
+def test_an_engine_outlives_the_process_that_started_it(harness, cluster):
+    payload = pickle.dumps((harness.settings, cluster, harness.next_token()))
     starter = subprocess.run([sys.executable, "-c", STARTER], input=payload, check=False)
 
     assert starter.returncode == -signal.SIGKILL
-    assert stage.backend.observe(cluster).running
+    assert harness.backend.observe(cluster).running
 
 
-def test_an_older_fencing_token_is_rejected_even_after_deletion(stage, cluster):
-    old, new = stage.next_token(), stage.next_token()
-    stage.backend.start(cluster, cluster.node_ids, fencing_token=new)
-    for call in (stage.backend.stop, stage.backend.start):
+def test_an_older_fencing_token_is_rejected_even_after_deletion(harness, cluster):
+    old, new = harness.next_token(), harness.next_token()
+    harness.backend.start(cluster, cluster.node_ids, fencing_token=new)
+    for call in (harness.backend.stop, harness.backend.start):
         with pytest.raises(Fenced):
             call(cluster, cluster.node_ids, fencing_token=old)
-    stage.backend.delete(cluster.cluster_id, fencing_token=new)
+    harness.backend.delete(cluster.cluster_id, fencing_token=new)
 
     with pytest.raises(Fenced):
-        stage.backend.start(cluster, cluster.node_ids, fencing_token=old)
-    assert not stage.backend.observe(cluster).exists
+        harness.backend.start(cluster, cluster.node_ids, fencing_token=old)
+    assert not harness.backend.observe(cluster).exists
 
 
-def test_a_missing_release_is_reported_and_nothing_starts(stage, cluster):
-    backend = stage.with_settings(releases={})
+def test_a_missing_release_is_reported_and_nothing_starts(harness, cluster):
+    backend = harness.with_settings(releases={})
 
     observed = backend.observe(cluster)
     with pytest.raises(ReleaseUnavailable, match="is not installed on this machine"):
@@ -232,30 +232,30 @@ def test_a_missing_release_is_reported_and_nothing_starts(stage, cluster):
 
     assert observed.release is ReleaseState.FAILED
     assert "FLOWPLANE_ENGINE_RELEASES" in observed.release_detail
-    assert not stage.folder(cluster).path.exists()
+    assert not harness.folder(cluster).path.exists()
 
 
-def test_multi_node_requests_are_rejected(stage, cluster):
+def test_multi_node_requests_are_rejected(harness, cluster):
     three = replace(cluster, size=THREE_NODES)
     with pytest.raises(Permanent, match="one node and one partition each"):
-        stage.backend.start(three, three.node_ids, fencing_token=1)
-    for call in (stage.backend.rescale, stage.backend.rebalance):
+        harness.backend.start(three, three.node_ids, fencing_token=1)
+    for call in (harness.backend.rescale, harness.backend.rebalance):
         with pytest.raises(Permanent, match="one node"):
             call(cluster, fencing_token=1)
 
 
-def test_an_engine_that_ignores_sigterm_is_killed_after_the_grace_period(stage, cluster, folder):
+def test_an_engine_that_ignores_sigterm_is_killed_after_the_grace_period(harness, cluster, folder):
     launch(launch_spec(folder, ["/bin/sh", "-c", "trap '' TERM; while :; do /bin/sleep 1; done"]))
-    wait_until(lambda: ignores_termination(stage.record(cluster).process))
+    wait_until(lambda: ignores_termination(harness.record(cluster).process))
 
-    stage.backend.stop(cluster, cluster.node_ids, fencing_token=6)
-    after_first = stage.backend.observe(cluster)
-    stage.backend.stop(cluster, cluster.node_ids, fencing_token=7)
-    after_second = stage.backend.observe(cluster)
+    harness.backend.stop(cluster, cluster.node_ids, fencing_token=6)
+    after_first = harness.backend.observe(cluster)
+    harness.backend.stop(cluster, cluster.node_ids, fencing_token=7)
+    after_second = harness.backend.observe(cluster)
     state = json.loads(folder.stopping.read_text())
     folder.stopping.write_text(json.dumps({**state, "at": state["at"] - 31}))
-    stage.backend.stop(cluster, cluster.node_ids, fencing_token=8)
-    killed = await_observed(stage.backend, cluster, lambda observed: not observed.running)
+    harness.backend.stop(cluster, cluster.node_ids, fencing_token=8)
+    killed = await_observed(harness.backend, cluster, lambda observed: not observed.running)
 
     assert after_first.node(0).stopping
     assert after_second.running
@@ -271,69 +271,69 @@ def test_an_engine_that_ignores_sigterm_is_killed_after_the_grace_period(stage, 
         ("order 4711 of Alice", "its process was killed or crashed."),
     ],
 )
-def test_exit_reasons_never_quote_engine_output(stage, cluster, folder, output, message):
+def test_exit_reasons_never_quote_engine_output(harness, cluster, folder, output, message):
     assert launch(launch_spec(folder, ["/bin/echo", output])) == {"outcome": "started"}
 
-    observed = await_observed(stage.backend, cluster, lambda observed: not observed.running)
+    observed = await_observed(harness.backend, cluster, lambda observed: not observed.running)
 
     assert observed.last_exit == f"The engine exited unexpectedly: {message}"
 
 
-def test_an_unrecorded_engine_is_not_duplicated_and_can_be_deleted(stage, cluster):
-    record = stage.start(cluster)
-    stage.folder(cluster).record.unlink()
+def test_an_unrecorded_engine_is_not_duplicated_and_can_be_deleted(harness, cluster):
+    record = harness.start(cluster)
+    harness.folder(cluster).record.unlink()
 
     with pytest.raises(RegionUnreachable, match="already running"):
-        stage.start(cluster)
-    assert len(find_holders(stage.folder(cluster).lock)) == 1
-    stage.backend.delete(cluster.cluster_id, fencing_token=stage.next_token())
+        harness.start(cluster)
+    assert len(find_holders(harness.folder(cluster).lock)) == 1
+    harness.backend.delete(cluster.cluster_id, fencing_token=harness.next_token())
     assert not record.is_running()
 
 
-def test_an_engine_does_not_start_if_its_folder_is_missing(stage, cluster):
-    stage.folder(cluster).lock.touch()
+def test_an_engine_does_not_start_if_its_folder_is_missing(harness, cluster):
+    harness.folder(cluster).lock.touch()
     with pytest.raises(RegionUnreachable, match="put the folder back"):
-        stage.start(cluster)
-    assert not stage.folder(cluster).path.exists()
+        harness.start(cluster)
+    assert not harness.folder(cluster).path.exists()
 
 
-def test_an_engine_does_not_start_if_its_folder_was_emptied(stage, cluster):
-    stage.start(cluster)
-    stop_all(stage.region.path)
-    shutil.rmtree(stage.folder(cluster).data)
-    stage.folder(cluster).data.mkdir()
+def test_an_engine_does_not_start_if_its_folder_was_emptied(harness, cluster):
+    harness.start(cluster)
+    stop_all(harness.region.path)
+    shutil.rmtree(harness.folder(cluster).data)
+    harness.folder(cluster).data.mkdir()
 
     with pytest.raises(RegionUnreachable, match="put the folder back"):
-        stage.start(cluster)
+        harness.start(cluster)
 
 
-def test_the_watch_reports_exits_and_starts(stage, cluster):
-    record = stage.start(cluster)
-    with follow(stage.backend, cluster.cluster_id, lambda: record.process.signal(signal.SIGKILL)) as changes:
+def test_the_watch_reports_exits_and_starts(harness, cluster):
+    record = harness.start(cluster)
+    with follow(harness.backend, cluster.cluster_id, lambda: record.process.signal(signal.SIGKILL)) as changes:
         await_change(changes, cluster.cluster_id, lambda: not record.is_running())
-        stage.start(cluster)
-        await_change(changes, cluster.cluster_id, lambda: stage.backend.observe(cluster).running)
+        harness.start(cluster)
+        await_change(changes, cluster.cluster_id, lambda: harness.backend.observe(cluster).running)
 
 
 # --- deletion in any state ---
 
 
-def test_deletion_works_with_a_damaged_record_and_a_running_engine(stage, cluster, folder, sleeper):
+def test_deletion_works_with_a_damaged_record_and_a_running_engine(harness, cluster, folder, sleeper):
     folder.record.write_text("{damaged")
 
     with pytest.raises(RegionUnreachable):
-        stage.backend.observe(cluster)
-    stage.backend.delete(folder.cluster_id, fencing_token=6)
+        harness.backend.observe(cluster)
+    harness.backend.delete(folder.cluster_id, fencing_token=6)
 
     assert not sleeper.is_running()
     assert not folder.path.exists()
 
 
-def test_deletion_spares_processes_that_only_have_the_lock_file_open(stage, folder, sleeper):
+def test_deletion_spares_processes_that_only_have_the_lock_file_open(harness, folder, sleeper):
     folder.record.unlink()
     with folder.lock.open() as file, subprocess.Popen(["/bin/sleep", "60"], stdin=file) as reader:
         holders = find_holders(folder.lock)
-        stage.backend.delete(folder.cluster_id, fencing_token=6)
+        harness.backend.delete(folder.cluster_id, fencing_token=6)
         reader_status = reader.poll()
         reader.kill()
 
@@ -342,46 +342,46 @@ def test_deletion_spares_processes_that_only_have_the_lock_file_open(stage, fold
     assert reader_status is None
 
 
-def test_stopping_and_deleting_leave_a_reused_pid_alone(stage, cluster, folder):
+def test_stopping_and_deleting_leave_a_reused_pid_alone(harness, cluster, folder):
     reused = {**process_id_of(os.getpid()).to_record(), "start_time": 1}
     folder.record.write_text(json.dumps({**launch_spec(folder, [])["record"], **reused}))
 
-    stage.backend.stop(cluster, cluster.node_ids, fencing_token=6)
-    stage.backend.delete(cluster.cluster_id, fencing_token=7)
+    harness.backend.stop(cluster, cluster.node_ids, fencing_token=6)
+    harness.backend.delete(cluster.cluster_id, fencing_token=7)
 
     assert not folder.path.exists()
 
 
-def test_deletion_never_follows_a_link_out_of_the_region(stage, folder, tmp_path):
+def test_deletion_never_follows_a_link_out_of_the_region(harness, folder, tmp_path):
     (tmp_path / "precious").write_text("kept")
     (folder.path / "link").symlink_to(tmp_path)
-    other = stage.folder(stage.desired())
+    other = harness.folder(harness.desired())
     other.path.symlink_to(tmp_path)
 
-    stage.backend.delete(folder.cluster_id, fencing_token=6)
-    stage.backend.delete(other.cluster_id, fencing_token=6)
+    harness.backend.delete(folder.cluster_id, fencing_token=6)
+    harness.backend.delete(other.cluster_id, fencing_token=6)
 
     assert (tmp_path / "precious").read_text() == "kept"
     assert not other.path.is_symlink()
-    assert not list(stage.region.trash.iterdir())
+    assert not list(harness.region.trash.iterdir())
 
 
-def test_an_interrupted_deletion_is_finished_by_the_next_call(stage, cluster, folder):
-    folder.path.rename(stage.region.trash / f"{folder.cluster_id}.1")
-    before = stage.backend.observe(cluster)
+def test_an_interrupted_deletion_is_finished_by_the_next_call(harness, cluster, folder):
+    folder.path.rename(harness.region.trash / f"{folder.cluster_id}.1")
+    before = harness.backend.observe(cluster)
 
-    stage.backend.delete(folder.cluster_id, fencing_token=6)
+    harness.backend.delete(folder.cluster_id, fencing_token=6)
 
     assert before.exists
-    assert not stage.backend.observe(cluster).exists
+    assert not harness.backend.observe(cluster).exists
 
 
 # --- capacity ---
 
 
-def test_reserved_memory_counts_before_it_is_used(stage):
-    first, second = stage.desired(), stage.desired()
-    backend = stage.with_settings(memory_budget_mib=2 * SMALL.memory_mib - 1)
+def test_reserved_memory_counts_before_it_is_used(harness):
+    first, second = harness.desired(), harness.desired()
+    backend = harness.with_settings(memory_budget_mib=2 * SMALL.memory_mib - 1)
     backend.start(first, first.node_ids, fencing_token=1)
 
     with pytest.raises(NoCapacity, match=r"needs 640 MiB and the region has 639 MiB free") as caught:
@@ -393,65 +393,65 @@ def test_reserved_memory_counts_before_it_is_used(stage):
     assert backend.observe(second).running
 
 
-def test_available_memory_is_the_default_budget(stage):
-    cluster = stage.desired(size=replace(SMALL, memory_mib=10**9))
+def test_available_memory_is_the_default_budget(harness):
+    cluster = harness.desired(size=replace(SMALL, memory_mib=10**9))
     with pytest.raises(NoCapacity, match="Not enough memory: this engine needs 1000000000 MiB"):
-        stage.with_settings(memory_budget_mib=None).start(cluster, cluster.node_ids, fencing_token=1)
+        harness.with_settings(memory_budget_mib=None).start(cluster, cluster.node_ids, fencing_token=1)
 
 
-def test_a_start_requires_the_engines_disk_plus_the_watermark(stage, monkeypatch):
-    usage = shutil.disk_usage(stage.region.engines)
-    cluster = stage.desired(size=replace(SMALL, disk_mib=usage.free // 2**20 - DISK_WATERMARK_MIB // 2))
+def test_a_start_requires_the_engines_disk_plus_the_watermark(harness, monkeypatch):
+    usage = shutil.disk_usage(harness.region.engines)
+    cluster = harness.desired(size=replace(SMALL, disk_mib=usage.free // 2**20 - DISK_WATERMARK_MIB // 2))
 
     # Other processes change the free space during the test.
     monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
     with pytest.raises(NoCapacity, match="Not enough disk space") as caught:
-        stage.start(cluster)
+        harness.start(cluster)
 
     assert caught.value.details["resource"] == "disk"
-    assert not stage.backend.observe(cluster).exists
+    assert not harness.backend.observe(cluster).exists
 
 
-def test_reserved_disk_is_not_reserved_twice(stage, folder):
-    damaged = stage.folder(stage.desired())
+def test_reserved_disk_is_not_reserved_twice(harness, folder):
+    damaged = harness.folder(harness.desired())
     damaged.path.mkdir()
     damaged.ports.write_text("{damaged")
     folder.ports.write_text(json.dumps({"first": 1, "disk_mib": 10**9}))
     (folder.data / "segment").write_bytes(os.urandom(3 * 2**20))
-    cluster = stage.desired(size=replace(SMALL, disk_mib=1))
-    own = stage.folder(cluster)
+    cluster = harness.desired(size=replace(SMALL, disk_mib=1))
+    own = harness.folder(cluster)
     own.path.mkdir()
-    own.ports.write_text(json.dumps({"first": stage.settings.ports.start}))
+    own.ports.write_text(json.dumps({"first": harness.settings.ports.start}))
 
     with pytest.raises(NoCapacity, match="999999997 MiB are reserved for other engines") as caught:
-        stage.start(cluster)
+        harness.start(cluster)
     folder.ports.write_text(json.dumps({"first": 1, "disk_mib": 3}))
-    stage.start(cluster)
+    harness.start(cluster)
 
     assert caught.value.details["needed_mib"] == 1 + DISK_WATERMARK_MIB
 
 
-def test_a_new_cluster_gets_free_ports_and_a_full_range_is_rejected(stage, cluster):
-    first = stage.settings.ports.start
+def test_a_new_cluster_gets_free_ports_and_a_full_range_is_rejected(harness, cluster):
+    first = harness.settings.ports.start
     with listener(first + 2):
         with pytest.raises(NoCapacity, match="Not enough ports") as caught:
-            stage.with_settings(ports=range(first, first + 9)).start(cluster, [0], fencing_token=1)
-        taken = stage.start(cluster)
-    other = stage.start(stage.desired())
+            harness.with_settings(ports=range(first, first + 9)).start(cluster, [0], fencing_token=1)
+        taken = harness.start(cluster)
+    other = harness.start(harness.desired())
 
     assert caught.value.details["resource"] == "ports"
     assert taken.ports.first == first + 5
     assert other.ports.first == first
 
 
-def test_a_port_taken_by_another_program_is_reported(stage, cluster):
-    record = stage.start(cluster)
+def test_a_port_taken_by_another_program_is_reported(harness, cluster):
+    record = harness.start(cluster)
     record.process.signal(signal.SIGKILL)
     assert record.process.wait(5)
 
     with listener(record.ports.grpc), pytest.raises(PortTaken, match=f"Port {record.ports.grpc} belongs to this"):
-        stage.start(cluster)
-    assert stage.start(cluster).ports == record.ports
+        harness.start(cluster)
+    assert harness.start(cluster).ports == record.ports
 
 
 def listener(port):
@@ -461,9 +461,9 @@ def listener(port):
 # --- environment, certificates and keys ---
 
 
-def test_an_engine_inherits_no_environment_and_has_a_private_folder(stage, cluster, monkeypatch):
+def test_an_engine_inherits_no_environment_and_has_a_private_folder(harness, cluster, monkeypatch):
     monkeypatch.setenv("FLOWPLANE_SECRET_KEY", "do-not-leak")
-    record, folder = stage.start(cluster), stage.folder(cluster)
+    record, folder = harness.start(cluster), harness.folder(cluster)
     path = Path(f"/proc/{record.process.pid}/environ")
     wait_until(lambda: path.with_name("comm").read_text() == "sleep\n" and bool(path.read_bytes()))
     names = {entry.partition("=")[0] for entry in path.read_text().rstrip("\0").split("\0")}
@@ -474,12 +474,12 @@ def test_an_engine_inherits_no_environment_and_has_a_private_folder(stage, clust
     assert folder.path.stat().st_mode & 0o007 == 0
 
 
-def test_a_certificate_is_renewed_in_the_last_third_of_its_lifetime(stage, cluster):
+def test_a_certificate_is_renewed_in_the_last_third_of_its_lifetime(harness, cluster):
     def restarted():
-        record = stage.start(cluster)
+        record = harness.start(cluster)
         record.process.signal(signal.SIGKILL)
         assert record.process.wait(5)
-        return x509.load_pem_x509_certificate(KeyPairFiles(stage.folder(cluster).tls).chain.read_bytes())
+        return x509.load_pem_x509_certificate(KeyPairFiles(harness.folder(cluster).tls).chain.read_bytes())
 
     first, second = restarted(), restarted()
     with patch("provisioning.backends.engine.tls.datetime") as clock:
@@ -493,13 +493,13 @@ def test_a_certificate_is_renewed_in_the_last_third_of_its_lifetime(stage, clust
     assert third != first
 
 
-def test_keys_are_world_readable_and_rewritten_only_when_changed(stage):
-    keys = stage.region.keys
-    stage.backend.publish_keys({"keys": [1]})
+def test_keys_are_world_readable_and_rewritten_only_when_changed(harness):
+    keys = harness.region.keys
+    harness.backend.publish_keys({"keys": [1]})
     before = keys.stat()
-    stage.backend.publish_keys({"keys": [1]})
+    harness.backend.publish_keys({"keys": [1]})
     same = keys.stat()
-    stage.backend.publish_keys({"keys": []})
+    harness.backend.publish_keys({"keys": []})
 
     assert same.st_ino == before.st_ino
     assert keys.stat().st_ino != before.st_ino
@@ -510,18 +510,18 @@ def test_keys_are_world_readable_and_rewritten_only_when_changed(stage):
 # --- inventory and region state ---
 
 
-def test_the_inventory_finds_processes_without_files_and_folders_without_processes(stage):
-    lost, running, removed = stage.desired(), stage.desired(manifest={"name": "orders"}), stage.desired()
-    record, _, other = (stage.start(cluster) for cluster in (lost, running, removed))
-    shutil.rmtree(stage.folder(lost).path)
+def test_the_inventory_finds_processes_without_files_and_folders_without_processes(harness):
+    lost, running, removed = harness.desired(), harness.desired(manifest={"name": "orders"}), harness.desired()
+    record, _, other = (harness.start(cluster) for cluster in (lost, running, removed))
+    shutil.rmtree(harness.folder(lost).path)
     other.process.signal(signal.SIGKILL)
     assert other.process.wait(5)
-    stage.folder(removed).path.rename(stage.region.trash / f"{removed.cluster_id}.1")
-    gone = stage.folder(stage.desired())
+    harness.folder(removed).path.rename(harness.region.trash / f"{removed.cluster_id}.1")
+    gone = harness.folder(harness.desired())
     gone.lock.touch()
 
-    found = {entry.cluster_id: entry for entry in stage.backend.inventory()}
-    resources = stage.backend.list_resources(running.cluster_id)
+    found = {entry.cluster_id: entry for entry in harness.backend.inventory()}
+    resources = harness.backend.list_resources(running.cluster_id)
 
     assert found.keys() == {lost.cluster_id, running.cluster_id, removed.cluster_id}
     assert any(f"The process {record.process.pid}, " in part for part in found[lost.cluster_id].parts)
@@ -534,29 +534,29 @@ def test_the_inventory_finds_processes_without_files_and_folders_without_process
     assert [resource.split()[0] for resource in resources] == ["Folder", "Ports", "Process"]
 
 
-def test_the_inventory_tolerates_damaged_state_files(stage):
-    damaged, other = stage.desired(), stage.desired()
+def test_the_inventory_tolerates_damaged_state_files(harness):
+    damaged, other = harness.desired(), harness.desired()
     for cluster in (damaged, other):
-        stage.start(cluster)
-    for path in (stage.folder(damaged).manifest, stage.folder(damaged).ports):
+        harness.start(cluster)
+    for path in (harness.folder(damaged).manifest, harness.folder(damaged).ports):
         path.write_text("{damaged")
 
-    found = {entry.cluster_id: entry for entry in stage.backend.inventory()}
+    found = {entry.cluster_id: entry for entry in harness.backend.inventory()}
     assert found.keys() == {damaged.cluster_id, other.cluster_id}
     assert found[damaged.cluster_id].manifest == {}
 
 
-def test_the_region_record_is_private(stage):
-    assert stage.backend.read_region_record() == {}
-    stage.backend.write_region_record({"clusters": 3})
-    assert stage.region.region_record.stat().st_mode & 0o777 == 0o600
-    assert stage.backend.read_region_record() == {"clusters": 3}
+def test_the_region_record_is_private(harness):
+    assert harness.backend.read_region_record() == {}
+    harness.backend.write_region_record({"clusters": 3})
+    assert harness.region.region_record.stat().st_mode & 0o777 == 0o600
+    assert harness.backend.read_region_record() == {"clusters": 3}
 
 
-def test_a_region_without_its_folder_is_unreachable_and_not_empty(stage, cluster):
-    shutil.rmtree(stage.region.engines)
+def test_a_region_without_its_folder_is_unreachable_and_not_empty(harness, cluster):
+    shutil.rmtree(harness.region.engines)
     with pytest.raises(RegionUnreachable, match="Mount its disk"):
-        stage.backend.observe(cluster)
+        harness.backend.observe(cluster)
 
 
 @pytest.mark.parametrize(
@@ -571,47 +571,47 @@ def test_os_errors_become_retryable_errors(number, message):
         raise OSError(number, os.strerror(number))
 
 
-def test_the_error_for_a_damaged_record_names_the_file(stage, cluster, folder):
+def test_the_error_for_a_damaged_record_names_the_file(harness, cluster, folder):
     folder.record.write_text(json.dumps(process_id_of(os.getpid()).to_record()))
     with pytest.raises(RegionUnreachable, match=r"engine\.json"):
-        stage.backend.observe(cluster)
+        harness.backend.observe(cluster)
 
 
 # --- stopping a whole region, and unmanaged engines ---
 
 
-def test_stop_all_needs_no_database_and_reports_no_crashes(stage):
-    clusters = [stage.desired(), stage.desired()]
+def test_stop_all_needs_no_database_and_reports_no_crashes(harness):
+    clusters = [harness.desired(), harness.desired()]
     for cluster in clusters:
-        stage.start(cluster)
-    home = stage.settings.region_home
+        harness.start(cluster)
+    home = harness.settings.region_home
 
     assert [stop_all(home), stop_all(home), stop_all(home / "nowhere")] == [2, 0, 0]
     for cluster in clusters:
-        observed = stage.backend.observe(cluster)
+        observed = harness.backend.observe(cluster)
         assert not observed.running
         assert observed.last_exit == ""
 
 
-def test_an_unmanaged_engine_keeps_running_and_keeps_its_reservations(stage, folder):
+def test_an_unmanaged_engine_keeps_running_and_keeps_its_reservations(harness, folder):
     """The state files are those of an earlier Flowplane release, which have fewer fields."""
     spec = launch_spec(folder, ["/bin/sleep", "60"])
     spec["record"] = {**spec["record"], "release": "8.5.8", "memory_mib": 9_500}
     folder.manifest.write_text(json.dumps({"name": "old", "release": "8.5.8"}))
-    folder.ports.write_text(json.dumps({"first": stage.settings.ports.start}))
+    folder.ports.write_text(json.dumps({"first": harness.settings.ports.start}))
     launch(spec)
     record = EngineRecord.read(folder)
-    cluster = stage.desired()
+    cluster = harness.desired()
 
     with pytest.raises(NoCapacity, match="500 MiB free"):
-        stage.start(cluster)
-    stage.with_settings(memory_budget_mib=20_000).start(cluster, cluster.node_ids, fencing_token=stage.next_token())
-    new = stage.record(cluster)
-    with follow(stage.backend) as changes:
+        harness.start(cluster)
+    harness.with_settings(memory_budget_mib=20_000).start(cluster, cluster.node_ids, fencing_token=harness.next_token())
+    new = harness.record(cluster)
+    with follow(harness.backend) as changes:
         reported = {next(changes) for _ in range(2)}
-    stopped = stop_all(stage.settings.region_home)
+    stopped = stop_all(harness.settings.region_home)
 
-    assert new.ports.first > stage.settings.ports.start
+    assert new.ports.first > harness.settings.ports.start
     assert reported == {cluster.cluster_id}
     assert stopped == 1
     assert record.is_running()

@@ -21,9 +21,9 @@ from provisioning.spec import STOP_GRACE_SECONDS, BackupRef, DesiredData
 EFFECTS = {os.replace, os.pwrite, os.fsync, os.kill, signal.pidfd_send_signal}
 
 
-def is_killed_during_stop(stage, cluster, point):
+def is_killed_during_stop(harness, cluster, point):
     """Run a stop and kill the worker before or after its n-th side effect. Return False if there are fewer."""
-    points, token = count(), stage.next_token()
+    points, token = count(), harness.next_token()
 
     def watch(_frame, event, function):
         if event in {"c_call", "c_return"} and function in EFFECTS and next(points) == point:
@@ -31,7 +31,7 @@ def is_killed_during_stop(stage, cluster, point):
 
     def stop():
         sys.setprofile(watch)
-        stage.backend.stop(cluster, cluster.node_ids, fencing_token=token)
+        harness.backend.stop(cluster, cluster.node_ids, fencing_token=token)
 
     worker = get_context("fork").Process(target=stop)
     worker.start()
@@ -40,46 +40,46 @@ def is_killed_during_stop(stage, cluster, point):
     return bool(worker.exitcode)
 
 
-def test_an_interrupted_stop_is_finished_by_the_next_and_reports_no_crash(stage):
-    cluster = stage.desired()
-    folder = stage.folder(cluster)
+def test_an_interrupted_stop_is_finished_by_the_next_and_reports_no_crash(harness):
+    cluster = harness.desired()
+    folder = harness.folder(cluster)
     for point in count():
-        engine = stage.start(cluster).process
-        if not is_killed_during_stop(stage, cluster, point):
+        engine = harness.start(cluster).process
+        if not is_killed_during_stop(harness, cluster, point):
             break
-        stage.backend.stop(cluster, cluster.node_ids, fencing_token=stage.next_token())
+        harness.backend.stop(cluster, cluster.node_ids, fencing_token=harness.next_token())
         # An engine that was marked as stopping but never signalled is killed after the grace period.
         state = json.loads(folder.stopping.read_text())
         folder.stopping.write_text(json.dumps({**state, "at": state["at"] - STOP_GRACE_SECONDS}))
-        stage.backend.stop(cluster, cluster.node_ids, fencing_token=stage.next_token())
+        harness.backend.stop(cluster, cluster.node_ids, fencing_token=harness.next_token())
 
         assert engine.wait(60)
-        assert stage.backend.observe(cluster).last_exit == ""
+        assert harness.backend.observe(cluster).last_exit == ""
     assert point >= 8, "the fence, the manifest, the stopping file and the signal"
 
 
-def test_an_unwritable_region_is_unreachable_and_its_engine_keeps_running(stage):
-    cluster = stage.desired()
-    stage.start(cluster)
+def test_an_unwritable_region_is_unreachable_and_its_engine_keeps_running(harness):
+    cluster = harness.desired()
+    harness.start(cluster)
     # File modes do not stop root from writing, so move the folder.
-    locks = stage.region.locks.rename(stage.region.path / "away")
+    locks = harness.region.locks.rename(harness.region.path / "away")
 
     with pytest.raises(RegionUnreachable, match="folder cannot be used"):
-        stage.backend.stop(cluster, cluster.node_ids, fencing_token=stage.next_token())
+        harness.backend.stop(cluster, cluster.node_ids, fencing_token=harness.next_token())
 
-    locks.rename(stage.region.locks)
-    assert find_running(stage.folder(cluster)) is not None
+    locks.rename(harness.region.locks)
+    assert find_running(harness.folder(cluster)) is not None
 
 
-def test_a_missing_store_is_a_permanent_error_and_a_hanging_one_is_temporary(stage):
-    cluster = stage.desired()
+def test_a_missing_store_is_a_permanent_error_and_a_hanging_one_is_temporary(harness):
+    cluster = harness.desired()
     backup = BackupRef(cluster.cluster_id, 1)
     desired = replace(cluster, backup=backup, data=DesiredData(1, backup))
-    for call in (stage.backend.back_up, stage.backend.restore):
+    for call in (harness.backend.back_up, harness.backend.restore):
         with pytest.raises(Permanent, match="The region has no backup store"):
             call(desired, fencing_token=1)
 
     with socket.create_server(("127.0.0.1", 0)) as hanging:
         store = BackupStore(f"http://127.0.0.1:{hanging.getsockname()[1]}", "local", "backups", "key", "secret")
         with pytest.raises(Temporary, match="The backup store is not responding"):
-            stage.with_settings(store=store).back_up(desired, fencing_token=1)
+            harness.with_settings(store=store).back_up(desired, fencing_token=1)

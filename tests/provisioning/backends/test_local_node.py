@@ -11,73 +11,73 @@ from joserfc.jwk import ECKey
 from provisioning.backends.local import status
 from provisioning.spec import BackupRef, DesiredData, TaskState
 from tests.e2e.stack import is_alive
-from tests.provisioning.backends.conftest import LocalStage
+from tests.provisioning.backends.conftest import LocalHarness
 from tests.provisioning.backends.contract import await_change, await_observed, follow
 
 pytestmark = pytest.mark.engine
 
 
 @pytest.fixture
-def stage(stage):
-    real = LocalStage(replace(stage.settings, releases=settings.ENGINE_RELEASES))
+def harness(harness):
+    real = LocalHarness(replace(harness.settings, releases=settings.ENGINE_RELEASES))
     real.backend.publish_keys({"keys": [ECKey.generate_key().as_dict(private=False)]})
     return real
 
 
 @pytest.fixture
-def cluster(stage):
-    return stage.desired()
+def cluster(harness):
+    return harness.desired()
 
 
-def test_the_watch_reports_when_a_node_serves_hangs_and_recovers(stage, cluster):
+def test_the_watch_reports_when_a_node_serves_hangs_and_recovers(harness, cluster):
     def is_available():
-        return stage.backend.observe(cluster).available
+        return harness.backend.observe(cluster).available
 
-    node = stage.start(cluster).process
-    with follow(stage.backend) as changes:
-        await_change(changes, cluster.cluster_id, lambda: stage.folder(cluster).status.exists() and is_available())
+    node = harness.start(cluster).process
+    with follow(harness.backend) as changes:
+        await_change(changes, cluster.cluster_id, lambda: harness.folder(cluster).status.exists() and is_available())
         node.signal(signal.SIGSTOP)
         await_change(changes, cluster.cluster_id, lambda: not is_available())
-        assert "is not responding" in stage.backend.observe(cluster).waits_for
+        assert "is not responding" in harness.backend.observe(cluster).waits_for
         node.signal(signal.SIGCONT)
         await_change(changes, cluster.cluster_id, is_available)
 
 
-def test_observe_uses_the_status_saved_by_the_watch(stage, cluster, monkeypatch):
+def test_observe_uses_the_status_saved_by_the_watch(harness, cluster, monkeypatch):
     monkeypatch.setattr(status, "FRESH_SECONDS", 600)
-    stage.start(cluster)
-    folder = stage.folder(cluster)
-    with follow(stage.backend) as changes:
+    harness.start(cluster)
+    folder = harness.folder(cluster)
+    with follow(harness.backend) as changes:
         await_change(
-            changes, cluster.cluster_id, lambda: folder.status.exists() and stage.backend.observe(cluster).available
+            changes, cluster.cluster_id, lambda: folder.status.exists() and harness.backend.observe(cluster).available
         )
     folder.management_socket.unlink()
 
-    assert stage.backend.observe(cluster).available
+    assert harness.backend.observe(cluster).available
     # One missed response must not get the node stopped for an unverified backup.
     restored = replace(cluster, data=DesiredData(1, BackupRef(cluster.cluster_id, 1)))
-    assert stage.backend.observe(restored).data is TaskState.RUNNING
+    assert harness.backend.observe(restored).data is TaskState.RUNNING
     monkeypatch.setattr(status, "FRESH_SECONDS", 0)
-    assert not stage.backend.observe(cluster).available
+    assert not harness.backend.observe(cluster).available
 
 
-def test_low_disk_space_is_reported(stage, cluster):
-    program = stage.region.path / "with-large-reserve"
+def test_low_disk_space_is_reported(harness, cluster):
+    program = harness.region.path / "with-large-reserve"
     program.write_text(f'#!/bin/sh\nexec "{settings.ENGINE_RELEASES["1.0.0"]}" --disk-reserve {2**40}\n')
     program.chmod(0o755)
-    stage.with_settings(releases={"1.0.0": program}).start(cluster, [0], fencing_token=1)
+    harness.with_settings(releases={"1.0.0": program}).start(cluster, [0], fencing_token=1)
 
-    observed = await_observed(stage.backend, cluster, lambda observed: observed.node(0).responds)
+    observed = await_observed(harness.backend, cluster, lambda observed: observed.node(0).responds)
 
     assert not observed.available
     assert observed.waits_for.startswith("The engine's disk is nearly full.")
 
 
-def test_a_node_enforces_the_memory_limit_of_its_size(stage, cluster):
+def test_a_node_enforces_the_memory_limit_of_its_size(harness, cluster):
     tiny = replace(cluster, size=replace(cluster.size, memory_mib=10))
-    stage.start(tiny)
+    harness.start(tiny)
 
-    observed = await_observed(stage.backend, tiny, lambda observed: observed.node(0).responds)
+    observed = await_observed(harness.backend, tiny, lambda observed: observed.node(0).responds)
 
     assert observed.waits_for.startswith("The engine's memory is full")
 
@@ -86,33 +86,33 @@ def test_a_node_enforces_the_memory_limit_of_its_size(stage, cluster):
     ("content", "cause", "is_damaged"),
     [("2", "a later release wrote its data.", False), ("?", "its data is damaged.", True)],
 )
-def test_unreadable_data_is_reported(stage, cluster, content, cause, is_damaged):
-    data = stage.folder(cluster).data
+def test_unreadable_data_is_reported(harness, cluster, content, cause, is_damaged):
+    data = harness.folder(cluster).data
     data.mkdir(parents=True)
     (data / "format").write_text(content)
-    stage.start(cluster)
+    harness.start(cluster)
 
-    observed = await_observed(stage.backend, cluster, lambda observed: not observed.running)
+    observed = await_observed(harness.backend, cluster, lambda observed: not observed.running)
 
     assert observed.last_exit.endswith(cause)
     assert bool(observed.damage) is is_damaged
 
 
-def test_deleting_kills_a_running_engine_and_leaves_nothing(stage, cluster):
-    record = stage.start(cluster)
-    await_observed(stage.backend, cluster, lambda observed: observed.available)
+def test_deleting_kills_a_running_engine_and_leaves_nothing(harness, cluster):
+    record = harness.start(cluster)
+    await_observed(harness.backend, cluster, lambda observed: observed.available)
     (log_server,) = psutil.Process(record.process.pid).children()
 
-    stage.backend.delete(cluster.cluster_id, fencing_token=stage.next_token())
+    harness.backend.delete(cluster.cluster_id, fencing_token=harness.next_token())
 
     # The log server must exit before the folder is deleted, or it could recreate files there.
     assert not is_alive(log_server.pid)
-    assert not stage.backend.observe(cluster).exists
-    assert list(stage.backend.inventory()) == []
+    assert not harness.backend.observe(cluster).exists
+    assert list(harness.backend.inventory()) == []
 
 
-def test_deleting_or_stopping_a_missing_cluster_succeeds(stage, cluster):
-    stage.backend.stop(cluster, cluster.node_ids, fencing_token=1)
+def test_deleting_or_stopping_a_missing_cluster_succeeds(harness, cluster):
+    harness.backend.stop(cluster, cluster.node_ids, fencing_token=1)
 
-    assert stage.backend.delete(cluster.cluster_id, fencing_token=2)
-    assert not stage.backend.observe(cluster).exists
+    assert harness.backend.delete(cluster.cluster_id, fencing_token=2)
+    assert not harness.backend.observe(cluster).exists

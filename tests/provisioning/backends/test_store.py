@@ -16,14 +16,14 @@ from provisioning.backends.engine import store
 from provisioning.backends.engine.store import BackupStore, StoreClient
 from provisioning.backends.local import LocalBackend
 from provisioning.spec import BackupRef
-from tests.provisioning.backends.conftest import LocalStage, free_port
+from tests.provisioning.backends.conftest import LocalHarness, free_port
 
 
 @pytest.fixture
-def backend(stage: LocalStage, backup_store: BackupStore) -> LocalBackend:
+def backend(harness: LocalHarness, backup_store: BackupStore) -> LocalBackend:
     """A region with a store."""
     StoreClient(backup_store).ensure_bucket()
-    return stage.with_settings(store=backup_store)
+    return harness.with_settings(store=backup_store)
 
 
 def client_of(settings: BackupStore) -> Minio:
@@ -64,10 +64,10 @@ def test_a_backup_is_deleted_in_batches_without_touching_others(
 
 
 def test_each_store_failure_has_its_own_message(
-    stage: LocalStage, backend: LocalBackend, backup_store: BackupStore
+    harness: LocalHarness, backend: LocalBackend, backup_store: BackupStore
 ) -> None:
     def drop(**overrides: str) -> bool:
-        return stage.with_settings(store=replace(backup_store, **overrides)).drop_backup(BackupRef(uuid4(), 1))
+        return harness.with_settings(store=replace(backup_store, **overrides)).drop_backup(BackupRef(uuid4(), 1))
 
     with pytest.raises(Temporary, match=r"denied access\. Check FLOWPLANE_BACKUP_S3_ACCESS_KEY"):
         drop(secret_key="another-secret")
@@ -78,22 +78,22 @@ def test_each_store_failure_has_its_own_message(
     with pytest.raises(Temporary, match=r"no such bucket\. Check FLOWPLANE_BACKUP_S3_BUCKET"):
         drop(bucket="not-made-yet")
     with pytest.raises(Permanent, match="The region has no backup store"):
-        stage.backend.drop_backup(BackupRef(uuid4(), 1))
+        harness.backend.drop_backup(BackupRef(uuid4(), 1))
     StoreClient(replace(backup_store, bucket="not-made-yet")).ensure_bucket()
     assert drop(bucket="not-made-yet")
 
 
 def test_the_inventory_lists_backups_and_tolerates_an_unreachable_store(
-    stage: LocalStage, backend: LocalBackend, backup_store: BackupStore
+    harness: LocalHarness, backend: LocalBackend, backup_store: BackupStore
 ) -> None:
-    ref, cluster = BackupRef(uuid4(), 1), stage.desired()
+    ref, cluster = BackupRef(uuid4(), 1), harness.desired()
     put(backup_store, f"{ref.cluster_id}/1/1/0/manifest.json")
     put(backup_store, "not-a-cluster/1/1/0/manifest.json")
-    stage.start(cluster)
+    harness.start(cluster)
     unreachable = replace(backup_store, endpoint=f"http://127.0.0.1:{free_port()}")
 
     found = {entry.cluster_id: entry for entry in backend.inventory()}
-    without_store = {entry.cluster_id for entry in stage.with_settings(store=unreachable).inventory()}
+    without_store = {entry.cluster_id for entry in harness.with_settings(store=unreachable).inventory()}
 
     assert found[ref.cluster_id].parts == ("Backups in the region's store.",)
     assert found[ref.cluster_id].since is None
@@ -120,6 +120,6 @@ def test_engines_get_the_stores_address_without_a_path(backup_store: BackupStore
     assert replace(backup_store, endpoint="https://s3.example:9000/backups/").endpoint == "https://s3.example:9000"
 
 
-def test_the_stores_secret_key_is_not_in_repr(stage: LocalStage, backup_store: BackupStore) -> None:
-    settings = replace(stage.settings, store=backup_store)
+def test_the_stores_secret_key_is_not_in_repr(harness: LocalHarness, backup_store: BackupStore) -> None:
+    settings = replace(harness.settings, store=backup_store)
     assert backup_store.secret_key not in repr(settings)

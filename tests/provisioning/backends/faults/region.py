@@ -16,7 +16,7 @@ from provisioning.spec import DesiredCluster, ObservedCluster
 from tests.kubernetes import Kubernetes, Namespace
 from tests.provisioning.backends.contract import await_observed, is_healthy, with_retries
 from tests.provisioning.backends.faults.proxy import Proxy
-from tests.provisioning.backends.kubernetes_stage import KubernetesStage
+from tests.provisioning.backends.kubernetes_stage import KubernetesHarness
 
 KINDS = ",".join((*(kind.plural for kind in (*OWNED, INGRESS)), "persistentvolumeclaims", "pods"))
 # Kubernetes adds these to every namespace.
@@ -31,13 +31,13 @@ class DirectRegion:
     direct: KubernetesSettings
 
     def __post_init__(self) -> None:
-        self.stage = KubernetesStage(self.direct, self.cluster)
+        self.harness = KubernetesHarness(self.direct, self.cluster)
 
     def desired(self, **overrides: object) -> DesiredCluster:
-        return self.stage.desired(**overrides)
+        return self.harness.desired(**overrides)
 
     def next_token(self) -> int:
-        return self.stage.next_token()
+        return self.harness.next_token()
 
     def namespace(self, desired: DesiredCluster) -> Namespace:
         return self.cluster.inside(f"fp-{desired.cluster_id}")
@@ -45,7 +45,7 @@ class DirectRegion:
     def healthy(self, **overrides: object) -> DesiredCluster:
         """Create a cluster and wait until it has converged."""
         desired = self.desired(**overrides)
-        with_retries(self.stage.backend.start, desired, desired.node_ids, fencing_token=self.next_token())
+        with_retries(self.harness.backend.start, desired, desired.node_ids, fencing_token=self.next_token())
         self.await_converged(desired)
         return desired
 
@@ -58,9 +58,9 @@ class DirectRegion:
 
     def await_steady(self, desired: DesiredCluster) -> ObservedCluster:
         """Wait until the cluster is healthy and the planner has no action left."""
-        self.stage.await_serving(desired)
+        self.harness.await_serving(desired)
         return await_observed(
-            self.stage.backend,
+            self.harness.backend,
             desired,
             lambda observed: is_healthy(desired)(observed) and next_action(desired, observed) is None,
         )
@@ -91,7 +91,7 @@ class DirectRegion:
 
     def remove(self, desired: DesiredCluster) -> None:
         """Start deleting a cluster without waiting."""
-        with_retries(self.stage.backend.delete, desired.cluster_id, fencing_token=self.next_token())
+        with_retries(self.harness.backend.delete, desired.cluster_id, fencing_token=self.next_token())
 
     def patch(self, desired: DesiredCluster, name: str, change: Any, *options: str) -> None:
         """Patch an object with kubectl."""

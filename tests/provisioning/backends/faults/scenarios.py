@@ -41,7 +41,7 @@ def final_state_of(region: DirectRegion, customer: Customer, cluster: Cluster) -
     if cluster.deleted_at is not None:
         assert eventually(lambda: region.uid(desired) == "", seconds=60)
     else:
-        assert next_action(desired, region.stage.backend.observe(desired)) is None
+        assert next_action(desired, region.harness.backend.observe(desired)) is None
     if desired.lifecycle is Lifecycle.RUNNING and cluster.deleted_at is None:
         region.await_converged(desired)
     organization = customer.person.organization.pk

@@ -107,7 +107,7 @@ def test_deletion_catches_a_namespace_created_by_an_older_reconciliation(
     desired, older = region.desired(), region.next_token()
 
     def start_with_older_token(handler: ProxyHandler) -> None:
-        region.stage.backend.start(desired, (), fencing_token=older)
+        region.harness.backend.start(desired, (), fencing_token=older)
         forward(handler)
 
     def is_fence(request: ProxiedRequest) -> bool:

@@ -76,10 +76,10 @@ def test_deleted_objects_are_recreated_automatically(customers: Customers) -> No
     def delete() -> None:
         output.append(region.namespace(desired).kubectl("delete", *EDITS, "--cascade=orphan"))
 
-    with follow(region.stage.another_backend(), row.pk, delete) as changes:
+    with follow(region.harness.another_backend(), row.pk, delete) as changes:
         await_change(changes, row.pk, lambda: bool(output))
     workqueue.enqueue(row.pk)
-    loop_until(lambda: next_action(desired, region.stage.backend.observe(desired)) is None)
+    loop_until(lambda: next_action(desired, region.harness.backend.observe(desired)) is None)
     region.await_converged(desired)
 
     kept = {name: uid for name, uid in region.uids(desired).items() if before[name] == uid}

@@ -230,7 +230,7 @@ def sync_sequence(region: ProxiedRegion) -> None:
     def is_recorded() -> bool:
         periodic.sync_region_records()
         sequence = Installation.objects.get(pk=1).sequence
-        return int(region.stage.backend.read_region_record().get("beat", 0)) == sequence
+        return int(region.harness.backend.read_region_record().get("beat", 0)) == sequence
 
     assert eventually(is_recorded, seconds=60)
 

@@ -94,7 +94,7 @@ def test_delete_with_a_lost_response_affects_only_its_cluster(region: ProxiedReg
         with_retries(region.backend.delete, desired.cluster_id, fencing_token=region.next_token())
 
     assert len(lost.hits) == 1
-    assert region.stage.backend.observe(desired).waits_for or not region.stage.backend.observe(desired).exists
+    assert region.harness.backend.observe(desired).waits_for or not region.harness.backend.observe(desired).exists
     assert region.uids(other) == before
     region.await_converged(other)
     region.remove(other)
@@ -106,7 +106,7 @@ def test_delete_with_a_lost_response_affects_only_its_cluster(region: ProxiedReg
 @pytest.mark.chaos
 def test_slow_server_is_not_an_outage(region: ProxiedRegion, healthy: DesiredCluster) -> None:
     """A delay of 2 s per response does not open the circuit breaker or change the observed state."""
-    before = region.stage.backend.observe(healthy)
+    before = region.harness.backend.observe(healthy)
     with region.proxy.inject(delay(2.0), times=3) as fault:
         observed = region.backend.observe(healthy)
 
@@ -175,7 +175,7 @@ def test_hanging_server_opens_only_its_own_circuit_breaker(
             with pytest.raises(RegionUnreachable):
                 region.backend.observe(healthy)
         assert len(fault.hits) == 3
-        assert next_action(healthy, region.stage.backend.observe(healthy)) is None
+        assert next_action(healthy, region.harness.backend.observe(healthy)) is None
     region.await_converged(healthy)
 
 
@@ -250,7 +250,7 @@ def test_stale_read_does_not_recreate_or_stop_a_running_cluster(region: ProxiedR
 def test_stale_pod_list_does_not_stop_the_replacement_pod(region: ProxiedRegion) -> None:
     """`stop` deletes the pod by the UID that it read."""
     desired, responses = region.desired(), dict[str, ProxiedResponse]()
-    region.stage.backend.start(desired, desired.node_ids, fencing_token=region.next_token())
+    region.harness.backend.start(desired, desired.node_ids, fencing_token=region.next_token())
     assert eventually(lambda: ready(region, desired) == 1)
     with region.proxy.inject(record(responses), reads_pods):
         region.backend.start(desired, (), fencing_token=region.next_token())

@@ -177,7 +177,7 @@ def test_expired_watch_relists_once_and_misses_nothing(region: ProxiedRegion) ->
             watcher.clear()
             touch(region, changed, "service/gateway", "during the outage")
             region.namespace(gone).kubectl("delete", "service/gateway")
-            region.stage.backend.start(created, created.node_ids, fencing_token=region.next_token())
+            region.harness.backend.start(created, created.node_ids, fencing_token=region.next_token())
             # Killing the API server during a create leaves the quota charged until it is recalculated minutes later.
             region.await_converged(created)
             with control_plane.without_api_server():

@@ -14,9 +14,9 @@ from embedded.engine import provide_engine
 from embedded.home import locate
 from provisioning.backends.local import LocalBackend
 from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster, TaskState
-from tests.provisioning.backends.conftest import LocalStage
+from tests.provisioning.backends.conftest import LocalHarness
 from tests.provisioning.backends.contract import converge, with_retries
-from tests.provisioning.backends.kubernetes_stage import KubernetesStage
+from tests.provisioning.backends.kubernetes_stage import KubernetesHarness
 from tests.provisioning.backends.tokens import EngineClient, Issuer
 
 # This release never starts: its program exits immediately, and it has no image.
@@ -24,8 +24,8 @@ BROKEN = DesiredRelease("1.0.2")
 
 
 @dataclass
-class LocalEngines(LocalStage):
-    """A local region with the same interface as `KubernetesStage`."""
+class LocalEngineHarness(LocalHarness):
+    """A local region with the same interface as `KubernetesHarness`."""
 
     issuer: Issuer = field(default_factory=Issuer)
 
@@ -40,7 +40,7 @@ class LocalEngines(LocalStage):
         return self.folder(desired).data
 
 
-Stage = LocalEngines | KubernetesStage
+Harness = LocalEngineHarness | KubernetesHarness
 
 
 def install_releases(folder: Path) -> dict[str, Path]:
@@ -52,40 +52,43 @@ def install_releases(folder: Path) -> dict[str, Path]:
 
 
 @contextmanager
-def new_cluster(stage: Stage, **overrides: object) -> Iterator[DesiredCluster]:
+def new_cluster(harness: Harness, **overrides: object) -> Iterator[DesiredCluster]:
     """Yield a cluster that is not started yet, and delete it afterwards."""
-    desired = stage.desired(**overrides)
+    desired = harness.desired(**overrides)
     try:
         yield desired
     finally:
-        with_retries(stage.backend.delete, desired.cluster_id, fencing_token=stage.next_token())
+        with_retries(harness.backend.delete, desired.cluster_id, fencing_token=harness.next_token())
 
 
-def reconcile_fully(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
+def reconcile_fully(harness: Harness, desired: DesiredCluster) -> ObservedCluster:
     """Execute the planner's actions until none is left."""
-    return converge(stage.backend, desired, stage.next_token)
+    return converge(harness.backend, desired, harness.next_token)
 
 
-def suspend(stage: Stage, desired: DesiredCluster) -> ObservedCluster:
-    return reconcile_fully(stage, replace(desired, lifecycle=Lifecycle.SUSPENDED))
+def suspend(harness: Harness, desired: DesiredCluster) -> ObservedCluster:
+    return reconcile_fully(harness, replace(desired, lifecycle=Lifecycle.SUSPENDED))
 
 
-def back_up(stage: Stage, desired: DesiredCluster, number: int) -> BackupRef:
+def back_up(harness: Harness, desired: DesiredCluster, number: int) -> BackupRef:
     backup = BackupRef(desired.cluster_id, number)
     with_backup = replace(desired, backup=backup)
     observed = converge(
-        stage.backend, with_backup, stage.next_token, lambda state: state.backup in {TaskState.DONE, TaskState.FAILED}
+        harness.backend,
+        with_backup,
+        harness.next_token,
+        lambda state: state.backup in {TaskState.DONE, TaskState.FAILED},
     )
     assert observed.backup is TaskState.DONE, observed.backup_detail
     return backup
 
 
 @contextmanager
-def client(stage: Stage, desired: DesiredCluster) -> Iterator[EngineClient]:
+def client(harness: Harness, desired: DesiredCluster) -> Iterator[EngineClient]:
     """Yield a client with a valid token, once the cluster's endpoint is reachable."""
-    endpoint = with_retries(stage.backend.observe, desired).endpoint
+    endpoint = with_retries(harness.backend.observe, desired).endpoint
     assert endpoint is not None
-    with EngineClient(endpoint.grpc, stage.settings.ca_cert, stage.issuer.token(desired.audience)) as engine:
+    with EngineClient(endpoint.grpc, harness.settings.ca_cert, harness.issuer.token(desired.audience)) as engine:
         engine.await_ready()
         yield engine
 
