@@ -235,7 +235,7 @@ class UpgradeForm(ChoiceForm):
         label="Skip the backup before upgrading",
         required=False,
         initial=False,
-        help_text="You will not be able to create a cluster on the previous release from that backup later.",
+        help_text="You need this backup to later create a cluster with the previous release and the current data.",
     )
 
 

@@ -38,7 +38,7 @@ ORDERS_SECONDS = 180.0
 
 @dataclass
 class Journey:
-    """One run of the journey. Each part is skipped if an earlier run completed it."""
+    """One run of the journey. Reuses the account, organization, cluster and credential of an earlier run."""
 
     home: Home
     terminal: Terminal

@@ -302,7 +302,7 @@ class CacheEntry(models.Model):
     """The table of `tenants.cache`, where allauth keeps sign-in limits and used one-time codes.
 
     A request writes here in its own transaction. Requests that count against the same limit therefore wait for each
-    other, in whichever process they run. A wrong password or code is an normal response, so its count is committed.
+    other, in whichever process they run. A wrong password or code is a normal response, so its count is committed.
     """
 
     cache_key = models.CharField(max_length=255, primary_key=True)

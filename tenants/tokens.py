@@ -402,7 +402,9 @@ def _verified_claims(token: str) -> tuple[dict[str, Any], str]:
     except (JoseError, ValueError, TypeError, SigningKey.DoesNotExist) as error:
         raise InvalidToken(_NOT_VALID, internal=type(error).__name__) from error
     if decoded.claims["iss"] != settings.API_URL or not _is_api_audience(decoded.claims["aud"]):
-        raise InvalidToken("This access token is for another audience. Request one for the REST API.")
+        raise InvalidToken(
+            "This access token is for another audience or from another issuer. Request one for the REST API."
+        )
     _require_well_formed(decoded.claims)
     return decoded.claims, str(decoded.header["kid"])
 

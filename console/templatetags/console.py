@@ -17,6 +17,7 @@ from django.utils.timesince import timesince
 from console import buttons
 from console.browsers import browser_name
 from console.labels import (
+    STAGE_LABELS,
     Label,
     audited_changes_of,
     changes_of,
@@ -60,6 +61,12 @@ def status(value: Any) -> SafeString:
 def label(value: Any) -> str:
     """Return the display text of a state, kind or role."""
     return label_for(value).text
+
+
+@register.filter
+def stage_label(stage: str) -> str:
+    """Return a stage's name as the forms show it."""
+    return STAGE_LABELS.get(stage, stage)
 
 
 @register.filter

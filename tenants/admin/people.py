@@ -30,7 +30,7 @@ class MembershipInline(ReadOnlyInline):
     fields = readonly_fields = ("organization", "user", "role", "created_at")
 
 
-class HandOverForm(Form):
+class NewOwnerForm(Form):
     """Asks for an organization's new owner."""
 
     email = EmailField(label="E-mail address of the new owner")
@@ -60,15 +60,15 @@ class OrganizationAdmin(OperatorAdmin):
 
     def get_urls(self) -> list[URLPattern]:
         """Add the ownership transfer URL ahead of Django's catch-all object URL."""
-        view = self.admin_site.admin_view(self.hand_over)
+        view = self.admin_site.admin_view(self.replace_owner)
         return [path("<uuid:object_id>/hand-over/", view, name="tenants_organization_hand_over"), *super().get_urls()]
 
-    def hand_over(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+    def replace_owner(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
         """Assign a new owner to an organization whose owner has left."""
         return self.confirm(
             request,
             get_object_or_404(Organization, pk=object_id),
-            partial(organizations.hand_over, actor=operator_of(request), organization_id=object_id),
+            partial(organizations.replace_owner, actor=operator_of(request), organization_id=object_id),
             title="Transfer ownership",
             explanation=(
                 "Use this when the owner’s account is deactivated. The new owner gets full access to the "
@@ -76,7 +76,7 @@ class OrganizationAdmin(OperatorAdmin):
                 "records your name."
             ),
             success="The organization has a new owner.",
-            form_class=HandOverForm,
+            form_class=NewOwnerForm,
         )
 
 

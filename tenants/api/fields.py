@@ -23,7 +23,7 @@ def documented(field: type[_Field], **schema: Any) -> type[_Field]:
 
 def one_of(values: Iterable[str]) -> type[serializers.CharField]:
     """Return a text field class that documents the values a service accepts."""
-    return documented(serializers.CharField, type="string", enum=[str(word) for word in values])
+    return documented(serializers.CharField, type="string", enum=[str(value) for value in values])
 
 
 @extend_schema_field({"type": "string", "minLength": 1, "maxLength": MAX_NAME_LENGTH})

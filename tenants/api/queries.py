@@ -33,7 +33,7 @@ class ChoiceParameter(serializers.ChoiceField):
     """An optional parameter whose error message lists the choices."""
 
     def __init__(self, values: Any, **options: Any) -> None:
-        choices = [str(word) for word in values]
+        choices = [str(value) for value in values]
         messages = {"invalid_choice": f"Choose one of: {', '.join(choices)}."}
         super().__init__(choices, required=False, error_messages=dict(messages), **options)
 

@@ -111,13 +111,13 @@ def transfer_ownership(*, actor: Actor, membership_id: UUID) -> None:
         raise NotPermitted("Only the owner can transfer ownership, and you are no longer the owner.")
     if new_owner.pk == owner.pk:
         raise InvalidMember("This member is already the owner.", field="member_id")
-    # Demote first: the database allows only one owner, and no owner only within a transaction.
+    # Demote first: the database never allows two owners, but allows none until the transaction commits.
     _set_role(actor, owner, Role.ADMIN)
     _set_role(actor, new_owner, Role.OWNER)
 
 
 @transaction.atomic
-def hand_over(*, actor: Actor, organization_id: UUID, email: str) -> None:
+def replace_owner(*, actor: Actor, organization_id: UUID, email: str) -> None:
     """Replace a deactivated owner, who becomes an admin. For operators.
 
     The plan's member limit does not apply, because there may be no member left who can free a seat.
@@ -131,7 +131,7 @@ def hand_over(*, actor: Actor, organization_id: UUID, email: str) -> None:
     owner = members.filter(role=Role.OWNER.value).first()
     if owner is not None and owner.user.is_active:
         raise Conflict(
-            f"The owner, {owner.user.email}, can transfer the ownership in the console. If they have left, deactivate "
+            f"The owner, {owner.user.email}, can transfer ownership in the console. If they have left, deactivate "
             "their account first."
         )
     address = EmailAddress.objects.filter(email__iexact=email, verified=True, user__is_active=True).first()
@@ -183,7 +183,7 @@ def _own_membership(actor: Actor) -> Membership:
 def _refuse_owner(membership: Membership) -> None:
     if membership.role == Role.OWNER:
         raise LastOwner(
-            "An organization always has one owner. Transfer the ownership to another member first, then try again."
+            "An organization always has one owner. Transfer ownership to another member first, then try again."
         )
 
 

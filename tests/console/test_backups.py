@@ -248,7 +248,7 @@ def test_creating_from_another_organizations_backup_returns_404(
 
 def test_a_backup_is_deleted_after_confirmation(browser: Browser, alice: Person, backup: Backup) -> None:
     session, url = browser(alice), page("backup_delete", backup.pk)
-    assert "permanently deleted from the region’s store" in text_of(session, url)
+    assert "permanently deleted from the backup store" in text_of(session, url)
     response = session.post(url, follow=True)
     assert ">Deleting<" in response.content.decode()
     again = session.post(url, follow=True).content.decode()

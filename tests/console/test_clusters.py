@@ -46,6 +46,7 @@ def test_a_valid_form_creates_a_cluster_and_shows_it(
     assert response.redirect_chain == [(page("cluster", row.pk), 302)]
     text = response.content.decode()
     assert "Creating" in text
+    assert "<dd>Development</dd>" in text
     assert "Start the engine" in text
 
 

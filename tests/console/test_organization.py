@@ -86,12 +86,17 @@ def test_a_developer_can_list_but_not_invite_members(browser: Browser, bob: Pers
 
 
 def test_the_owner_changes_a_role_and_transfers_ownership(browser: Browser, alice: Person, bob: Person) -> None:
-    session = browser(alice)
+    def roles() -> list[str]:
+        return [Membership.objects.get(pk=person.membership.pk).role for person in (alice, bob)]
+
+    session, url = browser(alice), page("ownership_transfer", bob.membership.pk)
     session.post(page("member_role", bob.membership.pk), {"role": "admin"})
-    assert "becomes" not in session.get(page("ownership_transfer", bob.membership.pk)).content.decode()
-    session.post(page("ownership_transfer", bob.membership.pk))
-    bob.membership.refresh_from_db()
-    assert bob.membership.role == Role.OWNER
+    text = session.get(url).content.decode()
+    assert f"Make {bob.user.email} the owner" in text
+    assert "You will become an admin" in text
+    assert roles() == [Role.OWNER, Role.ADMIN], "opening the confirmation page transfers nothing"
+    session.post(url)
+    assert roles() == [Role.ADMIN, Role.OWNER]
 
 
 def test_an_unknown_role_shows_an_error(browser: Browser, alice: Person, bob: Person) -> None:
@@ -107,7 +112,7 @@ def test_leaving_redirects_to_the_home_page(browser: Browser, alice: Person, bob
 
 def test_the_owner_cannot_leave_and_sees_the_reason(browser: Browser, alice: Person) -> None:
     response = browser(alice).post(page("member_remove", alice.membership.pk), follow=True)
-    assert "Transfer the ownership" in response.content.decode()
+    assert "Transfer ownership to another member" in response.content.decode()
 
 
 def test_an_invitation_is_visible_before_sign_in(client: WebClient, acorn: Organization) -> None:
