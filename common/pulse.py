@@ -17,7 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 HEARTBEAT_SECONDS = 5.0
-# A task reconciles for a few seconds, or sends a mail in steps of up to 10 s each. Ten times as long means it is stuck.
+# A task reconciles for a few seconds, or sends a mail in steps of up to 10 s each. After five minutes it is stuck.
 MAX_TASK_SECONDS = 300.0
 # The consumer polls every second, whether or not there is a message.
 MAX_LOOP_SECONDS = 60.0

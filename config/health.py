@@ -28,7 +28,7 @@ from tenants.scoping import as_system
 # The clock process reconciles a cluster that is 15 s overdue. Eight times that means that nothing is reconciling.
 MAX_OVERDUE_RECONCILE_SECONDS = 120.0
 
-# A mail is first retried after a minute. Five minutes without a sent mail means that delivery is broken.
+# A mail is first retried after a minute. If it is still unsent after five minutes, delivery is broken.
 MAX_UNSENT_MAIL_SECONDS = 300.0
 
 # Set once this process has seen all migrations applied. They stay applied, and checking costs many statements.

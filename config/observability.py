@@ -85,7 +85,7 @@ class RequestMiddleware:
         self._get_response = get_response
 
     def __call__(self, request: HttpRequest) -> HttpResponse:
-        """Return the id in a response header, so that users can quote it."""
+        """Handle the request, and add its id to a response header so that users can quote it."""
         given = request.headers.get(REQUEST_ID_HEADER, "")
         request_id = given if _REQUEST_ID.fullmatch(given) else uuid.uuid4().hex
         request.META[REQUEST_ID_KEY] = request_id  # the apps below may not import this module

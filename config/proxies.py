@@ -46,7 +46,7 @@ class TrustedProxyMiddleware:
 
 
 def _find_client(peer: Address, forwarded_for: str) -> Address:
-    """Walk back through the trusted proxies. Each appends its peer, and earlier entries come from the client."""
+    """Walk back through the trusted proxies. Each appends its peer, and the client can forge earlier entries."""
     client = peer
     for entry in reversed(forwarded_for.split(",")):
         if not _is_trusted(client) or (previous := _parse(entry.strip())) is None:

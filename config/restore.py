@@ -97,10 +97,10 @@ def rehearse(path: Path, identity: Path) -> RestoreResult:
     """
     started = time.monotonic()
     with database_server() as server:
-        is_used = _has_data(server)
-        with _restore_into_new_database(server, path, identity, is_replacing=is_used) as (manifest, _secrets):
+        has_data = _has_data(server)
+        with _restore_into_new_database(server, path, identity, is_replacing=has_data) as (manifest, _secrets):
             seconds = time.monotonic() - started
-    if is_used:
+    if has_data:
         audit.record_about(
             SYSTEM,
             action="installation.restore_rehearsed",

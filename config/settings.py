@@ -60,7 +60,7 @@ DATABASES = {"default": read_database_url(env.text("DATABASE_URL"))}
 POSTGRES_BIN = Path(folder) if (folder := env.text("POSTGRES_BIN", "")) else None
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 
-# --- Celery: notifications only --------------------------------------------------------------------------------------
+# --- Celery: notifications only, the database is the queue -----------------------------------------------------------
 _broker = read_broker_url(env.text("BROKER_URL"))
 CELERY_BROKER_URL = _broker.url
 CELERY_BROKER_USE_SSL = _broker.tls

@@ -85,21 +85,12 @@ def _restore_secrets(home: Home, arguments: list[str]) -> None:
     # Write the certificate last: without it, the CA counts as not yet created.
     targets |= {"ca.key": certificates.authority_key_file(home), "ca.pem": home.certificate}
     with tempfile.TemporaryDirectory(dir=home.secrets) as folder:
-        argv: list[str | Path] = [
-            VENV / "bin" / "python",
-            "-m",
-            "config.archive",
-            "secrets",
-            *arguments,
-            "--to",
-            folder,
-        ]
+        argv = [str(VENV / "bin" / "python"), "-m", "config.archive", "secrets", *arguments, "--to", folder]
         run(argv, purpose="Reading the backup", cwd=CHECKOUT, env=base_environment())
         extracted = {path.name: path.read_text(encoding="utf-8") for path in Path(folder).iterdir()}
     contents = {target: extracted[name] for name, target in targets.items() if name in extracted}
-    if conflicts := [
-        str(target) for target, text in contents.items() if target.exists() and target.read_text() != text
-    ]:
+    conflicts = [str(target) for target, text in contents.items() if target.exists() and target.read_text() != text]
+    if conflicts:
         raise SetupError(
             f"The state directory has secrets that differ from the backup: {', '.join(conflicts)}. Choose a new "
             "FLOWPLANE_HOME, or delete this one with `make demo-down PURGE=1`."

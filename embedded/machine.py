@@ -152,7 +152,7 @@ def _stop_servers(home: Home, supervisor: Supervisor) -> None:
 
 
 def start_stores(machine: Machine, supervisor: Supervisor, supervised: Sequence[Program]) -> None:
-    """Start supervisor with the given programs, and start only the servers among them."""
+    """Launch supervisor with the given programs, and start only PostgreSQL, Redis and the backup store."""
     database.initialise(machine.home, machine.binaries)
     database.configure(machine.home)
     broker.configure(machine.home)

@@ -21,8 +21,8 @@ from embedded.processes import OsProcess, processes, runs_inside, stop
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-# Above the testbed's ports, and below the demo's engine ports and Linux's ephemeral ports. Binding to 0 returns an
-# ephemeral port, which any process can take while its server starts or restarts.
+# Above the testbed's ports, and below the demo's engine ports and Linux's ephemeral ports. Binding to port 0 is not
+# enough: any process can take that ephemeral port while the server starts or restarts.
 BLOCKS = range(18000, 26400, 100)
 PREFIX = "flowplane-test-"
 

@@ -116,7 +116,7 @@ class Testbench:
         store.wait_until_ready(self.home, self.store_port)
 
     def environment(self, role: str, *, ports: ServerPorts | None = None) -> dict[str, str]:
-        """Return the whole environment of a process on this bench with the database role owner, app or system."""
+        """Return the whole environment of a process on this test bench, with the database role owner, app or system."""
         ports = replace(ports or ServerPorts(), store=self.store_port)
         return environment(self.home, self.binaries, role, ports=ports, environ=base_environment())
 
@@ -165,7 +165,7 @@ def reset(home: Home) -> None:
 
 
 def run_on_bench(command: Sequence[str]) -> int:
-    """Run a command on a migrated bench, as the web process's database role; return its exit status."""
+    """Run a command on a migrated test bench, as the web process's database role, and return its exit status."""
     bench = Testbench()
     try:
         variables = bench.start_for_tests()

@@ -27,9 +27,8 @@ def provide_debian(cache: Path, suite: str, packages: str, *hooks: str) -> Path:
     def build(folder: Path) -> None:
         _build_rootfs(folder / "rootfs.tar", suite, packages, hooks)
 
-    return (
-        build_cached(cache, "rootfs", map(str.encode, (suite, packages, *hooks, *EXCLUDED_PATHS)), build) / "rootfs.tar"
-    )
+    inputs = map(str.encode, (suite, packages, *hooks, *EXCLUDED_PATHS))
+    return build_cached(cache, "rootfs", inputs, build) / "rootfs.tar"
 
 
 def provide_wheels(cache: Path, lock: Path, destination: str) -> Path:
@@ -44,9 +43,8 @@ def provide_wheels(cache: Path, lock: Path, destination: str) -> Path:
         oci.write_layer(folder / "wheels.tar", [(wheels, destination)])
         shutil.rmtree(wheels)
 
-    return (
-        build_cached(cache, "wheels", [lock.read_bytes(), destination.encode(), PYTHON.encode()], build) / "wheels.tar"
-    )
+    inputs = [lock.read_bytes(), destination.encode(), PYTHON.encode()]
+    return build_cached(cache, "wheels", inputs, build) / "wheels.tar"
 
 
 def provide_base(cache: Path, name: str, layers: Sequence[Path]) -> Path:
@@ -59,7 +57,7 @@ def provide_base(cache: Path, name: str, layers: Sequence[Path]) -> Path:
 
 
 def read_sources(files: Iterable[Path]) -> list[bytes]:
-    """Return the names and contents of the checkout's files, as inputs for `keep`."""
+    """Return the names and contents of the checkout's files, as inputs for `build_cached`."""
     return [part for path in files for part in (bytes(path.relative_to(CHECKOUT)), path.read_bytes())]
 
 

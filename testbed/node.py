@@ -25,7 +25,7 @@ NODE_POD_NETWORK = "10.244.0.0/24"
 # kube-network-policies labels each connection that it allows, so that replies are not evaluated as new connections.
 # Kernels without CONFIG_NETFILTER_NETLINK_GLUE_CT silently drop that label, so a pod isolated in both directions could
 # not reply. This rule labels replies just before they are evaluated (srcnat - 5 = 95). That is safe, because only an
-# allowed connection has replies. Label 28 here is its label 100: the two order the 16 bytes in opposite ways.
+# allowed connection has replies. nft's label 28 is that program's label 100: their byte orders are opposite.
 REPLY_RULES = """
 table inet flowplane-answers
 delete table inet flowplane-answers

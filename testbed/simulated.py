@@ -27,7 +27,7 @@ SIZE = {"cpu": "64", "memory": "512Gi", "pods": "1000"}
 
 
 def start(plane: Plane, nodes: int) -> None:
-    """Start the simulator and create this many nodes. Takes about 1 s."""
+    """Start the simulator and ensure that this many nodes exist. Takes about 1 s."""
     with step(f"{nodes} simulated nodes"):
         plane.start(
             "kwok",

@@ -67,7 +67,8 @@ requireData: false
 digest: ""
 
 tls:
-  # Certificate chain and private key (PEM), in an existing Secret or inline. A new pair needs no restart.
+  # Certificate chain and private key (PEM), in an existing Secret or inline. secretKeys names the entries in that
+  # Secret. A new pair needs no restart.
   existingSecret: ""
   secretKeys: {certificate: tls.crt, key: tls.key}
   certificate: ""
@@ -90,7 +91,7 @@ backupStore:
   # Folder in the bucket. Defaults to cluster.id. Must be unique to this cluster.
   basePath: ""
   pathStyle: true
-  # S3 credentials, in an existing Secret or inline.
+  # S3 credentials, in an existing Secret or inline. secretKeys names the entries in that Secret.
   existingSecret: ""
   secretKeys: {accessKey: access-key, secretKey: secret-key}
   accessKey: ""
@@ -221,7 +222,8 @@ namespace:
   annotations: {}
   labels: {}
 
-# The cluster manifest. Stored in the namespace's flowplane.dev/card.* annotations if the chart creates the namespace.
+# Text that identifies the cluster and its owner (the cluster manifest). It becomes the namespace's flowplane.dev/card.*
+# annotations if the chart creates the namespace.
 card: {}
 
 # The label app.kubernetes.io/managed-by. Defaults to Helm. Flowplane only touches objects labelled "flowplane".

@@ -46,7 +46,7 @@ GRANT flowplane_system TO flowplane_app;
 -- Lets a restore see their connections and, with --force, terminate them. The owner gains access to no further data.
 GRANT flowplane_app, flowplane_system TO flowplane_owner;
 
--- A migration that waits for a lock blocks all later queries. It times out instead, and is then retried.
+-- A migration that waits for a lock blocks all later queries. It times out instead, and must be run again.
 ALTER ROLE flowplane_owner SET lock_timeout = '5s';
 
 -- A process that freezes in a transaction keeps its locks, such as a region's row, and blocks all others. The timeout

@@ -24,6 +24,5 @@ def test_alerts_name_metrics_and_runbook_sections_that_exist() -> None:
         assert set(METRIC.findall(rule["expr"])) <= set(METRIC.findall(sources)), rule["alert"]
         page, _, anchor = rule["annotations"]["runbook"].partition("#")
         headings = re.findall(r"^#+ (.+)", (CHECKOUT / page).read_text().lower(), re.MULTILINE)
-        assert anchor in {"", *(re.sub(r"[^\w -]", "", heading).replace(" ", "-") for heading in headings)}, rule[
-            "alert"
-        ]
+        anchors = {re.sub(r"[^\w -]", "", heading).replace(" ", "-") for heading in headings}
+        assert anchor in {"", *anchors}, rule["alert"]

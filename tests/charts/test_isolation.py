@@ -324,19 +324,19 @@ def quota_used(namespace: Namespace, resource: str) -> str:
 def test_engine_has_no_kubernetes_api_access(tenants: Tenants) -> None:
     namespace = tenants.first.namespace
     default = namespace.cluster.inside("default")
-    keys = "/var/run/secrets/kubernetes.io"
-    find_token = ("bash", "-c", f"test -e {keys} || grep -q {keys} /proc/mounts")
-    default.kubectl("apply", "-f", "-", objects=pod("careless"))
+    token_folder = "/var/run/secrets/kubernetes.io"
+    find_token = ("bash", "-c", f"test -e {token_folder} || grep -q {token_folder} /proc/mounts")
+    default.kubectl("apply", "-f", "-", objects=pod("with-token"))
     try:
-        default.kubectl("wait", "--for=condition=Ready", "pod/careless", "--timeout=240s")
-        assert default.can("careless", *find_token), "pods get a token by default"
+        default.kubectl("wait", "--for=condition=Ready", "pod/with-token", "--timeout=240s")
+        assert default.can("with-token", *find_token), "pods get a token by default"
     finally:
-        default.kubectl("delete", "pod", "careless", "--wait=false")
+        default.kubectl("delete", "pod", "with-token", "--wait=false")
     assert namespace.can(POD, "true")
     assert not namespace.can(POD, *find_token)
 
     account = f"--as=system:serviceaccount:{namespace.name}:engine"
-    for right in (("get", "secrets"), ("list", "pods"), ("create", "pods", "--subresource=exec")):
-        can_i = ("-n", namespace.name, "auth", "can-i", *right)
+    for permission in (("get", "secrets"), ("list", "pods"), ("create", "pods", "--subresource=exec")):
+        can_i = ("-n", namespace.name, "auth", "can-i", *permission)
         assert namespace.cluster.succeeds(*can_i)
         assert not namespace.cluster.succeeds(*can_i, account)

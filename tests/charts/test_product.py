@@ -493,7 +493,6 @@ def test_invalid_values_are_rejected_by_name(helm: str, overrides: Values, messa
 
 
 def test_values_file_lists_every_value() -> None:
-    """Every value in the schema appears in values.yaml, with a comment above it or above its group."""
     text = (CHART / "values.yaml").read_text()
     schema = json.loads((CHART / "values.schema.json").read_text())
 

@@ -186,7 +186,7 @@ def test_an_engine_is_applied_changed_and_removed(engine: Account, helm: str) ->
 
 
 def test_system_namespace_accepts_only_config_maps(worker: Account) -> None:
-    worker.kubectl("create", "-f", "-", objects=json.dumps(namespace_named(SYSTEM_NAMESPACE, app="memory")))
+    worker.kubectl("create", "-f", "-", objects=json.dumps(namespace_named(SYSTEM_NAMESPACE, app="region-state")))
     worker.apply(SYSTEM_NAMESPACE, config_map("register"))
     worker.apply(SYSTEM_NAMESPACE, config_map("register", "2"))
     worker.kubectl("delete", "configmap", "register", "-n", SYSTEM_NAMESPACE)

@@ -464,7 +464,7 @@ def test_restore_recovers_rows_schema_and_grants(installation: Installation, sav
     )
     with installation.connect() as connection:
         connection.execute("TRUNCATE tenants_credential, provisioning_cluster CASCADE")
-        connection.execute("UPDATE tenants_organization SET name = 'Spoilt'")
+        connection.execute("UPDATE tenants_organization SET name = 'Damaged'")
         connection.execute("DROP POLICY tenants_credential_seen ON tenants_credential")
         connection.execute("GRANT DELETE ON tenants_auditevent TO flowplane_app")
     damaged = installation.checksums()
@@ -827,9 +827,9 @@ from config import restore
 from config.database_server import database_server
 with database_server() as server, server.new_database():
     with restore._use_database(server.new_name), connection.cursor() as cursor:
-        cursor.execute("CREATE TABLE much AS SELECT generate_series(1, 300000) AS n")
-    cleaning = "SELECT 1 FROM pg_stat_activity WHERE datname = %s AND usename IS NULL"
-    while not server.connection.execute(cleaning, [server.new_name]).fetchone():
+        cursor.execute("CREATE TABLE numbers AS SELECT generate_series(1, 300000) AS n")
+    autovacuum = "SELECT 1 FROM pg_stat_activity WHERE datname = %s AND usename IS NULL"
+    while not server.connection.execute(autovacuum, [server.new_name]).fetchone():
         time.sleep(0.02)
 print("gone")
 """

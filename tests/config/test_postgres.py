@@ -20,7 +20,7 @@ from embedded.testbench import Testbench
 from tests.config.postgres import NEWER_PROGRAMS, PROGRAMS
 
 
-def provide_roles_as_managed_administrator(home, _parts):
+def provide_roles_as_managed_administrator(home, _binaries):
     with psycopg.connect(database.superuser_address(home), autocommit=True) as superuser:
         superuser.execute("CREATE ROLE administrator CREATEROLE CREATEDB")
     # The option also applies after the file's \connect.

@@ -56,8 +56,8 @@ def headers(django_db_setup, django_db_blocker):
 
 @pytest.fixture
 def connection(port):
-    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as line:
-        yield line
+    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as client:
+        yield client
 
 
 @pytest.fixture

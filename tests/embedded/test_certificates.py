@@ -88,7 +88,7 @@ def test_a_damaged_server_certificate_is_replaced(home: Home, damage: str) -> No
 
 
 def test_missing_ca_key_prevents_startup(home: Home) -> None:
-    authority_key_file(home).unlink()
+    authority_key_file(home).unlink()  # a new CA would break every client
     with pytest.raises(SetupError, match=r"must both exist and be valid.*start over with `make demo-down PURGE=1`"):
         ensure_certificates(home)
 

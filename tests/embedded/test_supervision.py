@@ -84,17 +84,17 @@ def test_killed_program_is_restarted(supervisor: Supervisor) -> None:
 def test_a_killed_program_that_is_stopped_before_its_next_start_stays_stopped(supervisor: Supervisor) -> None:
     supervisor.launch([Program("web", SLEEP, 10)])
     supervisor.start(["web"])
-    pid, runner = supervisor.pid_of("web"), supervisor.pid
+    pid, supervisor_pid = supervisor.pid_of("web"), supervisor.pid
     time.sleep(0.3)  # until supervisor waits for the next request
     with ThreadPoolExecutor() as pool:
         # Supervisor accepts the connection, then notices the exit, and only then reads the request.
-        os.kill(runner, signal.SIGSTOP)
+        os.kill(supervisor_pid, signal.SIGSTOP)
         try:
             os.kill(pid, signal.SIGKILL)
             stopped = pool.submit(supervisor.stop, ["web"])
             time.sleep(0.5)
         finally:
-            os.kill(runner, signal.SIGCONT)
+            os.kill(supervisor_pid, signal.SIGCONT)
         stopped.result()
     time.sleep(1.5)  # supervisor polls once a second
     assert supervisor.states() == {"web": "STOPPED"}
@@ -112,10 +112,10 @@ def test_orphans_of_a_killed_supervisor_are_stopped_and_engines_are_not(supervis
     supervisor.launch([Program("worker", [sys.executable, "-c", WITH_ENGINE], 10), Program("web", SLEEP, 20)])
     supervisor.start(["worker", "web"])
     wait_until(lambda: "worker engine" in processes_of(home))
-    runner = supervisor._child
-    assert runner is not None
-    runner.kill()
-    runner.wait()
+    supervisord = supervisor._child
+    assert supervisord is not None
+    supervisord.kill()
+    supervisord.wait()
     stop_orphans(home)
     remaining = processes_of(home)
     try:

@@ -19,14 +19,13 @@ from tests.config.postgres import PROGRAMS
 
 @pytest.fixture
 def query(django_db_blocker):
-    def ask(address, statement="SELECT 1"):
-        connection = ConnectionHandler({"default": read_database_url(f"postgresql://flowplane_app@{address}")})[
-            "default"
-        ]
+    def run_query(address, statement="SELECT 1"):
+        database = read_database_url(f"postgresql://flowplane_app@{address}")
+        connection = ConnectionHandler({"default": database})["default"]
         with django_db_blocker.unblock(), closing(connection), connection.cursor() as cursor:
             return cursor.execute(statement).fetchone()[0]
 
-    return ask
+    return run_query
 
 
 @pytest.fixture
