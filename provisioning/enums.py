@@ -14,7 +14,7 @@ from provisioning.spec import Lifecycle
 
 
 class ConditionType(StrEnum):
-    """The kinds of condition. The last two have negative polarity."""
+    """The kinds of condition. On a healthy cluster, the last two are False and the others True."""
 
     ACCEPTED = "Accepted"
     APPLIED = "Applied"

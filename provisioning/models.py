@@ -91,7 +91,9 @@ class Region(models.Model):
     def clean(self) -> None:
         """Reject malformed labels, which no request could match."""
         if invalid := [label for label in self.labels if not LABEL.fullmatch(label)]:
-            raise ValidationError({"labels": f"“{invalid[0]}” is not a label. Use name=value, such as country=de."})
+            raise ValidationError(
+                {"labels": f"“{invalid[0]}” is not a valid label. Use name=value, such as country=de."}
+            )
 
     @property
     def capacity(self) -> RegionCapacity:
@@ -617,7 +619,7 @@ class Installation(models.Model):
     # Whether a reconciliation has acted in a region since then.
     has_acted = models.BooleanField(default=False, db_default=False)
     stale_since = models.DateTimeField(null=True, blank=True, db_column="set_back_at")
-    # Credentials that the region records list and this database lacks, because they are newer than the copy.
+    # Credentials that were issued or revoked after the copy was taken, according to the region records.
     report = models.JSONField(default=dict)
 
     def __str__(self) -> str:

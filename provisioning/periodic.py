@@ -122,7 +122,7 @@ def sync_region_records() -> None:
 
 
 def clean_up_regions() -> None:
-    """Delete expired backups and due orphans, unless the database is stale.
+    """Delete the backups and orphans that are due for removal, unless the database is stale.
 
     Deletions run one at a time, so that a region with a temporary error can be skipped for the rest of the pass.
     Otherwise the clock process would wait for each of its deletions.
@@ -143,7 +143,7 @@ def clean_up_regions() -> None:
 
 
 def _remove_backup(backup: Backup, skipped: set[str]) -> None:
-    """Try once to delete a backup. On failure, the orphan list retries with backoff and shows the error."""
+    """Try once to delete a backup. If it is not gone, the orphan list retries and shows any error."""
     ref = read.ref_of(backup)
     is_gone, error_message = _try_remove(backup.cluster.region, lambda backend: backend.drop_backup(ref), skipped)
     if is_gone:

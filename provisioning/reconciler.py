@@ -103,8 +103,8 @@ PAUSED_SECONDS = 60.0
 
 _PAUSE_MESSAGES = {
     PauseReason.STALE_DATABASE: (
-        "Changes are paused: the account database was restored from an older copy and lacks recent changes to this "
-        "cluster. The engine keeps running. An operator must review this."
+        "Changes are paused: Flowplane’s database was restored from an older copy and may lack recent changes to "
+        "this cluster. The engine is left as it is. An operator must review this."
     ),
     PauseReason.DELETION_LIMIT: DeletionLimitReached.default_message,
 }
@@ -298,7 +298,7 @@ def preview_action(cluster_id: UUID) -> tuple[read.ReconcileInput, ObservedClust
 
     Raises:
         Temporary: the region did not respond.
-        Unmanaged: the cluster is on a former engine. The region is not called.
+        Unmanaged: the cluster's former engine is only observed. The region is not called.
     """
     inputs = read.load_reconcile_input(cluster_id)
     if inputs.row.is_observe_only:
@@ -520,7 +520,7 @@ def _delay_after_failure(action: Action | None, observed: ObservedCluster | None
 
 
 def _check_action(inputs: read.ReconcileInput, observed: ObservedCluster, action: Action) -> None:
-    """Raise if the action has just failed, or must not be executed at all."""
+    """Raise if the action was just tried and failed, or must not be executed at all."""
     if inputs.row.pause_reason:
         raise ReconcilePaused(_PAUSE_MESSAGES[PauseReason(inputs.row.pause_reason)], retry_after_seconds=PAUSED_SECONDS)
     # Without an operation, every second reconciliation retries, with the maximum backoff in between.
@@ -555,7 +555,7 @@ def _check_action(inputs: read.ReconcileInput, observed: ObservedCluster, action
 def _check_no_downgrade(inputs: read.ReconcileInput, observed: ObservedCluster) -> None:
     """Refuse to stop an engine that is newer than the desired release, because that release cannot read its data.
 
-    This happens when the account database was restored from a copy that predates an upgrade.
+    This happens when Flowplane's database was restored from a copy that predates an upgrade.
     """
     release = inputs.row.previous_release if inputs.awaits_upgrade_backup else inputs.row.release
     assert release is not None, "an upgrade that waits for its backup has a previous release"

@@ -12,7 +12,7 @@ from threading import Condition
 
 
 class SharedLock:
-    """A lock with any number of shared holders, or one exclusive holder."""
+    """A lock with any number of shared holders, or one best-effort exclusive holder."""
 
     def __init__(self) -> None:
         self._changed = Condition()

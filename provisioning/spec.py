@@ -122,7 +122,7 @@ class DesiredCluster:
             nothing.
         backup: the pending backup, if any.
         gateway: has no effect, but running nodes' digests contain it.
-        manifest: the cluster's names and ids in the account database. It is stored next to the engine, so that a
+        manifest: the cluster's names and ids in Flowplane's database. It is stored next to the engine, so that a
             cluster whose row was lost can be found and adopted. A change restarts nothing.
     """
 

@@ -108,7 +108,7 @@ class OperationAdmin(OperatorAdmin):
             request,
             row,
             partial(services.retry_operation, actor=_operator_in_organization(request, row), operation_id=row.pk),
-            title="Retry the operation",
+            title="Retry operation",
             explanation="A worker will retry the failed step. The organization’s audit trail will name you.",
             success="A worker will retry the operation within seconds.",
         )
@@ -122,7 +122,7 @@ class OperationAdmin(OperatorAdmin):
             request,
             row,
             partial(services.cancel_operation, actor=_operator_in_organization(request, row), operation_id=row.pk),
-            title="Cancel the operation",
+            title="Cancel operation",
             explanation=f"The cluster {effect}. The organization’s audit trail will name you.",
             success="The operation was cancelled.",
         )

@@ -148,7 +148,7 @@ class OrphanAdmin(OperatorAdmin):
     @admin.display
     def resources(self, entry: Orphan) -> SafeString | str:
         """Return the resources that were found, such as processes, folders and ports."""
-        fallback = "None." if entry.state == OrphanState.MISSING else "Not inventoried."
+        fallback = "None." if entry.state == OrphanState.MISSING else "None recorded."
         return _html_list(entry.found) or fallback
 
     @admin.display(description="manifest")
@@ -198,7 +198,9 @@ class InstallationAdmin(OperatorAdmin):
         else:
             stale_database.acknowledge(actor=operator_of(request))
             messages.success(
-                request, "Deletions have resumed. Clusters that differ stay paused until you review each one."
+                request,
+                "Deletions have resumed. Clusters that differ from their desired state stay paused until you "
+                "unpause them.",
             )
         return redirect("admin:provisioning_installation_change", row.pk)
 

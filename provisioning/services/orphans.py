@@ -55,7 +55,7 @@ def record_failed_backup(row: Cluster, number: int) -> None:
 def queue_backup_removal(backup: Backup, message: str = "") -> None:
     """Add a backup to the orphan list after its first removal attempt, so that the removal is retried with backoff.
 
-    An empty `message` means that the attempt did not fail: the backup is too large to remove in one call.
+    An empty `message` means that the attempt did not fail: the removal is still in progress.
     """
     _schedule_removal(
         backup.cluster,

@@ -163,7 +163,7 @@ def _build_report(record: Mapping[str, Any], earlier: Mapping[str, Any]) -> dict
 
 @transaction.atomic
 def acknowledge(*, actor: Actor) -> None:
-    """Clear the stale flag so that deletions resume. Clusters that differ stay paused until each is unpaused."""
+    """Clear the stale flag so that deletions resume. Clusters that differ from their desired state stay paused."""
     row = Installation.objects.select_for_update().get(pk=1)
     row.stale_since = None
     row.save(update_fields=["stale_since"])

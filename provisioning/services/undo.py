@@ -49,7 +49,9 @@ _UNDO_TEXTS: dict[OperationKind, str] = {
     OperationKind.STOP_FORMER: (
         "Flowplane cannot start the former engine again. Its data and backups are kept until you delete them."
     ),
-    OperationKind.DELETE_FORMER: "The former engine’s data is permanently deleted. Its backups are kept.",
+    OperationKind.DELETE_FORMER: (
+        "The former engine’s data is permanently deleted. Its backups are kept until you delete them."
+    ),
 }
 _UPGRADE_UNDO_TEXT = (
     "You can cancel the upgrade until the engine is healthy on the new release. If it is not healthy in time, the "

@@ -359,7 +359,7 @@ def _require_same_partitions(row: Cluster, size: Size) -> None:
 
 
 def validate_upgrade(version: str, *, without_backup: bool) -> ChangeValidator:
-    """Return a validator for an upgrade, which starts with a backup and can be rolled back until it is healthy."""
+    """Return a validator for an upgrade, which starts with a backup unless `without_backup` is set."""
 
     def validate(row: Cluster) -> ValidatedChange:
         if version == row.release_id and row.previous_release_id is None:

@@ -221,7 +221,7 @@ def test_new_kubernetes_region_gets_a_default_limit(site: WebClient) -> None:
         reverse("admin:provisioning_region_add"),
         {"slug": "k3", "name": "k3", "domain": "k.example", "backend": "kubernetes", "labels": "gold"},
     )
-    assert "“gold” is not a label. Use name=value" in refused.content.decode()
+    assert "“gold” is not a valid label. Use name=value" in refused.content.decode()
 
 
 def test_a_mistyped_release_is_refused(site: WebClient) -> None:
@@ -264,7 +264,7 @@ def test_history_and_clusters_cannot_be_edited(site: WebClient, cluster: Cluster
     assert Organization.objects.filter(pk=cluster.organization_id).exists()
 
 
-# --- paused clusters, orphans and a stale database-------------------------------------------------------------------
+# --- paused clusters, orphans and a stale database ------------------------------------------------------------------
 
 
 def event_of(action: str) -> AuditEvent:

@@ -247,7 +247,7 @@ class FakeRegion:
     def list_resources(self, cluster_id: UUID) -> tuple[str, ...]:
         self._raise("list_resources", self.faults)
         nodes = self.clusters.get(cluster_id, FakeCluster()).nodes
-        return (*(f"Broker {node_id}" for node_id in sorted(nodes)), *self.former.observe(cluster_id).locations)
+        return (*(f"Node {node_id}" for node_id in sorted(nodes)), *self.former.observe(cluster_id).locations)
 
     def drop_backup(self, backup: BackupRef) -> bool:
         self._enter("drop_backup", 0)

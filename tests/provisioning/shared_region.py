@@ -116,10 +116,10 @@ class SharedRegion:
         with self.opened() as region:
             return region.observe(desired)
 
-    def changes(self, hears: Callable[[float], None]) -> Iterator[UUID]:
+    def changes(self, report_age: Callable[[float], None]) -> Iterator[UUID]:
         """Report a live watch that never yields a change."""
         while True:
-            hears(0.0)
+            report_age(0.0)
             time.sleep(0.2)
             yield from ()
 

@@ -705,8 +705,8 @@ def test_backups_outlive_their_cluster_unless_it_is_purged(
     purged.refresh_from_db()
     assert (kept.state, purged.state) == (BackupState.COMPLETED, BackupState.REMOVING)
     names = [f"Backup {backup.number} of {backup.created_at:%Y-%m-%d %H:%M} UTC" for backup in (kept, purged)]
-    assert deletion_report_of(healthy) == {"removed": ["Broker 0"], "kept": [names[0]]}
-    assert deletion_report_of(three_nodes) == {"removed": ["Broker 0", "Broker 1", "Broker 2", names[1]], "kept": []}
+    assert deletion_report_of(healthy) == {"removed": ["Node 0"], "kept": [names[0]]}
+    assert deletion_report_of(three_nodes) == {"removed": ["Node 0", "Node 1", "Node 2", names[1]], "kept": []}
 
 
 def deletion_report_of(cluster: Cluster) -> object:
@@ -722,7 +722,7 @@ def test_deletion_report_is_written_once_before_the_removal(
     reconciler.reconcile_once(three_nodes.pk)
     assert three_nodes.pk not in region.clusters, "the removal succeeded, but the worker got no response"
     assert reloaded(three_nodes).deleted_at is None
-    full_report = {"removed": ["Broker 0", "Broker 1", "Broker 2"], "kept": []}
+    full_report = {"removed": ["Node 0", "Node 1", "Node 2"], "kept": []}
     assert deletion_report_of(three_nodes) == full_report
     reconcile_until_idle(three_nodes)
     assert reloaded(three_nodes).deleted_at is not None
@@ -739,4 +739,4 @@ def test_nothing_is_removed_until_the_deletion_report_is_written(
     assert healthy.pk in region.clusters
     reconcile_until_idle(healthy)
     assert healthy.pk not in region.clusters
-    assert deletion_report_of(healthy) == {"removed": ["Broker 0"], "kept": []}
+    assert deletion_report_of(healthy) == {"removed": ["Node 0"], "kept": []}

@@ -47,9 +47,8 @@ def test_a_lost_message_suppresses_notifications_only_briefly() -> None:
     while queue_length() == 1:
         workqueue.notify_once(uuid4())
         time.sleep(0.02)
-    assert (
-        time.monotonic() - started >= workqueue.PENDING_TTL_MILLISECONDS / 1000 - 0.01
-    )  # the broker has its own clock
+    # The tolerance allows for the broker's own clock.
+    assert time.monotonic() - started >= workqueue.PENDING_TTL_MILLISECONDS / 1000 - 0.01
 
 
 def test_a_delayed_notification_is_not_coalesced() -> None:
