@@ -1,9 +1,8 @@
-"""Measure a node, and print each figure beside its goal.
+"""Measure a node, and print each result with its goal.
 
     python -m benchmark [--seconds 5] [--only rates,memory,waiting,operaton]
 
-The load comes from programs of their own on the same machine, so a rate is what is left of its cores. Nothing else
-should run beside it.
+The load generators run on the same machine and share its cores with the node. Run nothing else at the same time.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ from benchmark.running_node import RunningNode
 
 FEW_WAITING = 1_000
 MANY_WAITING = 100_000
-REST_SECONDS = 5
+IDLE_SECONDS = 5
 OPERATON_WARM_UP = 500
 OPERATON_ORDERS = 2_000
 
@@ -43,7 +42,7 @@ def measure_rates(node: RunningNode, seconds: float) -> list[Figure]:
             order = run_callers(node, "order", 64, seconds)
     return [
         Figure("one task, 4 callers", few.rate, 700, "instances/s", few.describe("job stream"), is_at_most=False),
-        Figure("CPU for each of them", few.cpu_ms, 1.1, "ms", "node and log server"),
+        Figure("CPU per instance", few.cpu_ms, 1.1, "ms", "node and log server"),
         Figure("one task, 64 callers", many.rate, 1600, "instances/s", many.describe("polling"), is_at_most=False),
         Figure(
             "order with three tasks, 64 callers",
@@ -57,18 +56,18 @@ def measure_rates(node: RunningNode, seconds: float) -> list[Figure]:
 
 
 def measure_memory(node: RunningNode, _: float) -> list[Figure]:
-    """Look at a node that has nothing to do."""
+    """Measure the memory of an idle node."""
     with node:
-        time.sleep(REST_SECONDS)
-        return [Figure("memory at rest", node.memory_mb(with_log_server=True), 80, "MB", "RSS of node and log server")]
+        time.sleep(IDLE_SECONDS)
+        return [Figure("idle memory", node.memory_mb(with_log_server=True), 80, "MB", "RSS of node and log server")]
 
 
 def measure_waiting(node: RunningNode, seconds: float) -> list[Figure]:
-    """Compare the work beside few and many waiting instances, then kill the node."""
+    """Compare CPU use with few and many waiting instances, then time a restart after a kill."""
     with node, RunningNode(node.program, node.folder / "baseline") as baseline:
-        for each, count in ((node, MANY_WAITING), (baseline, FEW_WAITING)):
-            each.deploy(model("one", ONE_TASK), model("waiting", ("never",)))
-            start_instances(each, "waiting", count)
+        for target, count in ((node, MANY_WAITING), (baseline, FEW_WAITING)):
+            target.deploy(model("one", ONE_TASK), model("waiting", ("never",)))
+            start_instances(target, "waiting", count)
         with workers(node, ONE_TASK, streams=True), workers(baseline, ONE_TASK, streams=True):
             ratio = compare_cpu(node, baseline, "one", 4, seconds)
         memory = node.memory_mb(with_log_server=False)
@@ -77,7 +76,7 @@ def measure_waiting(node: RunningNode, seconds: float) -> list[Figure]:
         restored = node.memory_mb(with_log_server=False)
     waiting = f"{MANY_WAITING:,} waiting instances"
     return [
-        Figure(f"CPU beside {waiting}", ratio, 1.2, "x", f"against {FEW_WAITING:,}; {PAIRS} interleaved pairs"),
+        Figure(f"CPU with {waiting}", ratio, 1.2, "x", f"against {FEW_WAITING:,}; {PAIRS} interleaved pairs"),
         Figure(f"memory with {waiting}", memory, 160, "MB", f"RSS of the node alone; {restored:.0f} MB after the kill"),
         Figure("serving again after a kill", seconds_until_serving, 3, "s", "the same instances"),
     ]
@@ -88,7 +87,7 @@ def measure_operaton(node: RunningNode, seconds: float) -> list[Figure]:
     with node:
         node.deploy(model("order", ORDER))
         with workers(node, ORDER, streams=False):
-            ours = run_callers(node, "order", 64, seconds)
+            result = run_callers(node, "order", 64, seconds)
     with RunningOperaton(node.folder / "operaton") as operaton:
         asyncio.run(run_orders(operaton.address, OPERATON_WARM_UP))
         before = operaton.cpu_seconds()
@@ -96,19 +95,19 @@ def measure_operaton(node: RunningNode, seconds: float) -> list[Figure]:
         cpu_ms = (operaton.cpu_seconds() - before) * 1000 / OPERATON_ORDERS
     return [
         Figure(
-            "orders beside Operaton 1.0.3",
-            ours.rate / rate,
+            "order rate relative to Operaton 1.0.3",
+            result.rate / rate,
             30,
             "x",
-            f"{ours.rate:,.0f}/s against {rate:.0f}/s",
+            f"{result.rate:,.0f}/s against {rate:.0f}/s",
             is_at_most=False,
         ),
         Figure(
-            "its CPU for each beside ours",
-            cpu_ms / ours.cpu_ms,
+            "Operaton's CPU per order relative to Flowplane's",
+            cpu_ms / result.cpu_ms,
             30,
             "x",
-            f"{cpu_ms:.1f} ms against {ours.cpu_ms:.2f} ms",
+            f"{cpu_ms:.1f} ms against {result.cpu_ms:.2f} ms",
             is_at_most=False,
         ),
     ]

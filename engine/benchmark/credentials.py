@@ -1,4 +1,4 @@
-"""A certificate for loopback, a key pair for tokens, and a token: what a node and its clients are given."""
+"""Creates the benchmark's loopback certificate, signing key and access token."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A figure beside its goal, and the table of all."""
+"""Benchmark results and their Markdown table."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Figure:
-    """What was measured, and how much of it there should be at least or at most."""
+    """A measured value and its goal, which is an upper or lower bound."""
 
     what: str
     value: float

@@ -1,7 +1,7 @@
-"""The load: callers who wait for their results, and workers, as programs of their own.
+"""Load generators, run as separate processes: callers that wait for their results, and workers.
 
 python -m benchmark.load callers --process one --callers 4 --seconds 10     prints one line of JSON
-python -m benchmark.load workers --job-types payment,stock,notify           until it is ended
+python -m benchmark.load workers --job-types payment,stock,notify           until it is stopped
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ CHANNELS = 8
 
 
 class Client:
-    """A connection of its own to the node."""
+    """A dedicated connection to the node."""
 
     def __init__(self, address: str, folder: Path) -> None:
         """Connect with the certificate and token of `folder`."""
@@ -64,12 +64,12 @@ async def run_callers(clients: list[Client], process_id: str, callers: int, seco
 async def start_instances(clients: list[Client], process_id: str, count: int) -> None:
     """Start instances without waiting for their results."""
     request = messages.CreateProcessInstanceRequest(bpmnProcessId=process_id, version=-1, variables=VARIABLES)
-    left = count
+    remaining = count
 
     async def start_repeatedly(client: Client) -> None:
-        nonlocal left
-        while left > 0:
-            left -= 1
+        nonlocal remaining
+        while remaining > 0:
+            remaining -= 1
             await client.call("CreateProcessInstance", request)
 
     await asyncio.gather(*(start_repeatedly(clients[index % len(clients)]) for index in range(64)))
@@ -82,7 +82,7 @@ async def work(client: Client, job_type: str, *, streams: bool) -> None:
     async def complete(job_key: int) -> None:
         await client.call("CompleteJob", messages.CompleteJobRequest(jobKey=job_key, variables='{"done":true}'))
 
-    def begin(job: Any) -> None:
+    def start_job(job: Any) -> None:
         task = asyncio.create_task(complete(job.key))
         in_progress.add(task)
         task.add_done_callback(in_progress.discard)
@@ -90,7 +90,7 @@ async def work(client: Client, job_type: str, *, streams: bool) -> None:
     if streams:
         stream = messages.StreamActivatedJobsRequest(type=job_type, worker="load", timeout=60_000)
         async for job in client.call("StreamActivatedJobs", stream):
-            begin(job)
+            start_job(job)
         return
     poll = messages.ActivateJobsRequest(
         type=job_type, worker="load", timeout=60_000, maxJobsToActivate=64, requestTimeout=10_000
@@ -98,14 +98,14 @@ async def work(client: Client, job_type: str, *, streams: bool) -> None:
     while True:
         async for response in client.call("ActivateJobs", poll):
             for job in response.jobs:
-                begin(job)
+                start_job(job)
 
 
 async def _main(options: argparse.Namespace) -> None:
     if options.role == "workers":
         types = options.job_types.split(",")
         await asyncio.gather(
-            *(work(Client(options.address, options.folder), each, streams=options.streams) for each in types)
+            *(work(Client(options.address, options.folder), job_type, streams=options.streams) for job_type in types)
         )
         return
     clients = [Client(options.address, options.folder) for _ in range(min(options.callers, CHANNELS))]
@@ -115,13 +115,13 @@ async def _main(options: argparse.Namespace) -> None:
     start_time = time.perf_counter()
     durations = sorted(await run_callers(clients, options.process, options.callers, options.seconds))
     seconds = time.perf_counter() - start_time
-    answer = {
+    result = {
         "instances": len(durations),
         "seconds": seconds,
         "p50_ms": durations[len(durations) // 2] * 1000,
         "p99_ms": durations[int(len(durations) * 0.99)] * 1000,
     }
-    sys.stdout.write(json.dumps(answer) + "\n")
+    sys.stdout.write(json.dumps(result) + "\n")
     for client in clients:
         await client.close()
 
@@ -135,7 +135,7 @@ def main() -> None:
     parser.add_argument("--process", default="one")
     parser.add_argument("--callers", type=int, default=4)
     parser.add_argument("--seconds", type=float, default=10)
-    parser.add_argument("--start", type=int, default=0, help="only start so many instances")
+    parser.add_argument("--start", type=int, default=0, help="only start this many instances")
     parser.add_argument("--job-types", default="work")
     parser.add_argument("--streams", action="store_true", help="workers use job streams instead of polling")
     uvloop.run(_main(parser.parse_args()))

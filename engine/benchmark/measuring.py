@@ -1,4 +1,4 @@
-"""Runs the load of `benchmark.load` on a node, and reads what the node used for it."""
+"""Runs `benchmark.load` against a node and measures the node's CPU use."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ WARM_UP_SECONDS = 1
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """What a closed loop of callers brought."""
+    """The result of one closed-loop round."""
 
     rate: float
     cpu_ms: float
@@ -30,7 +30,7 @@ class Run:
     p99_ms: float
 
     def describe(self, workers: str) -> str:
-        """Say how the jobs were taken, and how long callers waited."""
+        """Describe the worker mode and the callers' latency."""
         return f"{workers}; p50 {self.p50_ms:.0f} ms, p99 {self.p99_ms:.0f} ms"
 
 
@@ -55,22 +55,22 @@ def run_callers(node: RunningNode, process_id: str, callers: int, seconds: float
 
 
 def compare_cpu(node: RunningNode, baseline: RunningNode, process_id: str, callers: int, seconds: float) -> float:
-    """Return a node's CPU for an instance over the baseline's. They alternate, because a machine's speed drifts."""
+    """Return a node's CPU per instance relative to the baseline. Rounds alternate, because machine speed drifts."""
     options = ["--process", process_id, "--callers", str(callers), "--seconds", str(seconds * ROUNDS / PAIRS)]
     pairs = [(_run_round(node, *options), _run_round(baseline, *options)) for _ in range(PAIRS)]
     # Means, so that the rounds with a snapshot count.
-    return statistics.mean(one.cpu_ms for one, _ in pairs) / statistics.mean(other.cpu_ms for _, other in pairs)
+    return statistics.mean(run.cpu_ms for run, _ in pairs) / statistics.mean(other.cpu_ms for _, other in pairs)
 
 
 def _run_round(node: RunningNode, *options: str) -> Run:
     before = node.cpu_seconds()
-    answer = _read(node, "callers", *options)
+    result = _read(node, "callers", *options)
     cpu_seconds = node.cpu_seconds() - before
     return Run(
-        rate=answer["instances"] / answer["seconds"],
-        cpu_ms=cpu_seconds * 1000 / answer["instances"],
-        p50_ms=answer["p50_ms"],
-        p99_ms=answer["p99_ms"],
+        rate=result["instances"] / result["seconds"],
+        cpu_ms=cpu_seconds * 1000 / result["instances"],
+        p50_ms=result["p50_ms"],
+        p99_ms=result["p99_ms"],
     )
 
 

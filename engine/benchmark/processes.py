@@ -1,4 +1,4 @@
-"""What processes have used: CPU time and memory, as Linux counts them."""
+"""Reads the CPU time and memory of processes on Linux."""
 
 from __future__ import annotations
 
@@ -10,17 +10,17 @@ from pathlib import Path
 TICKS_PER_SECOND = os.sysconf("SC_CLK_TCK")
 
 
-def family(pid: int) -> list[int]:
-    """Return a process with all that it has started, directly or not."""
+def process_tree(pid: int) -> list[int]:
+    """Return the ids of a process and all its descendants."""
     pids = [pid]
-    for each in pids:
-        for children in Path(f"/proc/{each}/task").glob("*/children"):
+    for parent in pids:
+        for children in Path(f"/proc/{parent}/task").glob("*/children"):
             pids += [int(child) for child in children.read_text().split()]
     return pids
 
 
 def cpu_seconds(pids: list[int]) -> float:
-    """Return the CPU time that processes have used so far, with that of their children who have ended."""
+    """Return the CPU time that processes have used, including that of their exited children."""
     ticks = 0
     for pid in pids:
         # The process that writes a snapshot may end meanwhile.

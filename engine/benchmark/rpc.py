@@ -1,4 +1,4 @@
-"""The CPU that a server spends on one unary call: ours beside `grpc.aio`, in turns and under the same load.
+"""Compares the CPU per unary call of `RpcServer` and `grpc.aio`, in alternating rounds under the same load.
 
 python -m benchmark.rpc [--callers 64] [--seconds 3] [--rounds 3] [--plain]
 """
@@ -27,25 +27,25 @@ from benchmark.credentials import write_credentials
 CHANNELS = 8
 SERVERS = ("ours", "grpc.aio")
 REQUEST = messages.CreateProcessInstanceRequest(bpmnProcessId="order", version=-1, variables='{"order":"4711"}')
-ANSWER = messages.CreateProcessInstanceResponse(processDefinitionKey=1, bpmnProcessId="order", version=1)
+RESPONSE = messages.CreateProcessInstanceResponse(processDefinitionKey=1, bpmnProcessId="order", version=1)
 
 
-async def _answer(_request: Any) -> Any:
-    # As in the engine, the response is ready in a later turn of the event loop.
+async def _respond(_request: Any) -> Any:
+    # As in the engine, the response is ready in a later iteration of the event loop.
     await asyncio.sleep(0)
-    return ANSWER
+    return RESPONSE
 
 
 class _Servicer(GatewayServicer):
     async def CreateProcessInstance(self, request: Any, context: Any) -> Any:  # noqa: N802 - the protocol's name
-        return await _answer(request)
+        return await _respond(request)
 
 
 async def _serve(name: str, folder: Path | None) -> None:
     """Serve until the standard input ends; print the port first and the CPU seconds at each line that comes."""
     server: Any
     if name == "ours":
-        method = Method(messages.CreateProcessInstanceRequest, _answer)
+        method = Method(messages.CreateProcessInstanceRequest, _respond)
         server = RpcServer({"/gateway_protocol.Gateway/CreateProcessInstance": method})
         await server.start("127.0.0.1", 0, folder and CertificateFiles(folder / "tls.crt", folder / "tls.key"))
         port = server.port
@@ -73,18 +73,18 @@ async def _call(port: int, folder: Path | None, callers: int, seconds: float) ->
         else grpc.aio.secure_channel(address, grpc.ssl_channel_credentials((folder / "tls.crt").read_bytes()), options)
         for _ in range(min(callers, CHANNELS))
     ]
-    end, answered = time.perf_counter() + seconds, 0
+    end, completed = time.perf_counter() + seconds, 0
 
     async def call_repeatedly(stub: Any) -> None:
-        nonlocal answered
+        nonlocal completed
         while time.perf_counter() < end:
             await stub.CreateProcessInstance(REQUEST)
-            answered += 1
+            completed += 1
 
-    await asyncio.gather(*(call_repeatedly(GatewayStub(channels[each % len(channels)])) for each in range(callers)))
+    await asyncio.gather(*(call_repeatedly(GatewayStub(channels[index % len(channels)])) for index in range(callers)))
     for channel in channels:
         await channel.close(None)
-    return answered
+    return completed
 
 
 def _measure(name: str, folder: Path | None, callers: int, seconds: float) -> float:
@@ -104,8 +104,8 @@ def _measure(name: str, folder: Path | None, callers: int, seconds: float) -> fl
         port = int(server.stdout.readline())
         uvloop.run(_call(port, folder, callers, seconds / 4))
         before = read_cpu_seconds()
-        answered = uvloop.run(_call(port, folder, callers, seconds))
-        microseconds = (read_cpu_seconds() - before) / answered * 1e6
+        completed = uvloop.run(_call(port, folder, callers, seconds))
+        microseconds = (read_cpu_seconds() - before) / completed * 1e6
         server.stdin.close()
     return microseconds
 
@@ -126,12 +126,12 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as name:
         write_credentials(Path(name))
         folder = None if options.plain else Path(name)
-        found: dict[str, list[float]] = {server: [] for server in SERVERS}
+        samples: dict[str, list[float]] = {server: [] for server in SERVERS}
         for _ in range(options.rounds):
             for server in SERVERS:
-                found[server].append(_measure(server, folder, options.callers, options.seconds))
-    ours, other = (statistics.median(found[server]) for server in SERVERS)
-    result = {"ours_us": round(ours, 1), "grpc_aio_us": round(other, 1), "ratio": round(ours / other, 3)}
+                samples[server].append(_measure(server, folder, options.callers, options.seconds))
+    own, other = (statistics.median(samples[server]) for server in SERVERS)
+    result = {"ours_us": round(own, 1), "grpc_aio_us": round(other, 1), "ratio": round(own / other, 3)}
     sys.stdout.write(json.dumps({"callers": options.callers, "tls": not options.plain, **result}) + "\n")
 
 

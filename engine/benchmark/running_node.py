@@ -11,7 +11,7 @@ from pyzeebe.proto import gateway_pb2 as messages
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
 from benchmark.credentials import AUDIENCE, write_credentials
-from benchmark.processes import cpu_seconds, family, free_port, memory_mb
+from benchmark.processes import cpu_seconds, free_port, memory_mb, process_tree
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -48,7 +48,7 @@ class RunningNode:
         command += ["--token-keys", self.folder / "keys.json", "--audience", AUDIENCE]
         with (self.folder / "node.log").open("ab") as log:
             self._process = subprocess.Popen(command, stdout=log, stderr=log)
-        while not self._answers():
+        while not self._is_ready():
             if self._process.poll() is not None or time.perf_counter() > start_time + START_SECONDS:
                 self._process.kill()
                 raise RuntimeError(f"The node did not start:\n{(self.folder / 'node.log').read_text()}")
@@ -56,7 +56,7 @@ class RunningNode:
         return time.perf_counter() - start_time
 
     def kill(self) -> None:
-        """End the node without a warning."""
+        """Kill the node."""
         self._process.kill()
         self._process.wait(STOP_SECONDS)
 
@@ -67,13 +67,13 @@ class RunningNode:
 
     def cpu_seconds(self) -> float:
         """Return the CPU time of node and log server so far."""
-        return cpu_seconds(family(self._process.pid))
+        return cpu_seconds(process_tree(self._process.pid))
 
     def memory_mb(self, *, with_log_server: bool) -> float:
         """Return the memory of the node, with its log server or without."""
-        return memory_mb(family(self._process.pid) if with_log_server else [self._process.pid])
+        return memory_mb(process_tree(self._process.pid) if with_log_server else [self._process.pid])
 
-    def _answers(self) -> bool:
+    def _is_ready(self) -> bool:
         try:
             topology = self._call("Topology", messages.TopologyRequest(), timeout=1)
         except grpc.RpcError:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 _PR_SET_PDEATHSIG: Final = 1
 
 
-def end_with_parent() -> Callable[[], None] | None:
+def exit_with_parent() -> Callable[[], None] | None:
     """Return a `preexec_fn` that makes the child exit whenever this process exits."""
     if not sys.platform.startswith("linux"):
         return None

@@ -14,5 +14,7 @@ def build_go_tool(module):
     # Without -trimpath, each checkout would compile Go's own library again.
     flags = "-mod=readonly -buildvcs=false -trimpath"
     environment = {**os.environ, "GOFLAGS": flags, "GOWORK": "off", "CGO_ENABLED": "0", "GOGC": "400"}
-    said = subprocess.check_output([GO, "tool", "-n", module.name], cwd=module, env=environment, text=True, timeout=600)
-    return Path(said.strip())
+    output = subprocess.check_output(
+        [GO, "tool", "-n", module.name], cwd=module, env=environment, text=True, timeout=600
+    )
+    return Path(output.strip())

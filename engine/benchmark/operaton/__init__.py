@@ -1,4 +1,4 @@
-"""Operaton 1.0.3, the peer beside which three tasks are measured. Maven fetches it at the first run."""
+"""Operaton 1.0.3, the comparison engine for the three-task order. Maven downloads it on the first run."""
 
 from benchmark.operaton.load import run_orders
 from benchmark.operaton.server import RunningOperaton

@@ -1,4 +1,4 @@
-"""Operaton as a process on loopback, with a database of files (H2) and the settings that cost it the least."""
+"""Runs Operaton on loopback, with a file database (H2) and its cheapest settings."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class RunningOperaton:
                 stderr=output,
             )
         end = time.monotonic() + START_SECONDS
-        while not self._answers():
+        while not self._is_ready():
             if self._process.poll() is not None or time.monotonic() > end:
                 self._process.kill()
                 raise RuntimeError(f"Operaton did not start:\n{log.read_text()[-2000:]}")
@@ -70,7 +70,7 @@ class RunningOperaton:
         """Return the CPU time so far."""
         return cpu_seconds([self._process.pid])
 
-    def _answers(self) -> bool:
+    def _is_ready(self) -> bool:
         try:
             return requests.get(f"{self.address}/engine", timeout=5).ok
         except requests.RequestException:
@@ -78,7 +78,7 @@ class RunningOperaton:
 
 
 def _provide_program() -> Path:
-    """Have Maven copy what `pom.xml` names into the cache, once, and compile the class that starts it."""
+    """Download the dependencies in `pom.xml` into the cache, once, and compile the launcher class."""
     cache = Path(os.environ.get("FLOWPLANE_CACHE") or Path.home() / ".cache" / "flowplane")
     program = cache / "operaton-1.0.3"
     if not program.exists():

@@ -14,7 +14,7 @@ from flowplane_engine.files import rename_durably
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.node.folder import DataFolder
-from flowplane_engine.node.new_log import begin_log
+from flowplane_engine.node.new_log import create_log
 from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.records import UnknownRecord
 from flowplane_engine.node.replay import Replay
@@ -37,13 +37,13 @@ _MIN_AGE_MS: Final = 1000
 
 _FAILURES: Final = {
     Reason.NO_STORE: (Problem.STORE_UNAVAILABLE, "no store is given (--backup-endpoint)"),
-    Reason.STORE_UNREACHABLE: (Problem.STORE_UNAVAILABLE, "the store does not answer"),
+    Reason.STORE_UNREACHABLE: (Problem.STORE_UNAVAILABLE, "the store does not respond"),
     Reason.STORE_REFUSED: (Problem.STORE_UNAVAILABLE, "the store refuses the keys, or has no such bucket"),
     Reason.NODE_FAILED: (Problem.STORE_UNAVAILABLE, "the process that fetched it failed"),
     Reason.BACKUP_MISSING: (Problem.BACKUP_UNUSABLE, "the store has no such backup"),
     Reason.BACKUP_DAMAGED: (Problem.BACKUP_UNUSABLE, "it is damaged"),
     Reason.NEWER_FORMAT: (Problem.BACKUP_UNUSABLE, "a later release wrote it"),
-    Reason.DISK_FULL: (Problem.DISK_FULL, "the disk has no room for it"),
+    Reason.DISK_FULL: (Problem.DISK_FULL, "there is not enough disk space"),
 }
 
 
@@ -99,9 +99,11 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     state = engine.snapshot()
     SnapshotFolder(folder.snapshots).save(position, state)
     try:
-        await begin_log(folder, position, state, engine.state.now)
+        await create_log(folder, position, state, engine.state.now)
     except LogUnavailable as error:
-        raise CannotRun(Problem.LOG_SERVER_FAILED, f"The restored data gets no log: {error}.") from error
+        raise CannotRun(
+            Problem.LOG_SERVER_FAILED, f"The log for the restored data cannot be created: {error}."
+        ) from error
     requested.write(folder.path)
     versions.switch_to(folder.path)
     versions.delete(versions.fetched)

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-GIVE_UP_SECONDS: Final = 900.0
+TIMEOUT_SECONDS: Final = 900.0
 _MAX_DIGITS: Final = 18
 
 
@@ -59,7 +59,7 @@ class _LatestTask:
 
     async def _run(self, work: Callable[[], Awaitable[None]]) -> Reason | None:
         try:
-            async with asyncio.timeout(GIVE_UP_SECONDS):
+            async with asyncio.timeout(TIMEOUT_SECONDS):
                 await work()
         except TransferFailed as error:
             reason = error.reason
@@ -90,9 +90,9 @@ class BackupRoutes:
     def routes(self) -> Routes:
         """The handlers, by method and path."""
         return {
-            ("POST", "/backup"): self._begin_backup,
+            ("POST", "/backup"): self._start_backup,
             ("GET", "/backup"): self._get_backup,
-            ("POST", "/restore"): self._begin_fetch,
+            ("POST", "/restore"): self._start_fetch,
             ("GET", "/restore"): self._get_fetch,
             ("POST", "/previous/delete"): self._delete_previous,
         }
@@ -102,7 +102,7 @@ class BackupRoutes:
         self._backup.cancel()
         self._fetch.cancel()
 
-    async def _begin_backup(self, query: Query) -> HttpResponse:
+    async def _start_backup(self, query: Query) -> HttpResponse:
         number = _read_number(query, "number")
         if self._node.state != "serving":
             return NOT_READY
@@ -112,7 +112,7 @@ class BackupRoutes:
     async def _get_backup(self, query: Query) -> HttpResponse:
         return self._backup.describe(_read_number(query, "number"))
 
-    async def _begin_fetch(self, query: Query) -> HttpResponse:
+    async def _start_fetch(self, query: Query) -> HttpResponse:
         requested = _read_origin(query)
         self._fetch.begin(requested, partial(fetch, self._versions, self._settings, requested))
         return await self._get_fetch(query)

@@ -70,21 +70,21 @@ class _StoredBackup:
         sync_tree(self._folder)
 
     def _download_file(self, name: str, expected: StoredFile | None) -> None:
-        answer = self._open(name)
-        if answer is None or expected is None or int(answer.headers.get("Content-Length", 0)) > expected.size:
+        response = self._open(name)
+        if response is None or expected is None or int(response.headers.get("Content-Length", 0)) > expected.size:
             raise TransferFailed(Reason.BACKUP_DAMAGED)
-        with closing(answer), (self._folder / name).open("wb") as file:
-            file.writelines(answer.stream())
+        with closing(response), (self._folder / name).open("wb") as file:
+            file.writelines(response.stream())
         if _describe(self._folder / name) != expected:
             raise TransferFailed(Reason.BACKUP_DAMAGED)
 
     def _read_manifest(self) -> Manifest | None:
-        answer = self._open(MANIFEST)
-        if answer is None:
+        response = self._open(MANIFEST)
+        if response is None:
             return None
         try:
-            with closing(answer):
-                content = answer.read(_MAX_MANIFEST_BYTES)
+            with closing(response):
+                content = response.read(_MAX_MANIFEST_BYTES)
             if msgspec.json.decode(content, type=_AnyManifest).format > FORMAT:
                 raise TransferFailed(Reason.NEWER_FORMAT)
             return msgspec.json.decode(content, type=Manifest)

@@ -22,10 +22,10 @@ if TYPE_CHECKING:
 
 
 async def take_backup(node: Node, versions: DataVersions, store: StoreSettings | None, number: int) -> None:
-    """Write all that was acknowledged so far into the store.
+    """Back up everything that has been acknowledged so far.
 
     Raises:
-        TransferFailed, OSError: it was not written.
+        TransferFailed, OSError: the backup was not written.
     """
     if store is None:
         raise TransferFailed(Reason.NO_STORE)

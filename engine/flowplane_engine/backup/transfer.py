@@ -16,7 +16,7 @@ import msgspec
 
 from flowplane_engine.backup.contents import Reason, TransferFailed
 from flowplane_engine.backup.location import BackupName, StoreSettings
-from flowplane_engine.children import end_with_parent
+from flowplane_engine.children import exit_with_parent
 
 _POLL_SECONDS: Final = 0.02
 _IMPORT_ROOT: Final = Path(__file__).parents[2]
@@ -62,5 +62,5 @@ class Transfer(msgspec.Struct, frozen=True):
             process_group=0,
             # The subprocess inherits the folder lock, so no later node starts while it is still writing.
             close_fds=False,
-            preexec_fn=end_with_parent(),  # noqa: PLW1509 - it only makes two system calls
+            preexec_fn=exit_with_parent(),  # noqa: PLW1509 - it only makes two system calls
         )

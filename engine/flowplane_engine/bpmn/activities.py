@@ -19,9 +19,9 @@ if TYPE_CHECKING:
     from flowplane_engine.bpmn.source import Source
 
 DEFAULT_RETRIES = "3"
-MOST_PARTS_OF_A_TARGET = 100
+MAX_TARGET_PARTS = 100
 USER_TASK_TYPE = "io.camunda.zeebe:userTask"
-# Users complete these through a task interface, not through workers.
+# These are meant for a task interface, so ordinary user task workers do not receive them.
 NATIVE_USER_TASK_TYPE = "io.camunda.zeebe:nativeUserTask"
 _USER_TASK_HEADERS = {
     "assignmentDefinition": ("assignee", "candidateGroups", "candidateUsers"),
@@ -39,9 +39,9 @@ def read_mappings(source: Source, xml: XmlElement, direction: str) -> list[Mappi
         target = document.attribute(mapping, "target")
         path = tuple(target.split("."))
         if "" in path:
-            source.problems.add(xml, f"has an {direction} mapping to {target!r}, which names no variable")
-        elif len(path) > MOST_PARTS_OF_A_TARGET:
-            source.problems.add(xml, f"has an {direction} mapping to a path of over {MOST_PARTS_OF_A_TARGET} names")
+            source.problems.add(xml, f"has an {direction} mapping to {target!r}, which is not a variable name")
+        elif len(path) > MAX_TARGET_PARTS:
+            source.problems.add(xml, f"has an {direction} mapping to a path of over {MAX_TARGET_PARTS} names")
         text = mapping.get("source")
         value = source.read_value(xml, f"an {direction} mapping to {target!r}", text) if text else NULL
         mappings.append(Mapping(path, value))
@@ -105,9 +105,9 @@ def read_call(source: Source, xml: XmlElement, element: Element) -> None:
     called = document.extension(xml, "calledElement")
     process_id = "" if called is None else document.attribute(called, "processId")
     if not process_id:
-        source.problems.add(xml, "does not say which process it calls")
+        source.problems.add(xml, "does not specify which process it calls")
     if called is not None and document.attribute(called, "bindingType") not in ("", "latest"):
-        source.problems.add(xml, "calls another version than the latest, which is not supported yet")
+        source.problems.add(xml, "calls a version other than the latest, which is not supported yet")
     returns_all = called is None or document.flag(called, "propagateAllChildVariables", default=True)
     passes_all = called is None or document.flag(called, "propagateAllParentVariables", default=True)
     element.call = Call(source.read_value(xml, "a process id", process_id), returns_all, passes_all)
@@ -143,7 +143,7 @@ def read_loop(source: Source, xml: XmlElement, characteristics: XmlElement) -> L
 
 def _may_read(xml: XmlElement, name: str) -> bool:
     """Return whether a name appears in any expression within an element."""
-    attributes = (text for each in xml.iter() for text in each.values() if text.lstrip().startswith("="))
+    attributes = (text for descendant in xml.iter() for text in descendant.values() if text.lstrip().startswith("="))
     kinds = "conditionExpression", "completionCondition", "timeDate", "timeDuration", "timeCycle"
     contents = map(document.text, document.descendants(xml, *kinds))
     word = re.compile(rf"(?<!\w)(?<![^.]\.){re.escape(name)}(?!\w)")

@@ -17,10 +17,10 @@ if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element
     from flowplane_engine.bpmn.source import Source
 
-MOST_ELEMENTS = 10_000
-MOST_MAPPINGS = 20_000
-# Each of them remembers all elements before it.
-MOST_INCLUSIVE_GATEWAYS = 100
+MAX_ELEMENTS = 10_000
+MAX_MAPPINGS = 20_000
+# Each inclusive gateway stores all its upstream elements.
+MAX_INCLUSIVE_GATEWAYS = 100
 _ID = re.compile(r"[\w.-]+")
 
 
@@ -31,13 +31,13 @@ def check_size(source: Source, processes: list[XmlElement]) -> None:
         ModelError: The file has too many elements.
     """
     limits = {
-        "elements and flows": (MOST_ELEMENTS, len(processes) + _count(processes, *BEHAVIORS, "sequenceFlow")),
-        "input and output mappings": (MOST_MAPPINGS, _count_mappings(processes)),
-        "inclusive gateways": (MOST_INCLUSIVE_GATEWAYS, _count(processes, "inclusiveGateway")),
+        "elements and flows": (MAX_ELEMENTS, len(processes) + _count(processes, *BEHAVIORS, "sequenceFlow")),
+        "input and output mappings": (MAX_MAPPINGS, _count_mappings(processes)),
+        "inclusive gateways": (MAX_INCLUSIVE_GATEWAYS, _count(processes, "inclusiveGateway")),
     }
-    for what, (most, count) in limits.items():
-        if count > most:
-            source.problems.add_message(f"The file has {count:,} {what}; at most {most:,} are possible.")
+    for label, (limit, count) in limits.items():
+        if count > limit:
+            source.problems.add_message(f"The file has {count:,} {label}; at most {limit:,} are allowed.")
     source.problems.check()
 
 
@@ -61,7 +61,7 @@ def check_ids(source: Source, processes: list[XmlElement]) -> None:
         if counts[element_id] > 1:
             source.problems.add(xml, f"shares its id with {counts[element_id] - 1} other")
         if not _ID.fullmatch(element_id):
-            source.problems.add(xml, "has an id with other characters than letters, digits, '_', '-' and '.'")
+            source.problems.add(xml, "has an id with characters other than letters, digits, '_', '-' and '.'")
 
 
 def check_graph(draft: Draft) -> None:
@@ -70,7 +70,7 @@ def check_graph(draft: Draft) -> None:
         kind = document.kind(xml)
         default_id = document.reference(xml, "default")
         if default_id and element.default_flow is None:
-            draft.problems.add(xml, f"has the default flow {shorten(default_id)!r}, which does not begin there")
+            draft.problems.add(xml, f"has the default flow {shorten(default_id)!r}, which does not start there")
         if kind == "exclusiveGateway" and len(element.outgoing) > 1:
             for flow in element.outgoing:
                 if flow.condition is None and flow is not element.default_flow:

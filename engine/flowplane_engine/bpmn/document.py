@@ -45,7 +45,7 @@ def parse(xml: bytes) -> XmlElement:
     if not xml:
         raise DocumentError("The file is empty.")
     if xml.startswith(b"{"):
-        raise DocumentError("The file is JSON, as forms are, and not a BPMN 2.0 file.")
+        raise DocumentError("The file is JSON (perhaps a form), not a BPMN 2.0 file.")
     parser = etree.XMLParser(
         encoding=encoding,
         resolve_entities=False,
@@ -68,7 +68,7 @@ def parse(xml: bytes) -> XmlElement:
     if _DECISIONS in root.tag:
         raise DocumentError("The file has decisions (DMN), which are not supported yet.")
     if root.tag != f"{BPMN}definitions":
-        raise DocumentError(f"The file is not a BPMN 2.0 file: it begins with the element {root.tag!r}.")
+        raise DocumentError(f"The file is not a BPMN 2.0 file: its root element is {root.tag!r}.")
     return root
 
 
@@ -80,7 +80,7 @@ def _detect_encoding(xml: bytes) -> tuple[bytes, str | None]:
                 return xml.decode(encoding).lstrip("\ufeff \t\r\n").encode(), "utf-8"
             except UnicodeError:
                 name = encoding.upper().removesuffix("-SIG")
-                reason = f"The file begins as {name}, but is not in this encoding: save it as UTF-8."
+                reason = f"The file is marked as {name}, but is not in this encoding: save it as UTF-8."
                 raise DocumentError(reason) from None
     xml = xml.lstrip()
     return xml, "utf-8" if _WRONG_UTF16.match(xml) else None

@@ -20,8 +20,8 @@ class Draft:
 
     Attributes:
         origins: the XML of each element; the activity in a LOOP is not here, since the LOOP is.
-        sources: from where tokens come to an element.
-        left_out: ids of elements of the file that have no place in the graph.
+        sources: the predecessors of each element.
+        left_out: the ids of elements that are excluded from the graph.
     """
 
     def __init__(self, source: Source, process: Process, xml: XmlElement) -> None:
@@ -61,7 +61,7 @@ class Draft:
 
     def leave_out(self, xml: XmlElement) -> None:
         """Exclude an element and its descendants from the graph, so that flows to them are not reported."""
-        self.left_out.update(document.attribute(each, "id") for each in xml.iter("{*}*"))
+        self.left_out.update(document.attribute(descendant, "id") for descendant in xml.iter("{*}*"))
 
     def find(self, xml: XmlElement, name: str) -> Element | None:
         """Return the element that an attribute refers to."""

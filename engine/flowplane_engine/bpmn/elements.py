@@ -45,7 +45,7 @@ _WITHOUT_BEHAVIOR = {
     *("resourceRole", "performer", "humanPerformer", "potentialOwner"),
     *("sequenceFlow", "standardLoopCharacteristics", "multiInstanceLoopCharacteristics"),
 }
-MOST_NESTED_SUBPROCESSES = 50
+MAX_NESTED_SUBPROCESSES = 50
 
 _DETAILS = {
     "serviceTask": activities.read_job_task,
@@ -83,8 +83,8 @@ def read_process(draft: Draft) -> None:
 
 
 def _read_content(draft: Draft, scope_xml: XmlElement, scope: Element, depth: int) -> None:
-    if depth > MOST_NESTED_SUBPROCESSES:
-        draft.problems.add(scope_xml, f"lies in more than {MOST_NESTED_SUBPROCESSES} other subprocesses")
+    if depth > MAX_NESTED_SUBPROCESSES:
+        draft.problems.add(scope_xml, f"is nested in more than {MAX_NESTED_SUBPROCESSES} other subprocesses")
         draft.leave_out(scope_xml)
         return
     for xml in scope_xml.iterchildren():
@@ -149,11 +149,11 @@ def _read_start_event(draft: Draft, xml: XmlElement, element: Element, scope: El
         draft.process.start_events.append(element)
         return
     if has_event and not is_triggered:
-        draft.problems.add(xml, "cannot wait for an event: a subprocess starts when a token comes")
+        draft.problems.add(xml, "cannot wait for an event: a subprocess starts when a token arrives")
     elif is_triggered and not has_event:
-        draft.problems.add(xml, "does not say which event starts its event subprocess")
+        draft.problems.add(xml, "does not specify which event starts its event subprocess")
     if scope.start is not None:
-        draft.problems.add(xml, f"is the second way to start {scope.id!r}, after {scope.start.id!r}")
+        draft.problems.add(xml, f"is a second start event of {scope.id!r}, after {scope.start.id!r}")
     else:
         scope.start = element
 

@@ -35,7 +35,7 @@ THROWING = {"intermediateThrowEvent", "endEvent"}
 _NOT_YET_SUPPORTED = {
     "conditional": "a conditional event",
     "cancel": "a cancel event",
-    "eventDefinitionRef": "an event that is defined beside the process",
+    "eventDefinitionRef": "an event that is defined outside the process",
 }
 _TIMER_KINDS = {"timeDate": TimerKind.DATE, "timeDuration": TimerKind.DURATION, "timeCycle": TimerKind.CYCLE}
 # R3/PT10S: three times; R/PT10S: forever; R3/2030-01-01T00:00:00Z/PT10S: from then on.
@@ -111,7 +111,7 @@ def _check_interrupting(source: Source, xml: XmlElement, event: EventDefinition 
     if event is None:
         return
     if event.type is EventType.ERROR and not is_interrupting:
-        source.problems.add(xml, "must interrupt: after an error nothing can go on")
+        source.problems.add(xml, "must interrupt: an activity cannot continue after an error")
     if event.timer_kind is TimerKind.CYCLE and is_interrupting:
         source.problems.add(xml, "has a time cycle, but can happen only once: use a duration or a date")
 
@@ -126,7 +126,7 @@ def _read_event(source: Source, xml: XmlElement, needs_key: bool = True) -> Even
         source.problems.add(xml, f"has {_NOT_YET_SUPPORTED[kind]}, which is not supported yet")
     elif kind not in _ALLOWED[document.kind(xml)]:
         name = _TYPES[kind].value if kind in _TYPES else name_kind(kind)
-        reason = f"cannot have {with_article(name)} event" if kind else "does not say which event it waits for"
+        reason = f"cannot have {with_article(name)} event" if kind else "does not specify which event it waits for"
         source.problems.add(xml, reason)
     elif definition is not None and kind != LINK:
         return _read_definition(source, xml, definition, needs_key)
@@ -171,11 +171,11 @@ def _read_name(
     """Return the name or code of the message, signal, error or escalation."""
     definition = source.find_definition(xml, reference, f"{kind}Ref")
     text = "" if definition is None else document.attribute(definition, attribute)
-    what = "name" if attribute == "name" else "code"
+    label = "name" if attribute == "name" else "code"
     if not text and is_needed and (definition is not None or not document.reference(reference, f"{kind}Ref")):
-        reason = f"has no {kind}" if definition is None else f"has {with_article(kind)} without a {what}"
+        reason = f"has no {kind}" if definition is None else f"has {with_article(kind)} without a {label}"
         source.problems.add(xml, reason)
-    return source.read_value(xml, with_article(f"{kind} {what}"), text)
+    return source.read_value(xml, with_article(f"{kind} {label}"), text)
 
 
 def _read_timer(source: Source, xml: XmlElement, definition: XmlElement) -> EventDefinition:
@@ -196,8 +196,8 @@ def _check_timer(kind: TimerKind, text: str) -> str:
         return "a cron expression, which is not supported yet: write a cycle such as R/PT1H"
     times = [text]
     if kind is TimerKind.CYCLE:
-        found = _CYCLE.fullmatch(text)
-        times = [time for time in found.groups() if time] if found else []
+        match = _CYCLE.fullmatch(text)
+        times = [time for time in match.groups() if time] if match else []
     try:
         moments = [due_time(time, 0) for time in times]
     except (ValueError, OverflowError):

@@ -39,14 +39,14 @@ def connect_elements(draft: Draft) -> None:
 
 
 def _add_sequence_flow(draft: Draft, xml: XmlElement) -> None:
-    source, target = _find_end(draft, xml, "sourceRef", "begins"), _find_end(draft, xml, "targetRef", "ends")
+    source, target = _find_end(draft, xml, "sourceRef", "starts"), _find_end(draft, xml, "targetRef", "ends")
     if source is None or target is None:
         return
     source_xml, target_xml = draft.origins[source], draft.origins[target]
     if source.scope is not target.scope:
-        draft.problems.add(xml, f"crosses the border of a subprocess, from {source.id!r} to {target.id!r}")
+        draft.problems.add(xml, f"crosses the boundary of a subprocess, from {source.id!r} to {target.id!r}")
     if _is_outside_flows(source_xml) or document.kind(source_xml) == "endEvent" or _throws_link(source_xml):
-        draft.problems.add(xml, f"cannot begin at the {name_element(source_xml)}")
+        draft.problems.add(xml, f"cannot start at the {name_element(source_xml)}")
     if _is_outside_flows(target_xml) or document.kind(target_xml) in ("startEvent", "boundaryEvent"):
         draft.problems.add(xml, f"cannot end at the {name_element(target_xml)}")
     flow = _add_flow(draft, source, target)
@@ -62,8 +62,8 @@ def _add_sequence_flow(draft: Draft, xml: XmlElement) -> None:
 def _find_end(draft: Draft, xml: XmlElement, name: str, verb: str) -> Element | None:
     element, element_id = draft.find(xml, name), document.reference(xml, name)
     if element is None and element_id not in draft.left_out:
-        place = f"at {shorten(element_id)!r}, which does not exist in this process" if element_id else "nowhere"
-        draft.problems.add(xml, f"{verb} {place}")
+        location = f"at {shorten(element_id)!r}, which does not exist in this process" if element_id else "nowhere"
+        draft.problems.add(xml, f"{verb} {location}")
     return element
 
 
@@ -113,17 +113,17 @@ def _find_activity(draft: Draft, xml: XmlElement) -> Element | None:
     activity, activity_id = draft.find(xml, "attachedToRef"), document.reference(xml, "attachedToRef")
     if activity is None:
         if activity_id not in draft.left_out:
-            place = (
+            location = (
                 f"to {shorten(activity_id)!r}, which does not exist in this process" if activity_id else "to nothing"
             )
-            draft.problems.add(xml, f"is attached {place}")
+            draft.problems.add(xml, f"is attached {location}")
         return None
     activity_xml = draft.origins[activity]
     if document.kind(activity_xml) not in ACTIVITIES or document.flag(activity_xml, "triggeredByEvent"):
         draft.problems.add(xml, f"cannot be attached to the {name_element(activity_xml)}")
         return None
     if activity_xml.getparent() is not xml.getparent():
-        draft.problems.add(xml, f"is attached to {activity.id!r}, which lies in another subprocess")
+        draft.problems.add(xml, f"is attached to {activity.id!r}, which is in another subprocess")
         return None
     return activity
 

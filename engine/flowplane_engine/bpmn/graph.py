@@ -107,7 +107,7 @@ class Call:
 
     Attributes:
         returns_all_variables: all its variables come back, not only those that output mappings name.
-        passes_all_variables: it gets everything that the call activity sees, not only what input mappings make.
+        passes_all_variables: it gets everything that the call activity sees, not only what input mappings create.
     """
 
     process_id: Expression
@@ -150,11 +150,11 @@ class Element:
         incoming: how many flows lead here.
         upstream: for a joining inclusive gateway, all elements from which a token can still come.
         has_inclusive_join: a SCOPE in which such a gateway waits.
-        event: what it catches or throws.
-        is_interrupting: its event ends what it is attached to.
+        event: the event that it catches or throws.
+        is_interrupting: its event terminates the activity or scope that it is attached to.
         catches: elements whose events can happen while this one is active.
         start: where the token of a SCOPE begins.
-        compensation_handler: what undoes this activity once it has completed.
+        compensation_handler: the activity that undoes this activity once it has completed.
         body: the activity that a LOOP repeats.
         reads_variables: whether entering it reads variables.
     """
@@ -199,7 +199,7 @@ class Process:
         by_id: elements by their BPMN id; a LOOP, not the activity in it.
         root: the process as an element, which holds all others.
         start_events: those that a message, timer or signal triggers.
-        resource_name: what its file was called; given at deployment.
+        resource_name: the name of its file; given at deployment.
         start_messages: the names of the messages that start it, with their start events' indexes; given at deployment.
     """
 

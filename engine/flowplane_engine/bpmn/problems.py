@@ -11,8 +11,8 @@ if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
 
 # The messages are sent in the gRPC status, whose size clients limit.
-MOST_CHARACTERS = 3_500
-LONGEST_PROBLEM = 300
+MAX_CHARACTERS = 3_500
+MAX_PROBLEM_LENGTH = 300
 
 
 class ModelError(ValueError):
@@ -37,14 +37,14 @@ class Problems:
 
     def add_message(self, message: str) -> None:
         """Record a problem that belongs to no element."""
-        self._messages[shorten(message, LONGEST_PROBLEM)] = None
+        self._messages[shorten(message, MAX_PROBLEM_LENGTH)] = None
 
     def check(self) -> None:
         """Raise `ModelError` if any problem was recorded."""
         if not self._messages:
             return
         messages = [self._likely_cause] if self._likely_cause else []
-        room = MOST_CHARACTERS
+        room = MAX_CHARACTERS
         for number, message in enumerate(self._messages):
             room -= len(message)
             if room < 0:
@@ -57,8 +57,8 @@ class Problems:
 def name_element(xml: XmlElement) -> str:
     """Return a readable name for an element: "service task 'pay'"."""
     element_id = document.attribute(xml, "id")
-    place = repr(element_id) if element_id else f"in line {xml.sourceline}, which has no id,"
-    return f"{name_kind(document.kind(xml))} {place}"
+    location = repr(element_id) if element_id else f"in line {xml.sourceline}, which has no id,"
+    return f"{name_kind(document.kind(xml))} {location}"
 
 
 def name_kind(kind: str) -> str:

@@ -1,8 +1,8 @@
 """Reads BPMN 2.0 files: each executable process becomes a graph that the core walks.
 
-A new file is checked, and refused with everything that is wrong with it. A file from the log was checked by the release
-that deployed it, perhaps by other rules: it is read as far as possible, and what remains unclear is an incident for the
-instance that comes across it.
+A new file is validated, and rejected with a list of all its problems. A file from the log was validated by the release
+that deployed it, perhaps by other rules. It is read as far as possible, and an instance that reaches an invalid part
+gets an incident.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ if TYPE_CHECKING:
 
     from flowplane_engine.bpmn.document import XmlElement
 
-__all__ = ["MOST_BYTES", "ModelError", "read_resource", "restore_process"]
+__all__ = ["MAX_BYTES", "ModelError", "read_resource", "restore_process"]
 
-MOST_BYTES = 4 * 1024 * 1024
+MAX_BYTES = 4 * 1024 * 1024
 
 
 def read_resource(xml: bytes) -> list[Process]:
@@ -35,8 +35,8 @@ def read_resource(xml: bytes) -> list[Process]:
     Raises:
         ModelError: The file cannot be deployed.
     """
-    if len(xml) > MOST_BYTES:
-        raise ModelError([f"The file has {len(xml):,} bytes; at most {MOST_BYTES:,} are possible."])
+    if len(xml) > MAX_BYTES:
+        raise ModelError([f"The file has {len(xml):,} bytes; at most {MAX_BYTES:,} are allowed."])
     try:
         source = Source(document.parse(xml), is_new=True)
     except document.DocumentError as error:
@@ -46,7 +46,7 @@ def read_resource(xml: bytes) -> list[Process]:
         source.problems.add_message("The file has no executable process: none is marked with isExecutable.")
     check_size(source, executable)
     check_ids(source, executable)
-    drafts = [_read(source, each, Process(document.attribute(each, "id"), 0, 0, xml)) for each in executable]
+    drafts = [_read(source, node, Process(document.attribute(node, "id"), 0, 0, xml)) for node in executable]
     for draft in drafts:
         check_graph(draft)
     source.problems.check()

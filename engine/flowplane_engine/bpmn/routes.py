@@ -19,7 +19,7 @@ def complete_graph(draft: Draft) -> None:
         kind = document.kind(xml)
         element.is_exclusive = kind == "exclusiveGateway"
         if element.is_exclusive and not document.reference(xml, "default"):
-            # A single flow without a condition can only be the default flow.
+            # If exactly one of several flows has no condition, it is the default flow.
             plain = [flow for flow in element.outgoing if flow.condition is None]
             if len(plain) == 1 and len(element.outgoing) > 1:
                 element.default_flow = plain[0]
@@ -31,35 +31,35 @@ def complete_graph(draft: Draft) -> None:
             if kind == "inclusiveGateway" and element.scope is not None:
                 element.upstream = _find_upstream(draft, element)
                 element.scope.has_inclusive_join = True
-    for each in draft.process.elements:
-        if each is not None:
-            each.is_unconditional = _is_unconditional(each)
-            each.reads_variables = _reads_variables(each)
+    for node in draft.process.elements:
+        if node is not None:
+            node.is_unconditional = _is_unconditional(node)
+            node.reads_variables = _reads_variables(node)
 
 
 def _find_upstream(draft: Draft, gateway: Element) -> frozenset[Element]:
     """Return all elements from which a token can reach a gateway without passing it."""
-    found = {gateway}
+    visited = {gateway}
     waiting = [gateway]
     while waiting:
         for source in draft.sources[waiting.pop()]:
-            if source not in found:
-                found.add(source)
+            if source not in visited:
+                visited.add(source)
                 waiting.append(source)
-    return frozenset(found - {gateway})
+    return frozenset(visited - {gateway})
 
 
 @lru_cache(maxsize=10_000)
 def find_flows_into(gateway: Element, source: Element) -> frozenset[int]:
     """Return the incoming flows of a gateway on which a token from `source` can come."""
     indexes: set[int] = set()
-    found = {gateway, source}
+    visited = {gateway, source}
     waiting = [source]
     while waiting:
         element = waiting.pop()
         indexes.update(flow.index for flow in element.outgoing if flow.target is gateway)
-        following = {*element.catches, *(flow.target for flow in element.outgoing)} - found
-        found |= following
+        following = {*element.catches, *(flow.target for flow in element.outgoing)} - visited
+        visited |= following
         waiting += following
     return frozenset(indexes)
 
@@ -79,7 +79,7 @@ def _reads_variables(element: Element) -> bool:
         if not all(expression.is_constant for expression in expressions):
             return True
     used = [*element.catches, element] if element.behavior is Behavior.THROW else element.catches
-    return not all(each.event is None or _is_constant(each.event) for each in used)
+    return not all(candidate.event is None or _is_constant(candidate.event) for candidate in used)
 
 
 def _is_constant(event: EventDefinition) -> bool:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 NOTHING = Expression("")
 NULL = Expression("=null")
 # The memory that an expression takes grows faster than its length.
-LONGEST_EXPRESSION = 20_000
+MAX_EXPRESSION_LENGTH = 20_000
 
 
 class Source:
@@ -31,7 +31,7 @@ class Source:
         self.definitions = {document.attribute(xml, "id"): xml for xml in root.iterchildren() if document.kind(xml)}
 
     def find_definition(self, owner: XmlElement, xml: XmlElement, name: str) -> XmlElement | None:
-        """Return what an attribute refers to, None if it refers to nothing."""
+        """Return the definition that an attribute refers to, or None."""
         definition_id = document.reference(xml, name)
         found = self.definitions.get(definition_id) if definition_id else None
         if definition_id and found is None:
@@ -41,8 +41,8 @@ class Source:
     def read_value(self, owner: XmlElement, purpose: str, text: str) -> Expression:
         """Return a text that is a constant, or an expression if it begins with "="."""
         is_constant = not text.lstrip().startswith("=")
-        if self._is_new and not is_constant and len(text) > LONGEST_EXPRESSION:
-            length = f"{len(text):,} characters; at most {LONGEST_EXPRESSION:,} are possible"
+        if self._is_new and not is_constant and len(text) > MAX_EXPRESSION_LENGTH:
+            length = f"{len(text):,} characters; at most {MAX_EXPRESSION_LENGTH:,} are allowed"
             self.problems.add(owner, f"has {purpose} of {length}")
             return NULL
         expression = Expression(text if is_constant else text.strip())

@@ -154,12 +154,12 @@ class EventCatcher:
                 self.receive(subscription, variables)
 
     def check_room(self, subscription: MessageSubscription | SignalSubscription, variables: bytes) -> bool:
-        """Return whether an event's variables fit in the receiver. Raise an incident if they do not."""
+        """Return whether an event's variables fit in the receiver. Create an incident if they do not."""
         owner = subscription.owner
         if has_room(owner, variables):
             return True
         reason = (
-            f"{subscription.name!r} came with {len(variables):,} bytes of variables, for which there is no room: "
+            f"{subscription.name!r} came with {len(variables):,} bytes of variables, which exceeds the limit: "
             f"{owner.element.id!r} can see {MAX_VISIBLE_BYTES // MEGABYTE} MB. Make some variables smaller."
         )
         self._tokens.raise_incident(owner, IncidentReason.LIMIT, reason, Step.CONTINUE, subscription.key)
@@ -174,7 +174,7 @@ class EventCatcher:
 
     # Errors and escalations -----------------------------------------------------------------------------------------
 
-    def raise_outwards(self, instance: ElementInstance, type: EventType, code: str, variables: bytes) -> bool:  # noqa: A002
+    def propagate(self, instance: ElementInstance, type: EventType, code: str, variables: bytes) -> bool:  # noqa: A002
         """Propagate an error or escalation outwards, also through call activities. Return whether it was caught."""
         found = self.find_catcher(instance, type, code)
         if found is None:
@@ -204,7 +204,7 @@ class EventCatcher:
 
     @staticmethod
     def _catching(scope: ElementInstance, inner: ElementInstance | None, type: EventType, code: str) -> list[Element]:  # noqa: A002
-        """Return what in `scope` catches an error that comes out of `inner`.
+        """Return the elements of `scope` that catch an error that comes out of `inner`.
 
         An event subprocess does not catch its own errors, and one that interrupts has ended the others.
         """

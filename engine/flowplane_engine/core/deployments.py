@@ -62,7 +62,7 @@ class Deployments:
         return latest is not None and latest.xml == process.xml
 
     def _plan_start_events(self, resource_name: str, process: Process) -> list[PlannedWait]:
-        """Evaluate what starts a process. Messages need no subscription: the process gets their names."""
+        """Evaluate a process's start events. Messages need no subscription: their names are stored on the process."""
         context = Context({}, self._state.now)
         waits: list[PlannedWait] = []
         for start in process.start_events:
@@ -106,16 +106,16 @@ class Deployments:
         state = self._state
         if process_key:
             process = state.processes.get(process_key)
-            what = f"with the key {process_key}"
+            description = f"with the key {process_key}"
         elif version < 1:
             process = state.latest.get(process_id)
-            what = f"with the id {process_id!r}"
+            description = f"with the id {process_id!r}"
         else:
-            versions = (each for each in state.processes.values() if each.id == process_id)
-            process = next((each for each in versions if each.version == version), None)
-            what = f"with the id {process_id!r} in version {version}"
+            versions = (candidate for candidate in state.processes.values() if candidate.id == process_id)
+            process = next((candidate for candidate in versions if candidate.version == version), None)
+            description = f"with the id {process_id!r} in version {version}"
         if process is None:
-            raise CommandRejected(RejectionCode.NOT_FOUND, f"No process {what} is deployed.")
+            raise CommandRejected(RejectionCode.NOT_FOUND, f"No process {description} is deployed.")
         return process
 
 

@@ -1,6 +1,6 @@
 """The engine: commands read the state and emit events. No I/O, no clock, no randomness.
 
-The node calls `set_time` before a command, writes the events that it took to the log, and only then tells the caller.
+The node calls `set_time` before a command, writes the resulting events to the log, and only then responds.
 A command that is rejected has changed nothing. Any other exception may have left half of a command's events: then the
 node drops the engine and reads the log again.
 """
@@ -83,7 +83,7 @@ class Engine:
         return self._tokens.events
 
     def take_events(self) -> list[Event]:
-        """Return what was emitted since the last call."""
+        """Return and clear the events emitted since the last call."""
         events, self._tokens.events = self._tokens.events, []
         return events
 
@@ -118,10 +118,10 @@ class Engine:
         """Return when the next item is due, in ms since 1970. The result may be too early."""
         return self.state.due[0][0] if self.state.due else None
 
-    def process_due(self, *, holds_tokens: bool = False) -> None:
+    def process_due(self, *, pauses_tokens: bool = False) -> None:
         """Process due timers, deadlines, backoffs, postponed steps and message expiries.
 
-        One call does a limited amount of work, so call again while `next_due` is in the past. `holds_tokens` defers
+        One call does a limited amount of work, so call again while `next_due` is in the past. `pauses_tokens` defers
         timers and postponed steps, the only items that can make the state grow.
 
         Raises:
@@ -139,7 +139,7 @@ class Engine:
             ):
                 break
             due, key = heapq.heappop(state.due)
-            if holds_tokens and isinstance(state.waits.get(key), Timer | PostponedStep):
+            if pauses_tokens and isinstance(state.waits.get(key), Timer | PostponedStep):
                 held.append((due, key))
                 continue
             try:
@@ -172,7 +172,7 @@ class Engine:
     def set_aside(self, key: int) -> None:
         """Turn a due item that always fails into an incident, so that it does not block the others."""
         wait = self.state.waits.get(key)
-        message = "The engine failed here in an unexpected way, and has set this aside."
+        message = "The engine failed unexpectedly at this element. Resolve the incident to retry."
         match wait:
             case Timer():
                 self._tokens.emit(TimerRepeated(key, 0, wait.repetitions))
@@ -229,11 +229,12 @@ class Engine:
     def modify_instance(self, key: int, activations: Sequence[Activation], terminations: Sequence[int]) -> None:
         """Activate some elements of a running instance and terminate others."""
         instance = self._find_process_instance(key)
-        ends = [self._find_instance(each) for each in terminations]
+        ends = [self._find_instance(element_key) for element_key in terminations]
         for end in ends:
             if end.process_instance is not instance:
                 raise CommandRejected(
-                    RejectionCode.INVALID_ARGUMENT, f"{end.key} is no element instance of the process instance {key}."
+                    RejectionCode.INVALID_ARGUMENT,
+                    f"{end.key} is not an element instance of the process instance {key}.",
                 )
         if self._repair.would_end(instance, activations, ends):
             self._check_can_end(instance)
@@ -278,7 +279,7 @@ class Engine:
             raise CommandRejected(
                 RejectionCode.INVALID_STATE,
                 f"The process instance {instance.key} was started by a call activity: "
-                f"to end it, address {instance.parent.process_instance.key}.",
+                f"to end it, use its parent instance {instance.parent.process_instance.key}.",
             )
 
     # Jobs and incidents ---------------------------------------------------------------------------------------------
@@ -314,7 +315,7 @@ class Engine:
         self._execution.run()
 
     def release_job(self, key: int) -> None:
-        """Release a job that its worker has not started."""
+        """Release an activated job that was not delivered to its worker."""
         self._jobs.release(key)
 
     def update_job_retries(self, key: int, retries: int) -> None:
@@ -322,7 +323,7 @@ class Engine:
         self._jobs.update_retries(key, retries)
 
     def update_job_timeout(self, key: int, timeout_ms: int) -> None:
-        """Set how long the worker has an activated job from now on."""
+        """Set a new deadline for an activated job, counted from now."""
         self._jobs.update_timeout(key, timeout_ms)
 
     def resolve_incident(self, key: int) -> None:

@@ -163,7 +163,7 @@ class JobFailed(Event, tag=13):
 
 
 class JobRetriesUpdated(Event, tag=14):
-    """A client set the remaining retries."""
+    """The remaining retries were set, by a client or by resolving the job's incident."""
 
     key: int
     retries: int
@@ -192,7 +192,7 @@ class TimerStarted(Event, tag=16):
 
 
 class TimerRepeated(Event, tag=17):
-    """A timer fired and was rescheduled. With 0, it is due again only after an incident is resolved."""
+    """A timer was rescheduled. With `due` 0, it is suspended until its incident is resolved."""
 
     key: int
     due: int

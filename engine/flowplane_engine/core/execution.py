@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.messages import MessageBroker
     from flowplane_engine.core.tokens import Tokens
 
-    # What a step does once everything is evaluated.
+    # The state changes of a step, run after everything is evaluated.
     Action: TypeAlias = Callable[[], None]
 
 
@@ -77,7 +77,7 @@ class Execution:
         }
 
     def run(self) -> None:
-        """Do all steps that are queued, and those that follow from them."""
+        """Run all queued steps and the steps that they queue."""
         tokens = self._tokens
         steps, instances = tokens.steps, self._state.instances
         done, last_byte = 0, self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
@@ -97,7 +97,7 @@ class Execution:
             if not tokens.new_subscriptions and not tokens.released_keys:
                 self._bytes_of_earlier_commands = tokens.written_bytes
                 return
-            self._messages.offer_kept_messages()
+            self._messages.correlate_buffered_messages()
 
     def _postpone(self, instance: ElementInstance, step: Step) -> None:
         if not any(isinstance(wait, PostponedStep) and wait.step is step for wait in instance.waits):
@@ -152,7 +152,7 @@ class Execution:
         type_: str = job.type.evaluate(context, "string")
         if not type_:
             raise CannotContinue(
-                IncidentReason.EVALUATION, f"{job.type.text!r} gave an empty text, but a job has a type"
+                IncidentReason.EVALUATION, f"{job.type.text!r} gave an empty string, but a job needs a type"
             )
         retries = read_retries(job.retries, context)
         headers = b""
@@ -196,7 +196,7 @@ class Execution:
         if _call_depth(instance) >= MAX_CALL_DEPTH:
             raise CannotContinue(
                 IncidentReason.LIMIT,
-                f"{element.id!r} is the {MAX_CALL_DEPTH:,}th call within another. Does a process call itself for ever?",
+                f"{element.id!r} is the {MAX_CALL_DEPTH:,}th call in a chain. Check for infinite recursion.",
             )
 
         def start() -> None:
@@ -210,7 +210,7 @@ class Execution:
         assert event is not None
         name: str = event.name.evaluate(context, "string") if event.name.text else ""
         if event.type is EventType.COMPENSATION:
-            return lambda: self._revive(instance, _compensated_scopes(instance), name)
+            return lambda: self._reactivate(instance, _compensated_scopes(instance), name)
         if event.type is EventType.ERROR and self._catcher.find_catcher(instance, event.type, name) is None:
             raise CannotContinue(IncidentReason.UNCAUGHT_ERROR, f"Nothing catches the error {name!r}.")
         return lambda: self._throw(instance, event.type, name)
@@ -224,7 +224,7 @@ class Execution:
         elif type_ is EventType.SIGNAL:
             self._catcher.broadcast(name, instance.variables)
         else:
-            self._catcher.raise_outwards(instance, type_, name, instance.variables)
+            self._catcher.propagate(instance, type_, name, instance.variables)
         if instance.key in self._state.instances:
             self._finish_next(instance)
 
@@ -254,7 +254,7 @@ class Execution:
 
     # Compensation ---------------------------------------------------------------------------------------------------
 
-    def _revive(self, instance: ElementInstance, scopes: Sequence[ElementInstance], activity_id: str) -> None:
+    def _reactivate(self, instance: ElementInstance, scopes: Sequence[ElementInstance], activity_id: str) -> None:
         """Reactivate the completed activities of `scopes` in `instance`, with their variables, for compensation."""
         for scope in scopes:
             for kept in list(scope.kept.values()):
@@ -270,7 +270,7 @@ class Execution:
         if handler is not None:
             self._tokens.enter(instance, handler)
         else:
-            self._revive(instance, [instance], "")
+            self._reactivate(instance, [instance], "")
 
     # Finish ---------------------------------------------------------------------------------------------------------
 
@@ -287,8 +287,8 @@ class Execution:
                 ends_loop = self._loops.collect(parent, instance, results)
             flows = element.outgoing if element.is_unconditional else self._choose_flows(instance, results)
             if len(flows) > 1 and parent.child_count - 1 + len(flows) > MAX_TOKENS_IN_A_SCOPE:
-                reason = f"{element.id!r} would make more than {MAX_TOKENS_IN_A_SCOPE:,} tokens side by side."
-                raise CannotContinue(IncidentReason.LIMIT, f"{reason} Does a path split for ever?")
+                reason = f"{element.id!r} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
+                raise CannotContinue(IncidentReason.LIMIT, f"{reason} Check for a loop that keeps splitting.")
             if results:
                 document = encode_json(results)
                 require_room(parent, document)
@@ -354,7 +354,7 @@ class Execution:
             self._tokens.enter(parent, target, flow.index)
             return
         waiting = (child for child in parent.children if child.element is target)
-        join = next((each for each in waiting if flow.index not in each.arrived_flows), None)
+        join = next((candidate for candidate in waiting if flow.index not in candidate.arrived_flows), None)
         if join is None:
             join = self._tokens.place(parent, target, flow.index)
         self._tokens.emit(TokenArrived(join.key, flow.index))

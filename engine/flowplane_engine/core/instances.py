@@ -126,7 +126,7 @@ class ElementInstance:
 
     @property
     def children(self) -> list[ElementInstance]:
-        """The active direct children, in order of creation."""
+        """The active direct children, in the order in which they were added."""
         children = []
         child = self.first_child
         while child is not None:
@@ -136,11 +136,11 @@ class ElementInstance:
 
     def add_child(self, child: ElementInstance) -> None:
         """Add a new child."""
-        self.return_child(child)
+        self.link_child(child)
         self.entered_children += 1
 
-    def return_child(self, child: ElementInstance) -> None:
-        """Add a previous child again."""
+    def link_child(self, child: ElementInstance) -> None:
+        """Link a child without counting it as entered, for compensation or when loading a snapshot."""
         last = self.last_child
         if last is None:
             self.first_child = child
@@ -191,7 +191,7 @@ class ElementInstance:
 
 
 class _Wait:
-    """Base class of waits. `due` is when the wait ends automatically, or 0 for never."""
+    """Base class of waits. `due` is when the engine next processes the wait, or 0 for never."""
 
     __slots__ = ("due", "key", "owner")
 
@@ -202,9 +202,9 @@ class _Wait:
 
 
 class Job(_Wait):
-    """Work for a worker. While one has it, `due` is its deadline; after a failure, when it is offered again.
+    """Work for a worker. `due` is its deadline while it is activated, and its retry time after a failure.
 
-    A blocked one has failed without retries left, and waits until its incident is resolved.
+    A blocked job has failed with no retries left, and waits until its incident is resolved.
     """
 
     __slots__ = ("is_active", "is_blocked", "own_headers", "retries", "type")
@@ -306,7 +306,7 @@ Subscription: TypeAlias = Timer | MessageSubscription | SignalSubscription
 
 
 class Message:
-    """A published message. An instance of each process in `received_by` has got it."""
+    """A published message. `received_by` lists the processes that it was correlated with."""
 
     __slots__ = ("correlation_key", "expires_at", "key", "message_id", "name", "received_by", "variables")
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tokens import Tokens
 
 # Characters of a worker's name that the log keeps, with each of its jobs.
-LONGEST_WORKER_NAME = 256
+MAX_WORKER_NAME_LENGTH = 256
 
 
 class Jobs:
@@ -40,7 +40,7 @@ class Jobs:
         """Activate up to `limit` jobs for a worker, oldest first."""
         jobs = list(islice(self._state.ready_jobs.get(type_, {}).values(), limit))
         for job in jobs:
-            self._tokens.emit(JobActivated(job.key, self._state.now + timeout_ms, worker[:LONGEST_WORKER_NAME]))
+            self._tokens.emit(JobActivated(job.key, self._state.now + timeout_ms, worker[:MAX_WORKER_NAME_LENGTH]))
         return jobs
 
     def complete(self, key: int, variables: bytes) -> None:
@@ -68,7 +68,7 @@ class Jobs:
         """Let a boundary event or event subprocess catch a worker's error; without one it is an incident."""
         job = self._find_workable(key)
         check_room(job.owner, variables)
-        if self._catcher.raise_outwards(job.owner, EventType.ERROR, code, variables):
+        if self._catcher.propagate(job.owner, EventType.ERROR, code, variables):
             return
         reason = f"Nothing catches the error {code!r}" + (f": {message}" if message else ".")
         if variables != NO_VARIABLES:
@@ -77,7 +77,7 @@ class Jobs:
         self._tokens.raise_incident(job.owner, IncidentReason.UNCAUGHT_ERROR, reason, Step.BEGIN, key)
 
     def release(self, key: int) -> None:
-        """Release a job that its worker has not started. Ignore a job that has already ended."""
+        """Release an activated job that was not delivered to its worker. Ignore any other job."""
         job = self._state.waits.get(key)
         if isinstance(job, Job) and job.is_active:
             self._tokens.emit(JobReleased(key))
@@ -108,7 +108,7 @@ class Jobs:
         job = self._find(key)
         if job.is_blocked:
             raise CommandRejected(
-                RejectionCode.INVALID_STATE, f"Job {key} has failed for good: its incident must be resolved first."
+                RejectionCode.INVALID_STATE, f"Job {key} has an open incident, which must be resolved first."
             )
         return job
 

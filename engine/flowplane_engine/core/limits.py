@@ -21,7 +21,7 @@ MEGABYTE = 1024 * 1024
 # After this many steps or bytes of variables, the rest of a command is postponed so that other commands can run.
 MAX_STEPS = 2_000
 MAX_WRITTEN_BYTES = 8 * MEGABYTE
-# The same for the work of expressions, as a share of what those of one step may do.
+# The same for expression work, as a share of one step's budget.
 MAX_EFFORT = 0.5
 # The delay of postponed steps. An endless loop in a model must leave time for other work.
 PAUSE_MS = 10
@@ -68,7 +68,7 @@ class InstanceSizes:
 
 
 def has_room(instance: ElementInstance, variables: bytes) -> bool:
-    """Return whether an instance can get more variables. Fewer or smaller ones than before are always possible."""
+    """Return whether the variables fit within an instance's size limit. A change that adds no bytes always fits."""
     size = visible_size(instance)
     if size + len(variables) <= MAX_VISIBLE_BYTES:
         return True

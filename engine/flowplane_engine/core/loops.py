@@ -1,4 +1,4 @@
-"""Multi-instance activities: begin an instance for each item, and gather their results."""
+"""Multi-instance activities: starts an instance for each item and collects the results."""
 
 from __future__ import annotations
 

@@ -16,11 +16,11 @@ if TYPE_CHECKING:
     from flowplane_engine.feel import Expression
 
 # Characters of a value that an incident's message shows.
-LONGEST_EXAMPLE = 100
-# The values of more mappings are measured before they become JSON: each may be a copy of the same large variable.
+MAX_EXAMPLE_LENGTH = 100
+# With more mappings than this, values are measured before encoding: each may copy the same large variable.
 FEW_MAPPINGS = 20
 # The largest value that the protocol can send to a worker.
-MOST_RETRIES = 2**31 - 1
+MAX_RETRIES = 2**31 - 1
 
 
 def apply_mappings(
@@ -51,7 +51,7 @@ def _count_size(mapping: Mapping, value: Any, context: Context) -> None:
     try:
         check_size([value], context)
     except EvaluationError:
-        reason = f"The mappings up to that to {'.'.join(mapping.target)!r} make too much data."
+        reason = f"The mappings up to the target {'.'.join(mapping.target)!r} produce too much data."
         raise CannotContinue(IncidentReason.LIMIT, reason) from None
 
 
@@ -66,7 +66,7 @@ def _with_property(document: Any, path: Sequence[str], value: Any) -> dict[str, 
 def describe(value: Any) -> str:
     """Return a value's type, and the value itself when it is short."""
     text = as_text(value) if isinstance(value, (str, int, Decimal)) and not isinstance(value, bool) else ""
-    return f"the {type_name(value)} {text!r}" if 0 < len(text) < LONGEST_EXAMPLE else type_name(value)
+    return f"the {type_name(value)} {text!r}" if 0 < len(text) < MAX_EXAMPLE_LENGTH else type_name(value)
 
 
 def read_retries(expression: Expression, context: Context) -> int:
@@ -80,7 +80,7 @@ def read_retries(expression: Expression, context: Context) -> int:
         retries = int(value) if type(value) in (str, int) else -1
     except ValueError:
         retries = -1
-    if not 0 <= retries <= MOST_RETRIES:
-        reason = f"{expression.text!r} gave {describe(value)}, but retries are a whole number, 0 to {MOST_RETRIES:,}"
+    if not 0 <= retries <= MAX_RETRIES:
+        reason = f"{expression.text!r} gave {describe(value)}, but retries must be an integer, 0 to {MAX_RETRIES:,}"
         raise CannotContinue(IncidentReason.EVALUATION, reason)
     return retries

@@ -39,7 +39,7 @@ class MessageBroker:
         subscriptions = list(self._state.message_subscriptions.get((name, correlation_key), {}).values())
         starts = list(self._state.message_starts.get(name, {}).values())
         # One instance of each process gets it.
-        processes = {each.owner.element.process.id for each in subscriptions} | {each.process.id for each in starts}
+        processes = {wait.owner.element.process.id for wait in subscriptions} | {start.process.id for start in starts}
         if excess := find_excess(variables, len(processes)):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The message {name!r} {excess}")
         key = self._state.next_key()
@@ -74,12 +74,12 @@ class MessageBroker:
 
     # Buffered messages ------------------------------------------------------------------------------------------------
 
-    def offer_kept_messages(self) -> None:
+    def correlate_buffered_messages(self) -> None:
         """Correlate buffered messages that match new subscriptions or can now start an instance."""
         tokens = self._tokens
         while tokens.new_subscriptions:
             subscription = tokens.new_subscriptions.popleft()
-            for message in self._kept(subscription.name, subscription.correlation_key):
+            for message in self._buffered(subscription.name, subscription.correlation_key):
                 if subscription.key not in self._state.waits:
                     break
                 self._correlate(message, subscription)
@@ -89,12 +89,12 @@ class MessageBroker:
         while tokens.released_keys:
             process_id, correlation_key = tokens.released_keys.popleft()
             names = self._state.latest[process_id].start_messages
-            messages = [message for name in names for message in self._kept(name, correlation_key)]
-            for message in sorted(messages, key=lambda each: each.key):
+            messages = [message for name in names for message in self._buffered(name, correlation_key)]
+            for message in sorted(messages, key=lambda buffered: buffered.key):
                 self._start_instance(message, self._state.message_starts[message.name][process_id])
 
-    def _kept(self, name: str, correlation_key: str) -> list[Message]:
-        kept = self._state.kept_messages.get((name, correlation_key))
+    def _buffered(self, name: str, correlation_key: str) -> list[Message]:
+        kept = self._state.buffered_messages.get((name, correlation_key))
         if not kept:
             return []
         return [message for message in kept.values() if message.expires_at > self._state.now]

@@ -63,10 +63,10 @@ class Repair:
             raise CommandRejected(
                 RejectionCode.INVALID_ARGUMENT, f"The process {root.process.id!r} has no element {element_id!r}."
             )
-        if any(each.behavior is Behavior.LOOP for each in path[:-1]):
+        if any(scope.behavior is Behavior.LOOP for scope in path[:-1]):
             raise CommandRejected(
                 RejectionCode.INVALID_ARGUMENT,
-                f"The element {element_id!r} cannot be activated: it lies within a multi-instance activity.",
+                f"The element {element_id!r} cannot be activated: it is inside a multi-instance activity.",
             )
         return path
 
@@ -82,14 +82,14 @@ class Repair:
         self, process_instance: ElementInstance, activations: Sequence[Activation], ends: Sequence[ElementInstance]
     ) -> bool:
         """Return whether a modification leaves no token in a process instance."""
-        ending = {each for end in set(ends) for each in end.walk()}
+        ending = {instance for end in set(ends) for instance in end.walk()}
         for activation in activations:
             scope = process_instance
             for element in self.find_path(process_instance.element, activation.element_id)[:-1]:
                 scope = next((child for child in scope.children if child.element is element), scope)
             if scope not in ending:
                 return False
-        return all(each.child_count or each in ending for each in process_instance.walk())
+        return all(instance.child_count or instance in ending for instance in process_instance.walk())
 
     def modify(
         self, process_instance: ElementInstance, activations: Sequence[Activation], ends: Sequence[ElementInstance]
@@ -104,7 +104,7 @@ class Repair:
                 if scope_id not in around:
                     raise CommandRejected(
                         RejectionCode.INVALID_ARGUMENT,
-                        f"The element {scope_id!r} is no scope around {activation.element_id!r}.",
+                        f"The element {scope_id!r} is not a scope around {activation.element_id!r}.",
                     )
         for activation, path in zip(activations, paths, strict=True):
             entered = self.enter_path(process_instance, path)
@@ -136,7 +136,9 @@ class Repair:
                 "and only one such instance can run at a time.",
             )
         # A called process keeps its own version.
-        moving = [each for each in process_instance.walk() if each.process_instance is process_instance]
+        moving = [
+            descendant for descendant in process_instance.walk() if descendant.process_instance is process_instance
+        ]
         plans = [self._plan_move(instance, process, element_ids) for instance in moving]
         if process_instance.correlation_key:
             self._tokens.released_keys.append((process_instance.element.process.id, process_instance.correlation_key))
@@ -159,7 +161,7 @@ class Repair:
             )
         if instance.arrived_flows:
             _check_arrived_flows(instance, target, element_ids)
-        counterparts = {_identity(each, element_ids): each for each in instance.element.catches}
+        counterparts = {_identity(catcher, element_ids): catcher for catcher in instance.element.catches}
         open_waits = {wait.element: wait for wait in _subscriptions(instance)}
         waits: list[PlannedWait] = []
         added: list[Element] = []
@@ -171,7 +173,7 @@ class Repair:
                     added.append(element)
             elif old in open_waits:
                 waits.append(self._renew(open_waits[old], element))
-        if _has_begun(instance):
+        if _has_started(instance):
             try:
                 waits += self._catcher.plan_waits(added, self._tokens.context_of(instance))
             except (EvaluationError, CannotContinue) as error:
@@ -202,7 +204,7 @@ def _check_arrived_flows(join: ElementInstance, target: Element, element_ids: Ma
         if before[index] != after[index] and (before[index] in after.values() or after[index] in before.values()):
             raise CommandRejected(
                 RejectionCode.INVALID_STATE,
-                f"Tokens wait at {join.element.id!r}, whose incoming flows stand in another order in the new file. "
+                f"Tokens wait at {join.element.id!r}, whose incoming flows are in a different order in the new file. "
                 "Migrate the instance once it has passed this gateway.",
             )
 
@@ -222,7 +224,7 @@ def _identity(element: Element, element_ids: Mapping[str, str]) -> tuple[str, Ev
     return element_ids.get(element.id, element.id), event_type
 
 
-def _has_begun(instance: ElementInstance) -> bool:
+def _has_started(instance: ElementInstance) -> bool:
     """Return whether an instance has run its first step and so already waits for its events."""
     return not any(
         isinstance(wait, (Incident, PostponedStep))

@@ -189,7 +189,7 @@ def save_state(state: State) -> bytes:
                 _encode([_ProcessRow(p.key, p.version, p.id, p.xml, p.element_ids, p.resource_name, p.start_messages)])
                 for p in state.processes.values()
             ],
-            _pack(chain.from_iterable(_instance_rows(state, each) for each in state.instances.values())),
+            _pack(chain.from_iterable(_instance_rows(state, instance) for instance in state.instances.values())),
             _pack(map(_wait_row, state.waits.values())),
             _pack(
                 _MessageRow(m.key, m.name, m.correlation_key, m.variables, m.expires_at, m.message_id, m.received_by)
@@ -300,7 +300,7 @@ def _load_instances(state: State, rows: Iterable[_InstanceRow]) -> None:
         else:
             state.instances[row.key] = instance
             if parent is not None:
-                parent.return_child(instance)
+                parent.link_child(instance)
 
 
 def _load_wait(state: State, row: _WaitRow) -> Wait:

@@ -57,7 +57,7 @@ class State:
         self.instances: dict[int, ElementInstance] = {}
         self.waits: dict[int, Wait] = {}
         self.messages: dict[int, Message] = {}
-        # How many process instances were started in each hour since 1970: what is billed.
+        # The number of process instances started in each hour since 1970, for billing.
         self.started_by_hour: dict[int, int] = {}
 
         # Jobs that can be activated, by type. A plain dictionary gets slow when its first entries are always taken.
@@ -65,7 +65,7 @@ class State:
         self.message_subscriptions: dict[tuple[str, str], dict[int, MessageSubscription]] = {}
         self.signal_subscriptions: dict[str, dict[int, SignalSubscription]] = {}
         # By name and correlation key.
-        self.kept_messages: dict[tuple[str, str], dict[int, Message]] = {}
+        self.buffered_messages: dict[tuple[str, str], dict[int, Message]] = {}
         # Name, correlation key and the client's id -> the last message with them.
         self.message_ids: dict[tuple[str, str, str], Message] = {}
         # Message name -> process id -> the start event that it triggers, of the latest version.
@@ -206,7 +206,7 @@ class State:
         parent = self.instances[event.parent_key]
         instance.parent, instance.is_compensating = parent, True
         self.instances[event.key] = instance
-        parent.return_child(instance)
+        parent.link_child(instance)
 
     def _migrate_element(self, event: e.ElementMigrated) -> None:
         element = self.processes[event.process_key].elements[event.element]
@@ -334,13 +334,13 @@ class State:
 
     def _expire_message(self, event: e.MessageExpired) -> None:
         message = self.messages.pop(event.key)
-        _discard(self.kept_messages, (message.name, message.correlation_key), event.key)
+        _discard(self.buffered_messages, (message.name, message.correlation_key), event.key)
         full_id = message.name, message.correlation_key, message.message_id
         if self.message_ids.get(full_id) is message:
             del self.message_ids[full_id]
 
     def _index_message(self, message: Message) -> None:
-        self.kept_messages.setdefault((message.name, message.correlation_key), {})[message.key] = message
+        self.buffered_messages.setdefault((message.name, message.correlation_key), {})[message.key] = message
         if message.message_id:
             self.message_ids[message.name, message.correlation_key, message.message_id] = message
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 # R3/PT10S: three times, every ten seconds; R/PT10S: forever; R3/2030-01-01T00:00:00Z/PT10S: from then on.
 _CYCLE = re.compile(r"R(?P<times>\d{0,18})/(?:(?P<start>[^/]+)/)?(?P<interval>P[^/]+)")
 
-FOR_EVER = -1
+FOREVER = -1
 
 
 class Schedule(NamedTuple):
@@ -58,7 +58,7 @@ def _read_cycle(text: str, now: int) -> Schedule:
     if found["start"]:
         first = max(due_time(found["start"], now), now)
     if not found["times"]:
-        return Schedule(first, interval, FOR_EVER)
+        return Schedule(first, interval, FOREVER)
     times = int(found["times"])
     if times < 1:
         raise ValueError(text)
@@ -69,5 +69,5 @@ def next_due(interval: str, previous: int, now: int) -> int:
     """Return the next due time of a repeating timer, skipping any that were missed during downtime."""
     due = due_time(interval, previous)
     if due <= previous:
-        raise ValueError(f"an interval must be longer than nothing: {interval}")
+        raise ValueError(f"an interval must be positive: {interval}")
     return due if due > now else due_time(interval, now)

@@ -1,4 +1,4 @@
-"""Moves tokens: enters and leaves elements, and remembers what is to be done next.
+"""Moves tokens: enters and leaves elements, and queues their next steps.
 
 No token is ever between two elements. So a scope without children is done, and nothing else has to be counted.
 """
@@ -33,11 +33,11 @@ if TYPE_CHECKING:
 # Reading this many bytes of variables costs about as much as one step's expression budget.
 BYTES_OF_FULL_EFFORT = 20_000_000
 # Characters of an incident's message, which may quote what a client has sent.
-LONGEST_MESSAGE = 10_000
+MAX_MESSAGE_LENGTH = 10_000
 
 
 class CannotContinue(Exception):
-    """An element instance cannot continue and raises an incident."""
+    """An element instance cannot continue. During a step, this becomes an incident."""
 
     def __init__(self, reason: IncidentReason, message: str) -> None:
         super().__init__(message)
@@ -148,8 +148,8 @@ class Tokens:
 
     def terminate(self, instance: ElementInstance, *, ends_scope: bool = False) -> None:
         """End an instance and all that is active in it, the innermost first; `ends_scope` as for `leave`."""
-        for each in reversed(list(instance.walk())):
-            self.leave(each, Exit.TERMINATED, ends_scope=ends_scope or each is not instance)
+        for descendant in reversed(list(instance.walk())):
+            self.leave(descendant, Exit.TERMINATED, ends_scope=ends_scope or descendant is not instance)
 
     # Results --------------------------------------------------------------------------------------------------------
 
@@ -178,4 +178,6 @@ class Tokens:
         for wait in owner.waits:
             if isinstance(wait, Incident) and (wait.step, wait.wait_key) == (step, wait_key):
                 return
-        self.emit(IncidentRaised(self.state.next_key(), owner.key, reason, message[:LONGEST_MESSAGE], step, wait_key))
+        self.emit(
+            IncidentRaised(self.state.next_key(), owner.key, reason, message[:MAX_MESSAGE_LENGTH], step, wait_key)
+        )

@@ -81,8 +81,8 @@ def distribute(instance: ElementInstance, patch: bytes) -> Iterator[tuple[Elemen
             yield scope, patch
         elif scope.variables != NO_VARIABLES:
             present, new = split(scope.variables), split(patch)
-            if mine := {name: value for name, value in new.items() if name in present}:
-                yield scope, _encode(mine)
+            if local := {name: value for name, value in new.items() if name in present}:
+                yield scope, _encode(local)
                 patch = _encode({name: value for name, value in new.items() if name not in present})
 
 
@@ -92,7 +92,7 @@ class VariableReader:
     def __init__(self) -> None:
         # The bytes of all large documents that were read so far.
         self.read_bytes = 0
-        self._remembered: list[tuple[bytes, dict[str, Any]]] = []
+        self._cache: list[tuple[bytes, dict[str, Any]]] = []
 
     def read(self, instance: ElementInstance) -> dict[str, Any]:
         """Return the values that an instance sees, by name, in a new dictionary."""
@@ -101,7 +101,7 @@ class VariableReader:
         for scope in reversed(list(_scopes(instance))):
             document = scope.variables
             if len(document) > LARGE_DOCUMENT:
-                decoded = self._recall(document)
+                decoded = self._decode_cached(document)
                 large.append((document, decoded))
                 values.update(decoded)
             elif document != NO_VARIABLES:
@@ -110,11 +110,11 @@ class VariableReader:
                 self.read_bytes += scope.loop.size_of_results
                 values[loop.results_name] = decode_json(b"[%b]" % b",".join(scope.loop.results))
         if large:
-            self._remembered = large
+            self._cache = large
         return values
 
-    def _recall(self, document: bytes) -> dict[str, Any]:
-        for known, values in self._remembered:
+    def _decode_cached(self, document: bytes) -> dict[str, Any]:
+        for known, values in self._cache:
             if known is document:
                 return values
         self.read_bytes += len(document)

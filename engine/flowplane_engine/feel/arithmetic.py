@@ -19,7 +19,7 @@ DECIMAL128 = decimal.Context(
     Emax=6144,
     traps=[decimal.DivisionByZero, decimal.InvalidOperation, decimal.Overflow],
 )
-_GREATEST_WHOLE = 10**34
+_MAX_INTEGER = 10**34
 
 Number = int | Decimal
 NUMBER_TYPES = frozenset((int, Decimal))
@@ -34,7 +34,7 @@ def simplify(number: Decimal) -> Number:
     Raises:
         ArithmeticError: It is infinite.
     """
-    if -_GREATEST_WHOLE < number < _GREATEST_WHOLE:
+    if -_MAX_INTEGER < number < _MAX_INTEGER:
         whole = int(number)
         if whole == number:
             return whole
@@ -66,7 +66,7 @@ def _define(
         left_type, right_type = type(left), type(right)
         if whole is not None and left_type is int and right_type is int:
             result = whole(left, right)
-            return result if -_GREATEST_WHOLE < result < _GREATEST_WHOLE else exact(left, right)
+            return result if -_MAX_INTEGER < result < _MAX_INTEGER else exact(left, right)
         if left_type in NUMBER_TYPES and right_type in NUMBER_TYPES:
             return simplify(exact(left, right))
         return other(left, right)

@@ -27,7 +27,7 @@ from flowplane_engine.feel.values import Function, Range, UnaryTest, make_range
 # Their results may contain the same large value many times.
 _MAKES_DATA = (syntax.ListLiteral, syntax.ContextLiteral, syntax.Loop, syntax.Call)
 
-MOST_HEIGHT = 250
+MAX_HEIGHT = 250
 """The maximum nesting depth. Each operator in a chain counts as one level."""
 
 
@@ -65,8 +65,8 @@ class Compiler:
         self._makes_data = self._makes_data or type(node) in _MAKES_DATA
         self._count += 1
         self._height += 1
-        if self._height > MOST_HEIGHT:
-            raise self._error("this has too many parts in each other")
+        if self._height > MAX_HEIGHT:
+            raise self._error("this has too many nested parts")
         evaluate = _RULES[type(node)](self, node)
         self._height -= 1
         return evaluate
@@ -74,7 +74,7 @@ class Compiler:
     def _error(self, problem: str) -> FeelSyntaxError:
         return FeelSyntaxError(f"{shorten(self._text)!r}: {problem}")
 
-    def _place(self, node: syntax.Node) -> str:
+    def _location(self, node: syntax.Node) -> str:
         """Return the location for a note, unless it is about the whole expression."""
         return "" if node.source == self._text else f" in {shorten(node.source, 80)}"
 
@@ -117,7 +117,7 @@ class Compiler:
         return lambda frame: [item(frame) for item in items]
 
     def test_list(self, node: syntax.TestList) -> Evaluate:
-        raise self._error(f"{shorten(node.source, 80)} is no value: a list stands in square brackets")
+        raise self._error(f"{shorten(node.source, 80)} is not a value: write a list in square brackets")
 
     def context_literal(self, node: syntax.ContextLiteral) -> Evaluate:
         known: set[str] = set()
@@ -138,7 +138,7 @@ class Compiler:
         return evaluate
 
     def range_literal(self, node: syntax.RangeLiteral) -> Evaluate:
-        low, high, place = self.compile(node.low), self.compile(node.high), self._place(node)
+        low, high, location = self.compile(node.low), self.compile(node.high), self._location(node)
         low_included, high_included = node.low_included, node.high_included
         make = Range if node.is_bare else make_range  # a loop may go backwards
 
@@ -147,9 +147,9 @@ class Compiler:
             try:
                 return make(*ends, low_included=low_included, high_included=high_included)
             except ValueError as error:
-                raise OperationError(f"{error}{place}") from None
+                raise OperationError(f"{error}{location}") from None
             except OPERATION_ERRORS:
-                return refuse(frame, "..", ends, place)
+                return refuse(frame, "..", ends, location)
 
         return evaluate
 
@@ -166,31 +166,31 @@ class Compiler:
                 right = null_on_error(right)
             elif _is_null(node.right):
                 left = null_on_error(left)
-        return compile_operation(node.operator, left, right, self._place(node))
+        return compile_operation(node.operator, left, right, self._location(node))
 
     def negation(self, node: syntax.Negation) -> Evaluate:
-        operand, place = self.compile(node.operand), self._place(node)
+        operand, location = self.compile(node.operand), self._location(node)
 
         def evaluate(frame: Frame) -> Any:
             value = operand(frame)
             try:
                 return arithmetic.multiply(value, -1)
             except OPERATION_ERRORS:
-                return refuse(frame, "-", (value,), place)
+                return refuse(frame, "-", (value,), location)
 
         return evaluate
 
     def between(self, node: syntax.Between) -> Evaluate:
         low, high = self.compile(node.low), self.compile(node.high)
         return compile_membership(
-            self.compile(node.value), lambda frame: Range(low(frame), high(frame)), self._place(node)
+            self.compile(node.value), lambda frame: Range(low(frame), high(frame)), self._location(node)
         )
 
     def membership(self, node: syntax.Membership) -> Evaluate:
         test = (
             syntax.ListLiteral(node.test.source, node.test.tests) if type(node.test) is syntax.TestList else node.test
         )
-        return compile_membership(self.compile(node.value), self.compile(test), self._place(node))
+        return compile_membership(self.compile(node.value), self.compile(test), self._location(node))
 
     def instance_of(self, node: syntax.InstanceOf) -> Evaluate:
         value, has_type = self.compile(node.value), compile_type(node.type)
@@ -199,50 +199,50 @@ class Compiler:
     # Parts of values
 
     def property(self, node: syntax.Property) -> Evaluate:
-        subject, name, place = self.compile(node.subject), node.name, self._place(node)
+        subject, name, location = self.compile(node.subject), node.name, self._location(node)
 
         def evaluate(frame: Frame) -> Any:
             value = subject(frame)
             if type(value) is dict:
-                return value[name] if name in value else frame.context.null(f"there is no {name!r}{place}")
+                return value[name] if name in value else frame.context.null(f"there is no {name!r}{location}")
             try:
                 if type(value) is not list:
                     return read_property(value, name)
                 frame.context.spend(len(value), 10 * len(value))
                 return [item.get(name) if type(item) is dict else read_property(item, name) for item in value]
             except LookupError:
-                return refuse(frame, f".{name}", (value,), place)
+                return refuse(frame, f".{name}", (value,), location)
 
         return evaluate
 
     def filter(self, node: syntax.Filter) -> Evaluate:
-        subject, place = self.compile(node.subject), self._place(node)
+        subject, location = self.compile(node.subject), self._location(node)
         condition, steps = self._compile_repeated({"item"}, node.condition)
 
         def evaluate(frame: Frame) -> Any:
             value = subject(frame)
             if value is None:
-                return refuse(frame, "[ ]", (value,), place)
+                return refuse(frame, "[ ]", (value,), location)
             items = value if type(value) is list else [value]
             kept: list[Any] = []
-            is_paid = False
+            is_charged = False
             for item in items or [None]:
                 scope = Scope({"item": item}, frame)
                 result = condition(Scope(item, scope) if type(item) is dict else scope)
                 if type(result) in arithmetic.NUMBER_TYPES:
                     index = int(result)
                     if index == 0:
-                        raise OperationError(f"the first item has the position 1, not 0{place}")
+                        raise OperationError(f"the first item has the position 1, not 0{location}")
                     if abs(index) <= len(items):
                         return items[index - 1 if index > 0 else index]
-                    return frame.context.null(f"there is no item {index}{place}")
-                if not is_paid:  # a position is found at the first item already
+                    return frame.context.null(f"there is no item {index}{location}")
+                if not is_charged:  # a position is found at the first item already
                     frame.context.spend(steps * len(items))
-                    is_paid = True
+                    is_charged = True
                 if result is True:
                     kept.append(item)
                 elif result is not False and result is not None:
-                    refuse_condition(result, place)
+                    refuse_condition(result, location)
             return kept if items else []
 
         return evaluate
@@ -255,17 +255,17 @@ class Compiler:
         is_own = not name or any(name in names for names in self._defined)
         if not is_own and name not in FUNCTIONS:
             close = difflib.get_close_matches(name, FUNCTIONS, 1)
-            raise self._error(f"there is no function {name!r}" + (f"; is it {close[0]!r}?" if close else ""))
+            raise self._error(f"there is no function {name!r}" + (f"; did you mean {close[0]!r}?" if close else ""))
         builtin = None
         if name in FUNCTIONS:
             try:
-                builtin = compile_call(name, arguments, node.names, self._place(node))
+                builtin = compile_call(name, arguments, node.names, self._location(node))
             except ValueError as error:
                 if not is_own:
                     raise self._error(str(error)) from None
         if builtin and not is_own:
             return builtin
-        own = _compile_own_call(self.compile(node.function), arguments, node.names, self._place(node))
+        own = _compile_own_call(self.compile(node.function), arguments, node.names, self._location(node))
         if not builtin:
             return own
         # In {count: count(items)}, the name of the entry is not a function.
@@ -281,14 +281,14 @@ class Compiler:
 
     def conditional(self, node: syntax.Conditional) -> Evaluate:
         condition, first, second = self.compile(node.condition), self.compile(node.first), self.compile(node.second)
-        place = self._place(node)
+        location = self._location(node)
 
         def evaluate(frame: Frame) -> Any:
             result = condition(frame)
             if result is True:
                 return first(frame)
             if result is not False and result is not None:  # null counts as false, as the standard has it
-                refuse_condition(result, place)
+                refuse_condition(result, location)
             return second(frame)
 
         return evaluate
@@ -306,7 +306,7 @@ class Compiler:
         self._uses_partial = outer_uses_partial or uses_partial
         del self._defined[outer_names:]
 
-        loop = Loop(sources, body, steps, self._place(node))
+        loop = Loop(sources, body, steps, self._location(node))
         return (
             compile_for(loop, uses_partial=uses_partial) if node.kind == "for" else compile_quantifier(node.kind, loop)
         )
@@ -325,18 +325,18 @@ def _look_up(frame: Frame, name: str) -> Any:
     return _NOTHING
 
 
-def _compile_own_call(function: Evaluate, arguments: list[Evaluate], names: list[str], place: str) -> Evaluate:
+def _compile_own_call(function: Evaluate, arguments: list[Evaluate], names: list[str], location: str) -> Evaluate:
     """Compile the call of a function that the expression defines."""
 
     def evaluate(frame: Frame) -> Any:
         called = function(frame)
         values = [argument(frame) for argument in arguments]
         if type(called) is not Function:
-            return refuse(frame, "a call", (called,), place)
+            return refuse(frame, "a call", (called,), location)
         try:
             return called.call_by_name(dict(zip(names, values, strict=True))) if names else called(*values)
         except ValueError as error:
-            raise OperationError(f"{error}{place}") from None
+            raise OperationError(f"{error}{location}") from None
 
     return evaluate
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from flowplane_engine.feel.errors import EvaluationError
 
-_MOST_NOTES = 10
+_MAX_NOTES = 10
 _STEPS = 1_000_000
 _SIZE = 10_000_000
 _PATTERN_SECONDS = 0.5
@@ -19,8 +19,8 @@ class Context:
     Args:
         variables: The variables by name, with values as `decode_json` makes them.
         now_ms: The time that `now()` gives, in milliseconds since 1970.
-        steps: How many items, loop iterations and calls may be worked through.
-        size: How many bytes of text and lists may be made, roughly.
+        steps: How many items, loop iterations and calls are allowed.
+        size: How many bytes of text and lists may be created, roughly.
         depth: How deeply functions may call each other.
         pattern_seconds: How long regular expressions may take, all together.
     """
@@ -68,11 +68,11 @@ class Context:
         if self.steps < 0:
             raise EvaluationError("the expression takes too many steps")
         if self.size < 0:
-            raise EvaluationError("the expression makes too much data")
+            raise EvaluationError("the expression produces too much data")
 
     def null(self, reason: str) -> Any:
         """Return null, and record the reason in case null turns out to be an error."""
-        if len(self.notes) < _MOST_NOTES:
+        if len(self.notes) < _MAX_NOTES:
             self.notes.append(reason)
         return None
 

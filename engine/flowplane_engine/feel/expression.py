@@ -38,7 +38,7 @@ class Expression:
     def __init__(self, text: str) -> None:
         self.text = text
         self.error = ""
-        self._run: Evaluate = self._give_text
+        self._run: Evaluate = self._return_text
         formula = text.lstrip()
         self.is_constant = not formula.startswith("=")
         if not self.is_constant:
@@ -49,7 +49,7 @@ class Expression:
             except RecursionError:
                 self.error = f"{shorten(text)!r}: this is nested too deeply"
 
-    def _give_text(self, frame: Frame) -> str:
+    def _return_text(self, frame: Frame) -> str:
         return self.text
 
     def evaluate(self, context: Context, *expected: str) -> Any:

@@ -22,7 +22,7 @@ class Loop(NamedTuple):
     body: Evaluate
     steps: int
     """The cost of one iteration."""
-    place: str
+    location: str
 
     def iterate(self, frame: Frame, position: int = 0) -> Iterator[Any]:
         """Evaluate the body for each combination of items. The last variable changes fastest."""
@@ -52,7 +52,7 @@ def compile_for(loop: Loop, *, uses_partial: bool) -> Evaluate:
                     variables["partial"] = results = results.copy()
                 results.append(result)
         except _NotIterableError as error:
-            return refuse(frame, "for", error.args, loop.place)
+            return refuse(frame, "for", error.args, loop.location)
         return results
 
     return evaluate
@@ -80,14 +80,14 @@ def compile_quantifier(kind: str, loop: Loop) -> Evaluate:
                 if type(result) is not bool and not unclear:
                     unclear.append(result)
         except _NotIterableError as error:
-            return refuse(frame, kind, error.args, loop.place)
+            return refuse(frame, kind, error.args, loop.location)
         if not unclear:
             return not deciding
         if isinstance(unclear[0], OperationError):
             raise unclear[0]
         if unclear[0] is None:
-            return frame.context.null(f"a condition gave null{loop.place}")
-        return refuse_condition(unclear[0], loop.place)
+            return frame.context.null(f"a condition gave null{loop.location}")
+        return refuse_condition(unclear[0], loop.location)
 
     return evaluate
 

@@ -1,7 +1,7 @@
 """Compiles operators: calculations, comparisons, `and`, `or` and `in`.
 
 With null they give null, as the standard has it, and leave a note that says why. Other values that they do not work for
-raise an OperationError: a model that compares text with a number must not continue as if the response were no.
+raise an OperationError: a model that compares text with a number must not continue as if the result were false.
 """
 
 from __future__ import annotations
@@ -23,28 +23,28 @@ _CALCULATE: dict[str, Callable[[Any, Any], Any]] = {
 }
 
 
-def refuse(frame: Frame, what: str, operands: tuple[Any, ...], place: str) -> Any:
-    """Give null if an operand is null.
+def refuse(frame: Frame, operation: str, operands: tuple[Any, ...], location: str) -> Any:
+    """Return null if an operand is null.
 
-    `place` says in which part of the expression.
+    `location` says in which part of the expression.
 
     Raises:
         OperationError: No operand is null, so their types are wrong.
     """
     types = " and ".join([describe_type(operand) for operand in operands])
-    reason = f"{what} does not work for {types}{place}"
+    reason = f"{operation} does not work for {types}{location}"
     if any(operand is None for operand in operands):
         return frame.context.null(reason)
     raise OperationError(reason)
 
 
-def refuse_condition(value: Any, place: str) -> NoReturn:
+def refuse_condition(value: Any, location: str) -> NoReturn:
     """Reject a condition that is not a boolean."""
-    raise OperationError(f"a condition gave {describe_type(value)}, not boolean{place}")
+    raise OperationError(f"a condition gave {describe_type(value)}, not boolean{location}")
 
 
 def null_on_error(evaluate: Evaluate) -> Evaluate:
-    """Compile a part that the expression tests for a value, so that its errors become null."""
+    """Wrap a compiled part so that an `OperationError` becomes null. Exceeded limits still raise."""
 
     def evaluate_or_null(frame: Frame) -> Any:
         try:
@@ -55,18 +55,18 @@ def null_on_error(evaluate: Evaluate) -> Evaluate:
     return evaluate_or_null
 
 
-def compile_operation(operator: str, left: Evaluate, right: Evaluate, place: str) -> Evaluate:
+def compile_operation(operator: str, left: Evaluate, right: Evaluate, location: str) -> Evaluate:
     """Compile an operation on two values."""
     if operator in ("and", "or"):
-        return _compile_logic(operator, left, right, place)
+        return _compile_logic(operator, left, right, location)
     if operator in COMPARE:
-        return _compile_comparison(operator, left, right, place)
+        return _compile_comparison(operator, left, right, location)
     if operator in ("=", "!="):
-        return _compile_equality(operator, left, right, place)
-    return _compile_calculation(operator, left, right, place)
+        return _compile_equality(operator, left, right, location)
+    return _compile_calculation(operator, left, right, location)
 
 
-def _compile_logic(operator: str, left: Evaluate, right: Evaluate, place: str) -> Evaluate:
+def _compile_logic(operator: str, left: Evaluate, right: Evaluate, location: str) -> Evaluate:
     # False decides `and`, and true decides `or`, whatever the other operand is; otherwise both must be booleans.
     deciding = operator == "or"
 
@@ -85,12 +85,12 @@ def _compile_logic(operator: str, left: Evaluate, right: Evaluate, place: str) -
             raise failure
         if first is second is (not deciding):
             return not deciding
-        return refuse(frame, operator, (first, second), place)
+        return refuse(frame, operator, (first, second), location)
 
     return evaluate
 
 
-def _compile_comparison(operator: str, left: Evaluate, right: Evaluate, place: str) -> Evaluate:
+def _compile_comparison(operator: str, left: Evaluate, right: Evaluate, location: str) -> Evaluate:
     compare = COMPARE[operator]
     order_of = ORDERED_TYPES.get
 
@@ -100,26 +100,26 @@ def _compile_comparison(operator: str, left: Evaluate, right: Evaluate, place: s
             try:
                 return bool(compare(first, second))
             except TypeError as error:
-                raise OperationError(f"{error}{place}") from None
-        return refuse(frame, operator, (first, second), place)
+                raise OperationError(f"{error}{location}") from None
+        return refuse(frame, operator, (first, second), location)
 
     return evaluate
 
 
-def _compile_equality(operator: str, left: Evaluate, right: Evaluate, place: str) -> Evaluate:
+def _compile_equality(operator: str, left: Evaluate, right: Evaluate, location: str) -> Evaluate:
     is_negated = operator == "!="
 
     def evaluate(frame: Frame) -> Any:
         first, second = left(frame), right(frame)
         is_equal = equals(first, second, frame.context)
         if is_equal is None:
-            return refuse(frame, operator, (first, second), place)
+            return refuse(frame, operator, (first, second), location)
         return is_equal is not is_negated
 
     return evaluate
 
 
-def _compile_calculation(operator: str, left: Evaluate, right: Evaluate, place: str) -> Evaluate:
+def _compile_calculation(operator: str, left: Evaluate, right: Evaluate, location: str) -> Evaluate:
     calculate = _CALCULATE[operator]
 
     def evaluate(frame: Frame) -> Any:
@@ -127,11 +127,11 @@ def _compile_calculation(operator: str, left: Evaluate, right: Evaluate, place: 
         try:
             result = calculate(first, second)
         except ZeroDivisionError:
-            raise OperationError(f"division by zero{place}") from None
+            raise OperationError(f"division by zero{location}") from None
         except ArithmeticError:
-            raise OperationError(f"{operator} has no result for these values{place}") from None
+            raise OperationError(f"{operator} has no result for these values{location}") from None
         except OPERATION_ERRORS:
-            return refuse(frame, operator, (first, second), place)
+            return refuse(frame, operator, (first, second), location)
         if type(result) is str:
             frame.context.spend(0, len(result))
         return result
@@ -139,7 +139,7 @@ def _compile_calculation(operator: str, left: Evaluate, right: Evaluate, place: 
     return evaluate
 
 
-def compile_membership(value: Evaluate, test: Evaluate, place: str) -> Evaluate:
+def compile_membership(value: Evaluate, test: Evaluate, location: str) -> Evaluate:
     """Compile `value in test`."""
 
     def evaluate(frame: Frame) -> Any:
@@ -148,6 +148,6 @@ def compile_membership(value: Evaluate, test: Evaluate, place: str) -> Evaluate:
             result = None if allowed is None else is_in(subject, allowed, frame.context)
         except OPERATION_ERRORS:
             result = None
-        return refuse(frame, "in", (subject, allowed), place) if result is None else result
+        return refuse(frame, "in", (subject, allowed), location) if result is None else result
 
     return evaluate

@@ -27,21 +27,21 @@ _TESTS = frozenset(("=", "!=", "<", "<=", ">", ">="))
 _NO_BEGIN = frozenset(("", ")", "]", "}", ",", ":", "then", "else", "return", "satisfies", *_BINDING)) - {"-"}
 # Common mistakes of users who know other languages.
 _HINTS = {
-    "'": "text stands in double quotation marks",
+    "'": "write strings in double quotation marks",
     "&": "write 'and'",
     "|": "write 'or'",
     "!": "write 'not( )'",
     "%": "write 'modulo(a, b)'",
     "?": "write 'if a then b else c'",
-    "${": "an expression stands there without ${ }",
-    "#{": "an expression stands there without #{ }",
+    "${": "write the expression without ${ }",
+    "#{": "write the expression without #{ }",
 }
 _KEY_SIGNS = frozenset("+-*/.'")
 
-MOST_NESTED = 100
+MAX_NESTED = 100
 """The maximum nesting depth of parentheses, brackets and calls."""
 
-MOST_LENGTH = 100_000
+MAX_LENGTH = 100_000
 """How many characters an expression may have."""
 
 
@@ -49,8 +49,8 @@ class Parser:
     """Reads one expression, token by token."""
 
     def __init__(self, text: str) -> None:
-        if len(text) > MOST_LENGTH:
-            raise FeelSyntaxError(f"{shorten(text)!r}: an expression has at most {MOST_LENGTH:,} characters")
+        if len(text) > MAX_LENGTH:
+            raise FeelSyntaxError(f"{shorten(text)!r}: an expression can have at most {MAX_LENGTH:,} characters")
         self.text = text
         self._tokens = read_tokens(text)
         self._position = 0
@@ -88,7 +88,7 @@ class Parser:
         found = repr(self.token.text) if self.token.text else "the end"
         hint = _HINTS.get(self.text[self.token.start :][:2]) or _HINTS.get(self.token.text, "")
         if self.token.text == "=" and self._tokens[self._position - 1].text == "=":
-            hint = "one '=' compares"
+            hint = "compare with a single '='"
         return error_at(self.text, self.token.start, f"{expected}, found {found}" + (f" ({hint})" if hint else ""))
 
     def peek(self) -> str:
@@ -124,7 +124,7 @@ class Parser:
     def parse_expression(self, binding: int = 1) -> syntax.Node:
         """Read operands and the operators between them that bind at least so tightly."""
         self._nesting += 1
-        if self._nesting > MOST_NESTED:
+        if self._nesting > MAX_NESTED:
             raise self.error("this is nested too deeply")
         start = self.token.start
         left = self._parse_operand()
@@ -161,27 +161,27 @@ class Parser:
         start = self.token.start
         if self.token.kind == tokens.NAME or (self.token.text in ("and", "or") and self.peek() == "("):
             name = self.advance().text
-            return self._parse_followers(syntax.Name(name, name), start)
+            return self._parse_suffixes(syntax.Name(name, name), start)
         if self.token.kind == tokens.NUMBER:
-            return self._parse_followers(self._parse_number(), start)
+            return self._parse_suffixes(self._parse_number(), start)
         if self.token.kind == tokens.STRING:
             text = self.advance().text
-            return self._parse_followers(syntax.Literal(text, unquote(text)), start)
+            return self._parse_suffixes(syntax.Literal(text, unquote(text)), start)
         rule = _RULES.get(self.token.text)
         if rule is None:
             raise self.error("expected a value")
         opening = self.advance().text
         operand = rule(self, start)
         # These keywords consume as much as they can, so no suffix can follow.
-        return operand if opening in _OPEN_ENDED else self._parse_followers(operand, start)
+        return operand if opening in _OPEN_ENDED else self._parse_suffixes(operand, start)
 
-    def _parse_followers(self, subject: syntax.Node, start: int) -> syntax.Node:
+    def _parse_suffixes(self, subject: syntax.Node, start: int) -> syntax.Node:
         links = 0
         while (sign := self.token.text) in (".", "[", "("):
             if sign == "[" and self.peek() in _NO_BEGIN:
                 break
             links += 1
-            if links > MOST_NESTED:
+            if links > MAX_NESTED:
                 raise self.error("expected fewer properties and filters in a row")
             self.advance()
             if sign == ".":
@@ -217,7 +217,7 @@ class Parser:
                 self.expect(":")
             arguments.append(self.parse_expression())
         if names and len(set(names)) != len(arguments):
-            raise error_at(self.text, start, "either each argument has a name of its own, or none has")
+            raise error_at(self.text, start, "arguments must be all positional or all uniquely named")
         return arguments, names
 
     # Constructs that start with a keyword or symbol, already consumed at position `start`
@@ -279,7 +279,7 @@ class Parser:
             key_start = self.token.start
             key = self._parse_key()
             if key in entries:
-                raise error_at(self.text, key_start, f"the key {key!r} stands twice in this context")
+                raise error_at(self.text, key_start, f"the key {key!r} appears twice in this context")
             self.expect(":")
             entries[key] = self.parse_expression()
         return syntax.ContextLiteral(self.source_from(start), entries)

@@ -8,7 +8,7 @@ Zone = int | str | None
 """Seconds ahead of UTC, the name of a time zone, or None for a local time of no known zone."""
 
 # Far beyond any date of the standard, and small enough that arithmetic with it stays cheap.
-_GREATEST_POSITION = 10**34
+_MAX_POSITION = 10**34
 
 
 class Temporal:
@@ -17,7 +17,7 @@ class Temporal:
     __slots__ = ("position", "zone")
 
     def __init__(self, position: int, zone: Zone = None) -> None:
-        if abs(position) > _GREATEST_POSITION:
+        if abs(position) > _MAX_POSITION:
             raise OverflowError("a date or duration is out of range")
         self.position = position
         self.zone = zone
@@ -28,7 +28,7 @@ class Temporal:
 
     def _position_of(self, other: Temporal) -> int:
         if not self.is_comparable(other):
-            raise TypeError("a time with a zone has no order with one without")
+            raise TypeError("a time with a zone cannot be compared to one without")
         return other.position
 
     def __eq__(self, other: object) -> bool:

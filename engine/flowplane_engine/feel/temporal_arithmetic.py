@@ -26,10 +26,10 @@ def add(left: Any, right: Any) -> Temporal:
 
 
 def subtract(left: Any, right: Any) -> Temporal:
-    """Subtract a duration, or give the duration between two dates or times."""
+    """Subtract a duration, or return the duration between two dates or times."""
     if isinstance(right, _DURATIONS):
         return _shift(left, right, -1)
-    # A date beside a date and time is its midnight in UTC.
+    # When combined with a date and time, a date means its midnight in UTC.
     if isinstance(left, Date) and isinstance(right, DateTime):
         left = DateTime(left.day, 0, 0)
     elif isinstance(left, DateTime) and isinstance(right, Date):
@@ -39,7 +39,7 @@ def subtract(left: Any, right: Any) -> Temporal:
 
 
 def scale(duration: Any, number: Any, operation: Callable[[Any, Any], Any]) -> Temporal:
-    """Multiply a duration with a number, or divide it by one; what is less than its smallest unit is cut off."""
+    """Multiply or divide a duration by a number, truncating to its smallest unit."""
     if not isinstance(duration, _DURATIONS) or type(number) not in (int, Decimal):
         raise TypeError("only durations can be multiplied and divided, and only by numbers")
     return type(duration)(int(operation(duration.position, number)))
@@ -48,7 +48,7 @@ def scale(duration: Any, number: Any, operation: Callable[[Any, Any], Any]) -> T
 def common_positions(left: Any, right: Any) -> tuple[int, int]:
     """Return the positions of two values of the same type."""
     if not isinstance(left, Temporal) or not left.is_comparable(right):
-        raise TypeError("dates, times and durations go only with their own kind")
+        raise TypeError("dates, times and durations must have the same type")
     return left.position, right.position
 
 

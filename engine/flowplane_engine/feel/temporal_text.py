@@ -7,7 +7,7 @@ import re
 from flowplane_engine.feel.days import DAY, HOUR, MINUTE, SECOND, day_of
 from flowplane_engine.feel.temporal import Date, DateTime, MonthsDuration, Temporal, Time, TimeDuration, Zone
 
-_MOST_OFFSET = 18 * 3600
+_MAX_OFFSET = 18 * 3600
 
 _DATE = r"(?P<year>-?(?:[1-9]\d{4,8}|\d{4}))-(?P<month>\d\d)-(?P<day>\d\d)"
 _TIME = r"(?P<hour>\d\d):(?P<minute>\d\d)(?::(?P<second>\d\d)(?:\.(?P<fraction>\d+))?)?"
@@ -31,28 +31,28 @@ def parse_temporal(text: str) -> Temporal:
         ValueError: The text is none of these.
     """
     try:
-        if found := _DATE_TIME_PATTERN.fullmatch(text):
-            return _make_moment(found)
-        if found := _DATE_PATTERN.fullmatch(text):
-            return Date(_read_day(found))
-        if found := _TIME_PATTERN.fullmatch(text):
-            nanosecond, zone = _read_time(found)
+        if match := _DATE_TIME_PATTERN.fullmatch(text):
+            return _make_moment(match)
+        if match := _DATE_PATTERN.fullmatch(text):
+            return Date(_read_day(match))
+        if match := _TIME_PATTERN.fullmatch(text):
+            nanosecond, zone = _read_time(match)
             return Time(nanosecond % DAY, zone)
-        if found := _MONTHS_PATTERN.fullmatch(text):
-            months = int(found["years"] or 0) * 12 + int(found["months"] or 0)
-            return MonthsDuration(-months if found["sign"] else months)
-        if found := _DURATION_PATTERN.fullmatch(text):
+        if match := _MONTHS_PATTERN.fullmatch(text):
+            months = int(match["years"] or 0) * 12 + int(match["months"] or 0)
+            return MonthsDuration(-months if match["sign"] else months)
+        if match := _DURATION_PATTERN.fullmatch(text):
             nanoseconds = (
-                (int(found["weeks"] or 0) * 7 + int(found["days"] or 0)) * DAY
-                + int(found["hours"] or 0) * HOUR
-                + int(found["minutes"] or 0) * MINUTE
-                + int(found["seconds"] or 0) * SECOND
-                + _read_fraction(found["fraction"])
+                (int(match["weeks"] or 0) * 7 + int(match["days"] or 0)) * DAY
+                + int(match["hours"] or 0) * HOUR
+                + int(match["minutes"] or 0) * MINUTE
+                + int(match["seconds"] or 0) * SECOND
+                + _read_fraction(match["fraction"])
             )
-            return TimeDuration(-nanoseconds if found["sign"] else nanoseconds)
+            return TimeDuration(-nanoseconds if match["sign"] else nanoseconds)
     except (ValueError, OverflowError) as error:
-        raise ValueError(f"{text[:100]!r} is no date, time or duration: {error}") from None
-    raise ValueError(f"{text[:100]!r} is no date, time or duration")
+        raise ValueError(f"{text[:100]!r} is not a date, time or duration: {error}") from None
+    raise ValueError(f"{text[:100]!r} is not a date, time or duration")
 
 
 def count_time(hour: int, minute: int, nanosecond: int, zone: Zone) -> int:
@@ -65,26 +65,26 @@ def count_time(hour: int, minute: int, nanosecond: int, zone: Zone) -> int:
     is_time = 0 <= hour < 24 and 0 <= minute < 60 and 0 <= nanosecond < MINUTE
     if not is_time and not (hour == 24 and total == DAY):
         raise ValueError("there is no such time of day")
-    if isinstance(zone, int) and abs(zone) > _MOST_OFFSET:
-        raise ValueError("no time zone is so far from UTC")
+    if isinstance(zone, int) and abs(zone) > _MAX_OFFSET:
+        raise ValueError("the UTC offset is out of range")
     return total
 
 
-def _make_moment(found: re.Match[str]) -> DateTime:
-    day = _read_day(found)
-    nanosecond, zone = _read_time(found)
+def _make_moment(match: re.Match[str]) -> DateTime:
+    day = _read_day(match)
+    nanosecond, zone = _read_time(match)
     moment = DateTime(day + nanosecond // DAY, nanosecond % DAY, zone)
-    return DateTime.from_utc(moment.position, found["zone_name"]) if found["zone_name"] else moment
+    return DateTime.from_utc(moment.position, match["zone_name"]) if match["zone_name"] else moment
 
 
-def _read_day(found: re.Match[str]) -> int:
-    return day_of(int(found["year"]), int(found["month"]), int(found["day"]))
+def _read_day(match: re.Match[str]) -> int:
+    return day_of(int(match["year"]), int(match["month"]), int(match["day"]))
 
 
-def _read_time(found: re.Match[str]) -> tuple[int, Zone]:
-    zone = found["zone"] if found["offset"] is None else _read_offset(found["offset"])
-    nanosecond = int(found["second"] or 0) * SECOND + _read_fraction(found["fraction"])
-    return count_time(int(found["hour"]), int(found["minute"]), nanosecond, zone), zone
+def _read_time(match: re.Match[str]) -> tuple[int, Zone]:
+    zone = match["zone"] if match["offset"] is None else _read_offset(match["offset"])
+    nanosecond = int(match["second"] or 0) * SECOND + _read_fraction(match["fraction"])
+    return count_time(int(match["hour"]), int(match["minute"]), nanosecond, zone), zone
 
 
 def _read_fraction(digits: str | None) -> int:

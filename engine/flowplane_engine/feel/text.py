@@ -58,10 +58,10 @@ _ITEM_SIZE = 10
 
 
 def check_size(value: list[Any] | dict[str, Any], context: Context) -> None:
-    """Check the JSON size of a value that may contain the same large part many times.
+    """Charge a value's approximate JSON size to the budget. It may contain the same large part many times.
 
     Raises:
-        EvaluationError: It is more than one step of the engine may make.
+        EvaluationError: The budget of the step is exceeded.
     """
     containers: list[Any] = [value]
     while containers:
@@ -78,15 +78,15 @@ def check_size(value: list[Any] | dict[str, Any], context: Context) -> None:
 
 def _read_decimal(text: str) -> Number:
     number = Decimal(text)
-    if number.adjusted() > _GREATEST_EXPONENT:
+    if number.adjusted() > _MAX_EXPONENT:
         raise ValueError(f"{text} is too large")
     # 2.0 counts and correlates as 2 does. Written out, a number that is too small would have endless zeros.
-    return simplify(number) if number.adjusted() >= -_GREATEST_EXPONENT else 0
+    return simplify(number) if number.adjusted() >= -_MAX_EXPONENT else 0
 
 
-_GREATEST_EXPONENT = 6144
+_MAX_EXPONENT = 6144
 # Far below Python's own limit, so that what was written once can be read from anywhere in the program.
-MOST_LEVELS = 300
+MAX_LEVELS = 300
 _decode = msgspec.json.Decoder(float_hook=_read_decimal).decode
 _encode = msgspec.json.Encoder(decimal_format="number", enc_hook=as_text).encode
 
@@ -115,16 +115,16 @@ def encode_json(value: Any) -> bytes:
         data = _encode(value)
     except RecursionError:
         data = None
-    if data is None or (len(data) > MOST_LEVELS and _is_too_deep(value, data)):
+    if data is None or (len(data) > MAX_LEVELS and _is_too_deep(value, data)):
         raise EvaluationError("this value is nested too deeply for JSON")
     return data
 
 
 def _is_too_deep(value: Any, data: bytes) -> bool:
-    if data.count(b"[") + data.count(b"{") <= MOST_LEVELS:
+    if data.count(b"[") + data.count(b"{") <= MAX_LEVELS:
         return False
     level = [[value]]
-    for _ in range(MOST_LEVELS + 1):
+    for _ in range(MAX_LEVELS + 1):
         items = (item for container in level for item in container)
         level = [item if type(item) is list else list(item.values()) for item in items if type(item) in (list, dict)]
         if not level:

@@ -56,11 +56,11 @@ def read_tokens(text: str) -> list[Token]:
         FeelSyntaxError: A string or a comment does not end.
     """
     tokens = []
-    for found in _TOKEN_PATTERN.finditer(text):
-        kind = found.lastgroup or ""
+    for match in _TOKEN_PATTERN.finditer(text):
+        kind = match.lastgroup or ""
         if kind in ("comment", "space"):
             continue
-        word = found[0]
+        word = match[0]
         if kind == "name":
             if not word.isalnum():
                 word = " ".join(word.split())
@@ -70,15 +70,15 @@ def read_tokens(text: str) -> list[Token]:
             word = " ".join(word.split())
         elif kind == "open":
             raise error_at(
-                text, found.start(), "this string does not end" if word == '"' else "this comment does not end"
+                text, match.start(), "this string is not closed" if word == '"' else "this comment is not closed"
             )
-        tokens.append(Token(kind, word, found.start(), found.end()))
+        tokens.append(Token(kind, word, match.start(), match.end()))
     tokens.append(Token(END, "", len(text), len(text)))
     return tokens
 
 
 def unquote(text: str) -> str:
-    """Return the value of a string as it is written, between quotation marks."""
+    """Return the value of a string literal, without its quotation marks and with escapes decoded."""
     if "\\" not in text:
         return text[1:-1]
     value = _ESCAPE_PATTERN.sub(_unescape, text[1:-1])
@@ -86,20 +86,20 @@ def unquote(text: str) -> str:
     return value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
 
 
-def _unescape(found: re.Match[str]) -> str:
-    digits = found[1] or found[2]
+def _unescape(match: re.Match[str]) -> str:
+    digits = match[1] or match[2]
     if digits:
         code = int(digits, 16)
-        return chr(code) if code <= 0x10FFFF else found[0]
-    return _ESCAPED.get(found[3], found[3])
+        return chr(code) if code <= 0x10FFFF else match[0]
+    return _ESCAPED.get(match[3], match[3])
 
 
 def error_at(text: str, position: int, problem: str) -> FeelSyntaxError:
     """Return an error that quotes the expression and gives a human-readable position."""
     line = text.count("\n", 0, position) + 1
     column = position - (text.rfind("\n", 0, position) + 1) + 1
-    place = f"line {line}, character {column}" if "\n" in text else f"character {column}"
-    return FeelSyntaxError(f"{shorten(text)!r}, {place}: {problem}")
+    location = f"line {line}, character {column}" if "\n" in text else f"character {column}"
+    return FeelSyntaxError(f"{shorten(text)!r}, {location}: {problem}")
 
 
 def shorten(text: str, length: int = 200) -> str:

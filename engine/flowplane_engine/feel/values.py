@@ -56,7 +56,7 @@ def make_range(low: Any, high: Any, *, low_included: bool = True, high_included:
     if ORDERED_TYPES.get(type(low), "") != type_name(high):
         raise TypeError("the ends of a range have the same type")
     if not low <= high:
-        raise ValueError("a range goes from a lower value to a higher one")
+        raise ValueError("the start of a range must not be above its end")
     return Range(low, high, low_included=low_included, high_included=high_included)
 
 
@@ -173,7 +173,7 @@ def check_order(values: list[Any]) -> None:
         TypeError: They cannot.
     """
     if not all(type(value) in ORDERED_TYPES for value in values) or len({type_name(value) for value in values}) > 1:
-        raise TypeError("the items have no order among each other")
+        raise TypeError("the items are not comparable")
 
 
 def equals(left: Any, right: Any, context: Context) -> bool | None:

@@ -17,11 +17,11 @@ if TYPE_CHECKING:
 ALGORITHMS = ("RS256", "ES256")
 # Many times the length of a real one. To check a longer one would only cost time.
 MAX_TOKEN_CHARACTERS = 8192
-MAX_REMEMBERED_TOKENS = 1000
+MAX_CACHED_TOKENS = 1000
 # How far this host's clock may be behind the issuer's. It does not make an expired token valid.
 CLOCK_TOLERANCE_SECONDS = 600
 
-_NOTHING_SHOWN = "This engine needs an access token, in the header `authorization: Bearer TOKEN`."
+_MISSING = "This engine needs an access token, in the header `authorization: Bearer TOKEN`."
 _NOT_SIGNED = "The access token is not signed with a key that this engine accepts."
 _EXPIRED = "The access token has expired."
 _WRONG_CLAIMS = {
@@ -33,8 +33,8 @@ _WRONG_CLAIMS = {
 class TokenVerifier:
     """Checks access tokens.
 
-    A token must be signed with a key of the file (RS256 or ES256), be for this audience, expire some day, and come from
-    an accepted issuer if the file names any. A new audience makes all earlier tokens worthless.
+    A token must be signed with a key of the file (RS256 or ES256), be for this audience, have an expiry, and come from
+    an accepted issuer if the file names any. A new audience invalidates all earlier tokens.
     """
 
     def __init__(self, key_file: Path, audience: str) -> None:
@@ -67,7 +67,7 @@ class TokenVerifier:
         """
         scheme, _, token = header.partition(" ")
         if scheme.lower() != "bearer" or not token:
-            raise _refusal(_NOTHING_SHOWN)
+            raise _refusal(_MISSING)
         keys = self._key_file.latest()
         if keys is not self._keys:
             self._use(keys)
@@ -91,7 +91,7 @@ class TokenVerifier:
         try:
             claims: dict[str, Any] = jwt.decode(token, self._keys.keys, algorithms=ALGORITHMS).claims
             self._claims.validate(claims)
-            # The library takes an empty list of accepted values for no condition at all.
+            # The library treats an empty list of accepted values as no restriction.
             if self._keys.issuers is not None and claims.get("iss") not in self._keys.issuers:
                 raise InvalidClaimError("iss")
             return float(claims["exp"])
@@ -103,7 +103,7 @@ class TokenVerifier:
             raise _refusal(_NOT_SIGNED) from None
 
     def _remember(self, token: str, expiry: float) -> None:
-        if len(self._expiries) >= MAX_REMEMBERED_TOKENS:
+        if len(self._expiries) >= MAX_CACHED_TOKENS:
             del self._expiries[next(iter(self._expiries))]
         self._expiries[token] = expiry
 

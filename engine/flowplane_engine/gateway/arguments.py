@@ -77,7 +77,7 @@ def _too_deep() -> RpcError:
 
 
 def check_tenant(tenant_id: str, status: RpcStatus = RpcStatus.INVALID_ARGUMENT) -> None:
-    """Reject a tenant id, because the engine has no tenants."""
+    """Reject any tenant id but the default, because the engine has no tenants."""
     if tenant_id not in ("", DEFAULT_TENANT):
         raise RpcError(
             status, f"This engine has no tenants: leave the tenant id out, or give {DEFAULT_TENANT}, not {tenant_id!r}."

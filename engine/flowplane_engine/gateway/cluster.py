@@ -54,7 +54,9 @@ class ClusterCalls:
     async def watch_health(self, request: health.HealthCheckRequest) -> AsyncGenerator[health.HealthCheckResponse]:
         """Report the health now and whenever it changes."""
         if self._health_watchers >= MAX_HEALTH_WATCHERS:
-            raise RpcError(RpcStatus.RESOURCE_EXHAUSTED, f"{MAX_HEALTH_WATCHERS} clients watch already. Use Check.")
+            raise RpcError(
+                RpcStatus.RESOURCE_EXHAUSTED, f"{MAX_HEALTH_WATCHERS} clients are already watching. Use Check."
+            )
         self._health_watchers += 1
         reported = None
         try:

@@ -40,21 +40,21 @@ class DeploymentCalls:
     async def deploy_processes(self, request: gateway.DeployProcessRequest) -> gateway.DeployProcessResponse:
         """Deploy files by the older call, which knows processes only."""
         deployed = await self._deploy([(process.name, process.definition) for process in request.processes])
-        return gateway.DeployProcessResponse(key=_key_of(deployed), processes=[_describe(each) for each in deployed])
+        return gateway.DeployProcessResponse(key=_key_of(deployed), processes=[_describe(item) for item in deployed])
 
     async def _deploy(self, files: Sequence[tuple[str, bytes]]) -> list[DeployedProcess]:
         if not files:
             raise invalid_argument("The deployment has no files.")
         for name, _ in files:
-            for ending, what in UNSUPPORTED_FILES.items():
+            for ending, kind in UNSUPPORTED_FILES.items():
                 if name.lower().endswith(ending):
-                    raise invalid_argument(f"{name} is {what}, and this engine runs BPMN processes only.")
+                    raise invalid_argument(f"{name} is {kind}, and this engine runs BPMN processes only.")
         return await self._partition.submit(self._partition.engine.deploy, files)
 
 
 def _key_of(deployed: Sequence[DeployedProcess]) -> int:
     """Return a key for the deployment, of which nothing is kept but its processes."""
-    return max(each.process.key for each in deployed)
+    return max(item.process.key for item in deployed)
 
 
 def _describe(deployed: DeployedProcess) -> gateway.ProcessMetadata:

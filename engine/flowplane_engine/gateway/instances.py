@@ -17,7 +17,7 @@ from flowplane_engine.gateway.arguments import (
     refuse_later_field,
 )
 from flowplane_engine.gateway.protocol import gateway
-from flowplane_engine.node.jobs import LARGEST_ANSWER_BYTES
+from flowplane_engine.node.jobs import MAX_RESPONSE_BYTES
 from flowplane_engine.rpc import RpcError, RpcStatus
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ class InstanceCalls:
     async def create_with_result(
         self, request: gateway.CreateProcessInstanceWithResultRequest
     ) -> gateway.CreateProcessInstanceWithResultResponse:
-        """Start an instance, and answer with its variables once it has completed."""
+        """Start an instance, and respond with its variables once it has completed."""
         arguments = _read_creation(request.request)
         timeout_ms = limit_duration(request.requestTimeout) if request.requestTimeout > 0 else DEFAULT_RESULT_TIMEOUT_MS
         instance = self._partition.begin(self._partition.engine.create_instance, **arguments)
@@ -69,11 +69,11 @@ class InstanceCalls:
         if not end.is_completed:
             raise RpcError(RpcStatus.ABORTED, f"The process instance {end.key} was cancelled, so it has no result.")
         variables = select(end.variables, frozenset(request.fetchVariables))
-        if len(variables) > LARGEST_ANSWER_BYTES:
+        if len(variables) > MAX_RESPONSE_BYTES:
             raise RpcError(
                 RpcStatus.ABORTED,
                 f"The process instance {end.key} has completed, but its result takes {len(variables)} bytes, and a "
-                f"client can receive {LARGEST_ANSWER_BYTES}. Name the variables that you need in fetchVariables.",
+                f"client can receive {MAX_RESPONSE_BYTES}. Name the variables that you need in fetchVariables.",
             )
         process = instance.element.process
         return gateway.CreateProcessInstanceWithResultResponse(
@@ -95,7 +95,7 @@ class InstanceCalls:
         refuse_later_field(
             request,
             MOVE_INSTRUCTIONS_FIELD,
-            "This engine takes no moveInstructions. Activate the target and terminate the source in one call.",
+            "This engine does not support moveInstructions. Activate the target and terminate the source in one call.",
         )
         for termination in request.terminateInstructions:
             refuse_later_field(
@@ -111,7 +111,7 @@ class InstanceCalls:
                     f"The element {instruction.elementId!r} is activated in the active scope around it: this engine "
                     "cannot choose another one. Leave ancestorElementInstanceKey out.",
                 )
-            variables = [(each.scopeId, read_variables(each.variables)) for each in instruction.variableInstructions]
+            variables = [(item.scopeId, read_variables(item.variables)) for item in instruction.variableInstructions]
             activations.append(Activation(instruction.elementId, variables))
         terminations = [instruction.elementInstanceKey for instruction in request.terminateInstructions]
         await self._partition.submit(
@@ -154,14 +154,14 @@ class InstanceCalls:
 
 def _describe_progress(instance: ElementInstance) -> str:
     """Describe an incident that blocks a process instance, if there is one."""
-    left = [instance]
-    while left:
-        each = left.pop()
-        for wait in each.waits:
+    pending = [instance]
+    while pending:
+        current = pending.pop()
+        for wait in current.waits:
             if isinstance(wait, Incident):
-                return f"It has the incident {wait.key} at {each.element.id!r}: {wait.message}"
-        left += each.children
-    return "It goes on."
+                return f"It has the incident {wait.key} at {current.element.id!r}: {wait.message}"
+        pending += current.children
+    return "It is still running."
 
 
 def _read_creation(request: gateway.CreateProcessInstanceRequest) -> dict[str, Any]:

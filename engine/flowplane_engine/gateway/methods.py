@@ -44,8 +44,8 @@ def methods(
     """Return the methods of the gateway and of the health service, by their paths.
 
     Args:
-        partition: what runs the commands.
-        find_address: the host and port that clients use. Asked at each call, as a free port is known late.
+        partition: the partition that runs the commands.
+        find_address: returns the host and port for clients. Called each time, because the port may be assigned late.
         authorize: checks the authorization header of all calls but those about health; None allows all.
     """
     cluster = ClusterCalls(partition, find_address)
@@ -53,7 +53,7 @@ def methods(
     instances = InstanceCalls(partition)
     jobs = JobCalls(partition)
     events = EventCalls(partition)
-    answers: Mapping[str, Callable[[Any], Any]] = {
+    handlers: Mapping[str, Callable[[Any], Any]] = {
         "Topology": cluster.describe_topology,
         "DeployResource": deployments.deploy_resources,
         "DeployProcess": deployments.deploy_processes,
@@ -74,20 +74,20 @@ def methods(
         "UpdateJobRetries": jobs.update_retries,
         "UpdateJobTimeout": jobs.update_timeout,
     }
-    offered = {}
+    by_path = {}
     for method in GATEWAY_SERVICE.methods:
-        answer: Callable[[Any], Any] = answers.get(method.name) or _refuse(method.name)
-        offered[path_of(method)] = Method(
+        handler: Callable[[Any], Any] = handlers.get(method.name) or _refuse(method.name)
+        by_path[path_of(method)] = Method(
             request_type=getattr(gateway, method.input_type.name),
-            handler=_with_statuses_in_stream(answer) if method.server_streaming else _with_statuses(answer),
+            handler=_with_statuses_in_stream(handler) if method.server_streaming else _with_statuses(handler),
             is_streaming=method.server_streaming,
             authorize=authorize,
         )
     check, watch = (path_of(HEALTH_SERVICE.methods_by_name[name]) for name in ("Check", "Watch"))
     # Probes have no token.
-    offered[check] = Method(health.HealthCheckRequest, cluster.check_health)
-    offered[watch] = Method(health.HealthCheckRequest, cluster.watch_health, is_streaming=True)
-    return offered
+    by_path[check] = Method(health.HealthCheckRequest, cluster.check_health)
+    by_path[watch] = Method(health.HealthCheckRequest, cluster.watch_health, is_streaming=True)
+    return by_path
 
 
 def _refuse(name: str) -> Callable[[Any], Awaitable[Message]]:
@@ -99,10 +99,10 @@ def _refuse(name: str) -> Callable[[Any], Awaitable[Message]]:
     return refuse
 
 
-def _with_statuses(answer: Callable[[Any], Awaitable[Message]]) -> Callable[[Any], Awaitable[Message]]:
+def _with_statuses(handler: Callable[[Any], Awaitable[Message]]) -> Callable[[Any], Awaitable[Message]]:
     async def handle(request: Message) -> Message:
         try:
-            return await answer(request)
+            return await handler(request)
         except NODE_ERRORS as error:
             raise _to_rpc_error(error) from None
 
@@ -110,11 +110,11 @@ def _with_statuses(answer: Callable[[Any], Awaitable[Message]]) -> Callable[[Any
 
 
 def _with_statuses_in_stream(
-    answer: Callable[[Any], AsyncGenerator[Message]],
+    handler: Callable[[Any], AsyncGenerator[Message]],
 ) -> Callable[[Any], AsyncGenerator[Message]]:
     async def handle(request: Message) -> AsyncGenerator[Message]:
         try:
-            async with aclosing(answer(request)) as responses:
+            async with aclosing(handler(request)) as responses:
                 async for response in responses:
                     yield response
         except NODE_ERRORS as error:

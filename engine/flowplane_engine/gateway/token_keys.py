@@ -1,6 +1,6 @@
 """The file of public keys that sign access tokens. It is read again whenever it has changed.
 
-It is a JSON Web Key Set (RFC 7517) with one optional member more: `issuers`, a list of those who may issue tokens. So
+It is a JSON Web Key Set (RFC 7517) with one extra, optional member: `issuers`, the list of accepted issuers. So
 keys and issuers change together, and neither a new key nor a new issuer restarts an engine:
 
     {"keys": [{"kty": "RSA", "kid": "...", "n": "...", "e": "AQAB"}], "issuers": ["https://flowplane.example.com"]}
@@ -61,7 +61,7 @@ class TokenKeyFile:
     def latest(self) -> TokenKeys:
         """Return the keys as they are now. The same object comes back until the file has changed."""
         # The check costs a microsecond, so it runs every time and a revoked key is rejected immediately.
-        if self._look() != self._version:
+        if self._stat_file() != self._version:
             try:
                 self._latest = self._read()
             except InvalidKeyFile as error:
@@ -72,7 +72,7 @@ class TokenKeyFile:
 
     def _read(self) -> TokenKeys:
         # Before the content, so that a file which is replaced meanwhile is read once more.
-        self._version = self._look()
+        self._version = self._stat_file()
         try:
             return _parse(self._path.read_bytes())
         except OSError as error:
@@ -80,7 +80,7 @@ class TokenKeyFile:
         except (ValueError, JoseError) as error:
             raise InvalidKeyFile(f"{self._path} is not a file of token keys: {error}") from error
 
-    def _look(self) -> object:
+    def _stat_file(self) -> object:
         try:
             status = self._path.stat()
         except OSError as error:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from nats.aio.msg import Msg
 
-ANSWER_SECONDS: Final = 5.0
+REQUEST_TIMEOUT_SECONDS: Final = 5.0
 
 
 class RequestFailed(Exception):
@@ -52,7 +52,7 @@ class LogClient:
             RequestFailed: the connection failed.
         """
         try:
-            async with asyncio.timeout(ANSWER_SECONDS):
+            async with asyncio.timeout(REQUEST_TIMEOUT_SECONDS):
                 await self._client.connect(
                     address,
                     user=user,
@@ -86,18 +86,20 @@ class LogClient:
         Raises:
             RequestFailed: the server returned an error or did not respond. In the latter case, the outcome is unknown.
         """
-        answers: list[bytes] = []
+        responses: list[bytes] = []
 
         def receive(message: Msg) -> bool:
-            answers.append(message.data)
+            responses.append(message.data)
             return True
 
         await self._send_request(subject, body, headers, receive)
         # Empty when the subject has no responder: the server has closed the log.
-        answer: dict[str, Any] = json.loads(answers[0] or b'{"error": {"description": "not served", "err_code": 0}}')
-        if error := answer.get("error"):
+        response: dict[str, Any] = json.loads(
+            responses[0] or b'{"error": {"description": "not served", "err_code": 0}}'
+        )
+        if error := response.get("error"):
             raise RequestFailed(error.get("description", "refused"), error.get("err_code", 0))
-        return answer
+        return response
 
     async def read(self, stream: str, position: int, limit: int, max_bytes: int) -> list[bytes]:
         """Return the next records of a stream from a position on.
@@ -138,11 +140,11 @@ class LogClient:
         self._waiting[reply] = receive, done
         content = body if isinstance(body, bytes) else json.dumps(body).encode()
         try:
-            async with asyncio.timeout(ANSWER_SECONDS):
+            async with asyncio.timeout(REQUEST_TIMEOUT_SECONDS):
                 await self._client.publish(subject, content, reply=reply, headers=headers)
                 await done
         except (OSError, TimeoutError, NatsError) as error:
-            raise RequestFailed(f"no answer: {type(error).__name__}") from error
+            raise RequestFailed(f"no response: {type(error).__name__}") from error
         finally:
             del self._waiting[reply]
 

@@ -29,10 +29,10 @@ class SafetyCopy:
         self._unfinished = folder.with_name("before-start.new")
 
     def take(self) -> None:
-        """Copy the current files. An existing copy takes precedence, because its log was never verified.
+        """Copy the log files. An existing copy is restored first, because its log was never verified.
 
         Raises:
-            OSError: it could not be made, above all for lack of space. The server must not start then.
+            OSError: the copy failed, usually for lack of space. The server must not start then.
         """
         self.restore()
         shutil.rmtree(self._unfinished, ignore_errors=True)

@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from flowplane_engine.children import end_with_parent
+from flowplane_engine.children import exit_with_parent
 from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.log.safety_copy import SafetyCopy
 
@@ -103,7 +103,7 @@ class LogServer:
             process_group=0,
             # It holds the folder's lock, and any that the node was started under, until it has ended too.
             close_fds=False,
-            preexec_fn=end_with_parent(),  # noqa: PLW1509 - it only makes two system calls
+            preexec_fn=exit_with_parent(),  # noqa: PLW1509 - it only makes two system calls
         )
 
     async def find_address(self) -> str:
@@ -114,15 +114,15 @@ class LogServer:
         """
         assert self._process is not None
         ports = self.folder / f"nats-server_{self._process.pid}.ports"
-        give_up_at = time.monotonic() + _START_SECONDS
+        deadline = time.monotonic() + _START_SECONDS
         while True:
             with suppress(FileNotFoundError, ValueError, LookupError):
                 return str(json.loads(ports.read_bytes())["nats"][0])
-            if time.monotonic() > give_up_at:
+            if time.monotonic() > deadline:
                 self.kill()
                 raise LogUnavailable(f"the log server does not listen after {_START_SECONDS:.0f} seconds")
             if not self.is_running:
-                raise LogUnavailable(f"the log server ended with status {self._process.returncode}")
+                raise LogUnavailable(f"the log server exited with status {self._process.returncode}")
             await asyncio.sleep(_POLL_SECONDS)
 
     def kill(self) -> None:

@@ -26,10 +26,10 @@ logger = logging.getLogger(__name__)
 WRONG_LAST_SEQUENCE: Final = 10071
 STREAM_NOT_FOUND: Final = 10059
 
-# How long an append is tried before its callers are told that the outcome is unknown.
-GIVE_UP_SECONDS: Final = 15.0
+# How long an append is retried before it fails with an unknown outcome.
+TIMEOUT_SECONDS: Final = 15.0
 _PAUSE_SECONDS: Final = 0.05
-# What is read with one request.
+# Limits of one read request.
 _READ_RECORDS: Final = 10_000
 _READ_BYTES: Final = 4 * 1024 * 1024
 
@@ -112,14 +112,14 @@ class Log:
             LogDamaged: the server had to be started again, and has lost records.
             LogUnavailable: the outcome is not known.
         """
-        give_up_at = time.monotonic() + GIVE_UP_SECONDS
+        deadline = time.monotonic() + TIMEOUT_SECONDS
         while True:
             try:
                 await self._append_once(await self._connect(), record)
             except (RequestFailed, LogUnavailable) as error:
                 logger.warning("log_append_failed reason=%s", error)
                 await self._disconnect()
-                if time.monotonic() > give_up_at:
+                if time.monotonic() > deadline:
                     self._server.kill()
                     raise LogUnavailable(f"the log server does not write: {error}") from error
                 await asyncio.sleep(_PAUSE_SECONDS)
@@ -139,11 +139,11 @@ class Log:
             await client.request(f"$JS.API.STREAM.PURGE.{self._name}", {"seq": position})
             state = await self._find_state(client)
         except RequestFailed as error:
-            raise LogUnavailable(f"the log cannot be cut: {error}") from error
+            raise LogUnavailable(f"the log cannot be truncated: {error}") from error
         self.first_position, self.bytes = state["first_seq"], state["bytes"]
 
     async def close(self) -> None:
-        """Disconnect and stop the server. If the server damaged the log, restore the safety copy."""
+        """Disconnect and stop the server. Restore the safety copy unless the log was confirmed intact."""
         await self._disconnect()
         await self._server.stop()
         self._server.safety_copy.restore()
@@ -212,10 +212,10 @@ class Log:
         client = LogClient()
         try:
             await client.connect(address, SYSTEM_USER, self._server.password)
-            answer = await client.request("$SYS.REQ.SERVER.PING.JSZ", {})
+            response = await client.request("$SYS.REQ.SERVER.PING.JSZ", {})
         finally:
             await client.close()
-        if answer["data"]["config"].get("sync_always") is not True:
+        if response["data"]["config"].get("sync_always") is not True:
             raise LogUnavailable("the log server would acknowledge records before they are on disk")
 
     async def _disconnect(self) -> None:

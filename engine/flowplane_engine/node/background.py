@@ -47,7 +47,7 @@ class BackgroundWork:
 
     @property
     def has_succeeded(self) -> bool:
-        """Return whether the work is done."""
+        """Return whether the process has exited successfully."""
         return self.has_ended and self._status == 0
 
     def cancel(self) -> None:

@@ -29,9 +29,9 @@ class Shortage(StrEnum):
     def message(self) -> str:
         """The error message for a rejected command."""
         if self is Shortage.DISK_FULL:
-            return "The node's disk is full. Nothing can be done until there is space again."
+            return "The node's disk is full. All commands are rejected until space is freed."
         resource = "disk" if self is Shortage.DISK_LOW else "memory"
-        return f"The node's {resource} is nearly full, so nothing new can begin. What is running can be completed."
+        return f"The node's {resource} is nearly full, so new work is rejected. Running work can be completed."
 
 
 class Capacity:

@@ -8,7 +8,7 @@ import time
 logger = logging.getLogger(__name__)
 
 # A machine that boots with a wrong date gets the right one soon. Following both jumps would fire every timer.
-SET_BACK_TIMEOUT_MS = 15 * 60 * 1000
+BACKWARD_JUMP_TIMEOUT_MS = 15 * 60 * 1000
 # Two clocks that are read one after the other never agree exactly.
 TOLERANCE_MS = 1000
 
@@ -25,9 +25,9 @@ def _read_steady_ms() -> int:
 
 
 class EngineClock:
-    """Follows the machine's clock forwards. When that is set back, time continues from where it was, at the same speed.
+    """Follows the system clock forwards. If that moves backwards, this clock keeps running from where it was.
 
-    If it stays back, the time before was the wrong one, and this clock goes back as well.
+    If the system clock stays behind, the earlier time was wrong, and this clock moves backwards too.
     """
 
     def __init__(self) -> None:
@@ -45,7 +45,7 @@ class EngineClock:
             self._ahead_since = None
         elif self._ahead_since is None:
             self._ahead_since = steady
-        elif steady - self._ahead_since >= SET_BACK_TIMEOUT_MS:
+        elif steady - self._ahead_since >= BACKWARD_JUMP_TIMEOUT_MS:
             logger.warning("clock_set_back milliseconds=%d", self._last - wall)
             self._last, self._ahead_since = wall, None
         return self._last

@@ -14,7 +14,7 @@ class Unavailable(Exception):
 class Overloaded(Exception):
     """A limit is reached, and nothing was done. The client may try again later."""
 
-    def __init__(self, reason: str = "The node has too much to do. Try again later.") -> None:
+    def __init__(self, reason: str = "The node is overloaded. Try again later.") -> None:
         super().__init__(reason)
         self.reason = reason
 

@@ -68,12 +68,12 @@ class DataFolder:
 
     def _lock(self, name: str, wait_seconds: float) -> int:
         file = os.open(self.path / name, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        give_up_at = time.monotonic() + wait_seconds
+        deadline = time.monotonic() + wait_seconds
         while True:
             with suppress(BlockingIOError):
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 return file
-            if time.monotonic() >= give_up_at:
+            if time.monotonic() >= deadline:
                 raise CannotRun(Problem.FOLDER_IN_USE, f"Another node uses the folder {self.path}.")
             time.sleep(_LOCK_PAUSE_SECONDS)
 

@@ -1,6 +1,6 @@
 """Hands jobs to waiting workers.
 
-A worker asks once and waits (`poll`), or gets jobs until it leaves (`stream`). Jobs are handed out when a batch is
+A worker long-polls (`poll`), or receives jobs until it disconnects (`stream`). Jobs are handed out when a batch is
 about to be written, so that a job is activated in the batch that creates it. The worker gets it once that is on disk.
 """
 
@@ -21,11 +21,11 @@ from flowplane_engine.node.errors import CommandFailed, Unavailable
 T = TypeVar("T")
 
 # Clients refuse a response above 4 MB. The rest is for what surrounds the jobs.
-LARGEST_ANSWER_BYTES = 4 * 1024 * 1024 - 64 * 1024
+MAX_RESPONSE_BYTES = 4 * 1024 * 1024 - 64 * 1024
 # The response overhead per job, beyond its description.
 FRAMING_BYTES = 5
 # Jobs are activated in chunks, because only their descriptions show how many fit.
-PORTION = 32
+CHUNK_SIZE = 32
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,9 +33,9 @@ class JobRequest(Generic[T]):
     """A worker's request for jobs.
 
     Attributes:
-        limit: for `poll` the most jobs of the response; for `stream` the most that are in flight at a time.
+        limit: the maximum number of jobs in the response (`poll`) or in flight (`stream`).
         timeout_ms: how long the worker has each job.
-        wait_ms: how long `poll` waits for a first job; 0 looks once.
+        wait_ms: how long `poll` waits for a first job; 0 does not wait.
         describe: builds a job's description; called when the job is handed out.
         size_of: the bytes that a description takes.
     """
@@ -64,7 +64,7 @@ class Host(Protocol):
         """Run a command now. Its events join the open batch."""
 
     def request_commit(self) -> None:
-        """Have the open batch written soon."""
+        """Schedule a write of the open batch."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,11 +92,11 @@ class _Waiter:
     @property
     def room(self) -> int:
         """Count the jobs that the worker can still be given."""
-        return self.request.limit - self.pending_jobs if self.pending_bytes < LARGEST_ANSWER_BYTES else 0
+        return self.request.limit - self.pending_jobs if self.pending_bytes < MAX_RESPONSE_BYTES else 0
 
     def has_room_for(self, size: int) -> bool:
         # Each job of a stream is a separate response.
-        return self.is_stream or self.pending_bytes + size <= LARGEST_ANSWER_BYTES
+        return self.is_stream or self.pending_bytes + size <= MAX_RESPONSE_BYTES
 
     def notify(self, error: Exception | None = None) -> None:
         self.error = error
@@ -217,7 +217,7 @@ class JobDispatcher:
                 waiter.notify()
 
     def end_waits(self) -> None:
-        """Complete every poll now with the jobs it has. Streams continue."""
+        """End every poll that is still waiting for jobs. Streams continue."""
         for waiters in list(self._waiters.values()):
             for waiter in list(waiters):
                 if not waiter.is_stream:
@@ -234,13 +234,13 @@ class JobDispatcher:
     def _hand_out_to(self, waiter: _Waiter, limit: int) -> None:
         engine, request = self._host.engine, waiter.request
         handed: list[_HandedJob] = []
-        while (count := min(waiter.room, limit - len(handed), PORTION)) > 0:
+        while (count := min(waiter.room, limit - len(handed), CHUNK_SIZE)) > 0:
             jobs = self._host.execute(engine.activate_jobs, request.type, count, request.timeout_ms, request.worker)
             is_full = False
             for job in jobs:
                 description = None if is_full else request.describe(job)
                 size = 0 if description is None else request.size_of(description) + FRAMING_BYTES
-                if size > LARGEST_ANSWER_BYTES:
+                if size > MAX_RESPONSE_BYTES:
                     self._refuse_large_job(job, size)
                 elif is_full or not waiter.has_room_for(size):
                     is_full = True
@@ -257,7 +257,7 @@ class JobDispatcher:
     def _refuse_large_job(self, job: Job, size: int) -> None:
         """Turn a job that no worker can receive into an incident, or it would be tried forever."""
         message = (
-            f"The job takes {size} bytes, and a worker can receive {LARGEST_ANSWER_BYTES}. "
+            f"The job takes {size} bytes, and a worker can receive {MAX_RESPONSE_BYTES}. "
             "Make its variables smaller, or let the worker fetch only those it needs."
         )
         self._host.execute(self._host.engine.fail_job, job.key, 0, 0, message)

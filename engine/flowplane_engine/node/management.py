@@ -1,6 +1,6 @@
 """The management interface: HTTP for the control plane, on an address that only it reaches.
 
-It answers with codes and numbers, and never with anything that a client of the engine has sent.
+It responds with codes and numbers, and never with anything that a client of the engine has sent.
 """
 
 from __future__ import annotations
@@ -90,17 +90,18 @@ class ManagementServer:
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with suppress(OSError, TimeoutError):
-            answer = await self._answer(reader)
+            response = await self._handle_request(reader)
             head = (
-                f"HTTP/1.1 {answer.status.value} {answer.status.phrase}\r\nContent-Type: {answer.content_type}\r\n"
-                f"Content-Length: {len(answer.body)}\r\nConnection: close\r\n\r\n"
+                f"HTTP/1.1 {response.status.value} {response.status.phrase}\r\n"
+                f"Content-Type: {response.content_type}\r\n"
+                f"Content-Length: {len(response.body)}\r\nConnection: close\r\n\r\n"
             )
-            writer.write(head.encode() + answer.body)
+            writer.write(head.encode() + response.body)
             async with asyncio.timeout(_READ_SECONDS):
                 await writer.drain()
         writer.close()
 
-    async def _answer(self, reader: asyncio.StreamReader) -> HttpResponse:
+    async def _handle_request(self, reader: asyncio.StreamReader) -> HttpResponse:
         try:
             async with asyncio.timeout(_READ_SECONDS):
                 head = await reader.readuntil(b"\r\n\r\n")

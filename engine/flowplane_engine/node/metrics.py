@@ -28,10 +28,10 @@ GAUGES = {
 }
 COUNTERS = {
     "commands": "Commands that were run",
-    "rejections": "Commands that could not be done",
+    "rejections": "Commands that were rejected",
     "refusals": "Commands that a limit refused",
     "failures": "Commands that failed unexpectedly",
-    "set_aside": "Timers and the like that failed unexpectedly and became incidents",
+    "set_aside": "Due items, such as timers, that failed unexpectedly and became incidents",
     "batches": "Batches written to the log",
     "events": "Events written to the log",
 }
@@ -45,7 +45,7 @@ class _NodeCollector(Collector):
     def collect(self) -> Iterator[Metric]:
         state, partition = self._node.partition.engine.state, self._node.partition
         is_ready = self._status["state"] == "serving"
-        yield GaugeMetricFamily("flowplane_engine_ready", "Whether commands are taken", value=is_ready)
+        yield GaugeMetricFamily("flowplane_engine_ready", "Whether commands are accepted", value=is_ready)
         incidents = sum(type(wait) is Incident for wait in state.waits.values())
         yield GaugeMetricFamily("flowplane_engine_incidents", "Open incidents", value=incidents)
         for name, text in GAUGES.items():

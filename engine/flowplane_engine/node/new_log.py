@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.folder import DataFolder
 
 
-async def begin_log(folder: DataFolder, after: int, state: bytes, now: int) -> None:
+async def create_log(folder: DataFolder, after: int, state: bytes, now: int) -> None:
     """Create a log with one empty batch that follows this state's snapshot at `after`.
 
     Raises:

@@ -1,4 +1,4 @@
-"""A node: leads its partition as long as it may, and reads the log again whenever memory may differ from it."""
+"""A node leads its partition, and replays the log whenever its in-memory state may differ from it."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ class Node:
             SnapshotFailed: it was not written.
         """
         if self.state != "serving":
-            raise Unavailable("The node takes no commands now.")
+            raise Unavailable("The node is not accepting commands.")
         requested = self._snapshotting.request()
         # A snapshot starts with a batch, and only after the snapshot in progress has finished.
         while not requested.done():

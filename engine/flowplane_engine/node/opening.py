@@ -29,7 +29,7 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
         folder.lock()
         versions.recover()
         if settings.requires_data and not versions.was_opened:
-            message = f"The folder {folder.path} is empty. Bring its volume back, or restore without --require-data."
+            message = f"The folder {folder.path} is empty. Reattach its volume, or restore without --require-data."
             raise CannotRun(Problem.DATA_DAMAGED, message)
         if settings.origin is not None and not versions.current.is_same_data(settings.origin):
             _change_data(versions, settings, settings.origin)

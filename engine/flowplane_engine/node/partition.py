@@ -31,7 +31,7 @@ MAX_OPEN_EVENTS = 100_000
 MAX_OPEN_CALLERS = 10_000
 MAX_OPEN_BYTES = 64 * 1024 * 1024
 # A machine's clock may be set forwards while this node waits for the next timer.
-LONGEST_TIMER_SECONDS = 10.0
+MAX_TIMER_SECONDS = 10.0
 SHORTAGE_PAUSE_MS = 1000
 # Commands that make the data grow. They are refused during a shortage; all others help to free space.
 GROWING_COMMANDS = frozenset({"deploy", "create_instance", "publish_message", "broadcast_signal", "modify_instance"})
@@ -44,7 +44,7 @@ class Clock(Protocol):
         """Return the milliseconds since 1970."""
 
 
-class Room(Protocol):
+class CapacitySource(Protocol):
     """The node's disk and memory."""
 
     @property
@@ -81,24 +81,24 @@ class MemoryInvalid(Exception):
 
     Attributes:
         complete_events: how many events of the open batch were there before that command.
-        failed_item: what was due and failed, 0 when it was a client's command.
+        failed_item: the key of the due item that failed, or 0 for a client's command.
     """
 
     def __init__(self, complete_events: int, failed_item: int) -> None:
-        super().__init__("a command failed half way")
+        super().__init__("a command failed partway")
         self.complete_events = complete_events
         self.failed_item = failed_item
 
 
 class Partition:
-    """A partition that this node leads between `lead` and its end."""
+    """A partition, which this node leads while `lead` runs."""
 
-    def __init__(self, clock: Clock, room: Room) -> None:
+    def __init__(self, clock: Clock, capacity: CapacitySource) -> None:
         self.engine = Engine()
         self.jobs = JobDispatcher(self)
         self.counts = Counts()
         self._clock = clock
-        self._room = room
+        self._capacity = capacity
         self._is_leading = False
         self._unavailable_reason = "The node is starting. Try again soon."
         self._failure: MemoryInvalid | None = None
@@ -166,13 +166,13 @@ class Partition:
     def check_leading(self) -> None:
         """Raise `Unavailable` when commands are not accepted."""
         if self._failure is not None:
-            raise Unavailable("The node reads its log again after an unexpected failure. Try again soon.")
+            raise Unavailable("The node is replaying its log after an unexpected failure. Try again soon.")
         if not self._is_leading:
             raise Unavailable(self._unavailable_reason)
 
     def check_room(self, *, is_growing: bool = False) -> None:
         """Raise `Overloaded` when disk or memory have no room for a command."""
-        shortage = self._room.shortage
+        shortage = self._capacity.shortage
         if shortage is not None and (is_growing or shortage is Shortage.DISK_FULL):
             self.counts.refusals += 1
             raise Overloaded(shortage.message)
@@ -210,13 +210,13 @@ class Partition:
         await future
 
     def request_commit(self) -> None:
-        """Have the open batch written as soon as the one before it is on disk."""
+        """Schedule a write of the open batch, after the previous batch is on disk."""
         self._wake.set()
 
     # For the node -----------------------------------------------------------------------------------------------------
 
     async def lead(self, engine: Engine, write: Callable[[Batch], Awaitable[None]], failed_item: int = 0) -> None:
-        """Take commands for an engine that equals the log, until `stop`. `failed_item` is set aside first.
+        """Accept commands for an engine that is in sync with the log, until `stop`. `failed_item` is set aside first.
 
         `write` gets every batch, also one without events. When it is called, the engine equals the log with this batch,
         unless `is_leading` shows that a command has failed partway.
@@ -243,7 +243,7 @@ class Partition:
                 self._is_writing = bool(batch.events)
                 await write(batch)
                 self._is_writing = False
-                self._answer(batch)
+                self._respond(batch)
                 batch = Batch()
                 if self._failure is not None:
                     raise self._failure
@@ -257,9 +257,9 @@ class Partition:
             self._stop_leading(batch)
 
     def stop(self) -> None:
-        """Write the open batch, stop accepting commands, and let `lead` return."""
+        """Make `lead` return once all pending events are written. Commands are accepted until then."""
         self._is_stopping = True
-        self._unavailable_reason = "The node is stopping. Another call will reach its successor."
+        self._unavailable_reason = "The node is stopping. Try again after it restarts."
         self._wake.set()
 
     # Internals --------------------------------------------------------------------------------------------------------
@@ -283,7 +283,7 @@ class Partition:
 
     def _close_batch(self) -> Batch:
         """Hand out jobs, and begin a new open batch."""
-        if self._failure is None and self._room.shortage is not Shortage.DISK_FULL:
+        if self._failure is None and self._capacity.shortage is not Shortage.DISK_FULL:
             # The failure is recorded, and what was complete before it is still written.
             with suppress(CommandFailed):
                 self.jobs.hand_out()
@@ -296,7 +296,7 @@ class Partition:
         self._open_bytes = 0
         return batch
 
-    def _answer(self, batch: Batch) -> None:
+    def _respond(self, batch: Batch) -> None:
         """Deliver results to callers and workers once the batch is on disk."""
         self.counts.batches += bool(batch.events)
         self.counts.events += len(batch.events)
@@ -312,21 +312,21 @@ class Partition:
     def _process_due(self) -> None:
         """Process the items that are due now."""
         self._timer = None
-        shortage = self._room.shortage
+        shortage = self._capacity.shortage
         if self.is_leading and len(self.engine.events) < MAX_OPEN_EVENTS and shortage is not Shortage.DISK_FULL:
             # The failure is recorded, and its item is set aside once memory is read again.
             with suppress(CommandFailed):
-                self.execute(self.engine.process_due, holds_tokens=shortage is Shortage.MEMORY_FULL)
+                self.execute(self.engine.process_due, pauses_tokens=shortage is Shortage.MEMORY_FULL)
         self._wake.set()
 
     def _set_timer(self) -> None:
-        """Wake up when the next thing is due, or to see whether a shortage is over."""
+        """Set the timer for the next due item, or to check whether a shortage is over."""
         due = self.engine.next_due()
-        if (shortage := self._room.shortage) is not None:
+        if (shortage := self._capacity.shortage) is not None:
             # Round to a fixed time, or steady traffic would postpone the timer forever.
             soon = (self._clock.read_ms() // SHORTAGE_PAUSE_MS + 1) * SHORTAGE_PAUSE_MS
-            is_held = shortage in {Shortage.DISK_FULL, Shortage.MEMORY_FULL}
-            due = soon if is_held or due is None else min(due, soon)
+            is_paused = shortage in {Shortage.DISK_FULL, Shortage.MEMORY_FULL}
+            due = soon if is_paused or due is None else min(due, soon)
         # After a clock jump the same item is due sooner than the timer was set for.
         if self._timer is not None and due == self._timer_due > self.engine.state.now:
             return
@@ -334,7 +334,7 @@ class Partition:
             self._timer.cancel()
             self._timer = None
         if due is not None:
-            delay = min(max(due - self._clock.read_ms(), 0) / 1000, LONGEST_TIMER_SECONDS)
+            delay = min(max(due - self._clock.read_ms(), 0) / 1000, MAX_TIMER_SECONDS)
             self._timer_due = due
             self._timer = asyncio.get_running_loop().call_later(delay, self._process_due)
 
@@ -344,7 +344,7 @@ class Partition:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        error = Unavailable("The node stopped leading before the result was on disk. The call may have had its effect.")
+        error = Unavailable("The node stopped leading before the result was on disk. The call may have taken effect.")
         callers: list[asyncio.Future[Any]] = [*batch.callers, *self._callers]
         callers += [future for waiting in self._ends.values() for future in waiting]
         self._callers = []

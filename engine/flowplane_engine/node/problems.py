@@ -1,4 +1,4 @@
-"""Error codes and messages for a node that cannot start or accept commands."""
+"""Error codes and exit codes for a node that cannot start or accept commands."""
 
 from __future__ import annotations
 

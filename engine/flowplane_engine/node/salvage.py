@@ -15,7 +15,7 @@ from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.log.frames import find_records
 from flowplane_engine.log.server import LogServer
 from flowplane_engine.log.stream import Log
-from flowplane_engine.node.new_log import begin_log
+from flowplane_engine.node.new_log import create_log
 from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.records import UnknownRecord
 from flowplane_engine.node.replay import RecordNotApplied, Replay
@@ -25,7 +25,7 @@ from flowplane_engine.node.versions import DataVersions
 if TYPE_CHECKING:
     from flowplane_engine.node.folder import DataFolder
 
-MOST_KEYS_IN_A_RECORD: Final = 2**20
+MAX_KEYS_PER_RECORD: Final = 2**20
 # After a power failure more records may be lost than the folder knows of.
 UNKNOWN_RECORDS: Final = 4096
 
@@ -59,13 +59,13 @@ async def _salvage(folder: DataFolder) -> str:
     last_position = max(folder.last_position, replay.position, *records)
     lost = last_position - replay.position
     # Clients still hold keys from the lost records. A worker must not complete another job by one of them.
-    replay.engine.state.last_key += (lost + UNKNOWN_RECORDS) * MOST_KEYS_IN_A_RECORD
+    replay.engine.state.last_key += (lost + UNKNOWN_RECORDS) * MAX_KEYS_PER_RECORD
     snapshots.set_damaged_aside()
     state = replay.engine.snapshot()
     snapshots.save(last_position + 1, state)
     kept = folder.path / f"log.damaged-{time.time_ns()}"
     rename_durably(folder.log, kept)
-    await begin_log(folder, last_position + 1, state, replay.engine.state.now)
+    await create_log(folder, last_position + 1, state, replay.engine.state.now)
     return (
         f"{replay.position} of {last_position} known records were salvaged, {lost} lost. The node can start again. "
         f"The damaged log is kept in {kept}."

@@ -105,9 +105,9 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
     if args.data is None:
         parser.error(f"the folder for its data is missing: give --data or {PREFIX}DATA")
     if (args.tls_certificate is None) != (args.tls_key is None):
-        parser.error("--tls-certificate and --tls-key belong together")
+        parser.error("--tls-certificate and --tls-key must be used together")
     if (args.token_keys is None) != (not args.audience):
-        parser.error("--token-keys and --audience belong together")
+        parser.error("--token-keys and --audience must be used together")
     return Settings(
         data=args.data,
         listen=args.listen,
@@ -143,7 +143,7 @@ def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[
     if missing := [name for name, value in needed.items() if not value]:
         parser.error(f"backups also need {', '.join(missing)}")
     if args.backup_addressing not in {"path", "host"}:
-        parser.error("--backup-addressing is path or host")
+        parser.error("--backup-addressing must be path or host")
     return StoreSettings(
         endpoint=args.backup_endpoint,
         region=args.backup_region,
@@ -157,7 +157,7 @@ def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[
 
 def _read_origin(parser: _Parser, args: argparse.Namespace) -> Origin | None:
     if bool(args.data_epoch) != bool(args.restore_from):
-        parser.error("--restore-from and a --data-epoch above 0 belong together")
+        parser.error("--restore-from and a --data-epoch above 0 must be used together")
     return None if args.data_epoch is None else Origin(args.data_epoch, args.restore_from or "")
 
 

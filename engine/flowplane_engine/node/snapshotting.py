@@ -39,7 +39,7 @@ class Snapshotting:
         self._log = log
         self._disk = disk
         self._written_bytes = 0
-        self._not_before = self._begun_at = 0.0
+        self._not_before = self._started_at = 0.0
         self._running: asyncio.Task[None] | None = None
         self._requested: asyncio.Future[int] | None = None
 
@@ -61,7 +61,7 @@ class Snapshotting:
         self._disk.snapshot_bytes += size
 
     def request(self) -> asyncio.Future[int]:
-        """Have a snapshot taken with the next batch, and return its position, or raise `SnapshotFailed`."""
+        """Request a snapshot with the next batch. The returned future gives its position or `SnapshotFailed`."""
         if self._requested is None:
             self._requested = asyncio.get_running_loop().create_future()
         return self._requested
@@ -74,11 +74,11 @@ class Snapshotting:
         try:
             work = BackgroundWork(lambda: self._snapshots.write(position, engine.snapshot()))
         except OSError as error:
-            self._note_failure(position, error)
+            self._record_failure(position, error)
             if requested is not None:
                 requested.set_exception(SnapshotFailed())
             return
-        self._written_bytes, self._begun_at = 0, time.monotonic()
+        self._written_bytes, self._started_at = 0, time.monotonic()
         self._running = asyncio.get_running_loop().create_task(self._finish(work, position, requested))
 
     async def take_last(self, engine: Engine) -> None:
@@ -91,7 +91,7 @@ class Snapshotting:
                 await self._publish(position)
             except OSError as error:
                 # The log holds everything, so the next start only takes longer.
-                self._note_failure(position, error)
+                self._record_failure(position, error)
 
     async def cancel(self) -> None:
         """Cancel a snapshot in progress."""
@@ -100,7 +100,7 @@ class Snapshotting:
             await asyncio.wait([self._running])
             self._running = None
 
-    def _note_failure(self, position: int, error: Exception) -> None:
+    def _record_failure(self, position: int, error: Exception) -> None:
         logger.error("snapshot_failed position=%d reason=%s", position, describe_failure(error))
         self._not_before = time.monotonic() + _RETRY_SECONDS
 
@@ -111,7 +111,7 @@ class Snapshotting:
         if now < self._not_before:
             return False
         # Only a snapshot frees the space of instances that have ended, and little is written while the disk is low.
-        if is_disk_low and self._written_bytes and now - self._begun_at >= _LOW_DISK_SECONDS:
+        if is_disk_low and self._written_bytes and now - self._started_at >= _LOW_DISK_SECONDS:
             return True
         if self._written_bytes < LOG_BYTES_BETWEEN:
             return False
@@ -129,7 +129,7 @@ class Snapshotting:
             if requested is not None and not requested.done():
                 requested.set_result(position)
         except (OSError, SnapshotFailed, LogUnavailable, LogDamaged) as error:
-            self._note_failure(position, error)
+            self._record_failure(position, error)
         finally:
             work.cancel()
             self._snapshots.discard(position)

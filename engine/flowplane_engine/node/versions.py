@@ -102,7 +102,7 @@ class DataVersions:
 
     @property
     def is_empty(self) -> bool:
-        """Return whether no node has worked here yet."""
+        """Return whether the folder has no current data."""
         return not any((self._path / name).exists() for name in _ENTRIES)
 
     @property
@@ -116,7 +116,7 @@ class DataVersions:
         return self._previous.exists() or self.fetched.exists()
 
     def has(self, requested: Origin) -> bool:
-        """Return whether this is the current data, or a previous one."""
+        """Return whether the requested data is the current version or a previous one."""
         return self.current.is_same_data(requested) or bool(self.find_previous(requested))
 
     def is_past(self, requested: Origin) -> bool:

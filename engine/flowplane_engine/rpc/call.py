@@ -52,7 +52,7 @@ class Call:
         self.sent: asyncio.Future[None] | None = None
 
     @property
-    def is_cut_off(self) -> bool:
+    def is_truncated(self) -> bool:
         """Whether the client has received only part of a message."""
         return self.unsent is not None and len(self.unsent) < memoryview(self.unsent.obj).nbytes
 

@@ -1,4 +1,4 @@
-"""The calls of one connection: what the client may do with a stream, and when a call ends."""
+"""The calls of one connection: stream states and the lifecycle of each call."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from flowplane_engine.rpc import frames
-from flowplane_engine.rpc.answering import answer_call, explain_error
 from flowplane_engine.rpc.call import Call
+from flowplane_engine.rpc.dispatch import dispatch_call, explain_error
 from flowplane_engine.rpc.frames import ConnectionFault, ErrorCode, StreamFault
 from flowplane_engine.rpc.headers import HeaderReader, MalformedHeadersError
 from flowplane_engine.rpc.limits import ByteBudget, Limits
@@ -31,7 +31,7 @@ class Calls:
         limits: Limits,
         sender: Sender,
         budget: ByteBudget,
-        when_quiet: Callable[[], None],
+        on_idle: Callable[[], None],
     ) -> None:
         self.last_stream_id = 0
         # Whether new calls are refused, so that the client takes them to another connection.
@@ -41,7 +41,7 @@ class Calls:
         self._limits = limits
         self._sender = sender
         self._budget = budget
-        self._when_quiet = when_quiet
+        self._on_idle = on_idle
         self._headers = HeaderReader(limits.header_bytes)
         self._open: dict[int, Call] = {}
         # Ended streams, and whether the client ended them too.
@@ -65,15 +65,15 @@ class Calls:
             self._receive_trailers(stream_id, block, ends_request)
             return
         if not stream_id % 2:
-            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "A client's streams have odd numbers.")
+            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "Client stream ids must be odd.")
         self.last_stream_id = stream_id
         try:
             head, timeout_seconds = self._headers.read_request(block)
         except MalformedHeadersError:
             raise StreamFault(stream_id, ErrorCode.PROTOCOL_ERROR) from None
-        most = self._limits.streams_per_connection
+        limit = self._limits.streams_per_connection
         # Handlers whose calls were cancelled count as well: a client could open and reset calls forever.
-        if self.is_closed or len(self._open) >= most or len(self._tasks) >= 2 * most:
+        if self.is_closed or len(self._open) >= limit or len(self._tasks) >= 2 * limit:
             self._remember_end(stream_id, ends_request)
             self._sender.write(frames.encode_reset(stream_id, ErrorCode.REFUSED_STREAM))
             return
@@ -107,13 +107,13 @@ class Calls:
         else:
             padding_bytes += len(data)
         if padding_bytes and not ends_request:
-            # The window of a stream has room for a message, not for what we throw away.
+            # A stream's window only covers the message, so replenish it for discarded bytes.
             self._sender.write(frames.encode_window_update(stream_id, padding_bytes))
         if ends_request:
             call.has_request = True
             self._start(call)
         elif call.method is not None:
-            self._hold(call, len(data))
+            self._reserve(call, len(data))
 
     def receive_reset(self, stream_id: int) -> bool:
         """Cancel a call that the client reset. Return whether it existed."""
@@ -137,7 +137,7 @@ class Calls:
             raise StreamFault(stream_id, ErrorCode.PROTOCOL_ERROR)
         if call.send_window + increment > frames.LARGEST_WINDOW:
             raise StreamFault(stream_id, ErrorCode.FLOW_CONTROL_ERROR)
-        self._sender.widen_call(call, increment)
+        self._sender.adjust_call_window(call, increment)
 
     def change_initial_window(self, size: int) -> None:
         """Follow a client's setting, which changes the windows of all calls."""
@@ -146,7 +146,7 @@ class Calls:
         for call in self._open.values():
             if call.send_window + change > frames.LARGEST_WINDOW:
                 raise ConnectionFault(ErrorCode.FLOW_CONTROL_ERROR, "A stream's window is too large.")
-            self._sender.widen_call(call, change)
+            self._sender.adjust_call_window(call, change)
 
     # Ending calls
 
@@ -181,7 +181,7 @@ class Calls:
         """Send a call's status, unless it has ended already."""
         if call.has_ended:
             return
-        if call.is_cut_off:
+        if call.is_truncated:
             # The client would report the truncated message instead of reading a status.
             self._sender.write(frames.encode_reset(call.stream_id, ErrorCode.CANCEL))
         else:
@@ -206,7 +206,7 @@ class Calls:
         if call.deadline is not None:
             call.deadline.cancel()
         if not self._open:
-            self._when_quiet()
+            self._on_idle()
 
     def _remember_end(self, stream_id: int, by_client: bool) -> None:
         self._ended[stream_id] = by_client
@@ -216,13 +216,13 @@ class Calls:
     # Requests
 
     def _receive_trailers(self, stream_id: int, block: bytes, ends_request: bool) -> None:
-        are_in_order = self._headers.read_trailers(block)
+        are_valid = self._headers.read_trailers(block)
         if (call := self._open.get(stream_id)) is not None:
-            if not call.has_request and not (ends_request and are_in_order):
+            if not call.has_request and not (ends_request and are_valid):
                 raise StreamFault(stream_id, ErrorCode.PROTOCOL_ERROR)
             self.receive_data(stream_id, b"", 0, True)
         elif stream_id not in self._ended:
-            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "The numbers of a client's streams go up.")
+            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "Client stream ids must increase.")
         elif self._ended[stream_id]:
             raise ConnectionFault(ErrorCode.STREAM_CLOSED, "Headers came on a closed stream.")
         elif ends_request:
@@ -252,8 +252,8 @@ class Calls:
         self._end(call, RpcStatus.DEADLINE_EXCEEDED, "The call took longer than its client allowed.")
         _cancel_handler(call)
 
-    def _hold(self, call: Call, size: int) -> None:
-        """Keep a part of a long request, if there is room; it counts until the call ends, since its handler has it."""
+    def _reserve(self, call: Call, size: int) -> None:
+        """Reserve buffer space for part of a long request, until the call ends, because its handler keeps the data."""
         try:
             check_length(call.body, self._limits.message_bytes)
             if not self._budget.reserve(size):
@@ -269,16 +269,16 @@ class Calls:
 
     def _start(self, call: Call) -> None:
         """Start the handler of a call whose request is complete."""
-        call.task = self._loop.create_task(self._answer(call))
+        call.task = self._loop.create_task(self._respond(call))
         self._tasks.add(call.task)
         call.task.add_done_callback(self._forget_handler)
 
-    async def _answer(self, call: Call) -> None:
+    async def _respond(self, call: Call) -> None:
         try:
-            await answer_call(call, self._sender, self._limits.message_bytes)
+            await dispatch_call(call, self._sender, self._limits.message_bytes)
         except asyncio.CancelledError:
             # Usually the call has already ended and this does nothing, but a handler can also be cancelled internally.
-            self._end(call, RpcStatus.CANCELLED, "The server broke the call off.")
+            self._end(call, RpcStatus.CANCELLED, "The server cancelled the call.")
             raise
         except Exception as error:  # noqa: BLE001 - the client always gets a response
             self._end(call, *explain_error(error, call.head.path))
@@ -289,7 +289,7 @@ class Calls:
     def _forget_handler(self, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
         if not self._tasks:
-            self._when_quiet()
+            self._on_idle()
 
 
 def _cancel_handler(call: Call) -> None:

@@ -70,7 +70,7 @@ class CertificateFiles:
             if error.reason == "KEY_VALUES_MISMATCH":
                 message = f"the key in {self._key} belongs to another certificate than the one in {self._certificate}."
             else:
-                message = f"{self._certificate} and {self._key} are no certificate and unencrypted key in PEM."
+                message = f"{self._certificate} and {self._key} are not a certificate and unencrypted key in PEM."
             raise CertificateError(message) from None
         except OSError as error:
             raise CertificateError(

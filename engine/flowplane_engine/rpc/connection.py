@@ -26,10 +26,10 @@ _STREAM_RESERVE: Final = 64 * 1024
 # Unproductive frames are checked against their limit in batches of this size.
 _CONTROL_FRAMES_AT_ONCE: Final = 100
 # Per data frame, clients update two windows, and some also send a PING and acknowledge the server's.
-_CONTROL_FRAMES_PER_ANSWER: Final = 4
+_CONTROL_FRAMES_PER_RESPONSE: Final = 4
 
 _HTTP_1_REQUEST: Final = re.compile(rb"[A-Z]+ \S+ HTTP/1\.[01]\r\n")
-_HTTP_1_ANSWER: Final = (
+_HTTP_1_RESPONSE: Final = (
     b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain; charset=utf-8\r\nconnection: close\r\n\r\n"
     b"This address speaks gRPC, which needs HTTP/2.\n"
 )
@@ -48,21 +48,21 @@ class Connection(asyncio.Protocol):
         methods: Mapping[str, Method],
         limits: Limits,
         server_budget: ByteBudget,
-        when_lost: Callable[[Connection], None],
+        on_lost: Callable[[Connection], None],
     ) -> None:
         self._loop = asyncio.get_running_loop()
         self._limits = limits
-        self._when_lost = when_lost
+        self._on_lost = on_lost
         budget = ByteBudget(limits.buffered_bytes_per_connection, server_budget)
         self._sender = Sender(self._loop, budget, limits.buffered_bytes_per_connection)
-        self._calls = Calls(methods, limits, self._sender, budget, self._on_quiet)
+        self._calls = Calls(methods, limits, self._sender, budget, self._on_idle)
         self._frames = FrameReader()
         self._transport: asyncio.Transport | None = None
         self._is_lost = False
-        # Whether the client was told to take new calls elsewhere.
-        self._is_leaving = False
-        # Whether we no longer listen to this client.
-        self._is_ending = False
+        # Whether a graceful shutdown has started.
+        self._is_draining = False
+        # Whether further input from the client is ignored.
+        self._is_closing = False
         # The part of the client preface received so far, or None once it is complete.
         self._preface: bytes | None = b""
         self._has_settings = False
@@ -92,13 +92,13 @@ class Connection(asyncio.Protocol):
 
     def connection_lost(self, error: Exception | None) -> None:
         """End the calls of a client that has left."""
-        self._is_lost = self._is_ending = True
+        self._is_lost = self._is_closing = True
         for timer in (self._watch_timer, self._close_timer):
             if timer is not None:
                 timer.cancel()
         self._sender.close()
         self._calls.drop_all()
-        self._on_quiet()
+        self._on_idle()
 
     def pause_writing(self) -> None:
         """Stop sending data until the client has read more."""
@@ -110,7 +110,7 @@ class Connection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """Process bytes from the client."""
-        if self._is_ending:
+        if self._is_closing:
             return
         self._received_at = self._loop.time()
         try:
@@ -128,11 +128,11 @@ class Connection(asyncio.Protocol):
     # Shutdown
 
     def shut_down(self) -> None:
-        """Have the client take new calls elsewhere, and close the connection when those in progress have ended."""
+        """Send GOAWAY, and close the connection once the calls in progress have finished."""
         if not self._has_settings:
             self._close()
             return
-        self._is_leaving = True
+        self._is_draining = True
         # Calls may still be in flight, so send the last stream id only after the client has seen the GOAWAY.
         self._sender.write(
             frames.encode_goaway(frames.LARGEST_STREAM_ID, ErrorCode.NO_ERROR),
@@ -142,7 +142,7 @@ class Connection(asyncio.Protocol):
 
     def close_now(self) -> None:
         """Cancel all calls in progress and close the connection."""
-        self._calls.end_all(RpcStatus.UNAVAILABLE, "The server stops.")
+        self._calls.end_all(RpcStatus.UNAVAILABLE, "The server is stopping.")
         self._close()
 
     def abort(self) -> None:
@@ -154,12 +154,12 @@ class Connection(asyncio.Protocol):
         if not self._calls.is_closed:
             self._calls.is_closed = True
             self._sender.write(frames.encode_goaway(self._calls.last_stream_id, ErrorCode.NO_ERROR))
-            self._on_quiet()
+            self._on_idle()
 
     def _fail(self, code: ErrorCode, reason: str) -> None:
         """End a connection whose client broke the protocol."""
-        LOG.info("Ended a connection (%s): %s", code.name, reason)
-        self._is_ending = True
+        LOG.info("Closed a connection (%s): %s", code.name, reason)
+        self._is_closing = True
         self._calls.drop_all()
         self._sender.write(frames.encode_goaway(self._calls.last_stream_id, code, reason))
         self._sender.flush()
@@ -170,7 +170,7 @@ class Connection(asyncio.Protocol):
         self._schedule_close(self._close)
 
     def _close(self) -> None:
-        self._is_ending = True
+        self._is_closing = True
         if self._transport is not None and not self._is_lost:
             self._sender.flush()
             self._transport.close()
@@ -181,34 +181,34 @@ class Connection(asyncio.Protocol):
             self._close_timer.cancel()
         self._close_timer = self._loop.call_later(_CLOSE_TIMEOUT_SECONDS, action)
 
-    def _on_quiet(self) -> None:
+    def _on_idle(self) -> None:
         """Handle the end of the last call or the last handler."""
         self._called_at = self._loop.time()
         if self._is_lost:
             if not self._calls.has_handlers:
-                self._when_lost(self)
-        elif self._calls.is_closed and not self._calls and not self._is_ending:
+                self._on_lost(self)
+        elif self._calls.is_closed and not self._calls and not self._is_closing:
             self._close()
 
     def _watch(self) -> None:
         """Close a connection that never starts, is idle, or has an unresponsive client."""
         self._watch_timer = self._loop.call_later(self._watch_seconds, self._watch)
-        if self._is_ending:
+        if self._is_closing:
             return
         now = self._loop.time()
         if not self._has_settings:
             if now - self._opened_at >= self._limits.handshake_seconds:
-                self._fail(ErrorCode.SETTINGS_TIMEOUT, "The client did not begin to speak HTTP/2.")
+                self._fail(ErrorCode.SETTINGS_TIMEOUT, "The client did not complete the HTTP/2 handshake.")
             return
         self._calls.end_slow_requests(now)
         if self._calls:
             silent_seconds = now - self._received_at
             if silent_seconds >= 2 * self._limits.keepalive_seconds:
-                LOG.info("Dropped a connection whose client does not answer.")
+                LOG.info("Dropped a connection whose client does not respond.")
                 self.abort()
             elif silent_seconds >= self._limits.keepalive_seconds:
                 self._sender.write(_KEEPALIVE_PING)
-        elif now - self._called_at >= self._limits.idle_seconds and not self._is_leaving:
+        elif now - self._called_at >= self._limits.idle_seconds and not self._is_draining:
             self.shut_down()
 
     # Frames
@@ -221,7 +221,7 @@ class Connection(asyncio.Protocol):
             if frames.CLIENT_PREFACE.startswith(self._preface):
                 return b""
             if self._transport is not None and _HTTP_1_REQUEST.match(self._preface):
-                self._transport.write(_HTTP_1_ANSWER)
+                self._transport.write(_HTTP_1_RESPONSE)
                 self._close()
                 return b""
             raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "The client does not speak HTTP/2.")
@@ -244,9 +244,9 @@ class Connection(asyncio.Protocol):
 
     def _receive_frame(self, kind: int, flags: int, stream_id: int, payload: bytes) -> None:
         if self._unfinished is not None and (kind != frames.CONTINUATION or stream_id != self._unfinished[0]):
-            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "A frame came amid the headers of a call.")
+            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "A frame interrupted the headers of a call.")
         if not self._has_settings and kind != frames.SETTINGS:
-            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "The first frame must bring settings.")
+            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "The first frame must be SETTINGS.")
         receive = _RECEIVERS.get(kind)
         if receive is None:
             # Extensions that we do not know are to be ignored.
@@ -275,7 +275,7 @@ class Connection(asyncio.Protocol):
 
     def _receive_continuation(self, flags: int, stream_id: int, payload: bytes) -> None:
         if self._unfinished is None:
-            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "Headers went on that had not begun.")
+            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "CONTINUATION arrived without HEADERS.")
         self._count_control_frame()
         _, first_flags, block = self._unfinished
         block += payload
@@ -299,7 +299,7 @@ class Connection(asyncio.Protocol):
     def _receive_settings(self, flags: int, stream_id: int, payload: bytes) -> None:
         if flags & frames.ACK:
             if payload:
-                raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "An acknowledgement of settings brings none.")
+                raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "A SETTINGS acknowledgement must be empty.")
             return
         settings = {}
         for setting, value in frames.decode_settings(payload):
@@ -323,7 +323,7 @@ class Connection(asyncio.Protocol):
 
     def _receive_ping(self, flags: int, stream_id: int, payload: bytes) -> None:
         if len(payload) != len(_GOAWAY_PING):
-            raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "A PING has a length of 8 bytes.")
+            raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "A PING must have 8 bytes.")
         if not flags & frames.ACK:
             self._count_control_frame()
             self._sender.write(encode_frame(frames.PING, frames.ACK, 0, payload))
@@ -331,7 +331,7 @@ class Connection(asyncio.Protocol):
             self._refuse_calls()
 
     def _receive_goaway(self, flags: int, stream_id: int, payload: bytes) -> None:
-        """Do nothing: the frame concerns server-initiated streams, and the client closes the connection itself."""
+        """Only count the frame: it concerns server-initiated streams, and the client closes the connection itself."""
         self._count_control_frame()
 
     def _receive_window_update(self, flags: int, stream_id: int, payload: bytes) -> None:
@@ -340,22 +340,22 @@ class Connection(asyncio.Protocol):
         if stream_id:
             self._calls.receive_window_update(stream_id, increment)
         elif increment:
-            self._sender.widen(increment)
+            self._sender.increase_window(increment)
         else:
-            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "A window cannot grow by nothing.")
+            raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "A window increment must not be 0.")
 
     def _count_reset(self) -> None:
         if not self._resets.allows(self._loop.time()):
-            raise ConnectionFault(ErrorCode.ENHANCE_YOUR_CALM, "Too many calls were broken off.")
+            raise ConnectionFault(ErrorCode.ENHANCE_YOUR_CALM, "Too many calls were reset.")
 
     def _count_control_frame(self) -> None:
         self._control_frames += 1
         if self._control_frames < _CONTROL_FRAMES_AT_ONCE:
             return
-        excess = self._control_frames - _CONTROL_FRAMES_PER_ANSWER * self._sender.take_data_frames()
+        excess = self._control_frames - _CONTROL_FRAMES_PER_RESPONSE * self._sender.take_data_frames()
         self._control_frames = 0
         if excess > 0 and not self._control_rate.allows(self._received_at, excess):
-            raise ConnectionFault(ErrorCode.ENHANCE_YOUR_CALM, "Too many frames brought no call forward.")
+            raise ConnectionFault(ErrorCode.ENHANCE_YOUR_CALM, "Too many control frames were sent.")
 
 
 _RECEIVERS: Final[dict[int, Callable[[Connection, int, int, bytes], None]]] = {

@@ -25,7 +25,7 @@ _FROM_TABLE: Final = 0x80
 _INTO_TABLE: Final = 0x40
 _TABLE_SIZE: Final = 0x20
 _HUFFMAN: Final = 0x80
-_MOST_NUMBER_BYTES: Final = 5
+_MAX_NUMBER_BYTES: Final = 5
 
 
 class FieldDecoder:
@@ -95,7 +95,7 @@ class FieldDecoder:
         self._position += 1
         if number < mask:
             return number
-        for shift in range(0, 7 * _MOST_NUMBER_BYTES, 7):
+        for shift in range(0, 7 * _MAX_NUMBER_BYTES, 7):
             byte = self._block[self._position]
             self._position += 1
             number += (byte & 0x7F) << shift

@@ -114,14 +114,14 @@ def encode_goaway(last_stream_id: int, code: ErrorCode, reason: str = "") -> byt
 def decode_settings(payload: bytes) -> Iterator[tuple[int, int]]:
     """Read the numbers and values of a SETTINGS frame."""
     if len(payload) % _SETTING.size:
-        raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "A SETTINGS frame has a length of 6 bytes for each setting.")
+        raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "A SETTINGS frame must have 6 bytes per setting.")
     return _SETTING.iter_unpack(payload)
 
 
 def check_setting(setting: int, value: int) -> None:
     """Refuse a value that a setting may not have."""
     if setting == ENABLE_PUSH and value > 1:
-        raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "ENABLE_PUSH is 0 or 1.")
+        raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "ENABLE_PUSH must be 0 or 1.")
     if setting == INITIAL_WINDOW_SIZE and value > LARGEST_WINDOW:
         raise ConnectionFault(ErrorCode.FLOW_CONTROL_ERROR, "The initial window is too large.")
     if setting == MAX_FRAME_SIZE and not DEFAULT_FRAME_BYTES <= value <= LARGEST_FRAME_BYTES:
@@ -131,7 +131,7 @@ def check_setting(setting: int, value: int) -> None:
 def decode_number(payload: bytes) -> int:
     """Read the payload of a frame that consists of one number."""
     if len(payload) != _NUMBER.size:
-        raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "This frame has a length of 4 bytes.")
+        raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "This frame must have 4 bytes.")
     number: int = _NUMBER.unpack(payload)[0]
     return number
 
@@ -141,7 +141,7 @@ def strip_padding(flags: int, payload: bytes) -> bytes:
     if not flags & PADDED:
         return payload
     if not payload:
-        raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "A padded frame tells the length of its padding.")
+        raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "A padded frame must have a padding length.")
     if payload[0] >= len(payload):
         raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "The padding is longer than its frame.")
     return payload[1 : len(payload) - payload[0]]
@@ -158,7 +158,7 @@ def strip_priority(flags: int, stream_id: int, payload: bytes) -> bytes:
 def check_priority(stream_id: int, priority: bytes) -> None:
     """Refuse a priority that no client may send."""
     if len(priority) != 5:
-        raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "A priority has a length of 5 bytes.")
+        raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "A priority must have 5 bytes.")
     if _NUMBER.unpack_from(priority)[0] & LARGEST_STREAM_ID == stream_id:
         raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "A stream cannot depend on itself.")
 
@@ -181,7 +181,7 @@ class FrameReader:
             length = length_and_kind >> 8
             if length > DEFAULT_FRAME_BYTES:
                 raise ConnectionFault(
-                    ErrorCode.FRAME_SIZE_ERROR, f"A frame may have a length of {DEFAULT_FRAME_BYTES} bytes."
+                    ErrorCode.FRAME_SIZE_ERROR, f"A frame may have at most {DEFAULT_FRAME_BYTES} bytes."
                 )
             start = position + HEADER_BYTES
             if start + length > end:

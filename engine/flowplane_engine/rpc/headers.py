@@ -15,8 +15,8 @@ from flowplane_engine.rpc.status import RpcStatus
 # A header list this many times over the limit is not even decoded, which closes the connection.
 DECODED_LISTS: Final = 4
 # How many different blocks, and how many different requests, are remembered for a connection.
-_REMEMBERED: Final = 32
-_LONGEST_REMEMBERED_BLOCK: Final = 1_024
+_CACHE_SIZE: Final = 32
+_MAX_CACHED_BLOCK_BYTES: Final = 1_024
 
 _NAME: Final = re.compile(rb"[!#$%&'*+\-.^_`|~0-9a-z]+")
 _VALUE: Final = re.compile(rb"(?:[^\0\r\n \t](?:[^\0\r\n]*[^\0\r\n \t])?)?")
@@ -34,11 +34,11 @@ _TIMEOUT: Final = re.compile(rb"([0-9]{1,8})([HMSmun])")
 _TIMEOUT_UNITS: Final = {b"H": 3600.0, b"M": 60.0, b"S": 1.0, b"m": 1e-3, b"u": 1e-6, b"n": 1e-9}
 _ANY_TIMEOUT: Final = (b"grpc-timeout", b"")
 # Longer than any connection lives, and short enough for every timer.
-_LONGEST_TIMEOUT_SECONDS: Final = 365 * 86_400.0
+_MAX_TIMEOUT_SECONDS: Final = 365 * 86_400.0
 
 _PLAIN_IN_MESSAGE: Final = "".join(chr(code) for code in range(0x20, 0x7F) if chr(code) != "%")
 # Clients refuse trailers past 8 kB.
-_LONGEST_MESSAGE: Final = 4_096
+_MAX_MESSAGE_LENGTH: Final = 4_096
 
 
 _Key = TypeVar("_Key")
@@ -66,8 +66,8 @@ class RequestHead:
 class HeaderReader:
     """Decodes the header blocks of one connection.
 
-    A client's calls mostly have the same headers, but for the time that they may take. So what was read is remembered:
-    by the block, as long as the table does not change that blocks refer to, and by the headers.
+    A client's calls usually have the same headers except for the timeout. Results are therefore cached by block, while
+    the HPACK table is unchanged, and by decoded headers.
     """
 
     def __init__(self, limit_bytes: int) -> None:
@@ -86,7 +86,7 @@ class HeaderReader:
         request = self._known_blocks.get(block)
         if request is None:
             request = self._read_fields(self._decode(block))
-            if not self._decoder.has_changed_table and len(block) <= _LONGEST_REMEMBERED_BLOCK:
+            if not self._decoder.has_changed_table and len(block) <= _MAX_CACHED_BLOCK_BYTES:
                 _remember(self._known_blocks, block, request)
         return request
 
@@ -108,10 +108,10 @@ class HeaderReader:
 
     def _read_fields(self, fields: list[tuple[bytes, bytes]]) -> tuple[RequestHead, float | None]:
         timeout = None
-        for place, (name, value) in enumerate(fields):
+        for index, (name, value) in enumerate(fields):
             if name == b"grpc-timeout":
                 timeout = value
-                fields[place] = _ANY_TIMEOUT
+                fields[index] = _ANY_TIMEOUT
         key = tuple(fields)
         head = self._known_heads.get(key)
         if head is None:
@@ -121,13 +121,13 @@ class HeaderReader:
         if timeout is None:
             return head, None
         if parts := _TIMEOUT.fullmatch(timeout):
-            return head, min(int(parts[1]) * _TIMEOUT_UNITS[parts[2]], _LONGEST_TIMEOUT_SECONDS)
-        refusal = RpcStatus.INVALID_ARGUMENT, "The header grpc-timeout is up to 8 digits and a unit, such as 10S."
+            return head, min(int(parts[1]) * _TIMEOUT_UNITS[parts[2]], _MAX_TIMEOUT_SECONDS)
+        refusal = RpcStatus.INVALID_ARGUMENT, "The header grpc-timeout must be up to 8 digits and a unit, such as 10S."
         return replace(head, refusal=head.refusal or refusal), None
 
 
 def _remember(known: dict[_Key, _Value], key: _Key, value: _Value) -> None:
-    if len(known) >= _REMEMBERED:
+    if len(known) >= _CACHE_SIZE:
         known.clear()
     known[key] = value
 
@@ -138,20 +138,20 @@ def _read_head(fields: list[tuple[bytes, bytes]], limit_bytes: int) -> RequestHe
     path = found.get(b":path", b"")
     if method == b"CONNECT":
         if b":scheme" in found or b":path" in found or b":authority" not in found:
-            raise MalformedHeadersError("CONNECT names an authority alone.")
+            raise MalformedHeadersError("CONNECT must have only an authority.")
     elif not method or not path or not found.get(b":scheme"):
-        raise MalformedHeadersError("A request names its method, scheme and path.")
+        raise MalformedHeadersError("A request must have a method, scheme and path.")
     if found.get(b"host", b"").lower() not in (b"", found.get(b":authority", b"").lower()) and b":authority" in found:
         raise MalformedHeadersError("The request is for two hosts.")
     content_length = found.get(b"content-length")
     if content_length is not None and not (content_length.isdigit() and len(content_length) < 20):
-        raise MalformedHeadersError("The length of the content is no number.")
+        raise MalformedHeadersError("The content length is not a number.")
 
     refusal = None
     if sum(len(name) + len(value) + FIELD_OVERHEAD for name, value in fields) > limit_bytes:
         refusal = (
             RpcStatus.RESOURCE_EXHAUSTED,
-            f"The headers of the call are too long. The server takes up to {limit_bytes} bytes.",
+            f"The headers of the call are too long. The limit is {limit_bytes} bytes.",
         )
     return RequestHead(
         path=path.decode("latin-1"),
@@ -174,19 +174,19 @@ def _collect_fields(fields: list[tuple[bytes, bytes]]) -> dict[bytes, bytes]:
     for name, value in fields:
         if name[:1] == b":":
             if has_regular or name in found or name not in _PSEUDO_NAMES or not _VALUE.fullmatch(value):
-                raise MalformedHeadersError("A pseudo-header is unknown, there twice or too late.")
+                raise MalformedHeadersError("A pseudo-header is unknown, repeated or misplaced.")
         else:
             has_regular = True
             _check_field(name, value)
             if name in _SINGLE_NAMES and name in found:
-                raise MalformedHeadersError("A header that can be there only once is there twice.")
+                raise MalformedHeadersError("A single-value header is repeated.")
         found[name] = value
     return found
 
 
 def _check_field(name: bytes, value: bytes) -> None:
     if not _NAME.fullmatch(name) or not _VALUE.fullmatch(value):
-        raise MalformedHeadersError("A header has characters that it may not have.")
+        raise MalformedHeadersError("A header has invalid characters.")
     if name in _FORBIDDEN_NAMES or (name == b"te" and value.lower() != b"trailers"):
         raise MalformedHeadersError("A header belongs to HTTP/1.1.")
 
@@ -210,7 +210,7 @@ ACCEPTED_ENCODINGS: Final = encode_fields(("grpc-accept-encoding", "identity,def
 def encode_status(status: RpcStatus, message: str) -> bytes:
     """Write the trailers that carry a call's outcome."""
     message = message.strip()
-    while len(encoded := quote(message, safe=_PLAIN_IN_MESSAGE, errors="replace")) > _LONGEST_MESSAGE:
+    while len(encoded := quote(message, safe=_PLAIN_IN_MESSAGE, errors="replace")) > _MAX_MESSAGE_LENGTH:
         message = message[: len(message) * 3 // 4].rstrip()
     trailers = encode_fields(("grpc-status", str(int(status))), ("grpc-message", encoded))
     return trailers + ACCEPTED_ENCODINGS if status is RpcStatus.UNIMPLEMENTED else trailers

@@ -7,7 +7,7 @@ from typing import Final
 
 MEGABYTE: Final = 1024 * 1024
 # Bursts are allowed: unused rate accumulates for up to this many seconds.
-_SAVED_SECONDS: Final = 10
+_BURST_SECONDS: Final = 10
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,16 +44,16 @@ class Limits:
 class ByteBudget:
     """Counts the bytes buffered for clients against a limit and the overall limit."""
 
-    __slots__ = ("_limit", "_whole", "used")
+    __slots__ = ("_limit", "_parent", "used")
 
-    def __init__(self, limit: int, whole: ByteBudget | None = None) -> None:
+    def __init__(self, limit: int, parent: ByteBudget | None = None) -> None:
         self.used = 0
         self._limit = limit
-        self._whole = whole
+        self._parent = parent
 
     def reserve(self, size: int) -> bool:
         """Count more bytes, unless a limit forbids it."""
-        if self.used + size > self._limit or (self._whole is not None and not self._whole.reserve(size)):
+        if self.used + size > self._limit or (self._parent is not None and not self._parent.reserve(size)):
             return False
         self.used += size
         return True
@@ -61,23 +61,23 @@ class ByteBudget:
     def release(self, size: int) -> None:
         """Release reserved bytes."""
         self.used -= size
-        if self._whole is not None:
-            self._whole.release(size)
+        if self._parent is not None:
+            self._parent.release(size)
 
 
 class RateLimit:
     """Limits the average number of events per second."""
 
-    __slots__ = ("_counted_at", "_left", "_most", "_per_second")
+    __slots__ = ("_capacity", "_counted_at", "_per_second", "_remaining")
 
     def __init__(self, per_second: int, now: float) -> None:
         self._per_second = per_second
-        self._most = float(per_second * _SAVED_SECONDS)
-        self._left = self._most
+        self._capacity = float(per_second * _BURST_SECONDS)
+        self._remaining = self._capacity
         self._counted_at = now
 
     def allows(self, now: float, count: int = 1) -> bool:
         """Count one or more events and return whether they are within the limit."""
-        self._left = min(self._most, self._left + (now - self._counted_at) * self._per_second) - count
+        self._remaining = min(self._capacity, self._remaining + (now - self._counted_at) * self._per_second) - count
         self._counted_at = now
-        return self._left >= 0
+        return self._remaining >= 0

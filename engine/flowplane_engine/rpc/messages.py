@@ -29,16 +29,16 @@ def parse_request(body: bytes | bytearray, encoding: str, request_type: type[Mes
         RpcError: there is not exactly one, it is too long, or no message of this type.
     """
     if not body:
-        raise RpcError(RpcStatus.UNIMPLEMENTED, "The call brought no message.")
+        raise RpcError(RpcStatus.UNIMPLEMENTED, "The call has no message.")
     if len(body) < PREFIX.size:
-        raise RpcError(RpcStatus.INTERNAL, "The call's message is cut off.")
+        raise RpcError(RpcStatus.INTERNAL, "The call's message is truncated.")
     is_compressed, length = PREFIX.unpack_from(body)
     if length > limit_bytes:
         raise _too_long(limit_bytes)
     if len(body) < PREFIX.size + length:
-        raise RpcError(RpcStatus.INTERNAL, "The call's message is cut off.")
+        raise RpcError(RpcStatus.INTERNAL, "The call's message is truncated.")
     if len(body) > PREFIX.size + length:
-        raise RpcError(RpcStatus.UNIMPLEMENTED, "The call brought more than one message.")
+        raise RpcError(RpcStatus.UNIMPLEMENTED, "The call has more than one message.")
     data = bytes(body[PREFIX.size :])
     if is_compressed:
         data = _decompress(data, encoding, limit_bytes)
@@ -52,7 +52,7 @@ def parse_request(body: bytes | bytearray, encoding: str, request_type: type[Mes
 
 def _decompress(data: bytes, encoding: str, limit_bytes: int) -> bytes:
     if encoding == "identity":
-        raise RpcError(RpcStatus.INTERNAL, "The call's message is compressed, but its headers do not tell how.")
+        raise RpcError(RpcStatus.INTERNAL, "The call's message is compressed, but its headers name no encoding.")
     if encoding not in _WINDOW_BITS:
         raise RpcError(
             RpcStatus.UNIMPLEMENTED, f"The server does not know the compression {encoding}; it takes gzip and deflate."
@@ -70,6 +70,4 @@ def _decompress(data: bytes, encoding: str, limit_bytes: int) -> bytes:
 
 
 def _too_long(limit_bytes: int) -> RpcError:
-    return RpcError(
-        RpcStatus.RESOURCE_EXHAUSTED, f"The message is too long. The server takes up to {limit_bytes} bytes."
-    )
+    return RpcError(RpcStatus.RESOURCE_EXHAUSTED, f"The message is too long. The limit is {limit_bytes} bytes.")

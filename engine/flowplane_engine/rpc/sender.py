@@ -56,7 +56,7 @@ class Sender:
         self._ready: deque[Call] = deque()
 
     def open(self, transport: asyncio.Transport) -> None:
-        """Start to write to a transport."""
+        """Attach the transport."""
         self._transport = transport
         transport.set_write_buffer_limits(high=_BATCH_BYTES)
 
@@ -154,7 +154,7 @@ class Sender:
         self._write_headers(call, _END, trailers)
 
     def confirm_no_table(self) -> None:
-        """Tell a client that wants a smaller table of earlier headers that we use none (RFC 7541, section 4.2)."""
+        """Signal an empty HPACK table to a client that requested a smaller one (RFC 7541, section 4.2)."""
         self._block_start = _NO_TABLE
 
     def _write_headers(self, call: Call, flags: int, block: bytes) -> None:
@@ -177,14 +177,14 @@ class Sender:
         self._is_paused = False
         self._send_ready()
 
-    def widen(self, increment: int) -> None:
+    def increase_window(self, increment: int) -> None:
         """Increase the connection's flow control window."""
         self._window += increment
         if self._window > frames.LARGEST_WINDOW:
             raise ConnectionFault(ErrorCode.FLOW_CONTROL_ERROR, "The connection's window is too large.")
         self._send_ready()
 
-    def widen_call(self, call: Call, increment: int) -> None:
+    def adjust_call_window(self, call: Call, increment: int) -> None:
         """Adjust a call's flow control window. A settings change can shrink it."""
         was_blocked = call.send_window <= 0
         call.send_window += increment

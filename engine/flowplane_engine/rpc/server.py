@@ -123,7 +123,7 @@ class RpcServer:
             )
             is_open = True
         except OSError as error:
-            LOG.info("A client did not get through its TLS handshake: %s", error)
+            LOG.info("A client did not complete its TLS handshake: %s", error)
         finally:
             if not is_open:
                 self._forget(connection)

@@ -1,4 +1,4 @@
-"""A real S3 server on a folder, and what tests ask a node about backups."""
+"""A real S3 server on a folder, and helpers for a node's backup routes."""
 
 import io
 import json
@@ -64,7 +64,7 @@ class Prefix:
         return self._folder / "1" / str(number) / name
 
     def overwrite(self, number, name, content):
-        """Through the server, which remembers the sizes of its files."""
+        """Overwrite a file through the server, because it caches file sizes."""
         client = Minio(self._address, ACCESS_KEY, SECRET_KEY, secure=False, region="local")
         client.put_object(BUCKET, f"{self.name}/1/{number}/{name}", io.BytesIO(content), len(content))
 
@@ -73,13 +73,13 @@ class Prefix:
 
 
 def progress(node, path):
-    answer = json.loads(node.ask(path)[1])
-    return answer["reason"] or answer["state"]
+    response = json.loads(node.request(path)[1])
+    return response["reason"] or response["state"]
 
 
 def finish(node, path):
     """Start a task and return "done" or the reason why it failed."""
-    assert node.ask(path, "POST")[0] == 200
+    assert node.request(path, "POST")[0] == 200
     node.wait_until(lambda: progress(node, path) != "running")
     return progress(node, path)
 

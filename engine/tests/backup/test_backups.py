@@ -71,7 +71,7 @@ def test_a_restore_runs_once_and_can_be_rolled_back_until_the_previous_data_is_d
 
         restart(node, *prefix.restoring(1))
     assert node.status()["keeps_previous"]
-    assert node.ask("/previous/delete", "POST")[0] == 200
+    assert node.request("/previous/delete", "POST")[0] == 200
     assert not node.status()["keeps_previous"]
     assert finish(node, "/restore?epoch=0") == "data_not_kept"
     node.stop()
@@ -109,7 +109,7 @@ def test_a_restore_replaces_damaged_data_and_keeps_its_files(node, prefix):
     assert (node.folder / "previous" / "1" / "format").read_bytes() == b"damaged"
 
 
-def test_a_node_that_must_find_data_does_not_take_an_old_backup_for_a_lost_volume(node, prefix):
+def test_require_data_does_not_restore_an_old_backup_onto_a_lost_volume(node, prefix):
     back_up(node)
     restart(node, *prefix.restoring(1), "--require-data", "yes")
     node.stop()
@@ -146,7 +146,7 @@ def test_a_backup_that_cannot_be_used_is_refused_and_changes_nothing(node, prefi
 
 def test_a_hanging_store_blocks_no_client_and_a_killed_backup_can_be_retried(node, prefix, store):
     with store.frozen():
-        node.ask("/backup?number=1", "POST")
+        node.request("/backup?number=1", "POST")
         uploader = wait_for_transfer(node)
         waiting = node.create()
         assert progress(node, "/backup?number=1") == "running"
@@ -159,10 +159,10 @@ def test_a_hanging_store_blocks_no_client_and_a_killed_backup_can_be_retried(nod
 
     with store.frozen():
         path = f"/restore?epoch=1&from={prefix.name}/1"
-        node.ask(path, "POST")
+        node.request(path, "POST")
         wait_for_transfer(node).kill()
         node.wait_until(lambda: progress(node, path) == "node_failed")
-        node.ask(path, "POST")
+        node.request(path, "POST")
         wait_for_transfer(node)
         assert node.stop() == 0
     restart(node, *prefix.restoring(1))
@@ -172,18 +172,18 @@ def test_a_hanging_store_blocks_no_client_and_a_killed_backup_can_be_retried(nod
 def wait_for_transfer(node):
     found = []
 
-    def look():
+    def find_transfers():
         for child in psutil.Process(node.process.pid).children():
             with suppress(psutil.Error):
                 if "flowplane_engine.backup.s3" in child.cmdline():
                     found.append(child)
         return found
 
-    node.wait_until(look)
+    node.wait_until(find_transfers)
     return found[0]
 
 
-def test_a_complete_backup_is_never_written_over(node, prefix):
+def test_a_complete_backup_is_never_overwritten(node, prefix):
     back_up(node)
     before = prefix.file(1, "snapshot").read_bytes()
     node.create()
@@ -218,7 +218,7 @@ def test_a_wrong_request_names_its_parameter(node):
         "/restore?epoch=0&from=orders/1": "epoch",
     }
     for path, name in wrong.items():
-        status, body = node.ask(path, "POST")
+        status, body = node.request(path, "POST")
         assert (status, json.loads(body)["parameter"]) == (400, name)
 
 
@@ -227,14 +227,14 @@ def test_a_wrong_request_names_its_parameter(node):
     [
         ("--backup-bucket b", "also need --backup-endpoint, --backup-prefix, FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY"),
         ("--backup-endpoint https://me:password@s3.example", "without a path or a user"),
-        ("--restore-from orders/1", "belong together"),
-        ("--data-epoch 1", "belong together"),
+        ("--restore-from orders/1", "must be used together"),
+        ("--data-epoch 1", "must be used together"),
         ("--data-epoch 1 --restore-from orders", "is not PREFIX/NUMBER"),
     ],
 )
 def test_a_wrong_setting_is_named(options, words, capsys):
     with pytest.raises(SystemExit, match="2"):
         read_settings(["--data", "data", *options.split()], {})
-    said = capsys.readouterr().err
-    assert words in said
-    assert "password" not in said
+    stderr = capsys.readouterr().err
+    assert words in stderr
+    assert "password" not in stderr

@@ -29,7 +29,7 @@ NAMESPACES = (
 
 @dataclass
 class Part:
-    """An element of a process: its XML, and what has to stand beside the process for it."""
+    """An element of a process: its XML, and the top-level definitions that it needs."""
 
     id: str
     xml: str
@@ -38,7 +38,7 @@ class Part:
 
 @dataclass
 class Flow:
-    """What is special about the flow between the parts around it."""
+    """The id and condition of the flow between two parts."""
 
     id: str = ""
     condition: str | None = None
@@ -138,7 +138,7 @@ def timer(duration=None, date=None, cycle=None):
 
 
 def _defined(kind, key, content="", **attributes):
-    """Return an event whose name or code stands beside the process."""
+    """Return an event whose name or code is in a top-level definition."""
     definition_id = f"{kind}-{crc32(key.encode())}"
     event = tag(f"{kind}EventDefinition", **{f"{kind}Ref": definition_id})
     return Part("", event, {definition_id: tag(kind, content, id=definition_id, **attributes)})
@@ -257,8 +257,8 @@ def tag(kind, content="", /, **attributes):
 
 def _scope(kind, element_id, path, **options):
     paths = [[part for part in path if not isinstance(part, list)], *(part for part in path if isinstance(part, list))]
-    parts = [part for each in paths for part in each if isinstance(part, Part)]
-    content = "".join(part.xml for part in parts) + "".join(_join(each) for each in paths)
+    parts = [part for branch in paths for part in branch if isinstance(part, Part)]
+    content = "".join(part.xml for part in parts) + "".join(_join(branch) for branch in paths)
     scope = element(kind, element_id, content=content, **options)
     for part in parts:
         scope.definitions.update(part.definitions)

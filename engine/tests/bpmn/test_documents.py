@@ -1,4 +1,4 @@
-"""Files as programs and people save them, and files that are no BPMN."""
+"""File encodings, and files that are not BPMN."""
 
 import codecs
 
@@ -56,19 +56,19 @@ def test_a_file_is_read_however_it_was_saved(file):
     [
         (b"", "The file is empty."),
         (b" \n", "The file is empty."),
-        (b'{"type": "default"}', "The file is JSON, as forms are, and not a BPMN 2.0 file."),
+        (b'{"type": "default"}', "The file is JSON (perhaps a form), not a BPMN 2.0 file."),
         (
             b'<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" />',
             "The file has decisions (DMN), which are not supported yet.",
         ),
-        (b"<html />", "The file is not a BPMN 2.0 file: it begins with the element 'html'."),
+        (b"<html />", "The file is not a BPMN 2.0 file: its root element is 'html'."),
         (
             TEXT.encode("latin1"),
             "Line 2 of the file is not in the encoding that the file declares: save it as UTF-8.",
         ),
         (
             codecs.BOM_UTF8 + TEXT.encode("latin1"),
-            "The file begins as UTF-8, but is not in this encoding: save it as UTF-8.",
+            "The file is marked as UTF-8, but is not in this encoding: save it as UTF-8.",
         ),
         (
             f"{DEFINITIONS}</definitions>".encode(),
@@ -86,14 +86,14 @@ def test_a_file_without_an_executable_process_is_refused_with_a_message(file, pr
     assert refused.value.problems == [problem]
 
 
-def test_a_file_that_was_cut_off_is_refused_with_the_place():
+def test_a_truncated_file_is_refused_with_the_line_number():
     with pytest.raises(ModelError, match=r"^The file is not valid XML: .*line 11"):
         read_resource(TEXT.encode()[: TEXT.encode().index(b"messageRef")])
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16", "utf-16-be"])
 @pytest.mark.parametrize("use", ['<process id="&last;" />', '<process id="process">&last;</process>'])
-def test_entities_that_grow_without_end_are_refused(encoding, use):
+def test_entity_expansion_is_refused(encoding, use):
     growing = "".join(f'<!ENTITY e{number} "{f"&e{number - 1};" * 10}">' for number in range(1, 12))
     types = (
         f'<?xml version="1.0"?><!-- <x> --> <!DOCTYPE definitions [<!ENTITY e0 "ha">{growing}<!ENTITY last "&e11;">]>'

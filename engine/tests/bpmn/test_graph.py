@@ -48,7 +48,7 @@ def read(*path):
 
 
 def targets(of):
-    return [each.target.id for each in of.outgoing]
+    return [item.target.id for item in of.outgoing]
 
 
 def mappings(of):
@@ -74,13 +74,13 @@ def test_an_exclusive_gateway_has_conditions_and_a_default():
         ["choose", flow("cheap"), end()],
     )
     gateway = by_id["choose"]
-    assert [each.condition and each.condition.text for each in gateway.outgoing] == ["=price > 100", None]
+    assert [item.condition and item.condition.text for item in gateway.outgoing] == ["=price > 100", None]
     assert gateway.default_flow is gateway.outgoing[1]
     assert gateway.is_exclusive
     assert not gateway.is_unconditional
 
 
-def test_a_condition_of_a_default_flow_is_not_looked_at():
+def test_the_condition_of_a_default_flow_is_ignored():
     _, by_id = read(
         start(),
         *(exclusive("choose", default="cheap"), when("=a"), end("dear")),
@@ -97,14 +97,14 @@ def test_a_parallel_gateway_waits_for_each_of_its_incoming_flows():
     assert [by_id[name].outgoing[0].index for name in ("a", "b")] == [0, 1]
 
 
-def test_an_inclusive_gateway_knows_from_where_tokens_can_still_come():
+def test_an_inclusive_join_knows_its_upstream_elements():
     found, by_id = read(
         start(),
         *(inclusive("fork"), when("=a"), service_task("a"), inclusive("join"), end()),
         ["fork", when("=b"), service_task("b"), "join"],
         [boundary("late", "b", timer("PT1H")), task("remind"), "join"],
     )
-    assert {each.id for each in by_id["join"].upstream} == {"start", "fork", "a", "b", "late", "remind"}
+    assert {item.id for item in by_id["join"].upstream} == {"start", "fork", "a", "b", "late", "remind"}
     assert found.root.has_inclusive_join
 
 
@@ -116,7 +116,7 @@ def test_an_event_based_gateway_waits_for_the_events_behind_it():
         ["wait", catch("late", timer("P1D")), "end"],
     )
     gateway = by_id["wait"]
-    assert (gateway.behavior, [each.id for each in gateway.catches]) == (Behavior.CATCH, ["answered", "paid", "late"])
+    assert (gateway.behavior, [item.id for item in gateway.catches]) == (Behavior.CATCH, ["answered", "paid", "late"])
     assert not gateway.outgoing
 
 
@@ -142,13 +142,13 @@ def test_a_task_with_a_job_type_is_a_job(kind):
     assert found.reads_variables
 
 
-def test_a_job_has_three_retries_if_nothing_else_is_said():
+def test_a_job_has_three_retries_by_default():
     _, by_id = read(start(), service_task("pay"), end())
     assert by_id["pay"].job.retries.text == "3"
     assert not by_id["pay"].reads_variables
 
 
-def test_a_user_task_tells_workers_whose_it_is():
+def test_a_user_task_has_its_assignment_in_the_headers():
     approve = user_task(
         "approve",
         assignment={"assignee": "=owner", "candidateGroups": "sales, support", "candidateUsers": "=users"},
@@ -167,7 +167,7 @@ def test_a_user_task_tells_workers_whose_it_is():
     }
 
 
-def test_a_user_task_that_people_complete_elsewhere_is_hidden_from_ordinary_workers():
+def test_a_native_user_task_has_a_separate_job_type():
     _, by_id = read(start(), user_task("approve", native=True), end())
     assert by_id["approve"].job.type.text == "io.camunda.zeebe:nativeUserTask"
 
@@ -179,18 +179,18 @@ def test_a_script_maps_its_result():
     assert (mappings(by_id["double"].inputs), mappings(by_id["double"].outputs)) == ({"b": "=a * 2"}, {"c": "=b"})
 
 
-def test_a_call_says_which_variables_go_and_which_come_back():
+def test_a_call_activity_has_variable_propagation_flags():
     _, by_id = read(start(), call("a", "pay"), call("b", "=other", returns_all=False, passes_all=False), end())
     calls = [by_id[name].call for name in "ab"]
-    assert [each.process_id.text for each in calls] == ["pay", "=other"]
-    assert [(each.passes_all_variables, each.returns_all_variables) for each in calls] == [(True, True), (False, False)]
+    assert [item.process_id.text for item in calls] == ["pay", "=other"]
+    assert [(item.passes_all_variables, item.returns_all_variables) for item in calls] == [(True, True), (False, False)]
 
 
 def test_a_repeated_activity_is_wrapped_in_a_loop_that_has_its_flows():
     repeated = service_task("pay", loop=loop("=bills", "bill", "receipts", "=receipt.id", until="=enough"))
     _, by_id = read(start(), repeated, end(), [boundary("failed", "pay", error()), end("stopped")])
     around = by_id["pay"]
-    assert (around.behavior, targets(around), [each.id for each in around.catches]) == (
+    assert (around.behavior, targets(around), [item.id for item in around.catches]) == (
         Behavior.LOOP,
         ["end"],
         ["failed"],
@@ -221,11 +221,11 @@ def test_events_start_processes():
         [start("alarmed", signal("alarm")), "end"],
     )
     assert found.root.start is None
-    assert [each.event.type for each in found.start_events] == [EventType.MESSAGE, EventType.TIMER, EventType.SIGNAL]
+    assert [item.event.type for item in found.start_events] == [EventType.MESSAGE, EventType.TIMER, EventType.SIGNAL]
     assert by_id["daily"].event.timer_kind is TimerKind.CYCLE
 
 
-def test_a_boundary_event_belongs_to_what_can_happen_to_its_activity():
+def test_an_activity_catches_its_boundary_events():
     _, by_id = read(
         start(),
         *(service_task("pay"), end()),
@@ -234,15 +234,15 @@ def test_a_boundary_event_belongs_to_what_can_happen_to_its_activity():
         [boundary("asked", "pay", escalation("HELP"), interrupting=False), end("helped")],
     )
     caught = by_id["pay"].catches
-    assert [(each.id, each.event.type, each.is_interrupting) for each in caught] == [
+    assert [(item.id, item.event.type, item.is_interrupting) for item in caught] == [
         ("broke", EventType.ERROR, True),
         ("slow", EventType.TIMER, False),
         ("asked", EventType.ESCALATION, False),
     ]
-    assert [each.event.name.text for each in caught] == ["NO_MONEY", "", "HELP"]
+    assert [item.event.name.text for item in caught] == ["NO_MONEY", "", "HELP"]
 
 
-def test_an_event_subprocess_belongs_to_what_can_happen_in_its_scope():
+def test_a_scope_catches_the_events_of_its_event_subprocesses():
     found, by_id = read(
         *(start(), end()),
         [event_subprocess("help", start("asked", message("question", "=order"), interrupting=False), end("answered"))],
@@ -261,8 +261,8 @@ def test_events_are_thrown():
     )
     assert by_id["passed"].behavior is Behavior.PASS
     thrown = [by_id[name] for name in ("told", "asked", "undone", "failed", "stopped")]
-    assert {each.behavior for each in thrown} == {Behavior.THROW}
-    assert [(each.event.type, each.event.name.text) for each in thrown] == [
+    assert {item.behavior for item in thrown} == {Behavior.THROW}
+    assert [(item.event.type, item.event.name.text) for item in thrown] == [
         (EventType.SIGNAL, "=name"),
         (EventType.ESCALATION, "HELP"),
         (EventType.COMPENSATION, "told"),
@@ -272,8 +272,8 @@ def test_events_are_thrown():
 
 
 def test_a_thrown_message_is_the_job_of_a_worker():
-    told = service_task("told", "mail", kind="endEvent", content="<messageEventDefinition />")
-    _, by_id = read(start(), told)
+    send = service_task("told", "mail", kind="endEvent", content="<messageEventDefinition />")
+    _, by_id = read(start(), send)
     assert (by_id["told"].behavior, by_id["told"].job.type.text) == (Behavior.JOB, "mail")
 
 
@@ -294,7 +294,7 @@ def test_a_compensation_handler_belongs_to_its_activity():
 def test_a_file_gives_all_processes_that_are_marked_as_executable():
     parts = [definition(start(f"start-{name}"), process_id=name, executable=name != "drawing") for name in "ab"]
     drawing = definition(service_task("undefined", ""), process_id="drawing", executable=False)
-    assert [each.id for each in read_resource(resource(*parts, drawing))] == ["a", "b"]
+    assert [item.id for item in read_resource(resource(*parts, drawing))] == ["a", "b"]
 
 
 def test_annotations_are_ignored():

@@ -49,7 +49,7 @@ def test_all_problems_of_a_file_are_reported_together():
     assert problems(resource(first, second)) == [
         "The service task 'pay' has no job type.",
         "The complex gateway 'mix' is not supported yet.",
-        "The call activity 'ask' does not say which process it calls.",
+        "The call activity 'ask' does not specify which process it calls.",
         "The process 'second' has no start event.",
     ]
 
@@ -83,7 +83,7 @@ LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", event
             element(
                 "callActivity", "x", extensions=tag("zeebe:calledElement", processId="a", bindingType="deployment")
             ),
-            "The call activity 'x' calls another version than the latest, which is not supported yet.",
+            "The call activity 'x' calls a version other than the latest, which is not supported yet.",
         ),
         (
             catch("x", element("conditionalEventDefinition", "c")),
@@ -104,11 +104,11 @@ LISTENERS = tag("zeebe:executionListeners", tag("zeebe:executionListener", event
         ),
     ],
 )
-def test_what_is_not_supported_is_refused(part, problem):
+def test_unsupported_features_are_refused(part, problem):
     assert problem in problems(process(start(), part, task("next")))
 
 
-def test_flows_to_what_is_not_supported_are_no_further_problem():
+def test_flows_to_unsupported_elements_are_not_reported():
     inside = definition(start("begin"), task("think"), boundary("late", "think", timer("PT1S"))).xml
     model = process(start(), element("transaction", "both", content=inside), end(), [boundary("off", "both", error())])
     assert problems(model) == ["The transaction 'both' is not supported yet."]
@@ -121,7 +121,7 @@ def test_flows_to_what_is_not_supported_are_no_further_problem():
         (script_task("x", "", "sum"), "The script task 'x' needs an expression and a result variable for its script."),
         (
             task("x", inputs={"a..b": "=1"}),
-            "The task 'x' has an input mapping to 'a..b', which names no variable.",
+            "The task 'x' has an input mapping to 'a..b', which is not a variable name.",
         ),
         (task("x", loop=loop("")), "The task 'x' repeats, but has no input collection."),
         (task("x", loop=loop("=a", results="b")), "The task 'x' has an output collection, but no output element."),
@@ -134,7 +134,7 @@ def test_flows_to_what_is_not_supported_are_no_further_problem():
             element("receiveTask", "x", messageRef="lost"),
             "The receive task 'x' refers to 'lost', which does not exist.",
         ),
-        (catch("x", None), "The intermediate catch event 'x' does not say which event it waits for."),
+        (catch("x", None), "The intermediate catch event 'x' does not specify which event it waits for."),
         (catch("x", error("E")), "The intermediate catch event 'x' cannot have an error event."),
         (catch("x", compensation()), "The intermediate catch event 'x' cannot have a compensation event."),
         (catch("x", signal("")), "The intermediate catch event 'x' has a signal without a name."),
@@ -158,11 +158,11 @@ def test_flows_to_what_is_not_supported_are_no_further_problem():
         ),
         (
             subprocess("x", start("a", timer("PT1S"))),
-            "The start event 'a' cannot wait for an event: a subprocess starts when a token comes.",
+            "The start event 'a' cannot wait for an event: a subprocess starts when a token arrives.",
         ),
         (
             exclusive("x", default="lost"),
-            "The exclusive gateway 'x' has the default flow 'lost', which does not begin there.",
+            "The exclusive gateway 'x' has the default flow 'lost', which does not start there.",
         ),
         (
             event_gateway("x"),
@@ -170,13 +170,13 @@ def test_flows_to_what_is_not_supported_are_no_further_problem():
         ),
         (
             element("task", "a b"),
-            "The task 'a b' has an id with other characters than letters, digits, '_', '-' and '.'.",
+            "The task 'a b' has an id with characters other than letters, digits, '_', '-' and '.'.",
         ),
         (element("task", "start"), "The task 'start' shares its id with 1 other."),
         (element("task", None), "The task in line 1, which has no id, needs one."),
     ],
 )
-def test_what_cannot_work_is_refused(part, problem):
+def test_invalid_elements_are_refused(part, problem):
     assert problem in problems(process(start(), part, task("next")))
 
 
@@ -185,7 +185,7 @@ def test_what_cannot_work_is_refused(part, problem):
     [
         (
             [boundary("x", "pay", error("E"), interrupting=False)],
-            "The boundary event 'x' must interrupt: after an error nothing can go on.",
+            "The boundary event 'x' must interrupt: an activity cannot continue after an error.",
         ),
         ([boundary("x", "start", error("E"))], "The boundary event 'x' cannot be attached to the start event 'start'."),
         (
@@ -194,7 +194,7 @@ def test_what_cannot_work_is_refused(part, problem):
         ),
         (
             [boundary("x", "inner", error("E"))],
-            "The boundary event 'x' is attached to 'inner', which lies in another subprocess.",
+            "The boundary event 'x' is attached to 'inner', which is in another subprocess.",
         ),
         (
             [boundary("x", "pay", compensation())],
@@ -206,18 +206,18 @@ def test_what_cannot_work_is_refused(part, problem):
         ),
         (
             ["pay", flow("x"), "inner"],
-            "The sequence flow 'x' crosses the border of a subprocess, from 'pay' to 'inner'.",
+            "The sequence flow 'x' crosses the boundary of a subprocess, from 'pay' to 'inner'.",
         ),
-        (["end", flow("x"), "pay"], "The sequence flow 'x' cannot begin at the end event 'end'."),
+        (["end", flow("x"), "pay"], "The sequence flow 'x' cannot start at the end event 'end'."),
         (["pay", flow("x"), "start"], "The sequence flow 'x' cannot end at the start event 'start'."),
         (
             ["pay", flow("x"), "lost"],
             "The sequence flow 'x' ends at 'lost', which does not exist in this process.",
         ),
-        ([start("x")], "The start event 'x' is the second way to start 'process', after 'start'."),
+        ([start("x")], "The start event 'x' is a second start event of 'process', after 'start'."),
         (
             [event_subprocess("x", start("a"))],
-            "The start event 'a' does not say which event starts its event subprocess.",
+            "The start event 'a' does not specify which event starts its event subprocess.",
         ),
         (
             [event_subprocess("x", start("a", signal("s")), loop=loop("=b"))],
@@ -229,8 +229,8 @@ def test_what_cannot_work_is_refused(part, problem):
         ),
     ],
 )
-def test_what_does_not_fit_together_is_refused(path, problem):
-    paths = [[each for each in path if not isinstance(each, list)], *(each for each in path if isinstance(each, list))]
+def test_invalid_connections_are_refused(path, problem):
+    paths = [[item for item in path if not isinstance(item, list)], *(item for item in path if isinstance(item, list))]
     work = subprocess("work", start("begin"), task("inner"))
     assert problems(process(start(), service_task("pay"), work, end(), *paths)) == [problem]
 
@@ -242,12 +242,12 @@ def test_a_cycle_must_be_able_to_repeat(cycle):
 
 
 @pytest.mark.parametrize("cycle", ["R/PT1H", "R3/P1M", "R12/2030-01-01T00:00:00Z/P1D", "=interval"])
-def test_a_cycle_may_have_a_number_and_a_beginning(cycle):
+def test_a_cycle_may_have_a_count_and_a_start_date(cycle):
     (found,) = read_resource(process(start("start", timer(cycle=cycle))))
     assert found.start_events[0].event.timer.text == cycle
 
 
-def test_an_expression_that_cannot_be_read_is_named_with_its_place():
+def test_a_syntax_error_is_reported_with_its_position():
     (found,) = problems(process(start(), user_task("x", assignment={"assignee": "=owner of("}), end()))
     assert found.startswith("The user task 'x' has a value for assignee that cannot be read: 'owner of(', character ")
 
@@ -272,7 +272,7 @@ def test_a_file_for_another_product_is_reported_first(namespace, product):
     assert read_resource(process(start(), end()).replace(b"<definitions ", other))
 
 
-def test_settings_without_content_are_no_problem():
+def test_empty_extensions_are_accepted():
     empty = extension(tag("zeebe:executionListeners") + tag("zeebe:properties"))
     (found,) = read_resource(process(start(), element("task", "think", content=empty, startQuantity=1), end()))
-    assert [each.target.id for each in found.by_id["think"].outgoing] == ["end"]
+    assert [item.target.id for item in found.by_id["think"].outgoing] == ["end"]

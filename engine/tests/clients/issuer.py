@@ -22,12 +22,12 @@ class TokenServer:
             def do_POST(self):
                 body = self.rfile.read(int(self.headers["Content-Length"])).decode()
                 fields = {name: values[0] for name, values in parse_qs(body).items()}
-                shown = f"{fields.get('client_id')}:{fields.get('client_secret')}"
+                credentials = f"{fields.get('client_id')}:{fields.get('client_secret')}"
                 if self.headers["Authorization"]:
-                    shown = base64.b64decode(self.headers["Authorization"].removeprefix("Basic ")).decode()
-                is_known = shown == f"{CLIENT_ID}:{CLIENT_SECRET}"
-                answer = {"access_token": issuer.token(), "token_type": "Bearer", "expires_in": 600}
-                content = json.dumps(answer if is_known else {"error": "invalid_client"}).encode()
+                    credentials = base64.b64decode(self.headers["Authorization"].removeprefix("Basic ")).decode()
+                is_known = credentials == f"{CLIENT_ID}:{CLIENT_SECRET}"
+                response = {"access_token": issuer.token(), "token_type": "Bearer", "expires_in": 600}
+                content = json.dumps(response if is_known else {"error": "invalid_client"}).encode()
                 self.send_response(200 if is_known else 401)
                 self.send_header("Content-Type", "application/json")
                 self.send_header("Content-Length", str(len(content)))

@@ -126,7 +126,7 @@ def test_a_worker_that_fails_gets_its_job_again_and_an_error_is_handled(run):
     run(test)
 
 
-def test_messages_and_signals_move_an_instance_on(run):
+def test_messages_and_signals_advance_an_instance(run):
     async def test(channel, models):
         client = ZeebeClient(channel)
         await models.deploy(
@@ -139,7 +139,7 @@ def test_messages_and_signals_move_an_instance_on(run):
         waiting = asyncio.create_task(client.run_process_with_result("py-events", {"order": "1"}, timeout=TIMEOUT_MS))
 
         await client.publish_message("py-paid", "1", {"amount": 3}, time_to_live_in_milliseconds=60_000)
-        # Whether the instance waits for the signal yet, no call tells.
+        # No call reports whether the instance is waiting for the signal yet.
         while not waiting.done():
             await client.broadcast_signal("py-closing", {"at": 5})
             await asyncio.wait([waiting], timeout=0.05)
@@ -149,7 +149,7 @@ def test_messages_and_signals_move_an_instance_on(run):
     run(test)
 
 
-def test_errors_arrive_as_the_exceptions_that_the_client_has_for_them(run, tmp_path):
+def test_errors_map_to_the_clients_exceptions(run, tmp_path):
     async def test(channel, models):
         client = ZeebeClient(channel)
         await models.deploy(start(), service_task("py-never"), end(), process_id="py-errors")

@@ -1,4 +1,4 @@
-"""Draws processes for tests. They always can end, whatever happens to their activities."""
+"""Generates random processes that can always finish, whatever happens to their activities."""
 
 from tests.bpmn.build import (
     boundary,
@@ -31,12 +31,12 @@ from tests.bpmn.build import (
 
 VARIABLES = {"key": "k-1", "yes": True, "no": False, "many": [1, 2, 3]}
 CALLED = process(start(), service_task("ask", "work"), catch("rest", timer("PT3S")), end(), process_id="called")
-CALM = ("task", "wait", "fork", "choice", "selection", "scope", "repetition", "called_process")
-STORMY = (*CALM, "guarded", "interruptible", "race", "undone", "terminated", "failing", "escalated")
+BASIC_RULES = ("task", "wait", "fork", "choice", "selection", "scope", "repetition", "called_process")
+ALL_RULES = (*BASIC_RULES, "guarded", "interruptible", "race", "undone", "terminated", "failing", "escalated")
 
 
 class RandomModel:
-    """Adds parts to the path of a scope; whatever does not fit on one path stands in `side_paths`.
+    """Adds parts to the path of a scope; whatever does not fit on one path goes into `side_paths`.
 
     Attributes:
         jobs: how many jobs one instance makes, unless something interrupts it.
@@ -137,7 +137,7 @@ class RandomModel:
 
     # What interrupts: in a subprocess of its own, so that no join waits for a token that is gone ---------------------
 
-    def surprises(self):
+    def random_events(self):
         """Return events with whether they interrupt."""
         events = [timer("PT2S"), message("surprise", "=key"), signal("surprise"), escalation("E")]
         chosen = self.random.sample(events, self.random.randint(1, 2))
@@ -151,14 +151,14 @@ class RandomModel:
         else:
             inner = subprocess(activity, *self.scope_content(depth))
         path = [start(self.name("start")), inner, end(self.name("end"))]
-        for event, interrupting in self.surprises():
+        for event, interrupting in self.random_events():
             reaction = service_task(self.name("react"), "work")
             path.append([boundary(self.name("event"), activity, event, interrupting), reaction, end(self.name("end"))])
         return [subprocess(self.name("scope"), *path)]
 
     def interruptible(self, depth):
         content = self.scope_content(depth)
-        for event, interrupting in self.surprises():
+        for event, interrupting in self.random_events():
             first = start(self.name("start"), event, interrupting)
             reaction = service_task(self.name("react"), "work")
             content.append([event_subprocess(self.name("events"), first, reaction, end(self.name("end")))])

@@ -25,7 +25,7 @@ class Scenario:
     # Commands ---------------------------------------------------------------------------------------------------------
 
     def do(self, command, *arguments, **options):
-        """Run a command as the node does, then see that nothing but events has changed the state."""
+        """Run a command as the node does, then check that only events changed the state."""
         try:
             return command(*arguments, **options)
         finally:
@@ -35,7 +35,7 @@ class Scenario:
             if self.checks_each_command:
                 self.check()
 
-    def change_node(self):
+    def restore_from_snapshot(self):
         """Continue with an engine that another node has restored from a snapshot."""
         engine = Engine.restore(self.engine.snapshot())
         engine.state.now = self.engine.state.now
@@ -47,7 +47,7 @@ class Scenario:
         return self.do(self.engine.create_instance, process_id, document, **options).key
 
     def wait(self, seconds):
-        """Let time go by, in one leap."""
+        """Advance the clock in one jump and process the due items."""
         self.engine.state.now += int(seconds * 1000)
         while (self.engine.next_due() or inf) <= self.engine.state.now:
             self.do(self.engine.process_due)
@@ -64,17 +64,17 @@ class Scenario:
         return self.do(self.engine.activate_jobs, job_type, limit, 60_000)
 
     def complete(self, job_type, variables=None):
-        """Do one job, and return what its worker saw."""
+        """Complete one job and return the variables that its worker received."""
         (job,) = self.take(job_type)
-        seen = self.seen(job)
+        received = self.job_variables(job)
         self.do(self.engine.complete_job, job.key, json.dumps(variables or {}).encode())
-        return seen
+        return received
 
-    def seen(self, job):
-        """What the worker of a job sees."""
+    def job_variables(self, job):
+        """Return the variables that a job's worker receives."""
         return json.loads(self.engine.job_variables(job))
 
-    # What there is ----------------------------------------------------------------------------------------------------
+    # Queries ---------------------------------------------------------------------------------------------------------
 
     def jobs(self):
         """The types of all jobs that wait for a worker, sorted."""
@@ -87,7 +87,7 @@ class Scenario:
         return [wait for wait in self.engine.state.waits.values() if isinstance(wait, Incident)]
 
     def problems(self):
-        """What the incidents say."""
+        """Return the messages of all incidents."""
         return [incident.message for incident in self.incidents()]
 
     def resolve(self):
@@ -110,7 +110,7 @@ class Scenario:
         return instance
 
     def check(self):
-        """See that replaying the log, and loading a snapshot, both give the state that is here."""
+        """Check that replaying the log and loading a snapshot both reproduce the live state."""
         replayed = Engine()
         replayed.apply_all(self.log)
         replayed.state.now = self.engine.state.now
@@ -128,22 +128,22 @@ class Scenario:
     def _has_reason(self, instance):
         """Return whether an instance is active for a reason; in a join that is a missing token."""
         is_definition = instance.key in self.engine.state.processes
-        # What is undone has its turn after its younger siblings.
-        has_turn = not instance.is_compensating or instance.next_sibling is None
-        # It is set going by a step of its parent, as a start event is, and that step may be held up.
+        # Compensation runs in reverse order, so an instance waits for its later siblings.
+        is_runnable = not instance.is_compensating or instance.next_sibling is None
+        # A step of the parent starts it, as with a start event, and that step may be blocked.
         step = Step.CONTINUE if instance.is_compensating else Step.BEGIN
         if instance.parent and any(getattr(wait, "step", None) is step for wait in instance.parent.waits):
-            has_turn = False
-        return is_definition or instance.children or instance.waits or instance.arrived_flows or not has_turn
+            is_runnable = False
+        return is_definition or instance.children or instance.waits or instance.arrived_flows or not is_runnable
 
 
 def indexes(state):
-    """Return what is made from the tables of a state."""
+    """Return the indexes of a state in comparable form."""
     return {
         "ready": {kind: sorted(jobs) for kind, jobs in state.ready_jobs.items()},
         "messages": {name: sorted(entries) for name, entries in state.message_subscriptions.items()},
         "signals": {name: sorted(entries) for name, entries in state.signal_subscriptions.items()},
-        "kept": {name: sorted(entries) for name, entries in state.kept_messages.items()},
+        "kept": {name: sorted(entries) for name, entries in state.buffered_messages.items()},
         "ids": {name: message.key for name, message in state.message_ids.items()},
         "starts": {name: sorted(starts) for name, starts in state.message_starts.items() if starts},
         "locked": state.locked_keys,

@@ -18,7 +18,7 @@ from tests.core.scenario import Scenario
 CALLED = process(start(), service_task("work"), end(), process_id="called")
 
 
-def test_a_called_process_sees_everything_and_gives_back_everything():
+def test_all_variables_are_passed_and_returned_by_default():
     outer = subprocess("scope", start("s1"), call("call", "called"), end("e1"), inputs={"own": "=2"})
     scenario = Scenario(CALLED, process(start(), outer, end()))
     key = scenario.start({"x": 1})
@@ -26,7 +26,7 @@ def test_a_called_process_sees_everything_and_gives_back_everything():
     assert scenario.results == {key: {"x": 1, "y": 4}}
 
 
-def test_mappings_say_what_goes_in_and_out():
+def test_mappings_select_the_variables_passed_and_returned():
     activity = call("call", "called", returns_all=False, inputs={"a": "=x + 1"}, outputs={"result": "=b"})
     scenario = Scenario(CALLED, process(start(), activity, end()))
     key = scenario.start({"x": 1})
@@ -34,7 +34,7 @@ def test_mappings_say_what_goes_in_and_out():
     assert scenario.results == {key: {"x": 1, "result": 5}}
 
 
-def test_without_mappings_nothing_comes_back_when_the_model_says_so():
+def test_no_variables_are_returned_without_propagation_or_mappings():
     scenario = Scenario(CALLED, process(start(), call("call", "called", returns_all=False), end()))
     key = scenario.start({"x": 1})
     scenario.complete("work", {"x": 2, "b": 5})
@@ -59,7 +59,7 @@ def test_a_process_that_waits_for_a_message_cannot_be_called():
     assert "no start event without a trigger" in scenario.problems()[0]
 
 
-def test_what_ends_a_call_activity_ends_the_called_process():
+def test_terminating_a_call_activity_terminates_the_called_process():
     caller = process(start(), call("call", "called"), end(), [boundary("late", "call", timer("PT1M")), end("gave-up")])
     scenario = Scenario(CALLED, caller)
     for how in ("timer", "cancel"):

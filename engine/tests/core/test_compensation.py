@@ -51,7 +51,7 @@ def test_one_activity_can_be_undone_alone():
     assert not scenario.active()
 
 
-def test_what_has_not_completed_is_not_undone():
+def test_an_uncompleted_activity_is_not_compensated():
     scenario = Scenario(process(start(), throw("regret", compensation()), service_task("hotel"), end(), *undo("hotel")))
     scenario.start()
     assert scenario.jobs() == ["hotel"]
@@ -66,7 +66,7 @@ def test_a_handler_sees_the_variables_that_its_scope_had():
     assert not scenario.active()
 
 
-def test_after_an_error_the_handler_of_the_error_can_undo():
+def test_an_error_handler_can_compensate():
     repair = event_subprocess("repair", start("s2", error()), throw("regret", compensation()), end("e2"))
     scenario = Scenario(process(start(), service_task("hotel"), service_task("pay"), end(), [repair], *undo("hotel")))
     scenario.start()
@@ -101,7 +101,7 @@ def test_a_handler_that_fails_is_an_incident_and_can_be_tried_again():
     assert scenario.jobs() == ["undo-hotel"]
 
 
-def test_an_instance_can_be_cancelled_while_it_undoes():
+def test_an_instance_can_be_cancelled_during_compensation():
     scenario = Scenario(booking(compensation()))
     key = scenario.start()
     scenario.complete("hotel")
@@ -121,7 +121,7 @@ def test_an_event_subprocess_undoes_its_own_activities_too():
     assert not scenario.active()
 
 
-def test_to_skip_one_handler_does_not_run_another_twice():
+def test_skipping_one_handler_does_not_run_another_twice():
     scenario = Scenario(booking(compensation()))
     key = scenario.start()
     hotel = scenario.all_jobs()[0].owner.key

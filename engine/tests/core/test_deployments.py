@@ -1,4 +1,4 @@
-"""Versions of processes, and what is counted."""
+"""Process versions and usage counts."""
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected, Engine, RejectionCode
@@ -21,7 +21,7 @@ SECOND = process(start(), service_task("b"), end())
 
 def deploy(scenario, *files):
     deployed = scenario.do(scenario.engine.deploy, [(f"{number}.bpmn", file) for number, file in enumerate(files)])
-    return [(each.process.id, each.process.version, each.resource_name) for each in deployed]
+    return [(item.process.id, item.process.version, item.resource_name) for item in deployed]
 
 
 def test_a_changed_file_is_a_new_version_and_the_same_file_is_not():
@@ -82,7 +82,7 @@ def test_started_instances_are_counted_by_the_hour_once():
 def test_the_names_of_file_and_start_message_stay_as_they_were_at_deployment():
     scenario = Scenario(process(start("start", message("=uuid()")), service_task("pay")))
     (name,) = scenario.engine.state.message_starts
-    scenario.change_node()
+    scenario.restore_from_snapshot()
     scenario.publish(name)
     assert scenario.jobs() == ["pay"]
     assert scenario.engine.state.latest["process"].resource_name == "model.bpmn"

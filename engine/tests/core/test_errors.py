@@ -74,7 +74,7 @@ def test_an_escalation_lets_its_scope_continue_unless_the_event_interrupts():
         assert scenario.jobs() == jobs
 
 
-def test_an_escalation_that_nothing_catches_is_no_problem():
+def test_an_uncaught_escalation_is_ignored():
     scenario = Scenario(process(start(), throw("ask", escalation("HELP")), service_task("go-on"), end()))
     scenario.start()
     assert scenario.jobs() == ["go-on"]

@@ -1,4 +1,4 @@
-"""Gateways: which ways tokens take, and where they wait for each other."""
+"""Gateways: which flows tokens take, and where they join."""
 
 import pytest
 from tests.bpmn.build import (
@@ -45,7 +45,7 @@ SELECTION = process(
 )
 
 
-def test_an_exclusive_gateway_takes_the_first_way_whose_condition_holds():
+def test_an_exclusive_gateway_takes_the_first_flow_whose_condition_is_true():
     for price, job in ((200, "insure"), (60, "register"), (3, "send")):
         scenario = Scenario(SHIPPING)
         scenario.start({"price": price})
@@ -69,7 +69,7 @@ def test_a_comparison_of_different_types_names_the_expression_and_both_types():
         assert part in problem
 
 
-def test_an_inclusive_gateway_waits_for_the_ways_that_were_taken():
+def test_an_inclusive_gateway_waits_for_the_flows_that_were_taken():
     scenario = Scenario(SELECTION)
     scenario.start({"size": 3})
     assert scenario.jobs() == ["pack", "wrap"]
@@ -87,7 +87,7 @@ def test_an_inclusive_gateway_continues_with_a_single_token():
         assert scenario.jobs() == ["send"]
 
 
-def test_an_inclusive_gateway_continues_when_the_token_it_waits_for_takes_another_way():
+def test_an_inclusive_join_continues_when_the_awaited_token_is_diverted():
     scenario = Scenario(
         process(
             start(),
@@ -176,7 +176,7 @@ def test_tasks_split_and_repeat_without_gateways():
     assert scenario.results == {key: {"n": 3}}
 
 
-def test_the_first_event_behind_a_gateway_decides():
+def test_the_first_event_after_an_event_based_gateway_wins():
     model = process(
         start(),
         event_gateway("first"),
@@ -232,7 +232,7 @@ def test_the_only_flow_without_a_condition_is_the_default():
 
 
 @pytest.mark.parametrize("order", ["ac", "ca"])
-def test_nested_inclusive_joins_on_a_path_that_leads_back_make_one_token(order):
+def test_nested_inclusive_joins_in_a_cycle_produce_one_token(order):
     splits = [start(), exclusive("again"), inclusive("outer"), inclusive("inner")]
     joins = [inclusive("inner-join"), inclusive("outer-join"), service_task("review"), "again"]
     branches = ["inner", when("=false"), service_task("b"), "inner-join"], ["outer", service_task("c"), "outer-join"]

@@ -95,7 +95,7 @@ def test_variables_grow_to_a_limit_and_can_always_shrink():
     assert not scenario.active()
 
 
-def test_mappings_that_make_too_much_are_an_incident():
+def test_oversized_mapping_results_are_an_incident():
     copies = {f"copy{number}": "=a" for number in range(5)}
     scenario = Recorder(process(start(), service_task("pay", inputs=copies), end()))
     key = scenario.start({"a": text(2)})
@@ -131,7 +131,7 @@ def test_a_loop_that_calls_with_large_variables_continues_in_pieces():
     assert len(scenario.jobs()) == 20
 
 
-def test_a_message_without_room_waits_until_there_is_some():
+def test_a_message_that_does_not_fit_waits_until_variables_shrink():
     scenario = Recorder(process(start(), receive_task("pay", message("paid", "=order")), service_task("next"), end()))
     key = scenario.start({"order": "o-1", "a": text(6)})
     scenario.publish("paid", "o-1", {"b": text(3)}, ttl=60)
@@ -184,7 +184,7 @@ def test_timers_that_are_due_together_fire_in_batches():
     assert len(scenario.jobs()) == 4000
 
 
-def test_a_gateway_that_splits_forever_is_cancelled_in_one_go():
+def test_an_endlessly_splitting_instance_is_cancelled_by_one_command():
     scenario = Recorder(process(start(), exclusive("again"), parallel("fork"), "again", ["fork", service_task("a")]))
     key = scenario.start()
     scenario.wait(0.01)
@@ -202,28 +202,28 @@ def test_a_condition_that_never_comes_true_does_not_stop_the_engine():
     assert key not in scenario.engine.state.instances
 
 
-def are_stopped(scenario):
+def run_until_idle(scenario):
     for _ in range(100):
         if scenario.engine.next_due() is None:
             return
         scenario.engine.state.now += 10
         scenario.do(scenario.engine.process_due)
-    pytest.fail("it still goes on")
+    pytest.fail("the engine still has due items")
 
 
 def test_tokens_that_double_forever_are_stopped():
     scenario = Recorder(process(start(), exclusive("again"), parallel("fork"), "again", ["fork", task("a"), "again"]))
     scenario.start()
-    are_stopped(scenario)
+    run_until_idle(scenario)
     assert len(scenario.active()) == limits.MAX_TOKENS_IN_A_SCOPE
-    assert "'fork' would make more than" in scenario.problems()[0]
+    assert "'fork' would create more than" in scenario.problems()[0]
 
 
 def test_calls_that_double_forever_are_stopped(monkeypatch):
     monkeypatch.setattr(limits, "MAX_ACTIVE_ELEMENTS", 5000)
     scenario = Recorder(process(start(), call("call", "process", loop=loop("=[1,2]"))))
     scenario.start()
-    are_stopped(scenario)
+    run_until_idle(scenario)
     assert "More than 5,000 elements are active" in scenario.problems()[0]
 
 
@@ -236,7 +236,7 @@ def test_costly_steps_are_postponed_sooner(script, megabytes):
     scenario.do(scenario.engine.process_due)
     assert scenario.largest < 30
     assert scenario.engine.next_due() == scenario.engine.state.now
-    are_stopped(scenario)
+    run_until_idle(scenario)
     assert not scenario.active()
 
 
@@ -261,13 +261,13 @@ def test_a_long_name_of_a_worker_does_not_make_a_command_too_large():
 def test_many_copies_of_a_variable_are_stopped_before_they_are_made():
     scenario = Recorder(process(start(), task("copy", inputs={f"copy{number}": "=a" for number in range(50)})))
     scenario.start({"a": text(1)})
-    assert scenario.problems() == ["The mappings up to that to 'copy9' make too much data."]
+    assert scenario.problems() == ["The mappings up to the target 'copy9' produce too much data."]
 
 
 def test_a_value_that_is_nested_forever_stays_readable():
     scenario = Scenario(process(start(), exclusive("again"), script_task("wrap", "=[a]", "a"), "again"))
     key = scenario.start()
-    are_stopped(scenario)
+    run_until_idle(scenario)
     assert "nested too deeply" in scenario.problems()[0]
     assert scenario.engine.state.instances[key].variables.count(b"[") < 300
 

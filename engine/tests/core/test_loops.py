@@ -26,12 +26,14 @@ def test_in_parallel_each_item_has_a_job_of_its_own():
     key = scenario.start({"bills": [10, 20, 30]})
     jobs = scenario.take("pay", 3)
     for job in reversed(jobs):
-        seen = scenario.seen(job)
-        scenario.do(scenario.engine.complete_job, job.key, b'{"sum":%d}' % (seen["bill"] + seen["loopCounter"]))
+        variables = scenario.job_variables(job)
+        scenario.do(
+            scenario.engine.complete_job, job.key, b'{"sum":%d}' % (variables["bill"] + variables["loopCounter"])
+        )
     assert scenario.results == {key: {"bills": [10, 20, 30], "paid": [11, 22, 33]}}
 
 
-def test_one_after_the_other():
+def test_a_sequential_loop_runs_one_item_at_a_time():
     scenario = Scenario(repeated(sequential=True, results="paid", result="=bill * 2"))
     key = scenario.start({"bills": [1, 2]})
     assert scenario.complete("pay")["bill"] == 1
@@ -40,7 +42,7 @@ def test_one_after_the_other():
     assert scenario.results == {key: {"bills": [1, 2], "paid": [2, 4]}}
 
 
-def test_no_items_are_done_at_once():
+def test_an_empty_loop_completes_immediately():
     scenario = Scenario(repeated(results="paid", result="=bill"))
     key = scenario.start({"bills": []})
     assert scenario.results == {key: {"bills": [], "paid": []}}
@@ -86,7 +88,7 @@ def test_a_boundary_event_ends_all_items():
     assert scenario.active() == ["tell"]
 
 
-def test_a_worker_that_sends_back_what_it_saw_confuses_nothing():
+def test_a_worker_may_return_the_variables_it_received():
     scenario = Scenario(repeated(sequential=True, results="paid", result="=bill"))
     key = scenario.start({"bills": [1, 2]})
     for _ in range(2):
@@ -95,7 +97,7 @@ def test_a_worker_that_sends_back_what_it_saw_confuses_nothing():
     assert scenario.results[key]["paid"] == [1, 2]
 
 
-def test_many_items_are_done_in_turns_with_others():
+def test_a_large_loop_starts_its_items_in_batches():
     scenario = Scenario(repeated(results="paid", result="=bill"), checks_each_command=False)
     key = scenario.start({"bills": list(range(5000))})
     assert scenario.engine.next_due() is not None
@@ -136,7 +138,9 @@ def test_a_completion_condition_sees_the_results_so_far():
 
 
 def test_an_item_sees_earlier_results_and_a_flow_all_of_them():
-    each = loop("=[5,6]", item="n", results="sums", result="=n + get or else(sums[1], 0)", sequential=True)
-    scenario = Scenario(process(start(), task("add", loop=each), when("=sums = [5,11]"), service_task("right")))
+    characteristics = loop("=[5,6]", item="n", results="sums", result="=n + get or else(sums[1], 0)", sequential=True)
+    scenario = Scenario(
+        process(start(), task("add", loop=characteristics), when("=sums = [5,11]"), service_task("right"))
+    )
     scenario.start()
     assert scenario.jobs() == ["right"]

@@ -28,7 +28,7 @@ def test_a_message_reaches_the_instance_with_its_key():
     assert scenario.variables(first) == {"order": "o-1"}
 
 
-def test_a_number_is_a_key_like_its_text():
+def test_a_numeric_correlation_key_matches_its_string():
     scenario = Scenario(RECEIVE)
     scenario.start({"order": 17})
     scenario.publish("paid", "17")
@@ -60,7 +60,7 @@ def test_a_message_is_kept_until_it_expires():
     assert not scenario.engine.state.messages
 
 
-def test_a_message_without_time_to_live_is_for_those_who_wait():
+def test_a_message_without_time_to_live_is_not_buffered():
     scenario = Scenario(RECEIVE)
     scenario.publish("paid", "o-1")
     scenario.start({"order": "o-1"})
@@ -78,7 +78,7 @@ def test_one_instance_of_each_process_gets_a_message():
     assert scenario.jobs() == ["note", "send", "send"]
 
 
-def test_a_message_id_is_taken_once_while_the_message_is_kept():
+def test_a_duplicate_message_id_is_rejected_while_the_message_is_buffered():
     scenario = Scenario(RECEIVE)
     scenario.publish("paid", "o-1", ttl=10, message_id="m-1")
     scenario.publish("paid", "o-2", ttl=10, message_id="m-1")
@@ -127,7 +127,7 @@ def test_a_message_starts_one_instance_for_a_key_at_a_time():
     scenario.publish("ordered", "o-2", {"n": 4})
     assert scenario.jobs() == ["send", "send"]
     assert scenario.complete("send") == {"n": 1}
-    # The kept one has its turn now.
+    # The buffered message now starts its instance.
     assert [scenario.complete("send")["n"] for _ in range(2)] == [4, 3]
     assert not scenario.active()
 
@@ -166,7 +166,7 @@ def test_each_signal_has_a_key_of_its_own():
     assert len({scenario.signal("go"), scenario.signal("go"), scenario.start()}) == 3
 
 
-def test_of_two_kept_messages_the_one_that_comes_too_late_is_not_used_up():
+def test_a_buffered_message_is_not_consumed_by_a_closed_subscription():
     stop = message("stop", "=order")
     path = [start(), receive_task("wait", message("paid", "=order")), catch("later", stop), service_task("refund")]
     scenario = Scenario(process(*path, [boundary("stopped", "wait", stop), end()]))

@@ -6,19 +6,19 @@ from random import Random
 import pytest
 from flowplane_engine.core.engine import Activation, CommandRejected
 from flowplane_engine.core.instances import Incident, Job, MessageSubscription, SignalSubscription
-from tests.core.random_models import CALLED, CALM, STORMY, VARIABLES, RandomModel
+from tests.core.random_models import ALL_RULES, BASIC_RULES, CALLED, VARIABLES, RandomModel
 from tests.core.scenario import Scenario
 
 SEEDS = range(int(os.environ.get("RANDOM_MODELS", "100")))
 
 
-def begin(model):
+def start_scenario(model):
     scenario = Scenario(CALLED, model, checks_each_command=False)
     scenario.start(VARIABLES)
     return scenario
 
 
-def play_to_the_end(scenario):
+def run_to_completion(scenario):
     """Do what workers, senders, operators and time would do; return the number of jobs."""
     jobs = 0
     for _ in range(300):
@@ -44,9 +44,9 @@ def play_to_the_end(scenario):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_an_undisturbed_instance_makes_just_the_jobs_of_its_model(seed):
     random = Random(seed)
-    model = RandomModel(random, CALM)
-    scenario = begin(model.draw(random.randint(1, 3)))
-    assert play_to_the_end(scenario) == model.jobs
+    model = RandomModel(random, BASIC_RULES)
+    scenario = start_scenario(model.draw(random.randint(1, 3)))
+    assert run_to_completion(scenario) == model.jobs
     assert list(scenario.results.values())[-1] is not None
     scenario.check()
 
@@ -54,21 +54,21 @@ def test_an_undisturbed_instance_makes_just_the_jobs_of_its_model(seed):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_disturbed_instance_still_ends(seed):
     random = Random(seed)
-    scenario = begin(RandomModel(random, STORMY).draw(random.randint(1, 3)))
-    may_wait_for_ever = False
+    scenario = start_scenario(RandomModel(random, ALL_RULES).draw(random.randint(1, 3)))
+    may_wait_forever = False
     for _ in range(random.randrange(30)):
         waits = list(scenario.engine.state.waits.values())
         if not waits:
             break
-        may_wait_for_ever |= disturb(scenario, random, random.choice(waits))
+        may_wait_forever |= disturb(scenario, random, random.choice(waits))
         scenario.check_reasons()
     scenario.check()
-    if may_wait_for_ever or random.random() < 0.2:
+    if may_wait_forever or random.random() < 0.2:
         for instance in list(scenario.engine.state.instances.values()):
             if instance.parent is None and instance.key not in scenario.engine.state.processes:
                 scenario.do(scenario.engine.cancel_instance, instance.key)
     else:
-        play_to_the_end(scenario)
+        run_to_completion(scenario)
     assert not scenario.active()
     assert not scenario.engine.state.waits
     scenario.check()
@@ -78,7 +78,7 @@ def test_a_disturbed_instance_still_ends(seed):
 def test_an_instance_can_be_disturbed_between_any_two_steps(seed, monkeypatch):
     monkeypatch.setattr("flowplane_engine.core.execution.MAX_STEPS", 1 + seed % 3)
     random = Random(seed)
-    scenario = begin(RandomModel(random, STORMY).draw(random.randint(1, 2)))
+    scenario = start_scenario(RandomModel(random, ALL_RULES).draw(random.randint(1, 2)))
     for _ in range(40):
         if waits := list(scenario.engine.state.waits.values()):
             disturb(scenario, random, random.choice(waits))
@@ -88,13 +88,13 @@ def test_an_instance_can_be_disturbed_between_any_two_steps(seed, monkeypatch):
 
 
 def disturb(scenario, random, wait):
-    """Do something to what waits. Return whether a join may now wait for a token that was removed."""
+    """Apply a random action to a wait. Return whether a join may now wait for a token that was removed."""
     engine = scenario.engine
     match random.choice(["time", "node", "migrate", "end", "repeat", "variables", "nonsense", *["event"] * 5]):
         case "time":
             scenario.wait(1)
         case "node":
-            scenario.change_node()
+            scenario.restore_from_snapshot()
         case "migrate":
             # The same process in another version: nothing may change for the instance.
             changed = engine.state.latest["process"].xml + b" "
@@ -123,7 +123,7 @@ def modify(scenario, wait, activations):
 
 
 def react(scenario, random, wait):
-    """Do what is waited for, or let it fail."""
+    """Complete or fail a wait."""
     engine = scenario.engine
     match wait:
         case Incident():

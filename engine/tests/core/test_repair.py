@@ -1,4 +1,4 @@
-"""What operators do: cancel, modify and migrate instances."""
+"""Cancelling, modifying and migrating instances."""
 
 import pytest
 from flowplane_engine.core.engine import Activation, CommandRejected, RejectionCode
@@ -29,7 +29,9 @@ MODEL = process(start(), service_task("a"), SCOPE, end(), LATE)
 def key_of(scenario, element_id):
     state = scenario.engine.state
     (key,) = [
-        key for key, each in state.instances.items() if each.element.id == element_id and key not in state.processes
+        key
+        for key, instance in state.instances.items()
+        if instance.element.id == element_id and key not in state.processes
     ]
     return key
 
@@ -81,9 +83,9 @@ def test_a_joining_gateway_that_an_operator_enters_waits_for_nothing():
 @pytest.mark.parametrize(
     "activation", [Activation("unknown"), Activation("c", [("a", b"{}")]), Activation("inside"), Activation("process")]
 )
-def test_what_cannot_be_activated_is_refused_as_a_whole(activation):
-    each = subprocess("each", start("s2"), service_task("inside"), end("e3"), loop=loop("=[1]"))
-    scenario = Scenario(process(start(), service_task("a"), SCOPE, each, end()))
+def test_an_invalid_activation_rejects_the_whole_modification(activation):
+    repeated = subprocess("each", start("s2"), service_task("inside"), end("e3"), loop=loop("=[1]"))
+    scenario = Scenario(process(start(), service_task("a"), SCOPE, repeated, end()))
     key = scenario.start()
     before = scenario.engine.snapshot()
     with pytest.raises(CommandRejected) as rejected:
@@ -92,15 +94,15 @@ def test_what_cannot_be_activated_is_refused_as_a_whole(activation):
     assert scenario.engine.snapshot() == before
 
 
-def test_a_called_instance_is_changed_through_the_one_that_was_started():
+def test_cancelling_a_called_instance_names_its_parent():
     called = process(start(), service_task("work"), end(), process_id="called")
     scenario = Scenario(called, process(start(), call("call", "called"), end()))
     key = scenario.start()
-    with pytest.raises(CommandRejected, match=f"address {key}"):
+    with pytest.raises(CommandRejected, match=f"parent instance {key}"):
         scenario.do(scenario.engine.cancel_instance, key_of(scenario, "called"))
 
 
-def test_an_instance_begins_at_the_elements_that_are_named():
+def test_an_instance_starts_at_the_given_elements():
     scenario = Scenario(MODEL)
     scenario.do(scenario.engine.create_instance, "process", b'{"x":1}', start_at=["a", "c"])
     assert scenario.jobs() == ["a", "c"]
@@ -109,7 +111,7 @@ def test_an_instance_begins_at_the_elements_that_are_named():
 # Migration ------------------------------------------------------------------------------------------------------------
 
 
-def test_a_migrated_instance_keeps_its_job_and_continues_as_the_new_version_says():
+def test_a_migrated_instance_keeps_its_job_and_follows_the_new_version():
     scenario = Scenario(process(start(), service_task("a"), end()))
     key = scenario.start()
     (job,) = scenario.take("a")
@@ -155,7 +157,7 @@ def test_a_migrated_instance_waits_with_the_key_that_it_had():
     assert scenario.jobs() == ["next"]
 
 
-def test_an_element_that_has_not_begun_waits_once_after_a_migration():
+def test_an_unstarted_element_subscribes_once_after_a_migration():
     path = start(), receive_task("pay", message("paid", "=order")), service_task("next"), end()
     scenario = Scenario(process(*path))
     key = scenario.start()
@@ -231,7 +233,7 @@ def test_a_called_instance_can_be_repaired_but_not_ended():
     (deployed,) = scenario.do(scenario.engine.deploy, [("new.bpmn", longer)])
     scenario.do(scenario.engine.migrate_instance, called, deployed.process.key, {})
     for change in (([], [job.owner.key]), ([Activation("ship")], [called])):
-        with pytest.raises(CommandRejected, match=f"address {key}"):
+        with pytest.raises(CommandRejected, match=f"parent instance {key}"):
             scenario.do(scenario.engine.modify_instance, called, *change)
     scenario.do(scenario.engine.modify_instance, called, [Activation("ship")], [job.owner.key])
     scenario.complete("ship")

@@ -47,7 +47,7 @@ def test_an_event_that_interrupts_ends_everything_in_its_scope_and_happens_once(
 
 
 @pytest.mark.parametrize("event", [message("ask", "=order"), signal("ask"), timer(cycle="R/PT5S")])
-def test_an_event_that_does_not_interrupt_happens_as_often_as_it_comes(event):
+def test_a_non_interrupting_event_can_trigger_repeatedly(event):
     scenario = Scenario(with_handler(event, interrupting=False))
     key = scenario.start({"order": "o-1"})
     for _ in range(2):
@@ -82,7 +82,7 @@ def test_a_boundary_event_ends_all_of_a_subprocess():
     assert scenario.active() == ["c"]
 
 
-def test_a_signal_reaches_all_who_wait_and_starts_processes():
+def test_a_signal_reaches_all_subscribers_and_starts_processes():
     waits = process(start(), catch("wait", signal("go")), service_task("a"), end(), process_id="waits")
     starts = process(start("start", signal("go")), service_task("b"), end(), process_id="starts")
     scenario = Scenario(waits, starts)

@@ -27,7 +27,7 @@ def test_an_instance_ends_once_its_job_is_completed():
     assert not scenario.active()
 
 
-def test_a_job_is_given_to_one_worker_until_its_time_is_over():
+def test_a_job_belongs_to_one_worker_until_its_timeout():
     scenario = Scenario(ONE_TASK)
     scenario.start()
     (job,) = scenario.take("pay")
@@ -39,7 +39,7 @@ def test_a_job_is_given_to_one_worker_until_its_time_is_over():
     assert scenario.take("pay") == [job]
 
 
-def test_a_failed_job_comes_again_after_its_backoff_and_then_becomes_an_incident():
+def test_a_failed_job_is_retried_after_its_backoff_and_then_becomes_an_incident():
     scenario = Scenario(ONE_TASK)
     scenario.start()
     (job,) = scenario.take("pay")
@@ -60,7 +60,7 @@ def test_a_failed_job_comes_again_after_its_backoff_and_then_becomes_an_incident
     assert not scenario.active()
 
 
-def test_a_job_that_is_over_is_not_found():
+def test_a_completed_job_is_not_found():
     scenario = Scenario(ONE_TASK)
     scenario.start()
     (job,) = scenario.take("pay")
@@ -135,10 +135,10 @@ def test_a_worker_gets_more_time():
 def test_a_job_without_a_type_is_an_incident():
     scenario = Scenario(process(start(), service_task("pay", "=kind"), end()))
     scenario.start({"kind": ""})
-    assert scenario.problems() == ["'=kind' gave an empty text, but a job has a type"]
+    assert scenario.problems() == ["'=kind' gave an empty string, but a job needs a type"]
 
 
-def test_a_person_sees_an_assignment_only_if_there_is_one():
+def test_a_null_assignment_is_omitted_from_the_headers():
     scenario = Scenario(
         process(start(), user_task("sign", assignment={"assignee": "=who", "candidateGroups": "a, b"}), end())
     )
@@ -150,7 +150,7 @@ def test_a_person_sees_an_assignment_only_if_there_is_one():
 
 
 @pytest.mark.parametrize("retries", [2**31, 10**30, -1, 2.5, True])
-def test_retries_that_no_worker_can_be_told_are_an_incident(retries):
+def test_retries_outside_the_protocols_range_are_an_incident(retries):
     scenario = Scenario(process(start(), service_task("pay", retries="=times")))
     scenario.start({"times": retries})
     assert "'=times'" in scenario.problems()[0]

@@ -58,7 +58,7 @@ def test_anything_but_a_time_is_an_incident(value):
     assert scenario.jobs() == ["after"]
 
 
-def test_a_cycle_repeats_as_often_as_it_says():
+def test_a_cycle_repeats_the_given_number_of_times():
     scenario = Scenario(reminder("R2/PT5S"))
     scenario.start()
     for count in (1, 2, 2):
@@ -154,7 +154,7 @@ def test_an_incident_names_the_variable_that_a_timer_lacks():
     assert "there is no variable 'delay'" in scenario.problems()[0]
 
 
-def test_timers_deadlines_and_messages_keep_their_time_when_the_clock_is_set_back():
+def test_timers_deadlines_and_messages_keep_their_remaining_time_when_the_clock_moves_backwards():
     scenario = Scenario(reminder("R1/PT1M"))
     scenario.start()
     scenario.take("pay")
@@ -168,14 +168,14 @@ def test_timers_deadlines_and_messages_keep_their_time_when_the_clock_is_set_bac
     assert (scenario.jobs(), len(scenario.engine.state.messages)) == (["pay", "remind"], 0)
 
 
-def test_while_tokens_are_held_deadlines_pass_and_messages_expire():
+def test_while_tokens_are_paused_deadlines_pass_and_messages_expire():
     scenario = Scenario(reminder("R1/PT1S"))
     scenario.start()
     scenario.take("pay")
     scenario.publish("paid", ttl=60)
     scenario.engine.set_time(NOON + 60_000)
 
-    scenario.do(scenario.engine.process_due, holds_tokens=True)
+    scenario.do(scenario.engine.process_due, pauses_tokens=True)
 
     assert (scenario.jobs(), len(scenario.engine.state.messages)) == (["pay"], 0)
     scenario.wait(0)

@@ -1,4 +1,4 @@
-"""Variables: who sees them, and where results go."""
+"""Variable scopes and the propagation of results."""
 
 from flowplane_engine.core.instances import NO_VARIABLES
 from tests.bpmn.build import (
@@ -33,7 +33,7 @@ def test_results_go_to_the_nearest_scope_that_has_a_variable_of_their_name():
     assert scenario.results == {key: {"x": 1, "new": 8}}
 
 
-def test_with_output_mappings_only_what_they_name_leaves_the_task():
+def test_output_mappings_limit_which_variables_leave_the_task():
     scenario = Scenario(
         process(start(), service_task("pay", inputs={"x": "=1"}, outputs={"paid": "=result.sum + x"}), end())
     )
@@ -70,7 +70,7 @@ def test_numbers_and_texts_stay_as_they_were_written():
     assert scenario.engine.job_variables(job, ["exact"]) == b'{"exact":0.10}'
 
 
-def test_variables_are_set_where_they_are_or_only_here():
+def test_set_variables_propagates_unless_it_is_local():
     scope = subprocess("scope", start("s1"), service_task("look"), end("e1"))
     scenario = Scenario(process(start(), scope, end()))
     root = scenario.start({"x": 1})
@@ -82,7 +82,7 @@ def test_variables_are_set_where_they_are_or_only_here():
     assert scenario.complete("look") == {"x": 3}
 
 
-def test_a_mapping_that_is_tried_again_reads_the_variables_from_before():
+def test_a_retried_mapping_reads_the_original_variables():
     scenario = Scenario(process(start(), service_task("pay", "=kind", inputs={"n": "=n + 1"}), end()))
     key = scenario.start({"n": 1})
     scenario.resolve()
@@ -91,7 +91,7 @@ def test_a_mapping_that_is_tried_again_reads_the_variables_from_before():
     assert scenario.complete("card")["n"] == 2
 
 
-def test_what_an_element_evaluates_sees_its_input_mappings():
+def test_an_elements_expressions_see_its_input_mappings():
     path = [
         service_task("pay", "=kind", inputs={"kind": "card"}),
         receive_task("wait", message("paid", "=order"), inputs={"order": "o-1"}),
@@ -107,5 +107,5 @@ def test_what_an_element_evaluates_sees_its_input_mappings():
 def test_restored_scopes_without_variables_share_one_document():
     scenario = Scenario(process(start(), service_task("pay")))
     scenario.start()
-    scenario.change_node()
+    scenario.restore_from_snapshot()
     assert scenario.all_jobs()[0].owner.variables is NO_VARIABLES

@@ -49,7 +49,7 @@ def test_parts_of_lists_and_contexts(text, result):
         ("any(true, false)", "true"),
     ],
 )
-def test_functions_that_sum_lists_up(text, result):
+def test_aggregate_functions(text, result):
     assert written(text) == result
 
 
@@ -122,7 +122,7 @@ def test_contexts(text, result):
         ("coincides", ["5, 5", "[1..9], [1..9]"], ["5, 6", "[1..9], [1..9)"]),
     ],
 )
-def test_how_ranges_lie_to_each_other(relation, true, false):
+def test_range_relations(relation, true, false):
     assert {written(f"{relation}({ranges})") for ranges in true} == {"true"}
     assert {written(f"{relation}({ranges})") for ranges in false} == {"false"}
 
@@ -152,7 +152,7 @@ def test_ranges(text, result):
         ("codes[0]", "the first item has the position 1, not 0"),
         ("codes[[]]", "a condition gave list, not boolean"),
         ("remove(codes, 4)", "remove(): there is no position 4 in a list of 3"),
-        ("sublist(codes, 2, 5)", "sublist(): there are not 5 items from there on"),
+        ("sublist(codes, 2, 5)", "sublist(): the length 5 is out of range"),
         ("before(1, customer)", "before() does not work for number and string"),
         ('range("1 to 9")', "range(): '1 to 9', character 3: expected an operator or the end, found 'to 9'"),
     ],

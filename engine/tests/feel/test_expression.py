@@ -1,4 +1,4 @@
-"""Expressions as people type them into a model, and what an engine asks of them."""
+"""Expression syntax, error messages and JSON conversion."""
 
 from decimal import Decimal
 
@@ -26,7 +26,7 @@ from tests.feel.evaluation import evaluate, failure_of, written
         "=größe > 100 and größe < 200",
     ],
 )
-def test_how_people_type_a_condition(text):
+def test_common_spellings_of_a_condition_are_accepted(text):
     variables = {"amount": 150, "status": "new", "Monthly Total": 150, "order-id": 7, "größe": 150}
     expression = Expression(text)
     assert not expression.error
@@ -47,25 +47,25 @@ def test_a_text_without_an_equals_sign_is_a_constant():
         ("amount > > 5", "character 10: expected a value, found '>'"),
         ("amount\n  > (5", "line 2, character 7: expected ',' or ')', found the end"),
         ("if paid then 1", "character 15: expected 'else', found the end"),
-        ('"open', "character 1: this string does not end"),
-        ("1 /* open", "character 3: this comment does not end"),
-        ("{a: 1, a: 2}", "character 8: the key 'a' stands twice in this context"),
-        ('@"2024-02-30"', "is no date, time or duration: day is out of range for month"),
-        ("amount == 5", "expected a value, found '=' (one '=' compares)"),
+        ('"open', "character 1: this string is not closed"),
+        ("1 /* open", "character 3: this comment is not closed"),
+        ("{a: 1, a: 2}", "character 8: the key 'a' appears twice in this context"),
+        ('@"2024-02-30"', "is not a date, time or duration: day is out of range for month"),
+        ("amount == 5", "expected a value, found '=' (compare with a single '=')"),
         ("a && b", "found '&' (write 'and')"),
         ("a || b", "found '|' (write 'or')"),
         ("!paid", "found '!' (write 'not( )')"),
-        ("status = 'new'", 'found "\'" (text stands in double quotation marks)'),
-        ("${amount}", "found '$' (an expression stands there without ${ })"),
-        ("conut(codes)", "there is no function 'conut'; is it 'count'?"),
+        ("status = 'new'", 'found "\'" (write strings in double quotation marks)'),
+        ("${amount}", "found '$' (write the expression without ${ })"),
+        ("conut(codes)", "there is no function 'conut'; did you mean 'count'?"),
         ("contains(customer)", "the function is contains(string: string, match: string)"),
         ("contains(text: customer, match: 1)", "the function is contains(string: string, match: string)"),
-        ("substring(string: customer, 1)", "either each argument has a name of its own, or none has"),
+        ("substring(string: customer, 1)", "arguments must be all positional or all uniquely named"),
         ("amount instance of money", "there is no type 'money'"),
-        ("(1, 2)", "is no value: a list stands in square brackets"),
+        ("(1, 2)", "is not a value: write a list in square brackets"),
     ],
 )
-def test_what_cannot_be_read_is_explained(text, problem):
+def test_syntax_errors_are_explained(text, problem):
     expression = Expression(f"={text}")
     assert problem in expression.error
     with pytest.raises(EvaluationError) as error:
@@ -82,7 +82,7 @@ def test_what_cannot_be_read_is_explained(text, problem):
         ("amount", ["string"], "number, not a string"),
     ],
 )
-def test_a_value_of_another_type_than_expected_is_explained(text, expected, reason):
+def test_an_unexpected_result_type_is_explained(text, expected, reason):
     assert f"'={text}' gave {reason}" in failure_of(text, *expected)
 
 
@@ -133,7 +133,7 @@ def test_ranges_tests_and_functions_have_a_text():
         "count(get entries(context: order)) = 2",
     ],
 )
-def test_functions_go_by_the_names_that_models_use(text):
+def test_function_and_parameter_aliases(text):
     assert evaluate(text) is True
 
 

@@ -1,4 +1,4 @@
-"""An expression cannot hold the engine up: what takes too much is refused before it is done."""
+"""An expression cannot block the engine: excessive work is rejected in advance."""
 
 import pytest
 from flowplane_engine.feel import Context, EvaluationError, Expression
@@ -37,7 +37,7 @@ def test_too_many_steps(text):
     ],
 )
 def test_too_much_data(text):
-    assert failure_of(text, size=100_000).endswith("the expression makes too much data")
+    assert failure_of(text, size=100_000).endswith("the expression produces too much data")
 
 
 def test_all_expressions_of_a_step_share_its_limits():
@@ -49,7 +49,7 @@ def test_all_expressions_of_a_step_share_its_limits():
         loop.evaluate(context)
 
 
-def test_functions_that_call_each_other_without_end():
+def test_infinite_recursion_is_stopped():
     assert failure_of("(function(f) f(f))(function(f) f(f))").endswith("functions call each other too deeply")
 
 
@@ -63,10 +63,10 @@ def test_a_regular_expression_that_would_take_years():
     [
         ("(" * 5000, "nested too deeply"),
         ("-" * 5000 + "1", "nested too deeply"),
-        ("1" + " + 1" * 5000, "too many parts in each other"),
+        ("1" + " + 1" * 5000, "too many nested parts"),
         ("order" + ".total" * 5000, "fewer properties and filters in a row"),
         ("9" * 7000, "this number is too large"),
-        ("1 " * 60_000, "an expression has at most 100,000 characters"),
+        ("1 " * 60_000, "an expression can have at most 100,000 characters"),
     ],
 )
 def test_an_expression_that_is_too_long_is_refused_when_it_is_read(text, problem):

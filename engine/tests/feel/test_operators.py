@@ -56,7 +56,7 @@ def test_comparisons(text, result):
         ("coupon or false", "null"),
     ],
 )
-def test_logic_knows_null_as_undecided(text, result):
+def test_logic_treats_null_as_unknown(text, result):
     assert written(text) == result
 
 
@@ -107,13 +107,13 @@ def test_types(text, result):
         ("-customer", "- does not work for string"),
         ("customer and true", "and does not work for string and boolean"),
         ('amount in ("1", "2")', "in does not work for number and list of string"),
-        ("[5..1]", "a range goes from a lower value to a higher one"),
+        ("[5..1]", "the start of a range must not be above its end"),
         ('[1.."z"]', ".. does not work for number and string"),
         ("paid and customer > 5", "> does not work for string and number in customer > 5"),
         ("customer.length", ".length does not work for string"),
     ],
 )
-def test_what_cannot_be_decided_is_an_error_that_names_the_expression_and_the_types(text, reason):
+def test_operator_errors_name_the_expression_and_the_types(text, reason):
     assert failure_of(text) == f"'={text}': {reason}"
 
 
@@ -131,5 +131,5 @@ def test_what_cannot_be_decided_is_an_error_that_names_the_expression_and_the_ty
         ('null != number("many")', "false"),
     ],
 )
-def test_what_is_decided_without_a_failed_part_needs_no_error(text, result):
+def test_an_error_in_an_irrelevant_operand_is_ignored(text, result):
     assert written(text) == result

@@ -116,15 +116,15 @@ def test_each_uuid_is_a_new_one():
     ("text", "reason"),
     [
         ("string length(amount)", "string length() does not work for number"),
-        ('number("many")', "number(): the text is no number"),
-        ('number("1", ".", ".")', "number(): the separators are two different ones of space, comma and point"),
-        ('substring("a", 0)', "substring(): positions begin at 1 or -1, and the length is at least 1"),
+        ('number("many")', "number(): the text is not a number"),
+        ('number("1", ".", ".")', "number(): the separators must differ: comma, point or, for grouping, space"),
+        ('substring("a", 0)', "substring(): positions start at 1 or -1, and the length must be at least 1"),
         ("sqrt(-1)", "sqrt() has no result for these values"),
         ("log(0)", "log(): only numbers above 0 have a logarithm"),
         ("modulo(1, 0)", "modulo() has no result for these values"),
         ("even(1.5)", "even(): a fraction is neither even nor odd"),
-        ("decimal(1, 9999)", "decimal(): the scale goes from -6111 to 6176"),
-        ('matches("a", "a", "q")', "matches(): the flags are some of s, m, i and x, not 'q'"),
+        ("decimal(1, 9999)", "decimal(): the scale must be from -6111 to 6176"),
+        ('matches("a", "a", "q")', "matches(): the valid flags are s, m, i and x, not 'q'"),
         ("not(amount)", "not() does not work for number"),
         ('assert(amount, amount > 500, "the amount is too small")', "the amount is too small"),
     ],
@@ -134,5 +134,5 @@ def test_failures(text, reason):
 
 
 def test_a_wrong_pattern_and_wrong_json_are_quoted():
-    assert "'(a' is no regular expression" in failure_of('matches("a", "(a")')
+    assert "'(a' is not a regular expression" in failure_of('matches("a", "(a")')
     assert "this JSON cannot be read" in failure_of('from json("{")')

@@ -26,7 +26,7 @@ DAY_MS = 86_400_000
         ("date(coupon)", "null"),
     ],
 )
-def test_how_they_are_made(text, result):
+def test_constructors(text, result):
     assert written(text) == result
 
 
@@ -102,11 +102,11 @@ def test_parts(text, result):
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        ('date("31.12.2024")', "date(): '31.12.2024' is no date, time or duration"),
-        ('date("10:00:00")', "date(): the text is no date"),
+        ('date("31.12.2024")', "date(): '31.12.2024' is not a date, time or duration"),
+        ('date("10:00:00")', "date(): the text is not a date"),
         ("date(2023, 2, 29)", "date(): day is out of range for month"),
-        ('time("25:00:00")', "time(): '25:00:00' is no date, time or duration: there is no such time of day"),
-        ('now() > @"2024-02-29T10:00:00"', "a time with a zone has no order with one without"),
+        ('time("25:00:00")', "time(): '25:00:00' is not a date, time or duration: there is no such time of day"),
+        ('now() > @"2024-02-29T10:00:00"', "a time with a zone cannot be compared to one without"),
         ("today() > ordered", "> does not work for date and string"),
         ("today() + 1", "+ does not work for date and number"),
         ('@"P1D" + @"P1M"', "+ does not work for days and time duration and years and months duration"),
@@ -131,8 +131,8 @@ def test_when_a_timer_is_due(timer, due_ms):
 
 
 @pytest.mark.parametrize("timer", ["soon", "10:00:00", 5, None, "P9999Y", f"P{'9' * 28}Y", "2024-02-30"])
-def test_what_is_no_time_for_a_timer(timer):
-    with pytest.raises(ValueError, match=r"no date|neither|beyond the year 9999"):
+def test_invalid_timer_values_are_rejected(timer):
+    with pytest.raises(ValueError, match=r"not a date|neither|beyond the year 9999"):
         due_time(timer, NOW_MS)
 
 

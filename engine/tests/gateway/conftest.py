@@ -1,8 +1,8 @@
 import pytest
-from tests.gateway.stand import Stand
+from tests.gateway.harness import Harness
 
 
 @pytest.fixture
-def stand():
-    with Stand() as stand:
-        yield stand
+def harness():
+    with Harness() as harness:
+        yield harness

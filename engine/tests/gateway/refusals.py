@@ -1,4 +1,4 @@
-"""What a client is told when a call is refused."""
+"""An assertion for refused calls."""
 
 from contextlib import contextmanager
 

@@ -1,4 +1,4 @@
-"""Which access tokens open an engine, and how soon a change of keys counts."""
+"""Access token verification and key rotation."""
 
 import base64
 import hmac
@@ -33,7 +33,7 @@ def encode(data):
 
 
 def refusal(verifier, token):
-    """What the client is told when it shows a token that must be refused."""
+    """Assert that a token is refused, and return the error message."""
     with pytest.raises(RpcError) as refused:
         verifier.authorize(f"Bearer {token}")
     assert refused.value.status is RpcStatus.UNAUTHENTICATED
@@ -59,7 +59,7 @@ def test_a_token_may_be_signed_with_an_elliptic_curve(tmp_path):
 
 
 @pytest.mark.parametrize("header", ["", "Bearer", "Bearer ", "Basic dXNlcjpwYXNz", "token"])
-def test_a_call_without_a_bearer_token_is_told_what_is_missing(verifier, header):
+def test_a_missing_bearer_token_is_reported(verifier, header):
     with pytest.raises(RpcError, match="needs an access token") as refused:
         verifier.authorize(header)
     assert refused.value.status is RpcStatus.UNAUTHENTICATED
@@ -121,7 +121,7 @@ def test_a_token_of_absurd_length_is_refused(verifier):
     assert "more than 8192 characters" in refusal(verifier, "a" * 8193)
 
 
-def test_a_new_key_works_with_its_first_token_and_a_withdrawn_one_no_more(verifier, issuer, key):
+def test_key_additions_and_revocations_apply_immediately(verifier, issuer, key):
     old = issuer.token()
     verifier.authorize(f"Bearer {old}")
     issuer.keys.append(make_key("second"))
@@ -174,7 +174,7 @@ def test_a_damaged_key_file_leaves_the_previous_keys_valid(verifier, issuer, con
     verifier.authorize(f"Bearer {token}")
 
 
-def test_an_engine_does_not_start_with_a_key_file_that_opens_nothing(issuer, tmp_path):
+def test_an_engine_does_not_start_without_usable_keys(issuer, tmp_path):
     with pytest.raises(InvalidKeyFile, match="nowhere cannot be read: No such file"):
         TokenVerifier(tmp_path / "nowhere", AUDIENCE)
     issuer.path.write_text(json.dumps({"keys": [{"kty": "oct", "k": "c2VjcmV0"}]}))
@@ -188,7 +188,7 @@ def test_keys_without_an_audience_are_refused(issuer):
 
 
 def test_the_token_cache_is_bounded(verifier, issuer, monkeypatch):
-    monkeypatch.setattr(access, "MAX_REMEMBERED_TOKENS", 3)
+    monkeypatch.setattr(access, "MAX_CACHED_TOKENS", 3)
 
     for number in range(5):
         verifier.authorize(f"Bearer {issuer.token(jti=str(number))}")

@@ -1,4 +1,4 @@
-"""What clients learn when they deploy files."""
+"""Deployment calls."""
 
 import pytest
 from grpc import StatusCode
@@ -11,71 +11,71 @@ def one_task(process_id="process", task="pay"):
     return process(start(), service_task(task), end(), process_id=process_id)
 
 
-def deploy(stand, **files):
+def deploy(harness, **files):
     """Deploy files, each given by its name with `_` for the dot."""
     resources = [pb.Resource(name=name.replace("_", "."), content=content) for name, content in files.items()]
-    return stand.gateway.DeployResource(pb.DeployResourceRequest(resources=resources))
+    return harness.gateway.DeployResource(pb.DeployResourceRequest(resources=resources))
 
 
-def test_each_process_of_a_deployment_is_described(stand):
-    answer = deploy(stand, a_bpmn=one_task("a"), b_bpmn=one_task("b"))
+def test_each_process_of_a_deployment_is_described(harness):
+    response = deploy(harness, a_bpmn=one_task("a"), b_bpmn=one_task("b"))
 
-    processes = [deployment.process for deployment in answer.deployments]
-    assert [(each.bpmnProcessId, each.version, each.resourceName) for each in processes] == [
+    processes = [deployment.process for deployment in response.deployments]
+    assert [(item.bpmnProcessId, item.version, item.resourceName) for item in processes] == [
         ("a", 1, "a.bpmn"),
         ("b", 1, "b.bpmn"),
     ]
-    assert len({each.processDefinitionKey for each in processes}) == 2
-    assert answer.key > 0
-    assert answer.tenantId == "<default>"
+    assert len({item.processDefinitionKey for item in processes}) == 2
+    assert response.key > 0
+    assert response.tenantId == "<default>"
 
 
-def test_a_changed_file_is_a_new_version_and_the_same_one_is_not(stand):
-    (first,) = stand.deploy(one_task())
-    (again,) = stand.deploy(one_task())
-    (changed,) = stand.deploy(one_task(task="ship"))
+def test_a_changed_file_is_a_new_version_and_the_same_one_is_not(harness):
+    (first,) = harness.deploy(one_task())
+    (again,) = harness.deploy(one_task())
+    (changed,) = harness.deploy(one_task(task="ship"))
 
     assert again == first
     assert changed.version == 2
     assert changed.processDefinitionKey != first.processDefinitionKey
 
 
-def test_the_older_call_deploys_too(stand):
+def test_the_older_call_deploys_too(harness):
     file = pb.ProcessRequestObject(name="a.bpmn", definition=one_task("a"))
 
-    answer = stand.gateway.DeployProcess(pb.DeployProcessRequest(processes=[file]))
+    response = harness.gateway.DeployProcess(pb.DeployProcessRequest(processes=[file]))
 
-    (deployed,) = answer.processes
+    (deployed,) = response.processes
     assert (deployed.bpmnProcessId, deployed.version, deployed.resourceName) == ("a", 1, "a.bpmn")
-    assert stand.start(process_id="a") > 0
+    assert harness.start(process_id="a") > 0
 
 
-def test_one_bad_file_keeps_the_others_out(stand):
+def test_one_invalid_file_rejects_the_whole_deployment(harness):
     unknown = process(start(), element("complexGateway", "odd"), end(), process_id="b")
 
     with refused(StatusCode.INVALID_ARGUMENT, "odd"):
-        deploy(stand, a_bpmn=one_task("a"), b_bpmn=unknown)
+        deploy(harness, a_bpmn=one_task("a"), b_bpmn=unknown)
     with refused(StatusCode.NOT_FOUND, "'a'"):
-        stand.start(process_id="a")
+        harness.start(process_id="a")
 
 
 @pytest.mark.parametrize(
     ("name", "what"), [("rates.dmn", "decision"), ("address.FORM", "form"), ("robot.rpa", "robot's script")]
 )
-def test_files_that_are_no_processes_are_refused_by_their_kind(stand, name, what):
+def test_unsupported_file_types_are_refused(harness, name, what):
     request = pb.DeployResourceRequest(resources=[pb.Resource(name=name, content=b"{}")])
 
     with refused(StatusCode.INVALID_ARGUMENT, f"{name} is a {what}"):
-        stand.gateway.DeployResource(request)
+        harness.gateway.DeployResource(request)
 
 
-def test_a_deployment_without_files_is_refused(stand):
+def test_a_deployment_without_files_is_refused(harness):
     with refused(StatusCode.INVALID_ARGUMENT, "no files"):
-        deploy(stand)
+        deploy(harness)
     with refused(StatusCode.INVALID_ARGUMENT, "no files"):
-        stand.gateway.DeployProcess(pb.DeployProcessRequest())
+        harness.gateway.DeployProcess(pb.DeployProcessRequest())
 
 
-def test_a_file_that_is_no_bpmn_is_refused_by_its_name(stand):
+def test_a_non_bpmn_file_is_refused_by_name(harness):
     with refused(StatusCode.INVALID_ARGUMENT, "notes.txt cannot be deployed"):
-        deploy(stand, notes_txt=b"Buy milk.")
+        deploy(harness, notes_txt=b"Buy milk.")

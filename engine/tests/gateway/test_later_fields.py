@@ -1,4 +1,4 @@
-"""What clients of a later version of the protocol can ask for is not passed over when it changes what runs."""
+"""Fields from later protocol versions are rejected if they would change execution."""
 
 import pytest
 from grpc import StatusCode
@@ -8,9 +8,9 @@ from tests.gateway.refusals import refused
 
 
 @pytest.fixture
-def stand(stand):
-    stand.deploy(process(start(), service_task("pay"), service_task("ship"), end()))
-    return stand
+def harness(harness):
+    harness.deploy(process(start(), service_task("pay"), service_task("ship"), end()))
+    return harness
 
 
 def field(number, content):
@@ -18,24 +18,24 @@ def field(number, content):
     return bytes([number << 3 | 2, len(content)]) + content
 
 
-def test_an_instance_that_is_to_end_early_does_not_start(stand):
+def test_runtime_instructions_are_rejected(harness):
     request = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1)
     request.MergeFromString(field(8, field(1, field(1, b"pay"))))
 
     with refused(StatusCode.UNIMPLEMENTED, "runtimeInstructions"):
-        stand.gateway.CreateProcessInstance(request)
+        harness.gateway.CreateProcessInstance(request)
     with refused(StatusCode.UNIMPLEMENTED, "runtimeInstructions"):
-        stand.gateway.CreateProcessInstanceWithResult(pb.CreateProcessInstanceWithResultRequest(request=request))
-    assert stand.activate("pay", wait_ms=-1) == []
+        harness.gateway.CreateProcessInstanceWithResult(pb.CreateProcessInstanceWithResultRequest(request=request))
+    assert harness.activate("pay", wait_ms=-1) == []
 
 
-def test_an_instance_with_a_tag_starts(stand):
+def test_an_instance_with_a_tag_starts(harness):
     request = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1)
     request.MergeFromString(field(9, b"urgent"))
 
-    stand.gateway.CreateProcessInstance(request)
+    harness.gateway.CreateProcessInstance(request)
 
-    assert len(stand.activate("pay")) == 1
+    assert len(harness.activate("pay")) == 1
 
 
 @pytest.mark.parametrize(
@@ -45,12 +45,12 @@ def test_an_instance_with_a_tag_starts(stand):
         pytest.param(field(3, field(2, b"pay")), "elementInstanceKey", id="terminate by id"),
     ],
 )
-def test_a_modification_is_not_done_in_part(stand, instruction, text):
+def test_a_modification_is_not_partially_applied(harness, instruction, text):
     request = pb.ModifyProcessInstanceRequest(
-        processInstanceKey=stand.start(), activateInstructions=[{"elementId": "ship"}]
+        processInstanceKey=harness.start(), activateInstructions=[{"elementId": "ship"}]
     )
     request.MergeFromString(instruction)
 
     with refused(StatusCode.UNIMPLEMENTED, text):
-        stand.gateway.ModifyProcessInstance(request)
-    assert stand.activate("ship", wait_ms=-1) == []
+        harness.gateway.ModifyProcessInstance(request)
+    assert harness.activate("ship", wait_ms=-1) == []

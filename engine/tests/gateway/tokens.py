@@ -24,9 +24,9 @@ class Issuer:
     def publish(self, **members):
         """Replace the file in one step, as the control plane does."""
         document = {"keys": [key.as_dict(private=False) for key in self.keys], **members}
-        beside = self.path.with_suffix(".new")
-        beside.write_text(json.dumps(document))
-        beside.replace(self.path)
+        temporary = self.path.with_suffix(".new")
+        temporary.write_text(json.dumps(document))
+        temporary.replace(self.path)
 
     def token(self, *, key=None, header=None, lifetime=600, **claims):
         """A token as the control plane issues it; a claim of None is left out."""

@@ -1,6 +1,6 @@
-"""A node that dies, or whose log server does, at one point of its work: `killing.py POINT VICTIM FILE OPTIONS...`.
+"""Runs a node and kills it, or its log server, at a given point: `killing.py POINT VICTIM FILE OPTIONS...`.
 
-That happens the first time when the node comes past the point and the file exists.
+The kill happens the first time that the node reaches the point while the file exists.
 """
 
 import inspect
@@ -20,23 +20,23 @@ from flowplane_engine.node.snapshots import SnapshotFolder
 
 # Where the node is when the function is called, or when it returns.
 COMMIT_POINTS = {
-    "command-comes": (Partition, "execute", "call"),
+    "command-received": (Partition, "execute", "call"),
     "command-in-memory": (Partition, "execute", "return"),
-    "record-made": (RecordWriter, "split", "return"),
-    "append-begins": (LogClient, "request", "call"),
+    "record-encoded": (RecordWriter, "split", "return"),
+    "append-started": (LogClient, "request", "call"),
     "append-sent": (Client, "publish", "return"),
     "append-answered": (LogClient, "request", "return"),
-    "append-known": (Log, "append", "return"),
-    "callers-answered": (Partition, "_answer", "return"),
+    "append-confirmed": (Log, "append", "return"),
+    "callers-answered": (Partition, "_respond", "return"),
 }
 SNAPSHOT_POINTS = {
     "snapshot-written": (SnapshotFolder, "publish", "call"),
-    "snapshot-counts": (SnapshotFolder, "publish", "return"),
-    "log-to-be-cut": (Log, "delete_before", "call"),
-    "log-cut": (Log, "delete_before", "return"),
+    "snapshot-published": (SnapshotFolder, "publish", "return"),
+    "before-truncation": (Log, "delete_before", "call"),
+    "log-truncated": (Log, "delete_before", "return"),
 }
 START_POINTS = {
-    "folder-taken": (DataFolder, "open", "return"),
+    "folder-opened": (DataFolder, "open", "return"),
     "log-copied": (LogClient, "connect", "call"),
     "log-open": (Log, "open", "return"),
 }
@@ -47,7 +47,7 @@ def watch(point, victim, file):
     owner, name, moment = {**COMMIT_POINTS, **SNAPSHOT_POINTS, **START_POINTS}[point]
     function = getattr(owner, name)
 
-    def pass_by(when):
+    def kill_if_due(when):
         if when == moment and file.exists():
             file.unlink()
             processes = [psutil.Process()] if victim == "node" else psutil.Process().children()
@@ -55,15 +55,15 @@ def watch(point, victim, file):
                 os.kill(process.pid, signal.SIGKILL)
 
     def call(*arguments, **options):
-        pass_by("call")
+        kill_if_due("call")
         result = function(*arguments, **options)
-        pass_by("return")
+        kill_if_due("return")
         return result
 
     async def call_and_wait(*arguments, **options):
-        pass_by("call")
+        kill_if_due("call")
         result = await function(*arguments, **options)
-        pass_by("return")
+        kill_if_due("return")
         return result
 
     setattr(owner, name, call_and_wait if inspect.iscoroutinefunction(function) else call)

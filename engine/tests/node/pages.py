@@ -17,5 +17,5 @@ def unwritten_pages(path):
             raise OSError(ctypes.get_errno(), "cachestat failed")
     finally:
         os.close(file)
-    _, dirty, under_way, _, _ = found
-    return dirty + under_way
+    _, dirty, writeback, _, _ = found
+    return dirty + writeback

@@ -43,13 +43,13 @@ class NodeProcess:
     def __init__(self, folder, *options, program=("-m", "flowplane_engine"), wrapper=()):
         self.folder = folder
         # Paths of sockets must be short.
-        self._beside = tempfile.TemporaryDirectory(prefix="node")
-        self.socket = Path(self._beside.name) / "management.sock"
-        self._errors = Path(self._beside.name) / "errors"
+        self._temporary = tempfile.TemporaryDirectory(prefix="node")
+        self.socket = Path(self._temporary.name) / "management.sock"
+        self._errors = Path(self._temporary.name) / "errors"
         self.options = options
         self._program = program
         self._wrapper = wrapper
-        # Bound and not listening: the node can listen there, and the system gives the port to nobody else meanwhile.
+        # Bound but not listening: the node can listen there, and the system will not reassign the port meanwhile.
         self._reserved = socket.socket()
         self._reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self._reserved.bind(("127.0.0.1", 0))
@@ -64,7 +64,7 @@ class NodeProcess:
     def __exit__(self, *_):
         self.kill()
         self._reserved.close()
-        self._beside.cleanup()
+        self._temporary.cleanup()
 
     # Lifecycle --------------------------------------------------------------------------------------------------------
 
@@ -91,23 +91,23 @@ class NodeProcess:
 
     def start(self, *program):
         self.launch(*program)
-        self.wait_until(lambda: self.ask("/readyz")[0] == 200)
+        self.wait_until(lambda: self.request("/readyz")[0] == 200)
 
-    def wait_until(self, holds, seconds=60):
-        give_up_at = time.monotonic() + seconds
-        while time.monotonic() < give_up_at:
+    def wait_until(self, condition, seconds=60):
+        deadline = time.monotonic() + seconds
+        while time.monotonic() < deadline:
             try:
-                if holds():
+                if condition():
                     return
             except OSError:
                 pass
             assert self.process.poll() is None, self.errors
             time.sleep(0.01)
-        raise AssertionError(f"The node did not come so far: {self.errors}")
+        raise AssertionError(f"Timed out waiting for the node: {self.errors}")
 
     @property
     def errors(self):
-        """What the node has written to its log, since its first start."""
+        """The node's stderr output since its first start."""
         return self._errors.read_text()
 
     def log_server(self):
@@ -115,13 +115,13 @@ class NodeProcess:
         return server
 
     def kill(self):
-        """End the node as a power failure would, as far as processes notice."""
+        """Kill the node with SIGKILL."""
         if self.process is not None:
             self.process.kill()
             self.wait()
 
     def stop(self):
-        """Ask the node to end, and return its exit code."""
+        """Send SIGTERM and return the node's exit code."""
         self.process.send_signal(signal.SIGTERM)
         return self.wait()
 
@@ -132,21 +132,21 @@ class NodeProcess:
 
     # Queries ----------------------------------------------------------------------------------------------------------
 
-    def ask(self, path, method="GET"):
-        """Ask the management interface, and return status and body."""
+    def request(self, path, method="GET"):
+        """Send a management request and return its status and body."""
         connection = UnixConnection(self.socket)
         try:
             connection.request(method, path)
-            answer = connection.getresponse()
-            return answer.status, answer.read()
+            response = connection.getresponse()
+            return response.status, response.read()
         finally:
             connection.close()
 
     def status(self):
-        return json.loads(self.ask("/status")[1])
+        return json.loads(self.request("/status")[1])
 
     def instances_started(self):
-        return sum(count for _, count in json.loads(self.ask("/usage")[1])["instances_started"])
+        return sum(count for _, count in json.loads(self.request("/usage")[1])["instances_started"])
 
     def deploy(self, *files):
         resources = [pb.Resource(name="model.bpmn", content=file) for file in files or (ONE_TASK,)]
@@ -168,6 +168,6 @@ class NodeProcess:
             type=job_type, worker="test", timeout=timeout_ms, maxJobsToActivate=limit, requestTimeout=wait_ms
         )
         jobs = []
-        while found := [job for answer in self.gateway.ActivateJobs(request) for job in answer.jobs]:
+        while found := [job for response in self.gateway.ActivateJobs(request) for job in response.jobs]:
             jobs += found
         return jobs

@@ -1,4 +1,4 @@
-"""A node on a machine whose clock leaps."""
+"""A node on a machine whose clock jumps."""
 
 import json
 import time
@@ -35,7 +35,7 @@ class Machine:
         self._write()
         self.node = NodeProcess(folder / "data", program=("-c", PROGRAM, self._file))
 
-    def leap(self, seconds):
+    def jump(self, seconds):
         """Set the clock, and return the year that expressions see once all that is due has been done."""
         self._wall += seconds
         self._write()
@@ -44,9 +44,9 @@ class Machine:
         self.node.wait_until(lambda: jobs.extend(self.node.take_jobs("tell", timeout_ms=100 * YEAR * 1000)) or jobs)
         return json.loads(jobs[0].variables)["year"]
 
-    def let_pass(self, seconds):
+    def advance(self, seconds):
         self._steady += seconds
-        return self.leap(seconds)
+        return self.jump(seconds)
 
     def _write(self):
         self._file.with_suffix(".new").write_text(f"{self._wall} {self._steady}")
@@ -62,42 +62,42 @@ def machine(tmp_path):
         yield machine
 
 
-def test_a_leap_forward_fires_what_is_due_by_then(machine):
+def test_a_forward_jump_fires_the_timers_that_are_due(machine):
     due, _ = (machine.node.create({"pause": pause}) for pause in ("PT1H", "PT3H"))
 
-    machine.leap(2 * HOUR)
+    machine.jump(2 * HOUR)
 
     assert machine.node.waiting_instances() == {due}
 
 
-def test_a_short_leap_back_changes_nothing_also_over_a_restart(machine):
+def test_a_brief_backward_jump_changes_nothing_even_across_a_restart(machine):
     node = machine.node
     before = node.create({"pause": "PT1H"})
-    machine.leap(-50 * YEAR)
+    machine.jump(-50 * YEAR)
     node.kill()
     node.start()
     during = node.create({"pause": "PT1H"})
     assert node.status()["clock_ahead_ms"] > 49 * YEAR * 1000
 
-    machine.leap(50 * YEAR)
+    machine.jump(50 * YEAR)
 
     assert node.waiting_instances() == set()
-    machine.let_pass(HOUR + 60)
+    machine.advance(HOUR + 60)
     assert node.waiting_instances() == {before, during}
 
 
-def test_a_clock_that_stays_back_is_followed_and_timers_keep_their_time(machine):
+def test_a_lasting_backward_jump_is_followed_and_timers_keep_their_remaining_time(machine):
     node, year = machine.node, time.gmtime().tm_year
-    machine.leap(10 * YEAR)
+    machine.jump(10 * YEAR)
     key = node.create({"pause": "PT1H"})
-    machine.leap(-10 * YEAR)
+    machine.jump(-10 * YEAR)
 
-    assert machine.let_pass(10 * 60) > year + 5
-    assert machine.let_pass(6 * 60) <= year + 1
+    assert machine.advance(10 * 60) > year + 5
+    assert machine.advance(6 * 60) <= year + 1
 
     node.kill()
     node.start()
-    machine.let_pass(30 * 60)
+    machine.advance(30 * 60)
     assert node.waiting_instances() == set()
-    machine.let_pass(30 * 60)
+    machine.advance(30 * 60)
     assert node.waiting_instances() == {key}

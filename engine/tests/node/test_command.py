@@ -12,8 +12,8 @@ from tests.node.process import ROOT, NodeProcess, run_command
     ("options", "words"),
     [
         (["--listen", "26500"], "'26500' is not HOST:PORT"),
-        (["--tls-key", "key.pem"], "belong together"),
-        (["--audience", "shop"], "belong together"),
+        (["--tls-key", "key.pem"], "must be used together"),
+        (["--audience", "shop"], "must be used together"),
         (["--disk-reserve", "1GB"], "not a number of megabytes"),
         (["--tls-key", "no.key", "--tls-certificate", "no.crt"], "certificate cannot be used"),
         (["--token-keys", "no.json", "--audience", "shop"], "no.json cannot be read"),
@@ -72,4 +72,4 @@ def test_a_log_server_that_does_not_wait_for_the_disk_is_not_used(tmp_path):
 
         node.wait_until(lambda: node.status()["reason"] == "log_server_failed")
         assert "before they are on disk" in node.errors
-        assert node.ask("/usage")[0] == 503
+        assert node.request("/usage")[0] == 503

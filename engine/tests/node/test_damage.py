@@ -42,7 +42,7 @@ def cut_in_record(node, mark):
 
 
 def crash(node):
-    """End node and log server so that neither closes its files."""
+    """Kill node and log server so that neither closes its files."""
     server = node.log_server()
     node.process.send_signal(signal.SIGSTOP)
     server.kill()
@@ -51,7 +51,7 @@ def crash(node):
 
 
 def kill_node(node):
-    """End the node alone, upon which its log server closes its files."""
+    """Kill only the node, so that its log server closes its files."""
     server = node.log_server()
     node.kill()
     server.wait(30)
@@ -63,12 +63,12 @@ def kill_node(node):
     [lambda file: flip(file, -40), lambda file: flip(file, 9), lambda file: file.write_bytes(b"")],
     ids=["in the state", "in the number of the format", "empty"],
 )
-def test_the_log_makes_up_for_a_damaged_snapshot(node, damage, count):
+def test_a_damaged_snapshot_is_recovered_from_the_log(node, damage, count):
     node.deploy()
     keys = set()
     for number in range(count):
         keys |= create(node, number)
-        node.ask("/snapshot", "POST")
+        node.request("/snapshot", "POST")
     node.stop()
     newest = snapshots(node)[-1]
     damage(newest)
@@ -80,9 +80,9 @@ def test_the_log_makes_up_for_a_damaged_snapshot(node, damage, count):
     assert newest.with_suffix(".damaged").exists()
 
 
-def test_without_a_whole_snapshot_a_log_that_was_cut_is_refused(node):
+def test_a_truncated_log_without_an_intact_snapshot_is_refused(node):
     node.deploy()
-    node.ask("/snapshot", "POST")
+    node.request("/snapshot", "POST")
     keys = create(node, 1)
     node.stop()
     for file in snapshots(node):
@@ -122,7 +122,7 @@ def test_a_damaged_log_is_refused_untouched_and_can_be_salvaged(node, damage, en
     assert node.waiting_instances() == kept | {new}
 
 
-def test_a_lost_log_is_not_taken_for_a_new_one(node):
+def test_a_lost_log_is_not_mistaken_for_a_new_one(node):
     node.deploy()
     keys = create(node, 1, 2)
     node.stop()
@@ -135,7 +135,7 @@ def test_a_lost_log_is_not_taken_for_a_new_one(node):
     assert node.waiting_instances() == keys
 
 
-def test_a_record_that_a_power_failure_tore_was_never_acknowledged_and_is_dropped(node):
+def test_an_unacknowledged_torn_record_is_dropped(node):
     node.deploy()
     keys = create(node, 1)
     position = (node.folder / "position").read_bytes()
@@ -157,7 +157,7 @@ def test_damage_that_a_snapshot_covers_loses_no_later_records(node, is_cut):
     node.deploy()
     keys = create(node, 1, 2)
     if is_cut:
-        node.ask("/snapshot", "POST")
+        node.request("/snapshot", "POST")
     keys |= create(node, 3)
     node.stop()
     flip_record(node, 1)
@@ -188,7 +188,7 @@ def test_a_node_that_finds_its_log_damaged_while_it_runs_saves_its_memory(node):
     assert node.waiting_instances() >= keys
 
 
-@pytest.mark.parametrize("point", ["log-copied", "snapshot-counts", "record-made", "append-known"])
+@pytest.mark.parametrize("point", ["log-copied", "snapshot-published", "record-encoded", "append-confirmed"])
 def test_a_salvage_that_is_killed_can_be_repeated(node, tmp_path, point):
     node.deploy()
     keys = create(node, 1)
@@ -205,12 +205,12 @@ def test_a_salvage_that_is_killed_can_be_repeated(node, tmp_path, point):
     assert node.waiting_instances() == keys
 
 
-def test_a_mistyped_folder_is_not_called_whole(tmp_path):
+def test_salvage_fails_on_a_missing_folder(tmp_path):
     assert "No such file" in run_command("--data", tmp_path / "dta", "--salvage").stderr
     assert list(tmp_path.iterdir()) == []
 
 
-def test_whole_data_is_not_salvaged(node):
+def test_intact_data_is_not_salvaged(node):
     node.deploy()
     keys = create(node, 1)
     kill_node(node)
@@ -235,7 +235,7 @@ def test_a_folder_of_a_later_release_is_refused_untouched(node):
     assert {file: file.read_bytes() for file in node.folder.rglob("*") if file.is_file()} == before
 
 
-def test_a_snapshot_of_a_later_release_is_not_taken_for_a_damaged_one(node):
+def test_a_snapshot_of_a_later_release_is_not_treated_as_damaged(node):
     node.deploy()
     node.stop()
     (file,) = snapshots(node)

@@ -58,7 +58,7 @@ def refusal(call):
     return refused.value.details()
 
 
-def test_on_a_nearly_full_disk_nothing_begins_and_running_work_is_completed(node, disk):
+def test_a_nearly_full_disk_rejects_new_work_but_lets_running_work_complete(node, disk):
     node.create()
     disk.fill(free_megabytes=20)
     wait_for(node, "serving", "disk_low")
@@ -79,8 +79,8 @@ def test_on_a_full_disk_the_node_waits_and_resumes_automatically(node, disk):
 
     assert "disk is full" in refusal(node.create)
     assert "disk is full" in refusal(node.take_jobs)
-    assert node.ask("/readyz")[0] == 503
-    assert node.ask("/snapshot", "POST")[0] == 503
+    assert node.request("/readyz")[0] == 503
+    assert node.request("/snapshot", "POST")[0] == 503
 
     disk.free()
     wait_for(node, "serving", "")
@@ -127,7 +127,7 @@ def test_a_disk_that_instances_have_filled_is_freed_when_they_end(node):
 
 
 def create_slowly(node):
-    """The node looks at its disk five times a second, and this one is tiny."""
+    """Create an instance after a pause: the node checks its disk only five times a second, and this disk is tiny."""
     time.sleep(0.05)
     return node.create({"text": "x" * 500_000})
 
@@ -138,7 +138,7 @@ def test_a_disk_that_becomes_full_under_a_write_loses_nothing(node, disk):
     server.suspend()
     request = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1, variables=f'{{"a":"{"x" * 99999}"}}')
     call = node.gateway.CreateProcessInstance.future(request)
-    node.wait_until(lambda: b"flowplane_engine_element_instances 5.0" in node.ask("/metrics")[1])
+    node.wait_until(lambda: b"flowplane_engine_element_instances 5.0" in node.request("/metrics")[1])
     disk.fill(free_megabytes=0)
     server.resume()
 

@@ -32,7 +32,7 @@ def restart_with(node, change):
     node.deploy()
 
 
-def test_a_command_that_fails_half_way_leaves_nothing(node):
+def test_a_command_that_fails_partway_leaves_nothing(node):
     restart_with(node, DEFECT)
     node.deploy(process(start(), service_task("canary"), end(), process_id="broken"))
     key = node.create()
@@ -53,7 +53,7 @@ def test_a_timer_that_always_fails_becomes_an_incident(node):
 
     node.create(process_id="broken")
 
-    node.wait_until(lambda: b"flowplane_engine_incidents 1.0" in node.ask("/metrics")[1])
+    node.wait_until(lambda: b"flowplane_engine_incidents 1.0" in node.request("/metrics")[1])
     assert {node.create()} == node.waiting_instances()
 
 
@@ -63,7 +63,7 @@ def test_a_node_that_cannot_take_snapshots_continues_serving(node):
     for _ in range(12):
         node.create({"text": "x" * 1_000_000})
 
-    assert node.ask("/snapshot", "POST")[0] == 500
+    assert node.request("/snapshot", "POST")[0] == 500
     assert node.instances_started() == 12
 
 

@@ -1,4 +1,4 @@
-"""What is acknowledged survives a kill at every point of the way to the disk, and no command counts twice."""
+"""Acknowledged commands survive a kill at every point of the commit path, and none is applied twice."""
 
 import grpc
 import pytest
@@ -25,7 +25,7 @@ def start(node, point, victim, trigger):
 
 
 @pytest.mark.parametrize("point", COMMIT_POINTS)
-def test_a_node_killed_on_the_way_to_the_disk(node, trigger, point):
+def test_a_node_killed_during_a_commit(node, trigger, point):
     start(node, point, "node", trigger)
     node.deploy()
     acknowledged = {node.create() for _ in range(3)}
@@ -40,13 +40,13 @@ def test_a_node_killed_on_the_way_to_the_disk(node, trigger, point):
     found = [job.processInstanceKey for job in node.take_jobs()]
     assert acknowledged <= set(found)
     # The caller does not know whether the last one counts. It does once it is in the log.
-    is_on_disk = point in {"append-answered", "append-known", "callers-answered"}
+    is_on_disk = point in {"append-answered", "append-confirmed", "callers-answered"}
     assert len(found) == node.instances_started()
     assert len(found) in ({4} if is_on_disk else {3, 4} if point == "append-sent" else {3})
 
 
 @pytest.mark.parametrize("point", COMMIT_POINTS)
-def test_a_log_server_killed_on_the_way_to_the_disk(node, trigger, point):
+def test_a_log_server_killed_during_a_commit(node, trigger, point):
     start(node, point, "log", trigger)
     node.deploy()
     acknowledged = {node.create() for _ in range(3)}
@@ -64,7 +64,7 @@ def test_a_log_server_killed_on_the_way_to_the_disk(node, trigger, point):
 
 
 def test_a_node_killed_in_the_middle_of_a_batch_that_takes_several_records(node, trigger):
-    start(node, "append-known", "node", trigger)
+    start(node, "append-confirmed", "node", trigger)
     node.deploy(process(start_event(), script_task("copy", "=text", "copy"), service_task("pay"), end()))
 
     trigger.touch()
@@ -86,16 +86,16 @@ def test_a_kill_while_a_snapshot_is_taken(node, trigger, point, victim):
     start(node, point, victim, trigger)
     node.deploy()
     keys = {node.create() for _ in range(3)}
-    assert node.ask("/snapshot", "POST")[0] == 200
+    assert node.request("/snapshot", "POST")[0] == 200
     keys.add(node.create())
 
     trigger.touch()
     if victim == "node":
         with pytest.raises(ConnectionError):
-            node.ask("/snapshot", "POST")
+            node.request("/snapshot", "POST")
         node.wait()
     else:
-        node.ask("/snapshot", "POST")
+        node.request("/snapshot", "POST")
         keys.add(node.create())
         node.kill()
     assert not trigger.exists()

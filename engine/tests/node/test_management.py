@@ -11,8 +11,10 @@ from tests.bpmn.build import end, process, service_task, start
 
 
 def metrics(node):
-    families = text_string_to_metric_families(node.ask("/metrics")[1].decode())
-    return {each.name.removeprefix("flowplane_engine_"): each.value for family in families for each in family.samples}
+    families = text_string_to_metric_families(node.request("/metrics")[1].decode())
+    return {
+        sample.name.removeprefix("flowplane_engine_"): sample.value for family in families for sample in family.samples
+    }
 
 
 def test_it_counts_work_without_exposing_its_content(node):
@@ -24,7 +26,7 @@ def test_it_counts_work_without_exposing_its_content(node):
     assert metrics(node).items() >= {"ready": 1, "incidents": 1, "position": 4, "batches_total": 4}.items()
     assert node.status().items() >= {"state": "serving", "reason": "", "position": 4, "format": 1}.items()
     for path in ("/healthz", "/readyz", "/status", "/usage", "/metrics"):
-        status, body = node.ask(path)
+        status, body = node.request(path)
         assert status == 200
         assert b"canary" not in body
     node.stop()
@@ -36,7 +38,7 @@ def test_instances_are_counted_in_the_hour_of_their_start(node):
     first_hour = time.time() // 3600
     node.create()
 
-    ((hour, count),) = json.loads(node.ask("/usage")[1])["instances_started"]
+    ((hour, count),) = json.loads(node.request("/usage")[1])["instances_started"]
 
     assert count == 1
     assert first_hour <= hour <= time.time() // 3600
@@ -75,16 +77,16 @@ def test_snapshots_are_automatic_and_truncate_the_log(node):
 
 
 def test_requests_for_snapshots_that_overlap_are_all_answered(node):
-    def ask_after(seconds):
+    def request_after(seconds):
         time.sleep(seconds)
-        return node.ask("/snapshot", "POST")[0]
+        return node.request("/snapshot", "POST")[0]
 
     node.deploy()
     with ThreadPoolExecutor() as pool:
-        assert set(pool.map(ask_after, [0, 0.02, 0.04])) == {200}
+        assert set(pool.map(request_after, [0, 0.02, 0.04])) == {200}
 
 
 def test_only_the_nodes_user_reaches_it_and_other_requests_are_refused(node):
     assert node.socket.stat().st_mode & 0o777 == 0o600
-    assert node.ask("/instances")[0] == 404
-    assert node.ask("/snapshot")[0] == 405
+    assert node.request("/instances")[0] == 404
+    assert node.request("/snapshot")[0] == 405

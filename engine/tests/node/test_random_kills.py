@@ -50,13 +50,13 @@ class Load:
         request = pb.ActivateJobsRequest(
             type="pay", worker="test", timeout=1000, maxJobsToActivate=8, requestTimeout=200
         )
-        for answer in self._gateway.ActivateJobs(request):
-            for job in answer.jobs:
+        for response in self._gateway.ActivateJobs(request):
+            for job in response.jobs:
                 self._gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
                 self.paid.append(job.processInstanceKey)
 
 
-def kill(node, victim, chance):
+def kill(node, victim, rng):
     if victim == "stop":
         assert node.stop() == 0
         node.start()
@@ -65,9 +65,9 @@ def kill(node, victim, chance):
         node.log_server().kill()
     if victim != "log server":
         node.kill()
-        if chance.random() < 0.25:
+        if rng.random() < 0.25:
             node.launch()
-            time.sleep(chance.uniform(0, 0.8))
+            time.sleep(rng.uniform(0, 0.8))
             node.kill()
         node.start()
 
@@ -75,18 +75,18 @@ def kill(node, victim, chance):
 @pytest.mark.parametrize("kills", [6, pytest.param(100, marks=pytest.mark.chaos)])
 @pytest.mark.timeout(1800)
 def test_random_kills_under_load(node, kills):
-    chance = random.Random(int(os.environ.get("SEED") or 1))
+    rng = random.Random(int(os.environ.get("SEED") or 1))
     node.deploy(process(start(), service_task("pay"), service_task("ship"), end()))
-    victims = chance.choices(["node", "log server", "both"], k=kills)
+    victims = rng.choices(["node", "log server", "both"], k=kills)
     victims.insert(kills // 2, "stop")
     with node.connect() as channel, ThreadPoolExecutor(12) as pool:
         load = Load(GatewayStub(channel))
         clients = [pool.submit(load.repeat, work) for work in [load.create, load.pay] * 6]
         try:
             for victim in victims:
-                enough = len(load.created) + chance.randint(20, 600)
+                enough = len(load.created) + rng.randint(20, 600)
                 node.wait_until(lambda enough=enough: len(load.created) > enough)
-                kill(node, victim, chance)
+                kill(node, victim, rng)
         finally:
             load.is_over.set()
         for client in clients:

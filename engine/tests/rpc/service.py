@@ -32,7 +32,7 @@ class Service:
         self._changed = threading.Condition()
         # Server errors that reached no caller. Each is a bug.
         self.errors = []
-        self.begun = self.cancelled = self.closed = self.sent = 0
+        self.started = self.cancelled = self.closed = self.sent = 0
 
     def __enter__(self):
         self._loop = uvloop.new_event_loop()
@@ -66,11 +66,11 @@ class Service:
         self.begin_stop(grace_seconds).result(20)
 
     def begin_stop(self, grace_seconds):
-        """Stop the server while the test continues; return what tells when it has stopped."""
+        """Start stopping the server, and return a future for its completion."""
         return asyncio.run_coroutine_threadsafe(self.server.stop(grace_seconds), self._loop)
 
     def release_waiters(self):
-        """Have the calls of `Wait` answered."""
+        """Let the `Wait` calls respond."""
         self._loop.call_soon_threadsafe(self._gate.set)
 
     def wait_until(self, condition):
@@ -87,11 +87,11 @@ class Service:
             await asyncio.sleep(0.01)
 
     @property
-    def held_bytes(self):
-        """What the server holds for its clients."""
+    def buffered_bytes(self):
+        """The bytes that the server buffers for its clients."""
         return self.server._budget.used
 
-    def _note(self, name):
+    def _increment(self, name):
         with self._changed:
             setattr(self, name, getattr(self, name) + 1)
             self._changed.notify_all()
@@ -100,11 +100,11 @@ class Service:
         return request
 
     async def _wait(self, request):
-        self._note("begun")
+        self._increment("started")
         try:
             await self._gate.wait()
         except asyncio.CancelledError:
-            self._note("cancelled")
+            self._increment("cancelled")
             raise
         return request
 
@@ -113,13 +113,13 @@ class Service:
             yield Int32Value(value=number)
 
     async def _flood(self, request):
-        self._note("begun")
+        self._increment("started")
         try:
             while True:
                 yield BytesValue(value=bytes(100_000))
-                self._note("sent")
+                self._increment("sent")
         finally:
-            self._note("closed")
+            self._increment("closed")
 
     async def _refuse(self, request):
         raise RpcError(RpcStatus.FAILED_PRECONDITION, REFUSAL)

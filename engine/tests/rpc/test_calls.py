@@ -1,4 +1,4 @@
-"""What callers see, with gRPC's own client."""
+"""Calls made with the standard gRPC client."""
 
 import asyncio
 import logging
@@ -12,27 +12,27 @@ from tests.rpc.service import REFUSAL, Client, Service
 from tests.rpc.wire import Wire
 
 LONGEST = 4 * 1024 * 1024
-ROOM_FOR_LONG_ANSWERS = [("grpc.max_receive_message_length", -1)]
+UNLIMITED_RESPONSES = [("grpc.max_receive_message_length", -1)]
 
 
 def ends_with(code):
     return pytest.raises(grpc.RpcError, check=lambda error: error.code() is code)
 
 
-def test_each_of_many_callers_gets_its_own_answer(client):
+def test_concurrent_callers_get_their_own_responses(client):
     texts = [f"call {number} ".encode() * number for number in range(400)]
 
     with ThreadPoolExecutor(16) as callers:
-        answers = list(callers.map(lambda text: client.echo(BytesValue(value=text)).value, texts))
+        responses = list(callers.map(lambda text: client.echo(BytesValue(value=text)).value, texts))
 
-    assert answers == texts
-
-
-def test_a_stream_brings_its_messages_in_order(client):
-    assert [answer.value for answer in client.count(Int32Value(value=3000))] == list(range(3000))
+    assert responses == texts
 
 
-def test_a_stream_without_messages_ends_well(client):
+def test_a_stream_delivers_its_messages_in_order(client):
+    assert [response.value for response in client.count(Int32Value(value=3000))] == list(range(3000))
+
+
+def test_an_empty_stream_succeeds(client):
     assert list(client.count(Int32Value())) == []
 
 
@@ -42,7 +42,7 @@ def test_the_asynchronous_client_works_as_well(service):
             echo = channel.unary_unary("/test.Service/Echo", BytesValue.SerializeToString, BytesValue.FromString)
             return await asyncio.gather(*(echo(BytesValue(value=bytes([number]))) for number in range(100)))
 
-    assert [answer.value[0] for answer in asyncio.run(call())] == list(range(100))
+    assert [response.value[0] for response in asyncio.run(call())] == list(range(100))
 
 
 def test_a_refusal_reaches_the_client_word_for_word(client):
@@ -52,7 +52,7 @@ def test_a_refusal_reaches_the_client_word_for_word(client):
     assert (caught.value.code(), caught.value.details()) == (grpc.StatusCode.FAILED_PRECONDITION, REFUSAL)
 
 
-def test_an_unexpected_failure_tells_nothing_of_the_content(client, caplog):
+def test_an_unexpected_failure_leaks_no_request_data(client, caplog):
     with ends_with(grpc.StatusCode.INTERNAL) as caught:
         client.fail(StringValue(value="secret"))
 
@@ -82,13 +82,13 @@ def test_a_handler_ends_with_its_deadline(service):
     with Wire(service.port) as wire:
         wire.send(wire.call(1, "/test.Service/Wait", extra=[("grpc-timeout", "500m")]))
 
-        assert wire.answer(1)["grpc-status"] == str(grpc.StatusCode.DEADLINE_EXCEEDED.value[0])
+        assert wire.read_response(1)["grpc-status"] == str(grpc.StatusCode.DEADLINE_EXCEEDED.value[0])
         service.wait_until(lambda: service.cancelled == 1)
 
 
 def test_a_handler_ends_when_its_caller_cancels(service, client):
     call = client.wait.future(StringValue())
-    service.wait_until(lambda: service.begun == 1)
+    service.wait_until(lambda: service.started == 1)
     call.cancel()
 
     service.wait_until(lambda: service.cancelled == 1)
@@ -97,13 +97,13 @@ def test_a_handler_ends_when_its_caller_cancels(service, client):
 def test_a_handler_ends_when_its_client_leaves(service):
     with Client(service.port) as client:
         call = client.wait.future(StringValue())
-        service.wait_until(lambda: service.begun == 1)
+        service.wait_until(lambda: service.started == 1)
         assert not call.done()
 
     service.wait_until(lambda: service.cancelled == 1)
 
 
-def test_a_stream_without_end_ends_when_its_reader_leaves(service, client):
+def test_an_endless_stream_stops_when_its_reader_cancels(service, client):
     call = client.flood(StringValue())
     assert [len(next(call).value) for _ in range(200)] == [100_000] * 200
     call.cancel()
@@ -130,7 +130,7 @@ def test_compressed_requests_are_read(client, compression):
 def test_the_longest_message_passes_in_both_directions(service):
     text = b"x" * (LONGEST - 5)
 
-    with Client(service.port, options=ROOM_FOR_LONG_ANSWERS) as client:
+    with Client(service.port, options=UNLIMITED_RESPONSES) as client:
         assert client.echo(BytesValue(value=text)).value == text
 
 
@@ -161,11 +161,11 @@ def test_a_caller_without_permission_is_refused_by_its_headers():
         assert client.echo(BytesValue(value=b"in"), metadata=[("authorization", "Bearer good")]).value == b"in"
 
 
-def test_long_requests_in_progress_are_refused_past_the_room_for_them():
+def test_long_requests_are_refused_beyond_the_buffer_limit():
     long = StringValue(value="x" * 3_000_000)
     with Service(Limits(buffered_bytes=10_000_000)) as service, Client(service.port) as client:
         calls = [client.wait.future(long) for _ in range(3)]
-        service.wait_until(lambda: service.begun == 3)
+        service.wait_until(lambda: service.started == 3)
         with ends_with(grpc.StatusCode.RESOURCE_EXHAUSTED):
             client.wait(long)
         assert client.echo(BytesValue(value=b"short")).value == b"short"
@@ -173,5 +173,5 @@ def test_long_requests_in_progress_are_refused_past_the_room_for_them():
         service.wait_until(lambda: service.cancelled == 1)
 
         later = client.wait.future(long)
-        service.wait_until(lambda: service.begun == 4)
+        service.wait_until(lambda: service.started == 4)
         assert not later.done()

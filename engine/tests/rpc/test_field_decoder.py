@@ -1,4 +1,4 @@
-"""Our decoder of header blocks beside the library's, which is slower and decides."""
+"""Compares `FieldDecoder` with the slower reference decoder of the hpack library."""
 
 import random
 
@@ -18,54 +18,54 @@ def decode_with_library(decoder, block):
         return None
 
 
-def decode_with_ours(decoder, block):
+def decode_with_engine(decoder, block):
     try:
         return decoder.decode(block)
     except ConnectionFault:
         return None
 
 
-def make_block(chance, encoder):
-    if chance.random() < 0.1:
-        encoder.header_table_size = chance.choice([0, 50, 1_000, 4_096])
+def make_block(rng, encoder):
+    if rng.random() < 0.1:
+        encoder.header_table_size = rng.choice([0, 50, 1_000, 4_096])
     fields = [
-        (chance.choice(NAMES), chance.choice([b"", b"POST", b"10S", chance.randbytes(chance.choice([3, 130, 600]))]))
-        for _ in range(chance.randrange(8))
+        (rng.choice(NAMES), rng.choice([b"", b"POST", b"10S", rng.randbytes(rng.choice([3, 130, 600]))]))
+        for _ in range(rng.randrange(8))
     ]
-    return encoder.encode([(*field, chance.random() < 0.1) for field in fields], huffman=chance.random() < 0.5)
+    return encoder.encode([(*field, rng.random() < 0.1) for field in fields], huffman=rng.random() < 0.5)
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_blocks_in_order_are_read_alike(seed):
-    chance = random.Random(seed)
-    encoder, library, ours = Encoder(), Decoder(LIMIT), FieldDecoder(LIMIT)
+def test_valid_blocks_decode_identically(seed):
+    rng = random.Random(seed)
+    encoder, library, decoder = Encoder(), Decoder(LIMIT), FieldDecoder(LIMIT)
 
     for _ in range(100):
-        block = make_block(chance, encoder)
+        block = make_block(rng, encoder)
         expected = decode_with_library(library, block)
         assert expected is not None
-        assert decode_with_ours(ours, block) == expected
+        assert decode_with_engine(decoder, block) == expected
 
 
 @pytest.mark.parametrize("seed", range(6))
 def test_broken_blocks_are_refused_alike(seed):
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     refused = 0
     for _ in range(100):
-        encoder, library, ours = Encoder(), Decoder(LIMIT), FieldDecoder(LIMIT)
+        encoder, library, decoder = Encoder(), Decoder(LIMIT), FieldDecoder(LIMIT)
         for _ in range(3):
-            block = bytearray(make_block(chance, encoder) or b"\x82")
-            for _ in range(chance.randrange(4)):
-                block[chance.randrange(len(block))] = chance.choice([0, 0x1F, 0x3F, 0x7F, 0xFF, chance.randrange(256)])
+            block = bytearray(make_block(rng, encoder) or b"\x82")
+            for _ in range(rng.randrange(4)):
+                block[rng.randrange(len(block))] = rng.choice([0, 0x1F, 0x3F, 0x7F, 0xFF, rng.randrange(256)])
             expected = decode_with_library(library, bytes(block))
-            assert decode_with_ours(ours, bytes(block)) == expected
+            assert decode_with_engine(decoder, bytes(block)) == expected
             if expected is None:
                 refused += 1
                 break
     assert refused > 10
 
 
-def test_a_changed_table_is_told():
+def test_a_table_change_is_reported():
     encoder, decoder = Encoder(), FieldDecoder(LIMIT)
 
     changes = []

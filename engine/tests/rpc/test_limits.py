@@ -48,15 +48,15 @@ def test_calls_past_the_limit_are_refused_so_that_clients_may_repeat_them():
     with Service(Limits(streams_per_connection=2)) as service, Wire(service.port) as wire:
         wire.send(*(wire.call(stream_id, "/test.Service/Wait") for stream_id in (1, 3, 5)))
 
-        assert wire.answer(5) == {"reset": ErrorCode.REFUSED_STREAM}
+        assert wire.read_response(5) == {"reset": ErrorCode.REFUSED_STREAM}
         service.release_waiters()
-        assert wire.answer(3)["grpc-status"] == "0"
+        assert wire.read_response(3)["grpc-status"] == "0"
 
 
 def test_grpcs_client_queues_calls_past_the_limit():
     with Service(Limits(streams_per_connection=2)) as service, Client(service.port) as client:
         calls = [client.wait.future(StringValue(value=str(number))) for number in range(6)]
-        service.wait_until(lambda: service.begun == 2)
+        service.wait_until(lambda: service.started == 2)
         service.release_waiters()
 
         assert [call.result().value for call in calls] == list("012345")
@@ -65,7 +65,7 @@ def test_grpcs_client_queues_calls_past_the_limit():
 def test_long_headers_are_refused_and_the_connection_continues(service):
     with Wire(service.port) as wire:
         wire.send(wire.call(1, extra=[("note", "x" * 10_000)]))
-        assert wire.answer(1)["grpc-status"] == "0"
+        assert wire.read_response(1)["grpc-status"] == "0"
         block = wire.encoder.encode(
             [
                 *[(":method", "POST"), (":scheme", "http"), (":path", "/test.Service/Echo")],
@@ -75,9 +75,9 @@ def test_long_headers_are_refused_and_the_connection_continues(service):
         wire.send(encode_frame(frames.HEADERS, 0, 3, block[:16_000]))
         wire.send(encode_frame(frames.CONTINUATION, frames.END_HEADERS, 3, block[16_000:]))
 
-        assert wire.answer(3)["grpc-status"] == str(grpc.StatusCode.RESOURCE_EXHAUSTED.value[0])
+        assert wire.read_response(3)["grpc-status"] == str(grpc.StatusCode.RESOURCE_EXHAUSTED.value[0])
         wire.send(wire.call(5))
-        assert wire.answer(5)["grpc-status"] == "0"
+        assert wire.read_response(5)["grpc-status"] == "0"
 
 
 def test_endless_headers_close_the_connection(service):
@@ -90,8 +90,8 @@ def test_endless_headers_close_the_connection(service):
 def test_a_header_compression_bomb_closes_the_connection(service):
     with Wire(service.port) as wire:
         wire.send(wire.call(1, extra=[("note", "x" * 3_000)]))
-        wire.answer(1)
-        # One byte for each repetition of the long header, which stands first in the table.
+        wire.read_response(1)
+        # One byte for each repetition of the long header, which is first in the table.
         repeated = wire.encoder.encode([("note", "x" * 3_000)])
         assert len(repeated) == 1
         wire.send(encode_frame(frames.HEADERS, frames.END_HEADERS, 3, repeated * 16_000))
@@ -122,16 +122,16 @@ def test_floods_of_unproductive_frames_close_the_connection(frame):
         assert wire.wait_for_end() == ErrorCode.ENHANCE_YOUR_CALM
 
 
-def test_frames_with_which_a_client_confirms_answers_are_no_flood():
+def test_frames_that_acknowledge_responses_are_not_a_flood():
     with Service(Limits(control_frames_per_second=10)) as service, Wire(service.port) as wire:
         for stream_id in range(1, 2001, 2):
             wire.send(wire.call(stream_id), encode_window_update(0, 5), encode_window_update(0, 5), PING)
-            assert wire.answer(stream_id)["grpc-status"] == "0"
+            assert wire.read_response(stream_id)["grpc-status"] == "0"
 
 
 def test_calls_opened_and_reset_without_pause_end_the_connection():
     with Service(Limits(resets_per_second=10)) as service, Wire(service.port) as wire:
-        begun_at = time.monotonic()
+        started_at = time.monotonic()
         wire.send(
             *(
                 wire.call(stream_id, "/test.Service/Wait") + encode_reset(stream_id, ErrorCode.CANCEL)
@@ -140,12 +140,12 @@ def test_calls_opened_and_reset_without_pause_end_the_connection():
         )
 
         assert wire.wait_for_end() == ErrorCode.ENHANCE_YOUR_CALM
-        assert service.begun <= 101 + 10 * (time.monotonic() - begun_at)
+        assert service.started <= 101 + 10 * (time.monotonic() - started_at)
 
 
 def test_calls_that_the_client_makes_the_server_reset_count_as_well():
     with Service(Limits(resets_per_second=10)) as service, Wire(service.port) as wire:
-        # A window cannot grow by nothing, which is a fault of the stream alone.
+        # A zero window increment is only a stream error.
         wire.send(
             *(
                 wire.call(stream_id, "/test.Service/Wait") + encode_window_update(stream_id, 0)
@@ -162,17 +162,17 @@ def test_a_client_that_reads_nothing_is_dropped():
         assert wire.repeat_until_refused(PING * 1000)
 
 
-def test_answers_that_are_not_read_are_refused_past_the_room_for_them():
+def test_unread_responses_are_refused_beyond_the_buffer_limit():
     limits = Limits(buffered_bytes_per_connection=1_001_000)
     with Service(limits) as service, Wire(service.port, {frames.INITIAL_WINDOW_SIZE: 0}) as wire:
         wire.send(*(wire.call(stream_id, "/test.Service/Flood") for stream_id in range(1, 41, 2)))
         service.wait_until(lambda: service.closed == 10)
 
-        assert service.begun == 20
+        assert service.started == 20
 
 
 def test_a_client_that_sends_nothing_is_disconnected():
-    with Service(Limits(handshake_seconds=0.2)) as service, Wire(service.port, greets=False) as wire:
+    with Service(Limits(handshake_seconds=0.2)) as service, Wire(service.port, sends_preface=False) as wire:
         assert wire.wait_for_end() == ErrorCode.SETTINGS_TIMEOUT
 
 
@@ -181,10 +181,10 @@ def test_a_request_that_never_ends_is_refused():
     with Service(limits) as service, Wire(service.port) as wire:
         wire.send(wire.headers(1), encode_frame(frames.DATA, 0, 1, pack_message(b"whole")[:-1]))
 
-        assert wire.answer(1)["grpc-status"] == str(grpc.StatusCode.DEADLINE_EXCEEDED.value[0])
+        assert wire.read_response(1)["grpc-status"] == str(grpc.StatusCode.DEADLINE_EXCEEDED.value[0])
 
 
-def test_an_idle_client_is_asked_to_leave_and_comes_back_when_it_calls():
+def test_an_idle_client_is_disconnected_and_can_reconnect():
     with Service(Limits(idle_seconds=1)) as service:
         with Wire(service.port) as wire:
             assert wire.wait_for_end() == ErrorCode.NO_ERROR
@@ -199,11 +199,11 @@ def test_an_unresponsive_client_loses_its_calls():
         wire.send(wire.call(1, "/test.Service/Wait"))
         service.wait_until(lambda: service.cancelled == 1)
 
-        # It was asked whether it is there.
+        # The server sent a keepalive ping first.
         assert wire.wait_for(frames.PING)
 
 
-def test_a_client_that_waits_for_its_answer_stays():
+def test_a_client_that_waits_for_its_response_stays_connected():
     limits = Limits(request_seconds=2, idle_seconds=2, keepalive_seconds=2)
     with Service(limits) as service, Client(service.port) as client:
         call = client.wait.future(StringValue(value="patient"))

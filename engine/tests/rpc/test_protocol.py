@@ -1,4 +1,4 @@
-"""What HTTP/2 and gRPC ask of a server, frame by frame, where gRPC's own client shows no difference."""
+"""Frame-level HTTP/2 and gRPC behaviour that the standard client does not expose."""
 
 import socket
 
@@ -17,23 +17,23 @@ def test_calls_that_arrive_together_are_answered_together(service):
     with Wire(service.port) as wire:
         wire.send(*(wire.call(stream_id, data=b"") for stream_id in range(1, 21, 2)))
 
-        assert [wire.answer(stream_id)["data"] for stream_id in range(1, 21, 2)] == [pack_message()] * 10
+        assert [wire.read_response(stream_id)["data"] for stream_id in range(1, 21, 2)] == [pack_message()] * 10
 
 
 def test_a_call_may_arrive_byte_by_byte(service):
-    with Wire(service.port, greets=False) as wire:
+    with Wire(service.port, sends_preface=False) as wire:
         for byte in CLIENT_PREFACE + encode_settings({}) + wire.call(1, data=b"\n\x01a"):
             wire.send(bytes([byte]))
 
-        assert wire.answer(1)["data"] == pack_message(b"\n\x01a")
+        assert wire.read_response(1)["data"] == pack_message(b"\n\x01a")
 
 
 def test_the_server_enforces_the_deadline_of_a_call(service):
     with Wire(service.port) as wire:
         wire.send(wire.call(1, "/test.Service/Wait", extra=[("grpc-timeout", "50m")]))
 
-        assert wire.answer(1)["grpc-status"] == status(grpc.StatusCode.DEADLINE_EXCEEDED)
-        service.wait_until(lambda: service.cancelled == service.begun)
+        assert wire.read_response(1)["grpc-status"] == status(grpc.StatusCode.DEADLINE_EXCEEDED)
+        service.wait_until(lambda: service.cancelled == service.started)
 
 
 @pytest.mark.parametrize(
@@ -54,12 +54,12 @@ def test_a_broken_request_ends_with_a_status(service, body, extra, code):
     with Wire(service.port) as wire:
         wire.send(wire.headers(1, extra=extra), encode_frame(frames.DATA, frames.END_STREAM, 1, body))
 
-        answer = wire.answer(1)
-        assert answer["grpc-status"] == status(code)
-        assert answer["grpc-message"]
+        response = wire.read_response(1)
+        assert response["grpc-status"] == status(code)
+        assert response["grpc-message"]
 
 
-def test_an_answer_comes_as_fast_as_the_windows_open(service):
+def test_a_response_follows_the_flow_control_window(service):
     text = b"\n\x64" + b"x" * 100
     with Wire(service.port, {frames.INITIAL_WINDOW_SIZE: 10}) as wire:
         wire.send(wire.call(1, data=text))
@@ -68,15 +68,15 @@ def test_an_answer_comes_as_fast_as_the_windows_open(service):
         assert wire.wait_for(frames.DATA) == pack_message(text)[10:30]
         wire.send(encode_settings({frames.INITIAL_WINDOW_SIZE: 15}))
         assert wire.wait_for(frames.DATA) == pack_message(text)[30:35]
-        # A smaller window may leave less than nothing, which has to be made up for first.
+        # Shrinking can make the window negative, and updates must cover that first.
         wire.send(encode_settings({frames.INITIAL_WINDOW_SIZE: 5}), encode_window_update(1, 11))
         assert wire.wait_for(frames.DATA) == pack_message(text)[35:36]
         wire.send(encode_window_update(1, 1000))
 
-        assert wire.answer(1) == {"data": pack_message(text)[36:], "grpc-status": "0"}
+        assert wire.read_response(1) == {"data": pack_message(text)[36:], "grpc-status": "0"}
 
 
-def test_settings_are_confirmed_before_they_are_made_use_of(service):
+def test_settings_are_acknowledged_before_they_are_used(service):
     with Wire(service.port, {frames.INITIAL_WINDOW_SIZE: 0}) as wire:
         wire.send(wire.call(1, data=b"\n\x01a"))
         wire.ping()
@@ -88,11 +88,11 @@ def test_settings_are_confirmed_before_they_are_made_use_of(service):
         assert wire.wait_for(frames.DATA) == b"\0"
 
 
-def test_a_stream_goes_no_further_than_its_reader(service):
+def test_a_slow_reader_applies_backpressure_to_a_stream(service):
     size = 100_000 + len(b"\x0a\xa0\x8d\x06") + len(pack_message())
     with Wire(service.port, {frames.INITIAL_WINDOW_SIZE: 100 * size}) as wire:
         wire.send(wire.call(1, "/test.Service/Flood"))
-        service.wait_until(lambda: service.begun == 1)
+        service.wait_until(lambda: service.started == 1)
         wire.ping()
         assert service.sent == 0
 
@@ -102,13 +102,13 @@ def test_a_stream_goes_no_further_than_its_reader(service):
         assert service.sent == 3
 
 
-def test_a_client_may_forbid_the_table_of_headers(service):
+def test_a_client_may_disable_the_header_table(service):
     with Wire(service.port, {frames.HEADER_TABLE_SIZE: 0}) as wire:
         # From here on the decoder insists that the server confirms it.
         wire.decoder.max_allowed_table_size = 0
         wire.send(wire.call(1), wire.call(3))
 
-        assert wire.answer(1)["grpc-status"] == wire.answer(3)["grpc-status"] == "0"
+        assert wire.read_response(1)["grpc-status"] == wire.read_response(3)["grpc-status"] == "0"
 
 
 def test_the_same_header_block_can_mean_another_method_later(service):
@@ -126,7 +126,7 @@ def test_the_same_header_block_can_mean_another_method_later(service):
         for stream_id, block in zip(range(1, 13, 2), blocks, strict=True):
             body = encode_frame(frames.DATA, frames.END_STREAM, stream_id, pack_message())
             wire.send(encode_frame(frames.HEADERS, frames.END_HEADERS, stream_id, block), body)
-            codes.append(wire.answer(stream_id)["grpc-status"])
+            codes.append(wire.read_response(stream_id)["grpc-status"])
 
     assert codes == ["0"] * 3 + [status(grpc.StatusCode.FAILED_PRECONDITION)] * 3
 
@@ -134,50 +134,50 @@ def test_the_same_header_block_can_mean_another_method_later(service):
 def test_a_browser_learns_what_the_address_is_for(service):
     with socket.create_connection(("127.0.0.1", service.port), timeout=20) as browser:
         browser.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
-        answer = b""
+        response = b""
         while piece := browser.recv(1000):
-            answer += piece
+            response += piece
 
-    assert answer.startswith(b"HTTP/1.1 400 ")
-    assert b"gRPC" in answer
+    assert response.startswith(b"HTTP/1.1 400 ")
+    assert b"gRPC" in response
 
 
 @pytest.mark.parametrize(("method", "content_type", "expected"), [("GET", None, "405"), ("POST", "text/html", "415")])
-def test_other_requests_over_http_2_get_an_answer_in_http(service, method, content_type, expected):
+def test_non_grpc_requests_over_http_2_get_an_http_response(service, method, content_type, expected):
     with Wire(service.port) as wire:
         fields = [(":method", method), (":scheme", "http"), (":path", "/"), (":authority", "localhost")]
         fields += [("content-type", content_type)] if content_type else []
         wire.send(encode_frame(frames.HEADERS, END, 1, wire.encoder.encode(fields)))
-        answer = wire.answer(1)
+        response = wire.read_response(1)
 
-        assert answer[":status"] == expected
-        assert b"gRPC" in answer["data"]
+        assert response[":status"] == expected
+        assert b"gRPC" in response["data"]
 
 
-def test_a_stopping_server_ends_what_is_in_progress_and_takes_nothing_new(service):
+def test_a_stopping_server_finishes_calls_in_progress_and_refuses_new_ones(service):
     with Wire(service.port) as wire:
         wire.send(wire.call(1, "/test.Service/Wait"))
-        service.wait_until(lambda: service.begun == 1)
+        service.wait_until(lambda: service.started == 1)
         stopping = service.begin_stop(20)
         # Calls that were in flight when the client learned of it are still taken.
         assert wire.wait_for(frames.GOAWAY)[:4] == b"\x7f\xff\xff\xff"
-        farewell = wire.wait_for(frames.PING)
-        wire.send(wire.call(3), encode_frame(frames.PING, frames.ACK, 0, farewell))
+        ping = wire.wait_for(frames.PING)
+        wire.send(wire.call(3), encode_frame(frames.PING, frames.ACK, 0, ping))
         assert wire.wait_for(frames.GOAWAY)[:4] == b"\0\0\0\3"
         wire.send(wire.call(5))
-        assert wire.answer(5) == {"reset": ErrorCode.REFUSED_STREAM}
+        assert wire.read_response(5) == {"reset": ErrorCode.REFUSED_STREAM}
         service.release_waiters()
 
-        assert wire.answer(1)["grpc-status"] == "0"
+        assert wire.read_response(1)["grpc-status"] == "0"
         assert wire.wait_for_end() is None
         stopping.result(20)
 
 
-def test_a_server_that_must_stop_breaks_calls_off_with_a_status(service):
+def test_calls_are_cancelled_with_a_status_after_the_grace_period(service):
     with Wire(service.port) as wire:
         wire.send(wire.call(1, "/test.Service/Wait"))
-        service.wait_until(lambda: service.begun == 1)
+        service.wait_until(lambda: service.started == 1)
         service.stop(0)
 
-        assert wire.answer(1)["grpc-status"] == status(grpc.StatusCode.UNAVAILABLE)
+        assert wire.read_response(1)["grpc-status"] == status(grpc.StatusCode.UNAVAILABLE)
         assert service.cancelled == 1

@@ -1,4 +1,4 @@
-"""TLS that the server ends itself, with certificates that are replaced while it runs."""
+"""TLS termination, with certificates that are replaced while the server runs."""
 
 import socket
 import ssl
@@ -18,9 +18,9 @@ class Files:
         self.certificate, self.key = folder / "tls.crt", folder / "tls.key"
 
     def replace(self, path, content):
-        beside = path.with_suffix(".new")
-        beside.write_bytes(content)
-        beside.replace(path)
+        temporary = path.with_suffix(".new")
+        temporary.write_bytes(content)
+        temporary.replace(path)
 
     def renew(self):
         """Replace both; return the certificate that clients have to trust."""
@@ -65,7 +65,7 @@ def test_a_replaced_certificate_is_shown_to_the_next_client_and_disturbs_no_othe
         assert caught.value.code() is grpc.StatusCode.UNAVAILABLE
 
 
-def test_the_previous_certificate_serves_until_the_new_one_is_whole(files):
+def test_the_previous_certificate_is_used_until_both_files_are_replaced(files):
     first = files.renew()
     with Service(certificate=files.read()) as service:
         second, key = issue()

@@ -16,14 +16,14 @@ def pack_message(data=b"", *, is_compressed=0):
 
 
 class Wire:
-    """One connection, on which the test says each frame itself."""
+    """A connection on which the test sends individual frames."""
 
-    def __init__(self, port, settings=None, *, greets=True):
+    def __init__(self, port, settings=None, *, sends_preface=True):
         self._socket = socket.create_connection(("127.0.0.1", port), timeout=20)
         self._frames = FrameReader()
         self._received = []
         self.encoder, self.decoder = Encoder(), Decoder()
-        if greets:
+        if sends_preface:
             self.send(CLIENT_PREFACE + encode_settings(settings or {}))
 
     def __enter__(self):
@@ -94,7 +94,7 @@ class Wire:
                 code = struct.unpack_from(">I", frame[3], 4)[0]
         return code
 
-    def answer(self, stream_id):
+    def read_response(self, stream_id):
         """The headers and trailers of a call as one mapping, with the data as `data`."""
         found, data = {}, b""
         while (frame := self.receive()) is not None:

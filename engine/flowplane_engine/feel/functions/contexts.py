@@ -36,7 +36,7 @@ def make_context(entries: list[dict[str, Any]]) -> dict[str, Any]:
     """Create a context out of keys with their values."""
     context = {entry["key"]: entry["value"] for entry in entries}
     if len(context) != len(entries) or not all(type(key) is str for key in context):
-        raise ValueError("each key is a string, and stands there once")
+        raise ValueError("keys must be unique strings")
     return context
 
 
@@ -53,12 +53,12 @@ builtin("put(context: context, key: string, value: any)")(put)  # the name in ol
 def put_by_path(context: dict[str, Any], keys: list[str], value: Any) -> dict[str, Any]:
     """Set the value at the end of a path of keys."""
     if not keys or not all(type(key) is str for key in keys):
-        raise ValueError("the path has at least one key, and each is a string")
+        raise ValueError("the path must be a non-empty list of strings")
     changed = inner = dict(context)
     for key in keys[:-1]:
         next_inner = inner.get(key, {})
         if type(next_inner) is not dict:
-            raise ValueError(f"{key!r} is no context")
+            raise ValueError(f"{key!r} is not a context")
         inner[key] = inner = dict(next_inner)
     inner[keys[-1]] = value
     return changed

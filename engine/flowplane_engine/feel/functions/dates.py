@@ -13,7 +13,7 @@ from flowplane_engine.feel.temporal import Date, DateTime, MonthsDuration, Tempo
 from flowplane_engine.feel.temporal_arithmetic import at_ms
 from flowplane_engine.feel.temporal_text import count_time, parse_temporal
 
-_GREATEST_YEAR = 999_999_999
+_MAX_YEAR = 999_999_999
 _WEEKDAYS = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 _MONTHS = (
     "January", "February", "March", "April", "May", "June",
@@ -47,14 +47,14 @@ def to_date(value: Any) -> Date:
     """Read a date, or take it from a date and time."""
     value = _parse(value)
     if not isinstance(value, Date | DateTime):
-        raise ValueError("the text is no date")
+        raise ValueError("the text is not a date")
     return Date(value.day)
 
 
 @builtin("date(year: number, month: number, day: number)")
 def make_date(year: Number, month: Number, day: Number) -> Date:
-    """Create a date of its parts."""
-    if not -_GREATEST_YEAR <= year <= _GREATEST_YEAR:
+    """Create a date from its parts."""
+    if not -_MAX_YEAR <= year <= _MAX_YEAR:
         raise ValueError("the year is out of range")
     return Date(day_of(int(year), int(month), int(day)))
 
@@ -66,13 +66,13 @@ def to_time(value: Any) -> Time:
     if isinstance(value, Date):
         return Time(0, 0)
     if not isinstance(value, Time | DateTime):
-        raise ValueError("the text is no time")
+        raise ValueError("the text is not a time")
     return Time(value.nanosecond, value.zone)
 
 
 @builtin("time(hour: number, minute: number, second: number, offset?: days and time duration|null)")
 def make_time(hour: Number, minute: Number, second: Number, offset: TimeDuration | None = None) -> Time:
-    """Create a time of its parts."""
+    """Create a time from its parts."""
     zone: Zone = None if offset is None else int(offset.position / SECOND)
     return Time(count_time(int(hour), int(minute), int(second * SECOND), zone) % days.DAY, zone)
 
@@ -84,13 +84,13 @@ def to_date_time(value: Any) -> DateTime:
     if isinstance(value, Date):
         return DateTime(value.day, 0)
     if not isinstance(value, DateTime):
-        raise ValueError("the text is no date and time")
+        raise ValueError("the text is not a date and time")
     return value
 
 
 @builtin("date and time(date: date|date and time, time: time)")
 def join_date_time(date: Date | DateTime, time: Time) -> DateTime:
-    """Create a date and time of a date and a time."""
+    """Create a date and time from a date and a time."""
     return DateTime(date.day, time.nanosecond, time.zone)
 
 
@@ -105,7 +105,7 @@ def to_duration(value: Any) -> Temporal:
     """Read a duration."""
     value = _parse(value)
     if not isinstance(value, MonthsDuration | TimeDuration):
-        raise ValueError("the text is no duration")
+        raise ValueError("the text is not a duration")
     return value
 
 

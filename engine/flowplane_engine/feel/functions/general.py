@@ -26,13 +26,13 @@ def is_defined(value: Any) -> bool:
 
 @builtin("get or else(value: any, default: any)")
 def get_or_else(value: Any, default: Any) -> Any:
-    """Return the value, or the other if it is null."""
+    """Return the value, or the default if it is null."""
     return default if value is None else value
 
 
 @builtin("assert(value: any, condition: any, cause?: string|null)")
 def assert_value(value: Any, condition: Any, cause: str | None = None) -> Any:
-    """Return the value if the condition is true, and end the evaluation otherwise."""
+    """Return the value if the condition is true, and fail the evaluation otherwise."""
     if condition is not True:
         raise EvaluationError(cause or "the condition of an assertion is not true")
     return value

@@ -46,7 +46,7 @@ def cut_list(items: list[Any], start: Number, length: Number | None = None) -> l
         return items[begin:]
     end = begin + int(length)
     if not begin <= end <= len(items):
-        raise ValueError(f"there are not {int(length)} items from there on")
+        raise ValueError(f"the length {int(length)} is out of range")
     return items[begin:end]
 
 
@@ -166,7 +166,7 @@ def partition(items: list[Any], size: Number) -> list[list[Any]]:
     """Split a list into lists of a size; the last may be shorter."""
     width = int(size)
     if width < 1:
-        raise ValueError("the size is at least 1")
+        raise ValueError("the size must be at least 1")
     return [items[begin : begin + width] for begin in range(0, len(items), width)]
 
 

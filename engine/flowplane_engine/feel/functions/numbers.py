@@ -12,7 +12,7 @@ from flowplane_engine.feel.arithmetic import DECIMAL128, Number, simplify
 from flowplane_engine.feel.functions.registry import builtin
 
 _random = random.SystemRandom()
-_LEAST_SCALE, _GREATEST_SCALE = -6111, 6176
+_MIN_SCALE, _MAX_SCALE = -6111, 6176
 
 
 def _register_rounding(signature: str, rounding: str) -> None:
@@ -20,8 +20,8 @@ def _register_rounding(signature: str, rounding: str) -> None:
     def round_number(number: Number, scale: Number = 0) -> Number:
         """Round to this many digits after the point, or with a negative scale before it."""
         digits = int(scale)
-        if not _LEAST_SCALE <= digits <= _GREATEST_SCALE:
-            raise ValueError(f"the scale goes from {_LEAST_SCALE} to {_GREATEST_SCALE}")
+        if not _MIN_SCALE <= digits <= _MAX_SCALE:
+            raise ValueError(f"the scale must be from {_MIN_SCALE} to {_MAX_SCALE}")
         exact = DECIMAL128.create_decimal(number)
         if digits >= -int(exact.as_tuple().exponent):
             return number
@@ -68,7 +68,7 @@ def square_root(number: Number) -> Number:
 
 @builtin("exp(number: number)")
 def exponential(number: Number) -> Number:
-    """Give e to the power of a number."""
+    """Return e to the power of a number."""
     return simplify(DECIMAL128.exp(number))
 
 

@@ -17,7 +17,7 @@ from flowplane_engine.feel.errors import EvaluationError
 from flowplane_engine.feel.functions.registry import builtin
 
 _FLAGS = {"s": regex.DOTALL, "m": regex.MULTILINE, "i": regex.IGNORECASE, "x": regex.V1}
-_MOST_LENGTH = 10_000
+_MAX_LENGTH = 10_000
 _PART = re.compile(r"\\[pP]\{[^}]*\}|\\.|-?\[|\]|[.$]", re.DOTALL)
 _REFERENCE = re.compile(r"\$(\d)|\\([\\$])")
 
@@ -29,10 +29,10 @@ def compile_pattern(pattern: str, flags: str) -> regex.Pattern[str]:
     Raises:
         ValueError: The pattern or a flag is wrong.
     """
-    if len(pattern) > _MOST_LENGTH:
-        raise ValueError(f"a regular expression has at most {_MOST_LENGTH:,} characters")
+    if len(pattern) > _MAX_LENGTH:
+        raise ValueError(f"a regular expression can have at most {_MAX_LENGTH:,} characters")
     if not set(flags) <= _FLAGS.keys():
-        raise ValueError(f"the flags are some of s, m, i and x, not {flags!r}")
+        raise ValueError(f"the valid flags are s, m, i and x, not {flags!r}")
     if "x" in flags:
         pattern = _remove_space(pattern)
     options = regex.V1
@@ -41,7 +41,7 @@ def compile_pattern(pattern: str, flags: str) -> regex.Pattern[str]:
     try:
         return regex.compile(_translate(pattern, flags), options)
     except (regex.error, OverflowError) as error:
-        raise ValueError(f"{pattern!r} is no regular expression: {error}") from None
+        raise ValueError(f"{pattern!r} is not a regular expression: {error}") from None
 
 
 def _remove_space(pattern: str) -> str:
@@ -71,7 +71,7 @@ def _translate(pattern: str, flags: str) -> str:
         part = found[0]
         if part[0] == "\\":
             if (depth and part[1].isdigit()) or " " in part[2:]:
-                raise ValueError(f"{pattern!r} is no regular expression: {part!r} means nothing there")
+                raise ValueError(f"{pattern!r} is not a regular expression: {part!r} is not valid there")
             return part.replace("{Is", "{In", 1)  # a block of Unicode
         if part in ("[", "-["):
             depth += 1

@@ -28,7 +28,7 @@ def parse_range(text: str) -> Range:
     except FeelSyntaxError as error:
         raise ValueError(str(error)) from None
     if type(tree) is not syntax.RangeLiteral:
-        raise ValueError("the text is no range")
+        raise ValueError("the text is not a range")
     return make_range(
         _read_end(tree.low),
         _read_end(tree.high),
@@ -45,7 +45,7 @@ def _read_end(node: syntax.Node) -> Any:
             return arithmetic.multiply(value, -1)
         case syntax.Call(function=syntax.Name(name=name), arguments=[syntax.Literal(value=value)]) if name in _MAKERS:
             return _MAKERS[name](value)
-    raise ValueError("the ends of a range in a text are values, and no calculations")
+    raise ValueError("the ends of a range in a text must be literals")
 
 
 class _Span(NamedTuple):

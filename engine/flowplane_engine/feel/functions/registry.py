@@ -17,7 +17,7 @@ _TYPE_SETS: dict[str, frozenset[type]] = {
 }
 _TYPE_SETS["duration"] = _TYPE_SETS["years and months duration"] | _TYPE_SETS["days and time duration"]
 _ITEM_SIZE = 10
-_ASK_FOR_A_VALUE = ("is defined", "get or else")
+_NULL_TESTS = ("is defined", "get or else")
 
 _Run = TypeVar("_Run", bound=Callable[..., Any])
 
@@ -98,7 +98,7 @@ def builtin(signature: str, *, takes_context: bool = False, takes_items: bool = 
     return register
 
 
-def compile_call(name: str, arguments: list[Evaluate], names: list[str], place: str) -> Evaluate:
+def compile_call(name: str, arguments: list[Evaluate], names: list[str], location: str) -> Evaluate:
     """Compile the call of a built-in function.
 
     Raises:
@@ -111,7 +111,7 @@ def compile_call(name: str, arguments: list[Evaluate], names: list[str], place: 
     fitting = [builtin for builtin in builtins if builtin.accepts(len(arguments), names)]
     if not fitting:
         raise ValueError(f"the function is {' or '.join([builtin.signature for builtin in builtins])}")
-    if name in _ASK_FOR_A_VALUE:
+    if name in _NULL_TESTS:
         arguments = [null_on_error(argument) for argument in arguments]
     if names:
         given = dict(zip(names, arguments, strict=True))
@@ -130,9 +130,9 @@ def compile_call(name: str, arguments: list[Evaluate], names: list[str], place: 
             try:
                 result = function.run(context, *converted) if function.takes_context else function.run(*converted)
             except ArithmeticError:
-                raise OperationError(f"{name}() has no result for these values{place}") from None
+                raise OperationError(f"{name}() has no result for these values{location}") from None
             except ValueError as error:
-                raise OperationError(f"{name}(): {error}{place}") from None
+                raise OperationError(f"{name}(): {error}{location}") from None
             except OPERATION_ERRORS:
                 break
             if type(result) is str:
@@ -141,8 +141,8 @@ def compile_call(name: str, arguments: list[Evaluate], names: list[str], place: 
                 context.spend(0, _ITEM_SIZE * len(result))
             return result
         if any(type(value) is list and None in value for value in values):
-            return context.null(f"{name}() does not work with null{place}")
-        return refuse(frame, f"{name}()", tuple(values), place)
+            return context.null(f"{name}() does not work with null{location}")
+        return refuse(frame, f"{name}()", tuple(values), location)
 
     return evaluate
 

@@ -26,13 +26,13 @@ def parse_number(text: str, grouping: str | None = None, decimal_separator: str 
     """Read a number from text."""
     point = decimal_separator or "."
     if grouping not in (None, " ", ",", ".") or point not in (",", ".") or grouping == point:
-        raise ValueError("the separators are two different ones of space, comma and point")
+        raise ValueError("the separators must differ: comma, point or, for grouping, space")
     if grouping:
         text = text.replace(grouping, "")
     if point == ",":
         text = text.replace(".", "?").replace(",", ".")  # a point is wrong here, and must not pass for a comma
     if not _NUMBER.fullmatch(text):
-        raise ValueError("the text is no number")
+        raise ValueError("the text is not a number")
     return read_number(text)
 
 
@@ -41,20 +41,20 @@ def cut(text: str, start: Number, length: Number | None = None) -> str:
     """Return the text from a position on, counted from 1, or backwards from -1."""
     position = int(start)
     if position == 0 or (length is not None and length < 1):
-        raise ValueError("positions begin at 1 or -1, and the length is at least 1")
+        raise ValueError("positions start at 1 or -1, and the length must be at least 1")
     begin = position - 1 if position > 0 else max(len(text) + position, 0)
     return text[begin:] if length is None else text[begin : begin + int(length)]
 
 
 @builtin("substring before(string: string, match: string)")
 def cut_before(text: str, match: str) -> str:
-    """Return the text before the first match; without one, nothing."""
+    """Return the text before the first match, or "" if there is none."""
     return text[: max(text.find(match), 0)]
 
 
 @builtin("substring after(string: string, match: string)")
 def cut_after(text: str, match: str) -> str:
-    """Return the text after the first match; without one, nothing."""
+    """Return the text after the first match, or "" if there is none."""
     position = text.find(match)
     return "" if position < 0 else text[position + len(match) :]
 
@@ -67,7 +67,7 @@ def contains(text: str, match: str) -> bool:
 
 @builtin("string join(list: list, delimiter?: string|null)", takes_context=True)
 def join(context: Context, texts: list[str | None], delimiter: str | None = None) -> str:
-    """Join texts; null counts as none."""
+    """Join strings, skipping nulls."""
     present = [text for text in texts if text is not None]
     delimiter = delimiter or ""
     context.spend(0, sum(map(len, present)) + len(delimiter) * len(present))
@@ -78,7 +78,7 @@ def join(context: Context, texts: list[str | None], delimiter: str | None = None
     "string join(list: list, delimiter: string|null, prefix: string|null, suffix: string|null)", takes_context=True
 )
 def join_within(context: Context, texts: list[str | None], *around: str | None) -> str:
-    """Join texts between two others."""
+    """Join strings, with a prefix and a suffix."""
     delimiter, prefix, suffix = around
     return f"{prefix or ''}{join(context, texts, delimiter)}{suffix or ''}"
 
@@ -107,7 +107,7 @@ def decode_base64(text: str) -> str:
     try:
         return base64.b64decode(text, validate=True).decode()
     except ValueError:
-        raise ValueError("this is no text in Base64") from None
+        raise ValueError("this is not Base64-encoded text") from None
 
 
 builtin("string length(string: string)")(len)

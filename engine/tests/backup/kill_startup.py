@@ -1,4 +1,4 @@
-"""Kills a start at each of its changes to the folder, and starts again: `cutting.py RELEASE FOLDER OPTIONS...`.
+"""Kills a start at each of its changes to the folder, and starts again: `kill_startup.py RELEASE FOLDER OPTIONS...`.
 
 Each time on a copy of the folder. It prints a line for each: how many instances the current data and each previous
 version have then.
@@ -33,13 +33,13 @@ def start(path, fatal_change):
     """Open the data in a process of its own, and return its exit code."""
     changes = count(1)
 
-    def hear(event, arguments):
+    def audit(event, arguments):
         is_change = event in {"os.rename", "shutil.rmtree"} or (event == "os.remove" and "moves" in str(arguments[0]))
         if is_change and next(changes) == fatal_change:
             os.kill(os.getpid(), signal.SIGKILL)
 
     def run():
-        sys.addaudithook(hear)
+        sys.addaudithook(audit)
         open_data(DataFolder(path), read_settings(["--data", str(path), *sys.argv[3:]]))
 
     process = get_context("fork").Process(target=run)
@@ -63,8 +63,8 @@ for change in count(1):
     first = start(copy, change)
     assert first in {0, -signal.SIGKILL}
     assert start(copy, None) == 0
-    present, *previous = (asyncio.run(count_instances(path)) for path in (copy, *copy.glob("previous/*")))
-    sys.stdout.write(json.dumps([present, sorted(set(previous))]) + "\n")
+    current, *previous = (asyncio.run(count_instances(path)) for path in (copy, *copy.glob("previous/*")))
+    sys.stdout.write(json.dumps([current, sorted(set(previous))]) + "\n")
     sys.stdout.flush()
     shutil.rmtree(copy)
     if first == 0:

@@ -52,7 +52,7 @@ def test_rollback_from_a_later_format_requires_the_copy(node):
     assert node.waiting_instances() == {before}
 
     upgrade(node)
-    node.ask("/previous/delete", "POST")
+    node.request("/previous/delete", "POST")
     node.stop()
     (node.folder / "format").write_text("2")
     assert node.fail_to_start()[0] == 5
@@ -70,7 +70,7 @@ def test_without_room_for_the_copy_the_later_release_leaves_the_data_alone(node)
 
 def outcomes_of_kills(node, release, *options):
     node.stop()
-    command = [sys.executable, "-m", "tests.backup.cutting", release, node.folder, *options]
+    command = [sys.executable, "-m", "tests.backup.kill_startup", release, node.folder, *options]
     lines = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
     assert len(lines) > 4
     return set(lines)

@@ -26,15 +26,15 @@ class Clock:
         return int(time.time() * 1000) + self.ahead_ms
 
 
-class Room:
+class CapacitySource:
     shortage = None
 
 
-class Stand:
+class Harness:
     """Listens on a free port of this machine until the block ends."""
 
     def __init__(self, authorize=None):
-        self.clock, self.room = Clock(), Room()
+        self.clock, self.capacity = Clock(), CapacitySource()
         self._authorize = authorize
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, daemon=True)
@@ -62,7 +62,7 @@ class Stand:
     async def _start(self):
         self._can_write = asyncio.Event()
         self._can_write.set()
-        self.partition = Partition(self.clock, self.room)
+        self.partition = Partition(self.clock, self.capacity)
         self._server = RpcServer(methods(self.partition, lambda: ("127.0.0.1", self._server.port), self._authorize))
         await self._server.start("127.0.0.1", 0)
         self._lead()
@@ -87,8 +87,8 @@ class Stand:
         yield
         self._loop.call_soon_threadsafe(self._can_write.set)
 
-    def go_ahead(self, milliseconds):
-        """Let time pass at once, and do what is due then."""
+    def advance_clock(self, milliseconds):
+        """Advance the clock and process the due items."""
 
         async def process_due():
             self.clock.ahead_ms += milliseconds
@@ -111,7 +111,7 @@ class Stand:
         self.run(wait())
 
     def incidents(self):
-        """The incidents there are. The gateway has no call that tells of them."""
+        """Return the open incidents. The gateway has no call that lists them."""
 
         async def find():
             return [wait for wait in self.partition.engine.state.waits.values() if isinstance(wait, Incident)]
@@ -132,8 +132,8 @@ class Stand:
     def deploy(self, *files):
         """Deploy BPMN files and return the processes."""
         resources = [pb.Resource(name="model.bpmn", content=file) for file in files]
-        answer = self.gateway.DeployResource(pb.DeployResourceRequest(resources=resources))
-        return [deployment.process for deployment in answer.deployments]
+        response = self.gateway.DeployResource(pb.DeployResourceRequest(resources=resources))
+        return [deployment.process for deployment in response.deployments]
 
     def start(self, variables=None, process_id="process"):
         """Start an instance of the latest version and return its key."""
@@ -143,7 +143,7 @@ class Stand:
         return self.gateway.CreateProcessInstance(request).processInstanceKey
 
     def activate(self, job_type, limit=10, wait_ms=5000, timeout_ms=60_000, names=()):
-        """Ask for jobs once."""
+        """Poll for jobs once."""
         request = pb.ActivateJobsRequest(
             type=job_type,
             worker="test",
@@ -152,4 +152,4 @@ class Stand:
             requestTimeout=wait_ms,
             fetchVariable=names,
         )
-        return [job for answer in self.gateway.ActivateJobs(request) for job in answer.jobs]
+        return [job for response in self.gateway.ActivateJobs(request) for job in response.jobs]

@@ -1,4 +1,4 @@
-"""A node's start, its ends, and what is left after them."""
+"""Starting, stopping and killing a node."""
 
 import os
 import signal
@@ -8,7 +8,7 @@ import pytest
 from tests.node.pages import unwritten_pages
 
 
-def test_everything_is_there_after_a_clean_stop(node):
+def test_state_survives_a_clean_stop(node):
     node.deploy()
     keys = {node.create() for _ in range(5)}
 
@@ -21,7 +21,7 @@ def test_everything_is_there_after_a_clean_stop(node):
     assert node.instances_started() == 5
 
 
-def test_everything_is_there_after_a_kill(node):
+def test_state_survives_a_kill(node):
     node.deploy()
     keys = {node.create() for _ in range(5)}
 
@@ -34,7 +34,7 @@ def test_everything_is_there_after_a_kill(node):
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
-def test_the_log_server_ends_with_its_node(node, number):
+def test_the_log_server_exits_with_its_node(node, number):
     server = node.log_server()
 
     node.process.send_signal(number)
@@ -44,7 +44,7 @@ def test_the_log_server_ends_with_its_node(node, number):
     assert not server.is_running()
 
 
-def test_a_log_server_that_is_killed_alone_comes_back_and_no_caller_notices(node):
+def test_a_killed_log_server_is_restarted_transparently(node):
     node.deploy()
     keys = {node.create()}
 
@@ -60,7 +60,7 @@ def test_a_log_server_that_is_killed_alone_comes_back_and_no_caller_notices(node
     assert len(keys) == 4
 
 
-def test_what_is_acknowledged_is_on_the_disk(node):
+def test_acknowledged_records_are_on_disk(node):
     node.deploy()
     (block,) = node.folder.glob("log/jetstream/LOG/streams/*/msgs/*.blk")
 

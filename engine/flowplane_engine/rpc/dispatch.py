@@ -15,11 +15,11 @@ from flowplane_engine.rpc.status import RpcError, RpcStatus
 
 LOG = logging.getLogger(__name__)
 
-_HTTP_ANSWER: Final = b"This address speaks gRPC: a call is a POST with the content type application/grpc.\n"
+_HTTP_RESPONSE: Final = b"This address speaks gRPC: a call is a POST with the content type application/grpc.\n"
 _LOGGED_PLACES: Final = 5
 
 
-async def answer_call(call: Call, sender: Sender, limit_bytes: int) -> None:
+async def dispatch_call(call: Call, sender: Sender, limit_bytes: int) -> None:
     """Respond to a complete request and send the status. Stop early if something else ends the call.
 
     Raises:
@@ -27,7 +27,7 @@ async def answer_call(call: Call, sender: Sender, limit_bytes: int) -> None:
     """
     method = call.method
     if method is None:
-        await _answer_http(call, sender)
+        await _respond_http(call, sender)
         return
     request = parse_request(call.body, call.head.encoding, method.request_type, limit_bytes)
     call.body = b""
@@ -55,22 +55,24 @@ async def _send_responses(call: Call, sender: Sender, responses: Any) -> None:
             await responses.aclose()
 
 
-async def _answer_http(call: Call, sender: Sender) -> None:
+async def _respond_http(call: Call, sender: Sender) -> None:
     """Explain to a browser or another plain HTTP client what this address is for."""
-    sender.send_headers(call, encode_http_response(call.head.http_status, len(_HTTP_ANSWER)))
+    sender.send_headers(call, encode_http_response(call.head.http_status, len(_HTTP_RESPONSE)))
     if call.head.wants_body:
-        await sender.send_data(call, _HTTP_ANSWER)
+        await sender.send_data(call, _HTTP_RESPONSE)
     sender.end_data(call)
 
 
 def explain_error(error: Exception, path: str) -> tuple[RpcStatus, str]:
     """Find the status and the message that a client gets for an exception.
 
-    What an unexpected exception says may be a customer's data: neither the client nor the log gets it, but the log
+    The message of an unexpected exception may contain customer data, so it is neither sent nor logged. The log only
     shows its type and where it came from.
     """
     if isinstance(error, RpcError):
         return error.status, error.message
-    places = [f"{Path(frame.f_code.co_filename).name}:{line}" for frame, line in traceback.walk_tb(error.__traceback__)]
-    LOG.error("%s failed with %s at %s", path, type(error).__name__, " > ".join(places[-_LOGGED_PLACES:]))
-    return RpcStatus.INTERNAL, "The server failed on this call. Its log tells where."
+    locations = [
+        f"{Path(frame.f_code.co_filename).name}:{line}" for frame, line in traceback.walk_tb(error.__traceback__)
+    ]
+    LOG.error("%s failed with %s at %s", path, type(error).__name__, " > ".join(locations[-_LOGGED_PLACES:]))
+    return RpcStatus.INTERNAL, "The server failed on this call. See its log for details."
