@@ -106,7 +106,7 @@ test-kubernetes-smoke: setup-development
 test-kubernetes-changed: setup-development
 	$(BIN)/python -m tests.kubernetes_tier --if-changed -- $(PYTEST_ON_KUBERNETES)
 
-test-kubernetes-long: setup-development ## Run the slow Kubernetes tests, with Flowplane itself in pods (half an hour)
+test-kubernetes-long: setup-development ## Run the slow Kubernetes tests, with Flowplane itself in pods
 	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around --product -- )$(PYTEST) \
 		-m "kubernetes and chaos" --ignore tests/provisioning/backends/faults \
 		--ignore tests/provisioning/backends/test_kubernetes_kills.py $(ARGS)

@@ -45,7 +45,7 @@ from embedded.home import Home, locate, purge
 from embedded.http_client import UserClient
 from embedded.machine import Machine, prepare_machine, running
 from embedded.scratch import engine_ports, free_ports
-from embedded.supervision import PRODUCT, STORES, Supervisor
+from embedded.supervision import DATA_SERVERS, PRODUCT, Supervisor
 
 # Far longer than an operation takes without kills.
 TIMEOUT_SECONDS = 600.0
@@ -108,7 +108,7 @@ class Killer:
         the run.
         """
         while not self.stop.wait(self._random.uniform(0.2, 1.8) * pause_seconds):
-            victim = self._random.choice((*PRODUCT, *STORES, ENGINE))
+            victim = self._random.choice((*PRODUCT, *DATA_SERVERS, ENGINE))
             pid = self._pick_engine() if victim == ENGINE else self._pid_of(victim)
             due = max_kills * min(1.0, (self._tally.operation_count + AHEAD) / operations)
             if pid and sum(self._tally.kills.values()) < due:

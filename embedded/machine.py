@@ -16,7 +16,15 @@ from embedded.files import file_lock
 from embedded.home import Home, prepare, purge
 from embedded.processes import OsProcess, ignore_interrupts, processes_inside, run, runs_inside, stop
 from embedded.setup import CHECKOUT, VENV
-from embedded.supervision import PRODUCT, SKIP_CHECKS, STORES, Supervisor, programs, require_free_ports, stop_orphans
+from embedded.supervision import (
+    DATA_SERVERS,
+    PRODUCT,
+    SKIP_CHECKS,
+    Supervisor,
+    programs,
+    require_free_ports,
+    stop_orphans,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -91,7 +99,7 @@ def running(
             _stop_servers(machine.home, supervisor)
             require_free_ports(machine.ports)
         with announce("Start PostgreSQL, Redis and the backup store"):
-            start_stores(machine, supervisor, programs(machine.home, machine.binaries, machine.ports))
+            start_data_servers(machine, supervisor, programs(machine.home, machine.binaries, machine.ports))
         with announce("Migrate the database"):
             database.provide_roles(machine.home, machine.binaries)
             machine.manage("owner", "migrate", "--no-input", "--verbosity", "0", SKIP_CHECKS)
@@ -127,7 +135,7 @@ def database_up(machine: Machine) -> Iterator[Supervisor | None]:
             return
         try:
             _stop_servers(machine.home, supervisor)
-            start_stores(machine, supervisor, programs(machine.home, machine.binaries, machine.ports))
+            start_data_servers(machine, supervisor, programs(machine.home, machine.binaries, machine.ports))
             database.provide_roles(machine.home, machine.binaries)
             yield None
         finally:
@@ -151,14 +159,14 @@ def _stop_servers(home: Home, supervisor: Supervisor) -> None:
     store.stop_strays(home)
 
 
-def start_stores(machine: Machine, supervisor: Supervisor, supervised: Sequence[Program]) -> None:
+def start_data_servers(machine: Machine, supervisor: Supervisor, supervised: Sequence[Program]) -> None:
     """Launch supervisor with the given programs, and start only PostgreSQL, Redis and the backup store."""
     database.initialise(machine.home, machine.binaries)
     database.configure(machine.home)
     broker.configure(machine.home)
     store.configure(machine.home)
     supervisor.launch(supervised)
-    supervisor.start(STORES)
+    supervisor.start(DATA_SERVERS)
     database.wait_until_ready(machine.home)
     broker.wait_until_ready(machine.home)
     store.wait_until_ready(machine.home, machine.ports.store)
@@ -199,7 +207,7 @@ def halt(machine: Machine, supervisor: Supervisor) -> None:
         stop_engines(machine)
         if supervisor.responds():
             # Supervisor's own shutdown takes a second per program.
-            supervisor.stop_together(STORES)
+            supervisor.stop_together(DATA_SERVERS)
     finally:
         _stop_servers(machine.home, supervisor)
 

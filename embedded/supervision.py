@@ -35,7 +35,7 @@ START_SECONDS = 20.0
 # The sum of the programs' stop timeouts, plus a margin.
 STOP_SECONDS = 90.0
 SHOWN_LOG_BYTES = 3000
-STORES = ("postgres", "redis", "store")
+DATA_SERVERS = ("postgres", "redis", "store")
 PRODUCT = ("web", "worker", "clock", "watch")
 # Django's system checks load every page's code. The worker runs them, and once is enough.
 SKIP_CHECKS = "--skip-checks"
@@ -57,10 +57,10 @@ class Program:
 
 def programs(home: Home, binaries: Binaries, ports: ServerPorts) -> tuple[Program, ...]:
     """Return all processes of one machine."""
-    return (*stores(home, binaries, ports), *product(home, ports))
+    return (*data_servers(home, binaries, ports), *product(home, ports))
 
 
-def stores(home: Home, binaries: Binaries, ports: ServerPorts) -> tuple[Program, ...]:
+def data_servers(home: Home, binaries: Binaries, ports: ServerPorts) -> tuple[Program, ...]:
     """Return the servers that everything else needs."""
     user = home.account.name if home.account else None
     return (
@@ -338,7 +338,7 @@ def stop_orphans(home: Home) -> None:
 
     def is_orphan(process: OsProcess) -> bool:
         variables = process.environment
-        is_supervised = variables.get("SUPERVISOR_PROCESS_NAME") in (*STORES, *PRODUCT)
+        is_supervised = variables.get("SUPERVISOR_PROCESS_NAME") in (*DATA_SERVERS, *PRODUCT)
         # Engines lead their own sessions and must keep running.
         return (
             is_supervised

@@ -240,14 +240,21 @@ STEP_TITLES: dict[StepKind, str] = {
 _LABELS: dict[str, str] = {
     OperationKind.UNDO_DELETION: "Undo deletion",
     OperationKind.STOP_FORMER: "Stop former engine",
-    OperationKind.DELETE_FORMER: "Delete former engine’s data",
+    OperationKind.DELETE_FORMER: "Delete old data",
+    OperationState.PENDING: "Queued",
+    OperationState.RUNNING: "In progress",
+    OperationState.SUCCEEDED: "Completed",
+    StepKind.AWAIT_HEALTHY: "Wait until healthy",
     StepKind.ROLLING_RESTART: "Rolling restart",
     StepKind.RETIRE_NODES: "Retire nodes",
     StepKind.DISCARD_PREVIOUS: "Delete rollback data",
     StepKind.FINISH_DELETION: "Finish deletion",
     StepState.DONE: "Completed",
     BackupReason.MANUAL: "Manual",
-    BackupState.PENDING: "Pending",
+    BackupState.PENDING: "In progress",
+    BackupState.REMOVING: "Deleting",
+    BackupState.REMOVED: "Deleted",
+    PauseReason.NONE: "Not paused",
     PauseReason.STALE_DATABASE: "Stale database",
     PauseReason.DELETION_LIMIT: "Deletion limit",
     OrphanKind.MISSING_CLUSTER: "Missing cluster",
@@ -257,7 +264,10 @@ _LABELS: dict[str, str] = {
 
 def label_of(value: str) -> str:
     """Return the display label of a stored value: "Deletion scheduled" for deletion_scheduled."""
-    return _LABELS.get(value) or value.replace("_", " ").capitalize()
+    # Members compare by value, and a running cluster is not "In progress" like a running operation.
+    if value in _LABELS and value is not Lifecycle.RUNNING:
+        return _LABELS[value]
+    return value.replace("_", " ").capitalize()
 
 
 def is_true(conditions: Iterable[Condition], kind: ConditionType) -> bool:

@@ -370,8 +370,8 @@ class Cluster(OwnedByOrganization):
     observed_generation = models.PositiveIntegerField(default=0)
     conditions = models.JSONField(default=list)
     was_healthy = models.BooleanField(default=False)
-    endpoint_grpc = models.CharField(max_length=200, blank=True, verbose_name="gRPC address")
-    endpoint_rest = models.CharField(max_length=200, blank=True, verbose_name="REST address")
+    endpoint_grpc = models.CharField(max_length=200, blank=True, verbose_name="address (gRPC)")
+    endpoint_rest = models.CharField(max_length=200, blank=True, verbose_name="address (REST)")
     observed_at = models.DateTimeField(null=True, blank=True, verbose_name="last observed", db_column="seen_at")
     deleted_at = models.DateTimeField(null=True, blank=True)
 
@@ -511,7 +511,7 @@ class Backup(OwnedByOrganization):
     error_message = models.TextField(blank=True)
     # From the last restore test: when the copy was healthy, the recovery time and the data loss.
     verified_at = models.DateTimeField(null=True, blank=True, verbose_name="restore tested")
-    recovery_seconds = models.FloatField(null=True, blank=True)
+    recovery_seconds = models.FloatField(null=True, blank=True, verbose_name="recovery time in seconds")
     loss_seconds = models.FloatField(null=True, blank=True, verbose_name="data loss in seconds")
 
     class Meta:
@@ -524,7 +524,7 @@ class Backup(OwnedByOrganization):
         indexes = [models.Index(fields=["organization", "-created_at", "-id"], name="backup_newest_first")]
 
     def __str__(self) -> str:
-        return f"{self.number} of {self.cluster_id}"
+        return f"Backup {self.number} of cluster {self.cluster_id}"
 
 
 # The tables that a claim returns, by their aliases in the statement.

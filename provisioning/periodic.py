@@ -59,7 +59,7 @@ FINAL_FENCING_TOKEN = 2**62
 
 # Backups are deleted by number, and these numbers are not in the database.
 UNKNOWN_BACKUPS = (
-    "The engine and its data are deleted. The region's store still has backups whose numbers are unknown. Delete the "
+    "The engine and its data are deleted. The backup store still has backups whose numbers are unknown. Delete the "
     "folder {}/ from the store. This entry then closes automatically."
 )
 
@@ -145,7 +145,7 @@ def clean_up_regions() -> None:
 def _remove_backup(backup: Backup, skipped: set[str]) -> None:
     """Try once to delete a backup. If it is not gone, the orphan list retries and shows any error."""
     ref = read.ref_of(backup)
-    is_gone, error_message = _try_remove(backup.cluster.region, lambda backend: backend.drop_backup(ref), skipped)
+    is_gone, error_message = _try_remove(backup.cluster.region, lambda backend: backend.delete_backup(ref), skipped)
     if is_gone:
         backups.record_removed(backup)
     else:
@@ -157,7 +157,7 @@ def _remove_orphan(orphan: Orphan, skipped: set[str]) -> None:
 
     def remove(backend: ClusterBackend) -> bool:
         if orphan.kind == OrphanKind.BACKUP:
-            return backend.drop_backup(BackupRef(orphan.cluster_id, int(orphan.reference)))
+            return backend.delete_backup(BackupRef(orphan.cluster_id, int(orphan.reference)))
         if has_former_engine and not backend.former.stop(orphan.cluster_id, fencing_token=FINAL_FENCING_TOKEN):
             return False
         return backend.delete(orphan.cluster_id, fencing_token=FINAL_FENCING_TOKEN)

@@ -81,7 +81,7 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.CLUSTERS_DELETE: "Delete clusters and backups, undo a deletion, and restore a backup in place.",
     Permission.CREDENTIALS_READ: "List credentials, without their secrets. Changes to them need this scope too.",
     Permission.CREDENTIALS_WRITE: "Create, rotate, disable and revoke the credentials of clusters.",
-    Permission.AUDIT_READ: "Read the audit log.",
+    Permission.AUDIT_READ: "Read the audit trail.",
 }
 API_SCOPES: frozenset[Permission] = frozenset(SCOPE_DESCRIPTIONS)
 

@@ -148,14 +148,14 @@ def audit_events_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[AuditEvent]:
 
 
 def credentials_of(actor: Actor, audience_id: UUID | None = None, page: Page = FIRST_PAGE) -> Slice[Credential]:
-    """Return the unrevoked credentials of a cluster or the REST API (None), with `.live_secrets`. Two queries."""
+    """Return the unrevoked credentials of a cluster or the REST API (None), with `.active_secrets`. Two queries."""
     actor.require(Permission.CREDENTIALS_READ)
     live = Credential.objects.for_organization(actor.organization).filter(Q(audience_id=audience_id), revoked_at=None)
-    return slice_newest_first(live.prefetch_related(_live_secrets()), page)
+    return slice_newest_first(live.prefetch_related(_active_secrets()), page)
 
 
 def credential(actor: Actor, credential_id: UUID, audience_id: UUID | Unset | None = UNSET) -> Credential:
-    """Return a credential with `.live_secrets`. Two queries.
+    """Return a credential with `.active_secrets`. Two queries.
 
     If given, `audience_id` limits the lookup to a cluster or to the REST API (None).
 
@@ -166,15 +166,15 @@ def credential(actor: Actor, credential_id: UUID, audience_id: UUID | Unset | No
     live = Credential.objects.for_organization(actor.organization).filter(revoked_at=None)
     if not isinstance(audience_id, Unset):
         live = live.filter(Q(audience_id=audience_id))
-    row = live.prefetch_related(_live_secrets()).filter(pk=credential_id).first()
+    row = live.prefetch_related(_active_secrets()).filter(pk=credential_id).first()
     if row is None:
         raise NotFound("There is no such credential.")
     return row
 
 
-def _live_secrets() -> Prefetch[str, QuerySet[CredentialSecret], str]:
+def _active_secrets() -> Prefetch[str, QuerySet[CredentialSecret], str]:
     secrets: QuerySet[CredentialSecret] = CredentialSecret.objects.filter(revoked_at=None).order_by("created_at")
-    return Prefetch("secrets", queryset=secrets, to_attr="live_secrets")
+    return Prefetch("secrets", queryset=secrets, to_attr="active_secrets")
 
 
 def access_changed_within(span: timedelta, *, limit: int) -> list[dict[str, str]]:

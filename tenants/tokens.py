@@ -227,7 +227,7 @@ def _authenticate(client_id: str, client_secret: str) -> CredentialSecret:
     """Return the matching active secret. Does as many comparisons for an unknown client as for a known one."""
     presented = digest(client_secret)
     found = None
-    for candidate in _live_secrets(client_id):
+    for candidate in _active_secrets(client_id):
         if hmac.compare_digest(candidate.digest, presented):
             found = candidate
     if found is None:
@@ -237,7 +237,7 @@ def _authenticate(client_id: str, client_secret: str) -> CredentialSecret:
     return found
 
 
-def _live_secrets(client_id: str) -> list[CredentialSecret]:
+def _active_secrets(client_id: str) -> list[CredentialSecret]:
     if not _CLIENT_ID.fullmatch(client_id):
         return []
     scope(presented=client_id)

@@ -198,7 +198,7 @@ def _confirmation_page(
     request: HttpRequest, scope: CredentialScope, credential_id: UUID, secret_id: UUID | None = None
 ) -> HttpResponse:
     row: Any = selectors.credential(scope.actor, credential_id, scope.cluster_id)
-    secret = next((candidate for candidate in row.live_secrets if candidate.pk == secret_id), None)
+    secret = next((candidate for candidate in row.active_secrets if candidate.pk == secret_id), None)
     if secret_id and secret is None:
         raise NotFound("This credential has no such active secret. It may already have been revoked.")
     context = {"scope": scope, "cluster": scope.cluster, "credential": row, "secret": secret, "target": secret or row}

@@ -57,8 +57,7 @@ class SizeForm(AvailabilityForm):
         super().clean()
         for name, (minimum, maximum) in SIZE_RANGES.items():
             if self.must_check(name) and not minimum <= self.value_of(name) <= maximum:
-                label = self.instance._meta.get_field(name).verbose_name
-                self.refuse(name, f"The {label} must be between {minimum:,} and {maximum:,}.")
+                self.refuse(name, f"Enter a number between {minimum:,} and {maximum:,}.")
         factor = "replication_factor"
         if self.must_check("nodes", factor) and self.value_of(factor) > self.value_of("nodes"):
             self.refuse(factor, "The replication factor cannot exceed the number of nodes: each holds one replica.")

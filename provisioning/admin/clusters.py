@@ -70,7 +70,7 @@ class StalledFilter(ConditionFilter):
 class ConcernFilter(admin.SimpleListFilter):
     """Filters clusters by the sections of the overview page."""
 
-    title = "concern"
+    title = "problem"
     parameter_name = "concern"
 
     def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
@@ -321,7 +321,7 @@ class ClusterAdmin(OperatorAdmin):
         row = self._get_cluster(cluster_id)
         workqueue.enqueue(cluster_id, is_manual=True)
         audit.record(operator_of(request), action="operator.cluster.woken", target=row)
-        messages.success(request, f"{row.name} is queued. A worker will reconcile it within seconds.")
+        messages.success(request, f"Cluster “{row.name}” is queued. A worker will reconcile it within seconds.")
         return redirect("admin:provisioning_cluster_change", cluster_id)
 
     def unpause(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:

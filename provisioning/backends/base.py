@@ -100,7 +100,7 @@ class ClusterBackend(Protocol):
     def list_resources(self, cluster_id: UUID) -> Sequence[str]:
         """Return the kinds and names of all resources that `delete` removes, worded for the customer."""
 
-    def drop_backup(self, backup: BackupRef) -> bool:
+    def delete_backup(self, backup: BackupRef) -> bool:
         """Delete a batch of a backup's objects from the store, without the engine. Return True if none is left."""
 
     def publish_keys(self, jwks: Mapping[str, Any]) -> None:

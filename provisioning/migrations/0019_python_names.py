@@ -61,14 +61,19 @@ class Migration(migrations.Migration):
                 ),
                 migrations.AlterField(
                     model_name="backup",
+                    name="recovery_seconds",
+                    field=models.FloatField(blank=True, null=True, verbose_name="recovery time in seconds"),
+                ),
+                migrations.AlterField(
+                    model_name="backup",
                     name="state",
                     field=models.CharField(
                         choices=[
-                            ("wanted", "Pending"),
+                            ("wanted", "In progress"),
                             ("completed", "Completed"),
                             ("failed", "Failed"),
-                            ("removing", "Removing"),
-                            ("removed", "Removed"),
+                            ("removing", "Deleting"),
+                            ("removed", "Deleted"),
                         ],
                         default="wanted",
                         max_length=12,
@@ -92,6 +97,16 @@ class Migration(migrations.Migration):
                     field=models.PositiveSmallIntegerField(
                         db_default=0, default=0, help_text="0: manual only.", verbose_name="days between restore tests"
                     ),
+                ),
+                migrations.AlterField(
+                    model_name="cluster",
+                    name="endpoint_grpc",
+                    field=models.CharField(blank=True, max_length=200, verbose_name="address (gRPC)"),
+                ),
+                migrations.AlterField(
+                    model_name="cluster",
+                    name="endpoint_rest",
+                    field=models.CharField(blank=True, max_length=200, verbose_name="address (REST)"),
                 ),
                 migrations.AlterField(
                     model_name="cluster",
@@ -137,7 +152,7 @@ class Migration(migrations.Migration):
                     name="pause_reason",
                     field=models.CharField(
                         blank=True,
-                        choices=[("", ""), ("set_back", "Stale database"), ("unexplained", "Deletion limit")],
+                        choices=[("", "Not paused"), ("set_back", "Stale database"), ("unexplained", "Deletion limit")],
                         db_column="hold",
                         db_default="",
                         default="",
@@ -226,7 +241,7 @@ class Migration(migrations.Migration):
                             ("restore_backup", "Restore backup"),
                             ("start_new_engine", "Start new engine"),
                             ("stop_former", "Stop former engine"),
-                            ("delete_former", "Delete former engine’s data"),
+                            ("delete_former", "Delete old data"),
                         ],
                         max_length=16,
                     ),
@@ -236,9 +251,9 @@ class Migration(migrations.Migration):
                     name="state",
                     field=models.CharField(
                         choices=[
-                            ("pending", "Pending"),
-                            ("running", "Running"),
-                            ("succeeded", "Succeeded"),
+                            ("pending", "Queued"),
+                            ("running", "In progress"),
+                            ("succeeded", "Completed"),
                             ("failed", "Failed"),
                             ("cancelled", "Cancelled"),
                         ],
@@ -257,7 +272,7 @@ class Migration(migrations.Migration):
                             ("stop_engine", "Stop engine"),
                             ("start_engine", "Start engine"),
                             ("roll_brokers", "Rolling restart"),
-                            ("await_healthy", "Await healthy"),
+                            ("await_healthy", "Wait until healthy"),
                             ("rescale", "Rescale"),
                             ("retire_brokers", "Retire nodes"),
                             ("rebalance", "Rebalance"),
@@ -266,7 +281,7 @@ class Migration(migrations.Migration):
                             ("remove", "Remove"),
                             ("close", "Finish deletion"),
                             ("stop_former", "Stop former engine"),
-                            ("delete_former", "Delete former engine’s data"),
+                            ("delete_former", "Delete old data"),
                         ],
                         max_length=16,
                     ),
@@ -276,8 +291,8 @@ class Migration(migrations.Migration):
                     name="state",
                     field=models.CharField(
                         choices=[
-                            ("pending", "Pending"),
-                            ("running", "Running"),
+                            ("pending", "Queued"),
+                            ("running", "In progress"),
                             ("done", "Completed"),
                             ("failed", "Failed"),
                             ("skipped", "Skipped"),
@@ -313,7 +328,7 @@ class Migration(migrations.Migration):
                         choices=[
                             ("found", "Found"),
                             ("missing", "Missing"),
-                            ("removing", "Removing"),
+                            ("removing", "Deleting"),
                             ("gone", "Gone"),
                             ("adopted", "Adopted"),
                             ("settled", "Resolved"),

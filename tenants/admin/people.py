@@ -84,7 +84,7 @@ class UserForm(ChangeForm):
     """Prevents removing the last operator or the last superuser."""
 
     class Meta:
-        labels: ClassVar = {"is_staff": "Operator", "is_superuser": "Superuser"}
+        labels: ClassVar = {"is_superuser": "Superuser"}
         help_texts: ClassVar = {"is_superuser": "An operator who is a superuser can appoint other operators."}
 
     def clean(self) -> None:

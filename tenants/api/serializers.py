@@ -182,7 +182,7 @@ class CredentialShape(Shape):
     is_disabled = serializers.SerializerMethodField()
     last_used_at = serializers.DateTimeField(allow_null=True)
     last_used_address = serializers.CharField()
-    secrets = SecretShape(source="live_secrets", many=True)
+    secrets = SecretShape(source="active_secrets", many=True)
 
     def get_is_disabled(self, credential: Any) -> bool:
         """Return whether the credential is blocked from getting tokens until it is enabled again."""

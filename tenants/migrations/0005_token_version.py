@@ -1,4 +1,4 @@
-"""Rename a field in Python only. The column keeps its name for the previous release."""
+"""Rename one field and label another, in Python only. The column keeps its name for the previous release."""
 
 from django.db import migrations, models
 
@@ -14,6 +14,11 @@ class Migration(migrations.Migration):
                     model_name="audience",
                     name="token_version",
                     field=models.PositiveIntegerField(db_column="epoch", default=1),
+                ),
+                migrations.AlterField(
+                    model_name="user",
+                    name="is_staff",
+                    field=models.BooleanField(default=False, verbose_name="operator"),
                 ),
             ]
         ),

@@ -29,7 +29,7 @@ from tenants.selectors import UNSET, Unset
 from tenants.services.organizations import lock_organization
 
 # Rotation needs exactly two secrets: the old and the new.
-MAX_LIVE_SECRETS = 2
+MAX_ACTIVE_SECRETS = 2
 MAX_API_CREDENTIALS = 20
 
 
@@ -100,11 +100,11 @@ def add_secret(*, actor: Actor, credential_id: UUID, audience_id: UUID | Unset |
         NotFound, NotPermitted.
     """
     credential = _lock_live(actor, credential_id, audience_id)
-    if credential.secrets.filter(revoked_at=None).count() >= MAX_LIVE_SECRETS:
+    if credential.secrets.filter(revoked_at=None).count() >= MAX_ACTIVE_SECRETS:
         raise CredentialLimit(
-            f"This credential already has the maximum of {MAX_LIVE_SECRETS} active secrets. Revoke the older one "
+            f"This credential already has the maximum of {MAX_ACTIVE_SECRETS} active secrets. Revoke the older one "
             "first.",
-            limit=MAX_LIVE_SECRETS,
+            limit=MAX_ACTIVE_SECRETS,
         )
     created = _create_secret(credential)
     audit.record(

@@ -15,7 +15,7 @@ from tests.charts.cases import Values, get_object, render
 from tests.charts.installations import NEW, OLD, POD, Installation, prepare_installation
 from tests.kubernetes import KubectlError, Kubernetes, eventually
 from tests.provisioning.backends.conftest import served_store
-from tests.provisioning.backends.kubernetes_stage import node_address
+from tests.provisioning.backends.kubernetes_harness import node_address
 from tests.provisioning.backends.tokens import Issuer
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.timeout(600)]

@@ -34,7 +34,7 @@ from tests.charts.product_cases import CHART, TRIAL
 from tests.e2e.stack import Customer
 from tests.kubernetes import KubectlError, Kubernetes, Namespace, eventually
 from tests.provisioning.backends.conftest import served_store
-from tests.provisioning.backends.kubernetes_stage import node_address
+from tests.provisioning.backends.kubernetes_harness import node_address
 from tests.provisioning.backends.tokens import EngineClient
 
 # Requires the Flowplane image, which `make test-kubernetes-long` or `python -m testbed product` builds.

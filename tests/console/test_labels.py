@@ -31,7 +31,9 @@ from provisioning.enums import (
     Phase,
     StepKind,
     StepState,
+    label_of,
 )
+from provisioning.spec import Lifecycle
 from provisioning.verdicts import PRIORS, Verdict
 from tenants.roles import API_SCOPES, Role
 
@@ -148,3 +150,9 @@ def test_audited_changes_show_no_raw_names() -> None:
 def test_only_a_change_to_an_earlier_release_is_a_rollback(versions: list[str]) -> None:
     assert not rollback_title(OperationKind.UPGRADE, {"release": versions})
     assert rollback_title(OperationKind.UPGRADE, {"release": versions[::-1]})
+
+
+def test_console_and_operator_site_use_the_same_labels_for_states():
+    for state in (*Phase, *OperationState, *BackupState):
+        assert label_for(state).text == label_of(state)
+    assert label_of(Lifecycle.RUNNING) == "Running"

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from embedded.supervision import PRODUCT, STORES
+from embedded.supervision import DATA_SERVERS, PRODUCT
 from tests.e2e.stack import Stack, restarted_manually
 from tests.e2e.traffic import Traffic
 
@@ -23,7 +23,7 @@ def test_no_call_fails_while_the_control_plane_is_down(stack: Stack, request: py
     variables = customer.create_credential(cluster_id)
     token = stack.access_token(variables)
     (engine,) = stack.engines(cluster_id)
-    with stack.without(*PRODUCT, *reversed(STORES)), contextlib.ExitStack() as outage:
+    with stack.without(*PRODUCT, *reversed(DATA_SERVERS)), contextlib.ExitStack() as outage:
         stopped_at = time.monotonic()
         with Traffic(variables, token) as traffic:
             time.sleep(seconds / 2)

@@ -249,8 +249,8 @@ class FakeRegion:
         nodes = self.clusters.get(cluster_id, FakeCluster()).nodes
         return (*(f"Node {node_id}" for node_id in sorted(nodes)), *self.former.observe(cluster_id).locations)
 
-    def drop_backup(self, backup: BackupRef) -> bool:
-        self._enter("drop_backup", 0)
+    def delete_backup(self, backup: BackupRef) -> bool:
+        self._enter("delete_backup", 0)
         self.dropped.append(backup)
         return True
 

@@ -126,9 +126,9 @@ def test_unreachable_region_is_called_once_per_pass_and_does_not_block_others(
     orphans.record_failed_backup(remote, 1000)
     make_orphans_due()
     region.calls.clear()
-    region.faults["drop_backup"] = [RegionUnreachable("The store is unreachable.")] * 99
+    region.faults["delete_backup"] = [RegionUnreachable("The store is unreachable.")] * 99
     periodic.clean_up_regions()
-    assert region.verbs() == ["drop_backup"], "an unreachable region must be called only once per pass"
+    assert region.verbs() == ["delete_backup"], "an unreachable region must be called only once per pass"
     backup.refresh_from_db()
     assert backup.state == BackupState.REMOVED
     assert [entry.state for entry in orphans_of(remote)] == [OrphanState.GONE]
@@ -152,7 +152,7 @@ def test_failing_removals_back_off_and_do_not_block_others(
         removed.append(ref.number)
         return True
 
-    monkeypatch.setattr(region, "drop_backup", drop)
+    monkeypatch.setattr(region, "delete_backup", drop)
     # On a busy machine, the first backoff could expire before the second pass.
     backoff = orphans._backoff
     monkeypatch.setattr(orphans, "_backoff", lambda attempts: 1000 * backoff(attempts))
@@ -170,7 +170,7 @@ def test_failing_removals_back_off_and_do_not_block_others(
 @database
 def test_failed_removal_is_retried_through_the_orphan_list(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     backup = make_backup(healthy, number=5, state=BackupState.REMOVING.value)
-    region.faults["drop_backup"] = [RegionUnreachable("The store is unreachable.")]
+    region.faults["delete_backup"] = [RegionUnreachable("The store is unreachable.")]
     periodic.clean_up_regions()
     (entry,) = orphans_of(healthy)
     assert (entry.reference, entry.error_message) == ("5", "The store is unreachable.")
@@ -186,7 +186,7 @@ def test_large_backup_is_removed_incrementally_without_backoff(
     alice: Person, healthy: Cluster, region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     backup = make_backup(healthy, number=5, state=BackupState.REMOVING.value)
-    monkeypatch.setattr(region, "drop_backup", lambda _ref: False)
+    monkeypatch.setattr(region, "delete_backup", lambda _ref: False)
     for _ in range(6):
         periodic.clean_up_regions()
         make_orphans_due()

@@ -236,10 +236,10 @@ class Baseline:
 BASELINES: dict[str, Baseline] = {}
 
 
-def run_baseline(stage: Callable[[], Harness], scenario: Scenario) -> Baseline:
+def run_baseline(make_harness: Callable[[], Harness], scenario: Scenario) -> Baseline:
     """Run the scenario without faults, once for all tests in this module."""
     if scenario.name not in BASELINES:
-        harness = stage()
+        harness = make_harness()
         cluster = scenario.start(harness).cluster
         results: list[ReconcileResult] = []
         while not results or not is_finished(results[-1], cluster):

@@ -104,7 +104,7 @@ def test_a_backup_is_removed_from_its_store(alice: Person, healthy: Cluster, reg
     reconcile_until_idle(healthy)
     backup = Backup.objects.get(cluster=healthy)
     services.delete_backup(actor=alice.actor, backup_id=backup.pk)
-    region.faults["drop_backup"] = [RegionUnreachable("The store is unreachable.")]
+    region.faults["delete_backup"] = [RegionUnreachable("The store is unreachable.")]
     periodic.clean_up_regions()
     Orphan.objects.update(due_at=Now())
     periodic.clean_up_regions()

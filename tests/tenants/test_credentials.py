@@ -42,7 +42,7 @@ def test_credential_has_at_most_two_active_secrets(alice: Person, audience: Audi
         services.add_secret(actor=alice.actor, credential_id=created.credential.pk)
     services.revoke_secret(actor=alice.actor, credential_id=created.credential.pk, secret_id=created.secret_row.pk)
     detail = selectors.credential(alice.actor, created.credential.pk)
-    assert [secret.pk for secret in detail.live_secrets] == [second.secret_row.pk]  # type: ignore[attr-defined]
+    assert [secret.pk for secret in detail.active_secrets] == [second.secret_row.pk]  # type: ignore[attr-defined]
     services.add_secret(actor=alice.actor, credential_id=created.credential.pk)
 
 

@@ -1,4 +1,4 @@
-"""List and delete backups in the region's store. Engines write their backups to it directly.
+"""List and delete backups in the backup store. Engines write their backups to it directly.
 
 Each partition's part of a backup is stored under `<cluster id>/<partition>/<number>/`.
 """

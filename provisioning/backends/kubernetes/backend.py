@@ -207,7 +207,7 @@ class KubernetesBackend:
         """See `ClusterBackend`. Objects that Kubernetes derives from these are deleted too, but not listed."""
         return tuple(list_cluster_resources(self._api, kinds_in(self._settings.values), cluster_id))
 
-    def drop_backup(self, backup: BackupRef) -> bool:
+    def delete_backup(self, backup: BackupRef) -> bool:
         """See `ClusterBackend`.
 
         Raises:

@@ -165,7 +165,7 @@ class LocalBackend:
         with translate_os_errors():
             return tuple(describe_resources(self._region, cluster_id))
 
-    def drop_backup(self, backup: BackupRef) -> bool:
+    def delete_backup(self, backup: BackupRef) -> bool:
         """See `ClusterBackend`.
 
         Raises:

@@ -32,5 +32,5 @@ class Command(BaseCommand):
             inputs, observed, action = reconciler.preview_action(cluster_id)
         except Unmanaged as error:
             raise CommandError(error.message) from error
-        self.stdout.write(f"desired:  {inputs.desired}\nobserved: {observed}\nnext:     {action}")
-        self.stdout.write("steps:    " + " -> ".join(simulate(inputs.desired, observed)))
+        self.stdout.write(f"desired:  {inputs.desired}\nobserved: {observed}\nnext:     {action or 'none'}")
+        self.stdout.write("steps:    " + (" -> ".join(simulate(inputs.desired, observed)) or "none"))

@@ -16,7 +16,7 @@ from provisioning.backends.local import LocalBackend
 from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster, TaskState
 from tests.provisioning.backends.conftest import LocalHarness
 from tests.provisioning.backends.contract import converge, with_retries
-from tests.provisioning.backends.kubernetes_stage import KubernetesHarness
+from tests.provisioning.backends.kubernetes_harness import KubernetesHarness
 from tests.provisioning.backends.tokens import EngineClient, Issuer
 
 # This release never starts: its program exits immediately, and it has no image.

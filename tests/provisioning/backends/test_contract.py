@@ -34,7 +34,7 @@ from tests.provisioning.backends.contract_harnesses import (
     reconcile_fully,
     suspend,
 )
-from tests.provisioning.backends.kubernetes_stage import NEXT, KubernetesHarness, real_region
+from tests.provisioning.backends.kubernetes_harness import NEXT, KubernetesHarness, real_region
 from tests.provisioning.backends.tokens import make_key
 
 pytestmark = [pytest.mark.engine, pytest.mark.timeout(600)]
@@ -335,7 +335,7 @@ def test_deleting_a_backup_keeps_the_others(harness: Harness, shared: DesiredClu
         ).backup
         is TaskState.DONE
     )
-    while not with_retries(harness.backend.drop_backup, dropped):
+    while not with_retries(harness.backend.delete_backup, dropped):
         pass
 
     for backup, outcome in ((dropped, TaskState.FAILED), (kept, TaskState.DONE)):

@@ -14,7 +14,7 @@ from provisioning.errors import Fenced
 from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes, eventually
 from tests.provisioning.backends.contract import TIMEOUT_SECONDS, await_observed, with_retries
-from tests.provisioning.backends.kubernetes_stage import KubernetesHarness, make_settings
+from tests.provisioning.backends.kubernetes_harness import KubernetesHarness, make_settings
 
 pytestmark = [pytest.mark.kubernetes]
 

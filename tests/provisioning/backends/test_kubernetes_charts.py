@@ -24,7 +24,7 @@ from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.errors import ReleaseUnavailable
 from provisioning.models import Region
 from provisioning.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle
-from tests.provisioning.backends.kubernetes_stage import IMAGE, NEXT, SMALL
+from tests.provisioning.backends.kubernetes_harness import IMAGE, NEXT, SMALL
 
 CLUSTER_ID = UUID("5d3b1c9e-6c4f-4f5e-9d2b-0f6f8f1f2a3b")
 DESIRED = DesiredCluster(CLUSTER_ID, 1, Lifecycle.RUNNING, NEXT, SMALL, "a/1", "a.region.example")

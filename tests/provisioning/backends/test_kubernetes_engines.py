@@ -12,7 +12,7 @@ from provisioning.spec import DesiredCluster, DesiredData
 from tests.kubernetes import Kubernetes, eventually
 from tests.provisioning.backends.contract import await_observed, with_retries
 from tests.provisioning.backends.contract_harnesses import BROKEN, back_up, client, new_cluster, reconcile_fully
-from tests.provisioning.backends.kubernetes_stage import KubernetesHarness, real_region
+from tests.provisioning.backends.kubernetes_harness import KubernetesHarness, real_region
 from tests.provisioning.backends.tokens import EngineClient
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.engine, pytest.mark.timeout(600)]

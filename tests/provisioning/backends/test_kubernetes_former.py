@@ -20,7 +20,7 @@ from tests.kubernetes import Kubernetes, Namespace, eventually
 from tests.provisioning.backends.contract import with_retries
 from tests.provisioning.backends.contract_harnesses import reconcile_fully
 from tests.provisioning.backends.kubernetes_former import create_former_objects
-from tests.provisioning.backends.kubernetes_stage import KubernetesHarness, node_address, real_region
+from tests.provisioning.backends.kubernetes_harness import KubernetesHarness, node_address, real_region
 from tests.provisioning.backends.tokens import EngineClient
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.timeout(600)]

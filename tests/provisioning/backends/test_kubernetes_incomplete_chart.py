@@ -12,7 +12,7 @@ from common.errors import Permanent
 from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.spec import DesiredCluster, Lifecycle
-from tests.provisioning.backends.kubernetes_stage import CHART, FIRST, SMALL
+from tests.provisioning.backends.kubernetes_harness import CHART, FIRST, SMALL
 
 # A fake Helm that prints the chart's rendered.yaml.
 HELM = '#!/bin/sh\ncat "$3/rendered.yaml"\n'

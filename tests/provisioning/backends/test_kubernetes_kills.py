@@ -29,7 +29,7 @@ from tests.provisioning.backends.faults.scenarios import (
     run_without_crashes,
 )
 from tests.provisioning.backends.kubernetes_former import create_former_objects
-from tests.provisioning.backends.kubernetes_stage import real_region
+from tests.provisioning.backends.kubernetes_harness import real_region
 from tests.provisioning.kills import (
     KillPoint,
     Step,

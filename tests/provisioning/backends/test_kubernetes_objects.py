@@ -21,7 +21,7 @@ from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.contract import await_change, await_observed, follow, is_healthy, with_retries
 from tests.provisioning.backends.kubernetes_edits import EDITS
-from tests.provisioning.backends.kubernetes_stage import KubernetesHarness, make_settings
+from tests.provisioning.backends.kubernetes_harness import KubernetesHarness, make_settings
 
 pytestmark = [pytest.mark.kubernetes]
 NOTICE_SECONDS = 20.0

@@ -31,7 +31,7 @@ from provisioning.planner import (
 )
 from provisioning.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle, ObservedCluster, TaskState
 from tests.provisioning.backends.apiserver import Reply, client_of, kubeconfig, scripted
-from tests.provisioning.backends.kubernetes_stage import FIRST, NEXT, SMALL
+from tests.provisioning.backends.kubernetes_harness import FIRST, NEXT, SMALL
 
 CLUSTER_ID = UUID("5d3b1c9e-6c4f-4f5e-9d2b-0f6f8f1f2a3b")
 NOW = datetime(2026, 11, 28, 12, 0, tzinfo=UTC)

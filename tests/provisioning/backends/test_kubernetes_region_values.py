@@ -22,7 +22,7 @@ from tests.charts.cases import ARBITRARY_USER, ROUTE, merged
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.contract import with_retries
 from tests.provisioning.backends.contract_harnesses import back_up, client, new_cluster, reconcile_fully
-from tests.provisioning.backends.kubernetes_stage import SMALL, KubernetesHarness, real_region
+from tests.provisioning.backends.kubernetes_harness import SMALL, KubernetesHarness, real_region
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.engine, pytest.mark.timeout(600)]
 

@@ -59,7 +59,7 @@ def test_a_backup_is_deleted_in_batches_without_touching_others(
         put(backup_store, name)
     before = names_in(backup_store)
 
-    assert [backend.drop_backup(backup) for _ in range(4)] == [False, False, True, True]
+    assert [backend.delete_backup(backup) for _ in range(4)] == [False, False, True, True]
     assert before - names_in(backup_store) == deleted
 
 
@@ -67,7 +67,7 @@ def test_each_store_failure_has_its_own_message(
     harness: LocalHarness, backend: LocalBackend, backup_store: BackupStore
 ) -> None:
     def drop(**overrides: str) -> bool:
-        return harness.with_settings(store=replace(backup_store, **overrides)).drop_backup(BackupRef(uuid4(), 1))
+        return harness.with_settings(store=replace(backup_store, **overrides)).delete_backup(BackupRef(uuid4(), 1))
 
     with pytest.raises(Temporary, match=r"denied access\. Check FLOWPLANE_BACKUP_S3_ACCESS_KEY"):
         drop(secret_key="another-secret")
@@ -78,7 +78,7 @@ def test_each_store_failure_has_its_own_message(
     with pytest.raises(Temporary, match=r"no such bucket\. Check FLOWPLANE_BACKUP_S3_BUCKET"):
         drop(bucket="not-made-yet")
     with pytest.raises(Permanent, match="The region has no backup store"):
-        harness.backend.drop_backup(BackupRef(uuid4(), 1))
+        harness.backend.delete_backup(BackupRef(uuid4(), 1))
     StoreClient(replace(backup_store, bucket="not-made-yet")).ensure_bucket()
     assert drop(bucket="not-made-yet")
 

@@ -16,7 +16,7 @@ from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.faults.customers import SLUG, Customers
 from tests.provisioning.backends.faults.proxy import proxied, write_proxy_kubeconfig
 from tests.provisioning.backends.faults.region import ProxiedRegion, with_kubeconfig
-from tests.provisioning.backends.kubernetes_stage import make_settings
+from tests.provisioning.backends.kubernetes_harness import make_settings
 from tests.provisioning.kills import act_as_system
 
 

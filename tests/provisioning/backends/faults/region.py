@@ -16,7 +16,7 @@ from provisioning.spec import DesiredCluster, ObservedCluster
 from tests.kubernetes import Kubernetes, Namespace
 from tests.provisioning.backends.contract import await_observed, is_healthy, with_retries
 from tests.provisioning.backends.faults.proxy import Proxy
-from tests.provisioning.backends.kubernetes_stage import KubernetesHarness
+from tests.provisioning.backends.kubernetes_harness import KubernetesHarness
 
 KINDS = ",".join((*(kind.plural for kind in (*OWNED, INGRESS)), "persistentvolumeclaims", "pods"))
 # Kubernetes adds these to every namespace.

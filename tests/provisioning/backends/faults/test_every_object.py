@@ -18,7 +18,7 @@ from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.contract import await_observed, with_retries
 from tests.provisioning.backends.faults.region import DirectRegion
-from tests.provisioning.backends.kubernetes_stage import make_settings
+from tests.provisioning.backends.kubernetes_harness import make_settings
 
 pytestmark = [pytest.mark.kubernetes]
 THIRD_PARTY_KEY = "other.example/note"

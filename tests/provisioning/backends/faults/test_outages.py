@@ -33,7 +33,7 @@ from tests.provisioning.backends.faults.customers import (
 )
 from tests.provisioning.backends.faults.proxy import Proxy, ProxyHandler, proxied, write_proxy_kubeconfig
 from tests.provisioning.backends.faults.region import ProxiedRegion, with_kubeconfig
-from tests.provisioning.backends.kubernetes_stage import make_settings
+from tests.provisioning.backends.kubernetes_harness import make_settings
 from tests.provisioning.kills import reconcile_next
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(1800)]
