@@ -8,10 +8,10 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 PRODUCT = ("billing", "common", "config", "console", "provisioning", "tenants")
-FOLDERS = (*PRODUCT, "bench", "charts", "docs", "embedded", "examples", "testbed", "tests")
+FOLDERS = (*PRODUCT, "bench", "charts", "docs", "embedded", "engine", "examples", "testbed", "tests")
 SUFFIXES = {".py", ".html", ".txt", ".md", ".yaml", ".tpl", ".json", ".js", ".css", ".sql", ".service", ".go"}
-# Released migrations, generated files, and the files that list avoided words.
-EXEMPT = r"/migrations/|/golden|external_names|test_vocabulary"
+# Migrations, generated files, caches, and the files that list avoided words.
+EXEMPT = r"/migrations/|/golden|/build/|/\.|external_names|test_vocabulary"
 
 # A pattern to avoid -> the word to use.
 PREFERRED = {
@@ -50,12 +50,14 @@ AVOIDED = re.compile(rf"\b(?:{'|'.join(PREFERRED)})\b")
 
 # External names keep their spelling. They appear as a string without spaces, in backticks, or as a link's target.
 QUOTED_NAME = re.compile(r"""(["'])[^\s"']*\1|`[^`]*`|\]\([^)]*\)|\bflowplane[_.][\w/-]+""")
-# These are also written without quotes: API fields, columns, chart values, alerts, a flag and a make target.
+# These are also written without quotes: API fields, columns, chart values, alerts, flags, events and a make target.
 BARE_NAME = re.compile(
     r"plan_type = serializers|plan_type = forms|plan_type_id|lease_epoch|data_epoch|set_back_at|--data-epoch|dataEpoch"
-    r"|beginAnew|letGo|size\.brokers|brokers[:=]|withdraw=|Flowplane[A-Z]\w+|bench-doors"
+    r"|beginAnew|letGo|\.brokers|brokers[:=]|withdraw=|Flowplane[A-Z]\w+|bench-doors|ClockSetBack|clock_set_back"
 )
 EXTERNAL_NAMES_IN = {
+    "engine/flowplane_engine/node/background.py": {"wakeup"},
+    "engine/tests/bpmn/test_graph.py": {"lane"},
     "provisioning/sql.py": {"deaths"},
     "tests/provisioning/sizes.py": {"brokers"},
     "provisioning/api/serializers.py": {"brokers", "foreseen", "plan type", "plan types", "way back"},

@@ -100,7 +100,7 @@ def region_choices(session: WebClient) -> list[str]:
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
-        ({"maintenance_since": Now(), "maintenance_note": "Until noon."}, "UTC. Until noon. Changes are accepted"),
+        ({"maintenance_since": Now(), "maintenance_note": "Until noon."}, "when maintenance ends. Note: Until noon."),
         ({"unreachable_since": Now()}, "“Nowhere” has been unreachable since"),
         ({"draining_since": Now()}, "“Nowhere” is draining"),
     ],
