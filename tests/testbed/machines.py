@@ -6,6 +6,7 @@ Nothing else runs in these namespaces.
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -34,6 +35,7 @@ class Machine:
     """Network, mount and PID namespaces. `pid` is the host PID of their init process."""
 
     pid: int
+    ignored_mounts: frozenset[str]
 
     def run(self, *command: str) -> str:
         """Run a command in the namespaces and return its output."""
@@ -63,7 +65,8 @@ class Machine:
             ("find", *(folder for folder in EMPTY if Path(folder).exists())),
             ("grep", "", *(f"/proc/sys/{name}" for name in SETTINGS)),
         )
-        return [line for command in commands for line in sorted(self.run(*command).splitlines())]
+        lines = [line for command in commands for line in sorted(self.run(*command).splitlines())]
+        return [line for line in lines if line not in self.ignored_mounts]
 
     def processes(self) -> list[str]:
         """Return the command lines of all processes."""
@@ -79,13 +82,23 @@ def machine() -> Iterator[Machine]:
             assert unshare.stdout
             assert unshare.stdout.readline(), "the kernel does not allow creating namespaces"
             (init_pid,) = Path(f"/proc/{unshare.pid}/task/{unshare.pid}/children").read_text().split()
-            host = Machine(int(init_pid))
+            host = Machine(int(init_pid), inherited_pod_mounts(int(init_pid)))
             for folder in EMPTY:
                 if Path(folder).exists():
                     host.run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", folder)
             yield host
         finally:
             unshare.kill()
+
+
+def inherited_pod_mounts(pid: int) -> frozenset[str]:
+    """Return the mounts that a new namespace has copied from the folders where the outer testbed mounts for pods.
+
+    Deleting such a pod removes its mount points, and the kernel then detaches the copies in every namespace.
+    """
+    folders = tuple(f"{folder}/" for folder in ("/run", os.environ.get("TESTBED_HOME")) if folder)
+    mounts = Path(f"/proc/{pid}/mounts").read_text().splitlines()
+    return frozenset(line for line in mounts if line.split()[1].startswith(folders))
 
 
 def groups(name: str) -> list[str]:

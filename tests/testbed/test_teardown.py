@@ -80,6 +80,19 @@ def test_a_testbed_leaves_nothing_behind(home: Path, tier: str, is_killed: bool)
         host.run(*command(home, "down"))
 
 
+def test_machine_ignores_a_deleted_outer_pod_but_reports_a_new_mount() -> None:
+    with TemporaryDirectory(dir="/run") as pod_folder:
+        subprocess.run(["mount", "-t", "tmpfs", "pod", pod_folder], check=True)
+        with machine() as host:
+            state = host.state()
+            subprocess.run(["umount", pod_folder], check=True)
+            Path(pod_folder).rmdir()
+            assert diff_lines(host.state(), state) == []
+
+            host.run("mount", "-t", "tmpfs", "leak", "/run")
+            assert any(line.startswith("leak /run ") for line in diff_lines(host.state(), state))
+
+
 def test_a_second_control_plane_runs_beside_the_first(tmp_path: Path) -> None:
     home = tmp_path / "bed"
     try:
