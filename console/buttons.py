@@ -1,117 +1,152 @@
-"""Decides which buttons a page shows: only changes that the services would currently accept from this user."""
+"""The buttons of a page. `provisioning.policy` decides which are shown, and gives the reason for a disabled one."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
+from dataclasses import dataclass
 
-from console.labels import waits_for_maintenance
-from console.views.changes import CHANGES, CHOICES
-from provisioning import selectors
-from provisioning.enums import FormerState, OperationKind, Phase
-from provisioning.errors import OperationInProgress
+from django.urls import reverse
+
+from common.errors import ControlPlaneError
+from provisioning import policy, selectors
+from provisioning.enums import OperationKind
+from provisioning.policy import BackupUse, Change, Control
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail
-from provisioning.services import clusters, rollouts
-from provisioning.spec import Lifecycle
 from tenants.actor import Actor
-from tenants.roles import Permission
 
-if TYPE_CHECKING:
-    from provisioning.models import Cluster
+_PRIMARY, _DANGER = "btn-primary", "btn-outline-danger"
 
-
-def for_cluster(detail: ClusterDetail, actor: Actor) -> frozenset[str]:
-    """Return the cluster changes that currently apply and that the actor may request. One query."""
-    required = {name: change.permission for name, change in (CHANGES | CHOICES).items()} | {
-        "settings": Permission.CLUSTERS_WRITE,
-        "delete": Permission.CLUSTERS_DELETE,
-    }
-    applicable = _for_managed_engine(detail) if detail.is_managed else _for_former_engine(detail)
-    if detail.former_engine and detail.former_engine.is_data_deletable and detail.row.lifecycle != Lifecycle.DELETED:
-        applicable.add("delete-former-data")
-    if detail.is_managed and _rollout_refusal(detail.row):
-        applicable &= {"settings", "delete", "restore"}
-    return frozenset(name for name in applicable if required[name] in actor.permissions)
-
-
-def _for_former_engine(detail: ClusterDetail) -> set[str]:
-    row = detail.row
-    is_kept = row.lifecycle != Lifecycle.DELETED
-    applicable = {
-        "start-on-new-engine": is_kept and row.drill_of_id is None,
-        "stop-former-engine": is_kept and row.is_observe_only and row.former_engine_runs is not False,
-        "restore": detail.phase is Phase.DELETION_SCHEDULED,
-        "delete": is_kept or row.is_deletion_paused,
-    }
-    return {name for name, applies in applicable.items() if applies}
-
-
-def _for_managed_engine(detail: ClusterDetail) -> set[str]:
-    row, lifecycle = detail.row, Lifecycle(detail.row.lifecycle)
-    if row.drill_of_id is not None:
-        return set()
-    applicable = {
-        Lifecycle.RUNNING: {"suspend", "revoke-access", "resize", "settings", "delete"},
-        Lifecycle.SUSPENDED: {"resume", "revoke-access", "resize", "settings", "delete"},
-        Lifecycle.DELETED: {"restore"} if detail.phase is Phase.DELETION_SCHEDULED else set(),
-    }[lifecycle]
-    if row.former_engine_state == FormerState.STOPPING:
-        applicable.discard("suspend")
-    if detail.upgrades and detail.is_available and lifecycle is Lifecycle.RUNNING:
-        applicable.add("upgrade")
-    if "resize" in applicable and not selectors.sizes_for(row):
-        applicable.remove("resize")
-    return applicable
+# Change -> element id, label, URL name and style, in the order of the page.
+_CLUSTER_BUTTONS = {
+    Change.START_NEW_ENGINE: ("act-new-engine", "Start on the new engine", "cluster_start-on-new-engine", _PRIMARY),
+    Change.RESUME: ("act-resume", "Resume", "cluster_resume", _PRIMARY),
+    Change.UNDO_DELETION: ("act-restore", "Undo deletion", "cluster_restore", _PRIMARY),
+    Change.UPGRADE: ("act-upgrade", "Upgrade", "cluster_upgrade", _PRIMARY),
+    Change.RESIZE: ("act-resize", "Resize", "cluster_resize", ""),
+    Change.SUSPEND: ("act-suspend", "Suspend", "cluster_suspend", ""),
+    Change.REVOKE_ACCESS: ("act-revoke", "Revoke access", "cluster_revoke-access", ""),
+    Change.DELETE: ("act-delete", "Delete", "cluster_delete", _DANGER),
+}
+_FORMER_ENGINE_BUTTONS = {
+    Change.STOP_FORMER: ("act-stop-former", "Stop the former engine", "cluster_stop-former-engine", _DANGER),
+    Change.DELETE_FORMER: ("act-delete-former", "Delete old data", "cluster_delete-former-data", _DANGER),
+}
+_BACK_UP_BUTTON = {Change.BACK_UP: ("back-up", "Back up now", "cluster_back_up", _PRIMARY)}
+_BACKUP_BUTTONS = {
+    BackupUse.TEST: ("act-drill", "Test restore", "backup_drill", _PRIMARY),
+    BackupUse.COPY: ("act-copy", "Create cluster from backup", "cluster_new", ""),
+    BackupUse.RESTORE: ("act-restore", "Restore to cluster", "backup_restore", ""),
+    BackupUse.DELETE: ("act-delete", "Delete", "backup_delete", _DANGER),
+}
+_OPERATION_BUTTONS = {
+    Control.RETRY: ("Retry now", _PRIMARY),
+    Control.CANCEL: ("Cancel operation", ""),
+    Control.FORCE: ("Force delete", _DANGER),
+}
 
 
-def for_backup(detail: BackupDetail, actor: Actor) -> frozenset[str]:
-    """Return the backup actions that currently apply and that the actor may request."""
-    may_write = Permission.CLUSTERS_WRITE in actor.permissions
-    may_delete = Permission.CLUSTERS_DELETE in actor.permissions
-    cluster = detail.row.cluster
-    is_busy = bool(_rollout_refusal(cluster)) and not rollouts.has_failed_irreversibly(cluster)
-    is_being_read = detail.drill_id is not None or (cluster.is_rolling_out and cluster.data_source_id == detail.row.pk)
-    applicable = {
-        "drill": detail.is_usable and detail.drill_id is None and may_write and not cluster.region.maintenance_since,
-        "copy": detail.is_usable and may_write,
-        "restore": detail.is_usable and may_delete and cluster.lifecycle != Lifecycle.DELETED and not is_busy,
-        "delete": detail.is_deletable and may_delete and not is_being_read,
-    }
-    return frozenset(name for name, applies in applicable.items() if applies)
+@dataclass(frozen=True, slots=True)
+class Button:
+    """A link to a confirmation page, or with `is_post` a form that acts at once. A `refusal` disables it."""
+
+    id: str
+    label: str
+    url: str
+    style: str
+    refusal: str = ""
+    is_post: bool = False
 
 
-def for_operation(operation: OperationDetail, actor: Actor) -> frozenset[str]:
-    """Return which of retry, cancel and force the actor can use on an operation."""
-    may_write = Permission.CLUSTERS_WRITE in actor.permissions
-    may_delete = Permission.CLUSTERS_DELETE in actor.permissions
-    is_unrestricted = may_delete or operation.drill_of is not None
-    may_act = may_write and (is_unrestricted or operation.kind not in clusters.KINDS_NEEDING_DELETE_PERMISSION)
-    applicable = {
-        "retry": may_act and operation.can_retry and not waits_for_maintenance(operation),
-        # Cancelling a creation deletes the cluster.
-        "cancel": may_act and operation.can_cancel and (is_unrestricted or operation.kind is not OperationKind.CREATE),
-        "force": may_delete and operation.can_force,
-    }
-    return frozenset(name for name, applies in applicable.items() if applies)
+def may_request(detail: ClusterDetail, actor: Actor, change: Change) -> bool:
+    """Return whether a page offers this change to the actor, enabled or not."""
+    is_permitted = policy.permission_for_change(change) in actor.permissions
+    return is_permitted and policy.is_change_relevant(change, detail.situation)
 
 
-def backup_blocked_reason(detail: ClusterDetail) -> str:
-    """Return why a backup of this cluster would be rejected now, or "" if it would be accepted."""
-    if refusal := _rollout_refusal(detail.row):
-        return refusal
-    if detail.row.lifecycle == Lifecycle.SUSPENDED:
-        return "Only a healthy cluster can be backed up. Resume the cluster first."
-    if not detail.is_available and detail.row.region.maintenance_since:
-        return "Backups are available again when the region’s maintenance ends."
-    if not detail.is_available:
-        return "Only a healthy cluster can be backed up. See the Overview tab for its status."
-    return (
-        "You can back up this cluster when the current operation has finished." if detail.current_operation_id else ""
-    )
+def for_cluster(detail: ClusterDetail, actor: Actor) -> list[Button]:
+    """Return the buttons of a cluster's overview. One query."""
+    has_choice = {Change.UPGRADE: detail.upgrades, Change.RESIZE: selectors.sizes_for(detail.row)}
+    table = {change: entry for change, entry in _CLUSTER_BUTTONS.items() if has_choice.get(change, True)}
+    return _for_changes(table, detail, actor)
 
 
-def _rollout_refusal(row: Cluster) -> str:
-    try:
-        rollouts.require_no_rollout(row)
-    except OperationInProgress as error:
-        return error.message
-    return ""
+def for_former_engine(detail: ClusterDetail, actor: Actor) -> list[Button]:
+    """Return the buttons that stop a former engine and delete its data."""
+    return _for_changes(_FORMER_ENGINE_BUTTONS, detail, actor)
+
+
+def for_backups(detail: ClusterDetail, actor: Actor) -> list[Button]:
+    """Return the button that backs up a cluster."""
+    return _for_changes(_BACK_UP_BUTTON, detail, actor)
+
+
+def _for_changes(table: dict[Change, tuple[str, str, str, str]], detail: ClusterDetail, actor: Actor) -> list[Button]:
+    return [
+        Button(
+            element,
+            label,
+            reverse(f"console:{page}", args=[detail.row.pk]),
+            style,
+            _message(policy.change_refusal(change, detail.situation)),
+            is_post=change is Change.BACK_UP,
+        )
+        for change, (element, label, page, style) in table.items()
+        if may_request(detail, actor, change)
+    ]
+
+
+def for_backup(detail: BackupDetail, actor: Actor) -> list[Button]:
+    """Return the buttons of a backup's page. Its “Restore to cluster” means the backup's own cluster."""
+    backup, cluster = selectors.load_backup_situation(detail.row), selectors.load_situation(detail.row.cluster)
+    buttons = []
+    for use, (element, label, page, style) in _BACKUP_BUTTONS.items():
+        if policy.permission_for_backup(use) not in actor.permissions or not policy.is_backup_use_relevant(use, backup):
+            continue
+        refusal = policy.backup_refusal(use, backup)
+        if use is BackupUse.RESTORE:
+            if not policy.is_change_relevant(Change.RESTORE_BACKUP, cluster):
+                continue
+            refusal = refusal or policy.change_refusal(Change.RESTORE_BACKUP, cluster)
+        url = (
+            reverse(f"console:{page}", query={"from_backup": detail.row.pk})
+            if use is BackupUse.COPY
+            else reverse(f"console:{page}", args=[detail.row.pk])
+        )
+        buttons.append(Button(element, label, url, style, _message(refusal), is_post=use is BackupUse.TEST))
+    return buttons
+
+
+def for_operation(operation: OperationDetail, actor: Actor, is_on_cluster_page: bool = False) -> list[Button]:
+    """Return the buttons of an operation's card."""
+    situations = operation.situation, operation.cluster_situation
+    # The cluster's own “Undo deletion” does the same, with a preview.
+    is_cancel_redundant = is_on_cluster_page and operation.kind is OperationKind.DELETE
+    buttons = [
+        Button(
+            f"{control}-{operation.id}",
+            label,
+            reverse(f"console:operation_{control}", args=[operation.id]),
+            style,
+            _message(policy.control_refusal(control, *situations)),
+            is_post=control is not Control.FORCE,
+        )
+        for control, (label, style) in _OPERATION_BUTTONS.items()
+        if policy.permission_for_control(control, *situations) in actor.permissions
+        and policy.is_control_relevant(control, *situations)
+        and not (control is Control.CANCEL and is_cancel_redundant)
+    ]
+    details = Button(f"open-{operation.id}", "Details", reverse("console:operation", args=[operation.id]), "btn-link")
+    return [*buttons, details] if is_on_cluster_page else buttons
+
+
+def by_refusal(buttons: Iterable[Button]) -> dict[str, list[Button]]:
+    """Group the disabled buttons by their reason, so that a page states each reason once."""
+    groups: dict[str, list[Button]] = {}
+    for button in buttons:
+        if button.refusal:
+            groups.setdefault(button.refusal, []).append(button)
+    return groups
+
+
+def _message(refusal: ControlPlaneError | None) -> str:
+    return refusal.message if refusal else ""

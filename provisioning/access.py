@@ -13,10 +13,10 @@ from django.conf import settings
 
 from billing import entitlements
 from common.errors import Temporary
-from provisioning import envfile, selectors, trust
-from provisioning.errors import AlreadyDeleting, NoEndpointYet, TemporaryCluster
+from provisioning import envfile, policy, selectors, trust
+from provisioning.errors import NoEndpointYet
 from provisioning.models import Cluster
-from provisioning.spec import Endpoint, Lifecycle
+from provisioning.spec import Endpoint
 from tenants import selectors as tenancy_read
 from tenants import services as tenancy
 from tenants.actor import Actor
@@ -114,11 +114,6 @@ def trust_file(name: str) -> bytes:
 
 
 def _get_accessible_cluster(actor: Actor, cluster_id: UUID) -> Cluster:
-    row = selectors.cluster(actor, cluster_id).row
-    if row.drill_of_id is not None:
-        raise TemporaryCluster(
-            "This is a temporary copy for a restore test. It cannot be accessed, and is deleted automatically."
-        )
-    if row.lifecycle == Lifecycle.DELETED:
-        raise AlreadyDeleting("This cluster is being deleted. Undo the deletion before you grant access.")
-    return row
+    detail = selectors.cluster(actor, cluster_id)
+    policy.enforce(policy.change_refusal(policy.Change.GRANT_ACCESS, detail.situation))
+    return detail.row

@@ -159,7 +159,7 @@ class BackupReason(StrEnum):
     BEFORE_UPGRADE = "before_upgrade"
 
 
-class BackupState(StrEnum):
+class BackupState(OpenEnum):
     """A backup's progress. Failed and expired backups are deleted from the store."""
 
     PENDING = "wanted"
@@ -169,7 +169,7 @@ class BackupState(StrEnum):
     REMOVED = "removed"
 
 
-class PauseReason(StrEnum):
+class PauseReason(OpenEnum):
     """Why a cluster's reconciliation is paused until an operator has reviewed it."""
 
     NONE = ""

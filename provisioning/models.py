@@ -188,6 +188,9 @@ class Channel(models.Model):
 # `spec.is_managed` as a filter for clusters and backups.
 IS_MANAGED = Q(release__version__startswith=MANAGED_RELEASES)
 
+# Clusters that may still read their `data_source` from the store.
+IS_RESTORING = Q(is_rolling_out=True) | Q(was_healthy=False)
+
 
 class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
     """Cluster filters, and the leases that make concurrent reconciliation safe."""

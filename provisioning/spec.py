@@ -68,10 +68,12 @@ class DesiredRelease:
     Attributes:
         version: such as "1.0.0"; `is_managed` holds for it.
         rolls_from: releases whose nodes can run next to this release's during a rolling restart.
+        upgrades_from: other releases whose data this release can read.
     """
 
     version: str
     rolls_from: tuple[str, ...] = ()
+    upgrades_from: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -217,9 +217,10 @@ SELECT {columns}, statement_timestamp(), EXISTS (
     SELECT FROM provisioning_cluster AS other
     WHERE other.organization_id = operation.organization_id AND other.region_id = cluster.region_id
         AND other.deleted_at IS NULL AND other.lifecycle = 'running' AND other.id <> cluster.id
-)
+), (SELECT kind FROM provisioning_operation WHERE cluster_id = cluster.id AND state IN ('pending', 'running'))
 FROM provisioning_operation AS operation
 JOIN provisioning_cluster AS cluster ON cluster.id = operation.cluster_id
+JOIN provisioning_region AS region ON region.slug = cluster.region_id
 LEFT JOIN provisioning_backup AS drill_of ON drill_of.id = cluster.drill_of_id
 LEFT JOIN provisioning_cluster AS source_cluster ON source_cluster.id = drill_of.cluster_id
 WHERE operation.id = %(operation_id)s AND operation.organization_id = %(organization_id)s

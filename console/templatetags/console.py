@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Any
 
@@ -29,7 +30,9 @@ from console.labels import (
     waits_for_maintenance,
 )
 from provisioning.enums import STEP_TITLES, StepKind
-from provisioning.selectors import OperationDetail
+from provisioning.policy import Change
+from provisioning.selectors import ClusterDetail, OperationDetail
+from tenants.actor import Actor
 
 register = template.Library()
 register.filter(browser_name)
@@ -55,6 +58,20 @@ def status(value: Any) -> SafeString:
     """Render a coloured status badge for any value that `label_for` accepts."""
     badge: Label = label_for(value)
     return format_html('<span class="status-word hue-{}">{}</span>', badge.hue, badge.text)
+
+
+@register.inclusion_tag("console/parts/buttons.html")
+def button_row(row: Sequence[buttons.Button]) -> dict[str, Any]:
+    """Render buttons, and below them why some are disabled. The parent must be a flex container that wraps."""
+    refusals = buttons.by_refusal(row)
+    reason_ids = {refusal: f"why-{disabled[0].id}" for refusal, disabled in refusals.items()}
+    return {"buttons": [(button, reason_ids.get(button.refusal)) for button in row], "refusals": refusals.items()}
+
+
+@register.simple_tag
+def may_request(cluster: ClusterDetail, actor: Actor, change: str) -> bool:
+    """Return whether the page offers this change to the actor."""
+    return buttons.may_request(cluster, actor, Change(change))
 
 
 @register.filter

@@ -23,8 +23,8 @@ from console.views.common import (
     status_of,
 )
 from provisioning import selectors, services
+from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail
-from provisioning.spec import Lifecycle
 from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
@@ -161,9 +161,8 @@ def _schedule_form(detail: ClusterDetail, request: HttpRequest | None = None) ->
 
 
 def _cluster_context(detail: ClusterDetail, actor: Actor, form: ScheduleForm) -> dict[str, Any]:
-    is_open = detail.row.lifecycle != Lifecycle.DELETED and detail.row.drill_of_id is None and detail.is_managed
-    may_write = is_open and Permission.CLUSTERS_WRITE in actor.permissions
-    return {"cluster": detail, "form": form if may_write else None, "refusal": buttons.backup_blocked_reason(detail)}
+    may_schedule = buttons.may_request(detail, actor, Change.SCHEDULE)
+    return {"cluster": detail, "form": form if may_schedule else None, "buttons": buttons.for_backups(detail, actor)}
 
 
 def _backup_context(actor: Actor, backup_id: UUID) -> dict[str, Any]:

@@ -23,7 +23,8 @@ from console.forms import (
     size_label,
 )
 from console.views.common import call_service, organization_page, preview_change, renew_generation, status_of
-from provisioning import selectors, services
+from provisioning import policy, selectors, services
+from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -39,10 +40,15 @@ class ChangePage:
     title: str
     button: str
     explanation: str
-    permission: Permission
+    change: Change
     service: Callable[..., Operation]
     is_danger: bool = False
     typed_form: type[TypedNameForm] | None = None
+
+    @property
+    def permission(self) -> Permission:
+        """The permission that the page requires."""
+        return policy.permission_for_change(self.change)
 
 
 CHANGES = {
@@ -50,35 +56,35 @@ CHANGES = {
         "Suspend", "Suspend cluster",
         "The engine stops and its data is kept. Clients cannot connect until you resume the cluster. "
         "Timers that become due in the meantime fire after it resumes.",
-        Permission.CLUSTERS_WRITE, services.suspend_cluster,
+        Change.SUSPEND, services.suspend_cluster,
     ),
     "resume": ChangePage(
         "Resume", "Resume cluster", "The engine restarts with its existing data.",
-        Permission.CLUSTERS_WRITE, services.resume_cluster,
+        Change.RESUME, services.resume_cluster,
     ),
     "restore": ChangePage(
         "Undo deletion", "Undo deletion",
         "A cluster that was running restarts with its data. A cluster that was suspended stays suspended. "
         "The cluster counts against your plan again.",
-        Permission.CLUSTERS_DELETE, services.undo_deletion,
+        Change.UNDO_DELETION, services.undo_deletion,
     ),
     "revoke-access": ChangePage(
         "Revoke access now", "Revoke access and restart",
         "The engine restarts and rejects all access tokens issued so far. Clients with an active credential request "
         "a new token and reconnect. To block a client, disable or delete its credential first.",
-        Permission.CLUSTERS_WRITE, services.revoke_access, is_danger=True,
+        Change.REVOKE_ACCESS, services.revoke_access, is_danger=True,
     ),
     "stop-former-engine": ChangePage(
         "Stop the former engine", "Stop engine permanently",
         "The former engine stops permanently, and its running instances cannot be continued. You can later start the "
         "cluster on the new engine, without its data.",
-        Permission.CLUSTERS_DELETE, services.stop_former_engine, is_danger=True,
+        Change.STOP_FORMER, services.stop_former_engine, is_danger=True,
     ),
     "delete-former-data": ChangePage(
         "Delete old data", "Delete old data",
         "The former engine’s processes and instances are deleted. The cluster, its credentials and everything on the "
         "new engine are kept.",
-        Permission.CLUSTERS_DELETE, services.delete_former_data, is_danger=True, typed_form=FormerDataForm,
+        Change.DELETE_FORMER, services.delete_former_data, is_danger=True, typed_form=FormerDataForm,
     ),
 }  # fmt: skip
 
@@ -131,14 +137,14 @@ CHOICES = {
     "resize": ChoicePage(
         "Resize", "Resize cluster",
         "Processes, instances and credentials are kept. The preview shows whether there is any downtime.",
-        Permission.CLUSTERS_WRITE, services.resize_cluster,
+        Change.RESIZE, services.resize_cluster,
         form=ResizeForm, choices=_sizes,
         empty_message="No other size matches this cluster’s partitions and replication factor, which are fixed.",
     ),
     "upgrade": ChoicePage(
         "Upgrade", "Upgrade cluster",
         "The cluster moves to a newer engine release. Processes, instances and credentials are kept.",
-        Permission.CLUSTERS_WRITE, services.upgrade_cluster,
+        Change.UPGRADE, services.upgrade_cluster,
         form=UpgradeForm, choices=_releases,
         empty_message="No upgrade is available on this cluster’s channel.",
     ),
@@ -146,7 +152,7 @@ CHOICES = {
         "Start on the new engine", "Start on the new engine",
         "The cluster keeps its name, endpoint, credentials and history, so your clients’ env files keep working. It "
         "starts empty and serves gRPC only. It counts against your plan again.",
-        Permission.CLUSTERS_DELETE, services.start_on_new_engine,
+        Change.START_NEW_ENGINE, services.start_on_new_engine,
         form=ResizeForm, choices=_sizes_on_new_engine,
         empty_message="This cluster is already on the new engine.",
     ),

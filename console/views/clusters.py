@@ -186,6 +186,7 @@ def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
         "history": [entry for entry in history if entry is not operation],
         "poll_seconds": poll_seconds(operation),
         "buttons": buttons.for_cluster(detail, actor),
+        "former_engine_buttons": buttons.for_former_engine(detail, actor),
     }
 
 

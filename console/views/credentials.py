@@ -23,7 +23,7 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 from common.errors import ControlPlaneError, NotFound
 from console.forms import ApiCredentialForm, CredentialForm, ExpiryForm
 from console.views.common import call_and_redirect, call_service, no_store, organization_page, status_of
-from provisioning import access, envfile, trust
+from provisioning import access, envfile, policy, trust
 from provisioning import selectors as clusters
 from provisioning.errors import NoEndpointYet
 from tenants import idempotency, selectors
@@ -52,6 +52,12 @@ class CredentialScope:
         """Whether the actor may create and change credentials in this scope."""
         needed = Permission.CREDENTIALS_WRITE if self.cluster_id else Permission.API_CREDENTIALS_WRITE
         return needed in self.actor.permissions
+
+    @property
+    def refusal(self) -> str:
+        """Why the cluster accepts no new credential or secret now; "" if it does."""
+        refusal = policy.change_refusal(policy.Change.GRANT_ACCESS, self.cluster.situation) if self.cluster else None
+        return refusal.message if refusal else ""
 
     @property
     def url(self) -> str:

@@ -12,7 +12,7 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 
 from console.views.clusters import poll_seconds
 from console.views.common import call_and_redirect, organization_page
-from provisioning import selectors, services
+from provisioning import policy, selectors, services
 from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
@@ -67,7 +67,9 @@ def operation_force(request: HttpRequest, actor: Actor, operation_id: UUID) -> H
     actor.require(Permission.CLUSTERS_DELETE)
     operation = selectors.operation(actor, operation_id)
     if request.method == "GET":
-        return render(request, "console/operation_force.html", {"operation": operation})
+        refusal = policy.control_refusal(policy.Control.FORCE, operation.situation, operation.cluster_situation)
+        context = {"operation": operation, "refusal": refusal.message if refusal else ""}
+        return render(request, "console/operation_force.html", context)
     force = partial(services.force_operation, actor=actor, operation_id=operation_id)
     success = "Force delete completed. Any remaining resources are recorded and will be deleted when the region allows."
     return call_and_redirect(request, force, success, "console:operation", operation_id)

@@ -7,19 +7,20 @@ from typing import Any
 from uuid import UUID
 
 from django.db import transaction
-from django.db.models import CharField, Exists, OuterRef, Q, QuerySet
+from django.db.models import CharField, Exists, OuterRef, QuerySet
 from django.db.models.functions import Cast, Now
 
 from common.errors import NotFound
+from provisioning import policy
+from provisioning import selectors as read
 from provisioning.enums import BackupReason, BackupState, OrphanKind
-from provisioning.errors import BackupNotUsable, OperationInProgress
-from provisioning.models import IS_MANAGED, Backup, Cluster, Orphan
+from provisioning.errors import OperationInProgress
+from provisioning.models import IS_MANAGED, IS_RESTORING, Backup, Cluster, Orphan
 from provisioning.services import orphans
 from provisioning.services.validation import next_backup_number
 from provisioning.spec import is_managed
 from tenants import audit
 from tenants.actor import Actor
-from tenants.roles import Permission
 
 
 def request_backup(row: Cluster, reason: BackupReason) -> Backup:
@@ -72,15 +73,12 @@ def delete_backup(*, actor: Actor, backup_id: UUID) -> Backup:
         NotFound: no such backup in the actor's organization.
         BackupNotUsable: the backup is pending, is being restored, or is already deleted.
     """
-    actor.require(Permission.CLUSTERS_DELETE)
+    actor.require(policy.permission_for_backup(policy.BackupUse.DELETE))
     rows = Backup.objects.for_organization(actor.organization).select_for_update(of=("self",), no_key=True)
-    backup = rows.filter(pk=backup_id).first()
+    backup = rows.select_related("cluster__region").filter(pk=backup_id).first()
     if backup is None:
         raise NotFound("There is no such backup in this organization.")
-    if backup.state not in (BackupState.COMPLETED, BackupState.FAILED):
-        raise BackupNotUsable("This backup is being taken or deleted. Wait for that to finish.")
-    if _readers_of(backup).exists():
-        raise BackupNotUsable("A cluster is being restored from this backup. Wait until it is healthy.")
+    policy.enforce(policy.backup_refusal(policy.BackupUse.DELETE, read.load_backup_situation(backup)))
     backup.state = BackupState.REMOVING
     backup.save(update_fields=["state"])
     audit.record(actor, action="backup.deletion_requested", target=backup)
@@ -89,7 +87,7 @@ def delete_backup(*, actor: Actor, backup_id: UUID) -> Backup:
 
 def _readers_of(backup: Any) -> QuerySet[Cluster]:
     """Return the clusters that are still restoring data from a backup."""
-    return Cluster.objects.managed().filter(Q(is_rolling_out=True) | Q(was_healthy=False), data_source=backup)
+    return Cluster.objects.managed().filter(IS_RESTORING, data_source=backup)
 
 
 def purge_backups(row: Cluster) -> None:

@@ -15,26 +15,20 @@ from django.db import transaction
 from django.db.models.functions import Now
 
 from common.errors import NotFound
+from provisioning import policy, workqueue
 from provisioning import selectors as read
-from provisioning import workqueue
 from provisioning.enums import OPEN_STATES, BackupReason, OperationKind, OperationState, StepKind, StepState, label_of
 from provisioning.errors import (
-    AlreadyDeleting,
-    NotCancellable,
-    NotForceable,
-    NotRetryable,
     StaleGeneration,
-    TemporaryCluster,
-    Unmanaged,
 )
 from provisioning.models import Cluster, Operation
+from provisioning.policy import Change, Control
 from provisioning.services import drills, former_validation, orphans
 from provisioning.services.backups import delete_backup, purge_backups, request_backup
 from provisioning.services.operations import Changes, make_due, open_operation, supersede_operations
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from provisioning.services.undo import (
     DRILL_UNDO_TEXT,
-    FORMER_ENGINE_KINDS,
     REVERTIBLE_KINDS,
     describe_undo,
     is_reversible,
@@ -44,7 +38,7 @@ from provisioning.services.undo import (
 from provisioning.services.validation import (
     ChangeValidator,
     Schedule,
-    ValidatedChange,
+    now_of,
     simulate_creation,
     validate_backup,
     validate_creation,
@@ -58,7 +52,7 @@ from provisioning.services.validation import (
     validate_update,
     validate_upgrade,
 )
-from provisioning.spec import ClusterRequest, Lifecycle, is_managed
+from provisioning.spec import ClusterRequest, is_managed
 from provisioning.sql import insert
 from tenants import audit
 from tenants import services as tenancy
@@ -119,19 +113,8 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         interrupts_engine=not is_drill and not INTERRUPTING_STEPS.isdisjoint(steps),
         expected_seconds=sum(pace.median for pace in paces if pace),
         how_to_undo=DRILL_UNDO_TEXT if is_drill else describe_undo(kind, steps),
-        waits_for=_blocked_reason(operation.cluster) if steps else "",
+        waits_for=policy.waiting_reason(read.load_situation(operation.cluster)) if steps else "",
     )
-
-
-def _blocked_reason(row: Cluster) -> str:
-    """Return why the reconciler would not act on this cluster now, or "" if it would."""
-    region = row.region
-    if region.maintenance_since is not None:
-        message = f"The region “{region.name}” is in maintenance. This change waits until an operator ends it."
-        return f"{message} {region.maintenance_note}".rstrip()
-    if region.unreachable_since is not None:
-        return f"The region “{region.name}” is unreachable. This change waits until it responds again."
-    return "Changes to this cluster are paused until an operator has reviewed it." if row.pause_reason else ""
 
 
 def preview_backup_deletion(*, actor: Actor, backup_id: UUID) -> Preview:
@@ -178,25 +161,23 @@ def update_cluster(
     """Change a cluster's name, stage, deletion protection or backup schedule."""
     schedule = Schedule(backup_every_hours, backups_kept, drill_every_days)
     validator = validate_update(name, stage, is_protected, schedule)
-    needs_engine = bool(backup_every_hours or drill_every_days)
-    return _apply_change(
-        actor, cluster_id, expected_generation, validator, former_validator=None if needs_engine else validator
-    )
+    change = Change.SCHEDULE if backup_every_hours or drill_every_days else Change.UPDATE
+    return _apply_change(actor, cluster_id, expected_generation, change, validator)
 
 
 def suspend_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
     """Stop the engine and keep its data."""
-    return _apply_change(actor, cluster_id, expected_generation, validate_suspend)
+    return _apply_change(actor, cluster_id, expected_generation, Change.SUSPEND, validate_suspend)
 
 
 def resume_cluster(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
     """Start a suspended cluster's engine with its existing data."""
-    return _apply_change(actor, cluster_id, expected_generation, validate_resume)
+    return _apply_change(actor, cluster_id, expected_generation, Change.RESUME, validate_resume)
 
 
 def revoke_access(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
     """Invalidate all tokens issued so far by changing the audience. The engine restarts to pick it up."""
-    return _apply_change(actor, cluster_id, expected_generation, validate_revoke_access)
+    return _apply_change(actor, cluster_id, expected_generation, Change.REVOKE_ACCESS, validate_revoke_access)
 
 
 def resize_cluster(*, actor: Actor, cluster_id: UUID, size: str, expected_generation: int | None = None) -> Operation:
@@ -206,7 +187,7 @@ def resize_cluster(*, actor: Actor, cluster_id: UUID, size: str, expected_genera
         UnsupportedChange: the size has different partitions, which are fixed at creation.
         OperationInProgress: an upgrade must finish first.
     """
-    return _apply_change(actor, cluster_id, expected_generation, validate_resize(size))
+    return _apply_change(actor, cluster_id, expected_generation, Change.RESIZE, validate_resize(size))
 
 
 def upgrade_cluster(
@@ -225,7 +206,7 @@ def upgrade_cluster(
         OperationInProgress: an upgrade or restore must finish first.
     """
     validator = validate_upgrade(release, without_backup=without_backup)
-    return _apply_change(actor, cluster_id, expected_generation, validator)
+    return _apply_change(actor, cluster_id, expected_generation, Change.UPGRADE, validator, release=release)
 
 
 def back_up_cluster(
@@ -241,7 +222,7 @@ def back_up_cluster(
         NotAvailable: the engine is not healthy.
         OperationInProgress: another operation must finish first.
     """
-    return _apply_change(actor, cluster_id, expected_generation, validate_backup(reason))
+    return _apply_change(actor, cluster_id, expected_generation, Change.BACK_UP, validate_backup(reason))
 
 
 def restore_backup(
@@ -253,8 +234,7 @@ def restore_backup(
         NotFound: no such backup in the organization.
         BackupNotUsable: the backup is not complete, or its partitions or release are incompatible.
     """
-    validator = validate_restore(backup_id)
-    return _apply_change(actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE)
+    return _apply_change(actor, cluster_id, expected_generation, Change.RESTORE_BACKUP, validate_restore(backup_id))
 
 
 def request_deletion(
@@ -268,7 +248,7 @@ def request_deletion(
     """
     validator, former_validator = validate_deletion(purge), former_validation.validate_deletion(purge)
     return _apply_change(
-        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=former_validator
+        actor, cluster_id, expected_generation, Change.DELETE, validator, former_validator=former_validator
     )
 
 
@@ -276,7 +256,7 @@ def undo_deletion(*, actor: Actor, cluster_id: UUID, expected_generation: int | 
     """Undo a deletion while its undo window is open. The plan's cluster limit is checked again."""
     validator, former_validator = validate_undo_deletion, former_validation.validate_undo_deletion
     return _apply_change(
-        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=former_validator
+        actor, cluster_id, expected_generation, Change.UNDO_DELETION, validator, former_validator=former_validator
     )
 
 
@@ -291,17 +271,13 @@ def start_on_new_engine(
         LimitReached: the plan's cluster limit is reached.
     """
     validator = former_validation.validate_new_engine_start(size)
-    return _apply_change(
-        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=validator
-    )
+    return _apply_change(actor, cluster_id, expected_generation, Change.START_NEW_ENGINE, validator)
 
 
 def stop_former_engine(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
     """Stop the former engine permanently and keep its data. Raises `NoFormerEngine` if the cluster never had one."""
     validator = former_validation.validate_stop
-    return _apply_change(
-        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=validator
-    )
+    return _apply_change(actor, cluster_id, expected_generation, Change.STOP_FORMER, validator)
 
 
 def delete_former_data(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
@@ -314,9 +290,7 @@ def delete_former_data(*, actor: Actor, cluster_id: UUID, expected_generation: i
         OperationInProgress: an operation on the new engine must finish first.
     """
     validator = former_validation.validate_data_deletion
-    return _apply_change(
-        actor, cluster_id, expected_generation, validator, Permission.CLUSTERS_DELETE, former_validator=validator
-    )
+    return _apply_change(actor, cluster_id, expected_generation, Change.DELETE_FORMER, validator)
 
 
 @transaction.atomic
@@ -328,10 +302,7 @@ def cancel_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     Raises:
         NotCancellable: the operation has finished, or is past the point where it can be rolled back.
     """
-    operation = _operation_for_update(actor, operation_id)
-    _require_permission_for(actor, operation)
-    if not read.can_cancel(operation):
-        raise NotCancellable("This operation can no longer be cancelled: it has finished or is too far along.")
+    operation = _lock_operation(actor, operation_id, Control.CANCEL)
     kind, cluster_id = OperationKind(operation.kind), operation.cluster_id
     if operation.cluster.drill_of_id is not None:
         audit.record(actor, action="operation.cancelled", target=operation)
@@ -341,7 +312,8 @@ def cancel_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     if kind is OperationKind.BACK_UP:
         return _cancel_backup(actor, operation)
     if kind in REVERTIBLE_KINDS:
-        return _apply_change(actor, cluster_id, None, validate_rollback(operation, read.started_steps(operation)))
+        validator = validate_rollback(operation, read.operation_situation_of(operation).started_steps)
+        return _apply_change(actor, cluster_id, None, Change.ROLL_BACK, validator)
     opposite = {
         OperationKind.SUSPEND: resume_cluster,
         OperationKind.RESUME: suspend_cluster,
@@ -366,9 +338,7 @@ def force_operation(*, actor: Actor, operation_id: UUID) -> Operation:
         NotForceable: the operation is not a deletion, or is still making progress.
     """
     actor.require(Permission.CLUSTERS_DELETE)
-    operation = _operation_for_update(actor, operation_id)
-    if not read.can_force(operation):
-        raise NotForceable("Only a stuck or failed deletion can be forced. Cancel or retry other operations.")
+    operation = _lock_operation(actor, operation_id, Control.FORCE)
     row = operation.cluster
     orphans.record_force_delete(row, by=actor.label)
     # This locks the region row to update its cluster count. Lock it before the backups, as cluster creation does.
@@ -393,11 +363,7 @@ def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     Raises:
         NotRetryable: the operation did not fail, or a later change superseded it.
     """
-    actor.require(Permission.CLUSTERS_WRITE)
-    operation = _operation_for_update(actor, operation_id)
-    _require_permission_for(actor, operation)
-    if not read.can_retry(operation):
-        raise NotRetryable("There is nothing to retry: this operation did not fail, or a later change replaced it.")
+    operation = _lock_operation(actor, operation_id, Control.RETRY)
     row = operation.cluster
     if operation.state == OperationState.FAILED and _lacks_backup(operation):
         is_manual = operation.kind == OperationKind.BACK_UP
@@ -422,17 +388,6 @@ def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     return operation
 
 
-def _require_permission_for(actor: Actor, operation: Operation) -> None:
-    """Require the same permission to cancel or retry an operation as to start it."""
-    if operation.kind in KINDS_NEEDING_DELETE_PERMISSION and operation.cluster.drill_of_id is None:
-        actor.require(Permission.CLUSTERS_DELETE)
-
-
-KINDS_NEEDING_DELETE_PERMISSION = frozenset(
-    {OperationKind.DELETE, OperationKind.UNDO_DELETION, OperationKind.RESTORE_BACKUP, *FORMER_ENGINE_KINDS}
-)
-
-
 def _lacks_backup(operation: Operation) -> bool:
     """Return whether the operation has a backup step that did not complete."""
     return operation.steps.filter(kind=StepKind.TAKE_BACKUP).exclude(state=StepState.DONE).exists()
@@ -443,18 +398,23 @@ def _apply_change(
     actor: Actor,
     cluster_id: UUID,
     expected_generation: int | None,
+    requested: Change,
     validator: ChangeValidator,
-    permission: Permission = Permission.CLUSTERS_WRITE,
     *,
     former_validator: ChangeValidator | None = None,
+    release: str = "",
 ) -> Operation:
-    """Validate a change under the row lock and save it.
+    """Under the row lock, ask the policy, validate the change and save it.
 
-    For a cluster on a former engine, `former_validator` replaces `validator`. Without one, the change is rejected.
+    Args:
+        former_validator: replaces `validator` for a cluster on a former engine.
+        release: the target of an upgrade.
     """
-    actor.require(permission)
+    actor.require(policy.permission_for_change(requested))
     row = _lock_cluster(actor, cluster_id, expected_generation)
-    change = _validate(row, validator, former_validator)
+    situation = read.load_situation(row, now_of(row))
+    policy.enforce(policy.change_refusal(requested, situation, release=release))
+    change = former_validator(row) if former_validator and not situation.is_managed else validator(row)
     if not change.changes:
         return _operation_for_noop(actor, row, change.kind)
     for name, value in change.fields.items():
@@ -470,29 +430,6 @@ def _apply_change(
     if change.backup is not None:
         request_backup(row, change.backup)
     return operation
-
-
-def _validate(row: Cluster, validator: ChangeValidator, former_validator: ChangeValidator | None) -> ValidatedChange:
-    is_undo = validator is validate_undo_deletion
-    if not row.release.is_managed:
-        if former_validator is None:
-            raise Unmanaged.of(row.release_id)
-        validator = former_validator
-    elif row.drill_of_id is not None:
-        raise TemporaryCluster(
-            "This is a temporary copy for a restore test and is deleted automatically. To delete it sooner, cancel "
-            "the test."
-        )
-    if row.lifecycle != Lifecycle.DELETED or is_undo:
-        return validator(row)
-    if not row.is_deletion_paused:
-        raise AlreadyDeleting("This cluster is being deleted. You can undo the deletion while its undo window is open.")
-    change = validator(row)
-    if change.kind is not OperationKind.DELETE:
-        raise AlreadyDeleting(
-            "This cluster’s deletion is paused. Undo the deletion first, or delete the cluster again."
-        )
-    return change
 
 
 def _operation_for_noop(actor: Actor, row: Cluster, kind: OperationKind) -> Operation:
@@ -544,19 +481,22 @@ def _record_operation(
     return operation
 
 
-def _operation_for_update(actor: Actor, operation_id: UUID) -> Operation:
-    """Lock and return an operation. Its cluster is locked first, in the same order as changes and reconciliations.
+def _lock_operation(actor: Actor, operation_id: UUID, control: Control) -> Operation:
+    """Lock and return an operation on which the actor may use this control now.
+
+    Its cluster is locked first, in the same order as changes and reconciliations.
 
     Raises:
         NotFound: no such operation in the organization.
-        Unmanaged: the cluster is only observed, not managed.
     """
     actor.require(Permission.CLUSTERS_WRITE)
     rows = Operation.objects.for_organization(actor.organization).filter(pk=operation_id)
     clusters = Cluster.objects.for_organization(actor.organization).filter(pk__in=rows.values("cluster_id"))
     if not clusters.select_for_update(no_key=True).values_list("pk", flat=True):
         raise NotFound("There is no such operation in this organization.")
-    operation = rows.select_for_update(of=("self",), no_key=True).select_related("cluster__audience").get()
-    if operation.cluster.is_observe_only:
-        raise Unmanaged.of(operation.cluster.release_id)
+    locked = rows.select_for_update(of=("self",), no_key=True)
+    operation = locked.select_related("cluster__audience", "cluster__region").get()
+    progress, situation = read.operation_situation_of(operation), read.load_situation(operation.cluster)
+    actor.require(policy.permission_for_control(control, progress, situation))
+    policy.enforce(policy.control_refusal(control, progress, situation))
     return operation

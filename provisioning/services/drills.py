@@ -10,22 +10,19 @@ from django.db.models import F, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import NotFound
-from provisioning.enums import BackupState, OperationKind, Stage, StepKind
-from provisioning.errors import BackupNotUsable, InMaintenance, OperationInProgress
+from provisioning import policy
+from provisioning import selectors as read
+from provisioning.enums import OperationKind, Stage, StepKind
 from provisioning.models import Backup, Cluster, Operation, Region
 from provisioning.services import backups
 from provisioning.services.operations import make_due, open_operation, supersede_operations
 from provisioning.services.region_choice import require_capacity
-from provisioning.services.validation import require_managed_backup, simulate_creation
+from provisioning.services.validation import simulate_creation
 from provisioning.spec import Lifecycle
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM, Actor
-from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
-
-# The Retry-After value for a restore test requested during region maintenance.
-MAINTENANCE_RETRY_SECONDS = 60.0
 
 
 @transaction.atomic
@@ -42,20 +39,16 @@ def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
         NoRegionAvailable: the backup's region is full.
         InMaintenance: the backup's region is in maintenance, so recovery time cannot be measured.
     """
-    actor.require(Permission.CLUSTERS_WRITE)
+    actor.require(policy.permission_for_backup(policy.BackupUse.TEST))
     lock_organization(actor.organization)
     rows = Backup.objects.for_organization(actor.organization).filter(pk=backup_id)
     region_id = rows.values_list("cluster__region_id", flat=True).first()
     if region_id is None:
         raise NotFound("There is no such backup in this organization.")
-    region = require_capacity(region_id)
-    _require_no_maintenance(region)
+    require_capacity(region_id)
     locked = rows.select_for_update(of=("self",), no_key=True)
-    backup = locked.select_related("cluster__size", "release").get()
-    if backup.state != BackupState.COMPLETED:
-        raise BackupNotUsable("Only a completed backup can be tested.")
-    require_managed_backup(backup)
-    _require_no_other_drill(backup)
+    backup = locked.select_related("cluster__size", "cluster__region", "release").get()
+    policy.enforce(policy.backup_refusal(policy.BackupUse.TEST, read.load_backup_situation(backup)))
     row = _build_copy(backup)
     row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)
     row.save(force_insert=True)
@@ -63,27 +56,6 @@ def drill_backup(*, actor: Actor, backup_id: UUID) -> Operation:
     operation = open_operation(actor, row, OperationKind.CREATE, simulate_creation(row), changes)
     audit.record(actor, action="backup.drill_requested", target=backup)
     return operation
-
-
-def _require_no_maintenance(region: Region) -> None:
-    if region.maintenance_since is not None:
-        raise InMaintenance(
-            f"The region “{region.name}” is in maintenance, so recovery time cannot be measured. Run the restore test "
-            "after the maintenance.",
-            retry_after_seconds=MAINTENANCE_RETRY_SECONDS,
-        )
-
-
-def _require_no_other_drill(backup: Backup) -> None:
-    """Reject a second concurrent restore test. The caller must hold the organization's lock."""
-    copies = Cluster.objects.for_organization(backup.organization_id).managed().filter(drill_of__isnull=False)
-    if copies.filter(drill_of=backup).exists():
-        raise OperationInProgress("A restore test of this backup is already in progress.")
-    if copies.exists():
-        raise OperationInProgress(
-            "Your organization can run only one restore test at a time. Wait until the current test has deleted its "
-            "temporary copy, or cancel it."
-        )
 
 
 def _build_copy(backup: Backup) -> Cluster:

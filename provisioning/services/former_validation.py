@@ -7,10 +7,10 @@ from typing import Any
 
 from billing import entitlements
 from provisioning import selectors as read
-from provisioning.enums import OPEN_STATES, FormerState, OperationKind, StepKind
-from provisioning.errors import FormerEngineRunning, InvalidSpec, NoFormerEngine, OperationInProgress, TemporaryCluster
-from provisioning.models import Cluster, Operation, Size
-from provisioning.services import rollouts, validation
+from provisioning.enums import FormerState, OperationKind, StepKind
+from provisioning.errors import InvalidSpec
+from provisioning.models import Cluster, Size
+from provisioning.services import validation
 from provisioning.services.validation import ChangeValidator, ValidatedChange
 from provisioning.spec import Lifecycle
 from tenants.services.organizations import lock_organization
@@ -22,7 +22,6 @@ _SUSPENDED = {"lifecycle": Lifecycle.SUSPENDED.value}
 
 def validate_stop(row: Cluster) -> ValidatedChange:
     """Validate a request to stop the former engine permanently."""
-    _require_former_engine(row)
     if not row.is_observe_only:
         return ValidatedChange(OperationKind.STOP_FORMER, {}, {}, steps=())
     changes = {"former_engine": [None, FormerState.STOPPED.value], **validation.describe_changes(row, _SUSPENDED)}
@@ -31,16 +30,10 @@ def validate_stop(row: Cluster) -> ValidatedChange:
 
 def validate_data_deletion(row: Cluster) -> ValidatedChange:
     """Validate deleting a stopped former engine's data, before or after the move to the new engine."""
-    _require_former_engine(row)
     if row.former_engine_state in (FormerState.DELETING, FormerState.DELETED):
         return ValidatedChange(OperationKind.DELETE_FORMER, {}, {}, steps=())
-    if row.former_engine_runs is not False or row.former_engine_state == FormerState.STOPPING:
-        raise FormerEngineRunning("The former engine may still be running. Stop it, then delete its data.")
-    validation.require_unprotected(row)
     fields: dict[str, Any] = {"former_engine_state": FormerState.DELETING.value}
-    if row.release.is_managed:
-        _require_idle(row)
-    else:
+    if not row.release.is_managed:
         fields |= _NO_ROLLOUT | _SUSPENDED
     changes = {"former_engine": [FormerState.STOPPED.value, FormerState.DELETED.value]}
     return ValidatedChange(OperationKind.DELETE_FORMER, fields, changes, (StepKind.DELETE_FORMER,))
@@ -50,10 +43,9 @@ def validate_new_engine_start(size_slug: str) -> ChangeValidator:
     """Return a validator for starting empty on the channel's default release. An empty `size_slug` keeps the size."""
 
     def validate(row: Cluster) -> ValidatedChange:
-        _require_former_engine(row)
         if row.release.is_managed:
             return ValidatedChange(OperationKind.START_NEW_ENGINE, {}, {}, steps=())
-        _require_movable(row)
+        _require_release_and_quota(row)
         size = _choose_size(row, size_slug)
         visible = {
             "release": row.channel.default_release,
@@ -90,8 +82,6 @@ def validate_deletion(purge: bool) -> ChangeValidator:
 
 def validate_undo_deletion(row: Cluster) -> ValidatedChange:
     """Validate undoing a deletion. No engine is started, so the plan's cluster limit is not checked."""
-    if not row.is_deletion_paused:
-        validation.require_undo_window(row)
     lock_organization(row.organization_id)
     validation.require_free_name(row.organization_id, row.name)
     runs = row.is_observe_only and row.former_engine_runs
@@ -116,27 +106,7 @@ def _copy_with(row: Cluster, fields: dict[str, Any]) -> Cluster:
     return other
 
 
-def _require_former_engine(row: Cluster) -> None:
-    if row.release.is_managed and not row.former_engine_release:
-        raise NoFormerEngine("This cluster has always run on Flowplane’s own engine, so it has no former one.")
-
-
-def _require_idle(row: Cluster) -> None:
-    """Reject the request if deleting the old data would cancel an operation on the new engine."""
-    rollouts.require_no_rollout(row)
-    others = Operation.objects.filter(cluster=row, state__in=OPEN_STATES)
-    # The new engine keeps starting regardless, and may be waiting for the disk space that this frees.
-    if others.exclude(kind=OperationKind.START_NEW_ENGINE).exists():
-        raise OperationInProgress(
-            "The cluster is being changed. Wait until that is completed, then delete the old data."
-        )
-
-
-def _require_movable(row: Cluster) -> None:
-    if row.drill_of_id is not None:
-        raise TemporaryCluster("This is a temporary copy from a restore test. It can only be stopped or deleted.")
-    if row.former_engine_state == FormerState.DELETING:
-        raise OperationInProgress("The former engine’s data is being deleted. Wait until that is completed.")
+def _require_release_and_quota(row: Cluster) -> None:
     validation.require_managed_release(row.channel.default_release, row.channel)
     lock_organization(row.organization_id)
     used = Cluster.objects.for_organization(row.organization_id).counted().count()

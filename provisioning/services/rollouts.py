@@ -6,9 +6,10 @@ from collections.abc import Mapping
 from datetime import timedelta
 from typing import Any
 
+from provisioning import policy
 from provisioning import selectors as read
-from provisioning.enums import OperationKind, OperationState
-from provisioning.errors import Fenced, OperationInProgress
+from provisioning.enums import OperationKind
+from provisioning.errors import Fenced
 from provisioning.models import Cluster, Operation
 
 # A rollout that is not healthy within this time is rolled back. Half a minute is typical, but replaying a long log
@@ -24,29 +25,6 @@ START_FIELDS: Mapping[str, Any] = {
 }
 
 _END_FIELDS: Mapping[str, Any] = {"is_rolling_out": False, "rollout_deadline": None}
-
-
-def require_no_rollout(row: Cluster) -> None:
-    """Reject a change during a rollout, so that the state to roll back to stays known.
-
-    Raises:
-        OperationInProgress: an upgrade or restore must finish first.
-    """
-    if row.previous_release_id is not None:
-        raise OperationInProgress(
-            f"The upgrade from {row.previous_release_id} to {row.release_id} is in progress. Wait for it to finish, or "
-            "cancel it first."
-        )
-    if row.is_rolling_out:
-        raise OperationInProgress(
-            "A backup is being restored to this cluster. Wait for the restore to finish, or cancel it first."
-        )
-
-
-def has_failed_irreversibly(row: Cluster) -> bool:
-    """Return whether an upgrade failed and cannot be rolled back, so that the owner may restore a backup instead."""
-    upgrade = _latest_rollout(row) if row.previous_release_id is not None else None
-    return upgrade is not None and upgrade.state == OperationState.FAILED and not read.can_cancel(upgrade)
 
 
 def rolled_back_fields(operation: Operation) -> dict[str, Any]:
@@ -71,8 +49,8 @@ def fields_before_deletion(row: Cluster) -> dict[str, Any]:
     """
     if not row.is_rolling_out and row.previous_release_id is None:
         return {}
-    operation = _latest_rollout(row)
-    if operation is None or not read.can_undo(operation):
+    operation = read.latest_rollout(row)
+    if operation is None or not policy.can_undo(read.operation_situation_of(operation)):
         return {"previous_release_id": None, **_END_FIELDS}
     return rolled_back_fields(operation)
 
@@ -86,8 +64,3 @@ def commit_rollout(row: Cluster) -> None:
     leased = Cluster.objects.filter(pk=row.pk, fencing_token=row.fencing_token)
     if row.is_rolling_out and not leased.update(**_END_FIELDS):
         raise Fenced("A newer change superseded this reconciliation.")
-
-
-def _latest_rollout(row: Cluster) -> Operation | None:
-    operations = Operation.objects.filter(cluster=row, kind__in=read.ROLLOUT_KINDS).select_related("cluster")
-    return operations.order_by("-created_at").first()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from django.db.models import F
 from django.db.models.functions import Now
@@ -19,13 +19,16 @@ from tenants import services as tenancy
 # Changes that can be rolled back, because their previous state is recorded and still exists.
 REVERTIBLE_KINDS = frozenset({OperationKind.RESIZE, OperationKind.UPGRADE, OperationKind.RESTORE_BACKUP})
 
-FORMER_ENGINE_KINDS = frozenset(
-    {OperationKind.START_NEW_ENGINE, OperationKind.STOP_FORMER, OperationKind.DELETE_FORMER}
-)
-
 # Changes that cannot be undone once completed.
 _IRREVERSIBLE_KINDS = frozenset(
-    {OperationKind.REVOKE_ACCESS, OperationKind.UPGRADE, OperationKind.RESTORE_BACKUP, *FORMER_ENGINE_KINDS}
+    {
+        OperationKind.REVOKE_ACCESS,
+        OperationKind.UPGRADE,
+        OperationKind.RESTORE_BACKUP,
+        OperationKind.START_NEW_ENGINE,
+        OperationKind.STOP_FORMER,
+        OperationKind.DELETE_FORMER,
+    }
 )
 
 _UNDO_TEXTS: dict[OperationKind, str] = {
@@ -73,7 +76,7 @@ _ENGINE_CHANGING_STEPS = frozenset(
 )
 
 
-def validate_rollback(operation: Operation, started: Sequence[StepKind]) -> ChangeValidator:
+def validate_rollback(operation: Operation, started: Collection[StepKind]) -> ChangeValidator:
     """Return a validator that reverts an operation. The result has no steps if the engine is still untouched."""
 
     def validate(row: Cluster) -> ValidatedChange:

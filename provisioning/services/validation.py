@@ -1,4 +1,4 @@
-"""Validate cluster changes. Each validator runs under the row lock and returns the fields to write."""
+"""Validate the changes that `policy` allows. Under the row lock, each returns the fields to write."""
 
 from __future__ import annotations
 
@@ -13,35 +13,24 @@ from django.db.models import Count, Max, Model, Q
 
 from billing import entitlements
 from common.errors import NotFound
-from provisioning import planner
+from provisioning import planner, policy
 from provisioning import selectors as read
-from provisioning.conditions import from_json
 from provisioning.enums import (
-    OPEN_STATES,
     BackupReason,
-    BackupState,
-    ConditionType,
     FormerState,
     OperationKind,
     Stage,
     StepKind,
-    is_true,
-    label_of,
 )
 from provisioning.errors import (
-    AlreadyDeleting,
     BackupNotUsable,
-    DeletionProtected,
     InvalidSpec,
-    NotAvailable,
     NotAvailableYet,
-    NotCancellable,
-    OperationInProgress,
     UnsupportedChange,
 )
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Operation, Region, Release, Size
 from provisioning.services import region_choice, rollouts
-from provisioning.spec import ClusterRequest, Lifecycle, ObservedCluster, ReleaseState, TaskState, is_managed
+from provisioning.spec import ClusterRequest, Lifecycle, ObservedCluster, ReleaseState, TaskState
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import Actor
@@ -107,7 +96,8 @@ def validate_creation(actor: Actor, request: ClusterRequest) -> Cluster:
     if request.from_backup is None:
         row.release = release or _get_release(row.channel, request.release)
     else:
-        _set_source_backup(row, _lock_usable_backup(actor.organization, request.from_backup), request.release)
+        backup = _lock_usable_backup(actor.organization, request.from_backup, policy.BackupUse.COPY)
+        _set_source_backup(row, backup, request.release)
     require_managed_release(row.release, row.channel)
     _require_quota_and_name(row)
     return row
@@ -139,25 +129,14 @@ def _set_source_backup(row: Cluster, backup: Backup, version: str) -> None:
     row.timeline, row.data_source = 1, backup
 
 
-def _lock_usable_backup(organization_id: UUID, backup_id: UUID) -> Backup:
+def _lock_usable_backup(organization_id: UUID, backup_id: UUID, use: policy.BackupUse) -> Backup:
     # The lock prevents the backup from being deleted before the change that needs it is saved.
-    rows = Backup.objects.for_organization(organization_id).select_related("cluster", "release")
+    rows = Backup.objects.for_organization(organization_id).select_related("cluster__region", "release")
     backup = rows.select_for_update(of=("self",), no_key=True).filter(pk=backup_id).first()
     if backup is None:
         raise NotFound("There is no such backup in this organization.")
-    if backup.state != BackupState.COMPLETED:
-        raise BackupNotUsable("This backup is not complete or was deleted. Choose another one.")
-    require_managed_backup(backup)
+    policy.enforce(policy.backup_refusal(use, read.load_backup_situation(backup)))
     return backup
-
-
-def require_managed_backup(backup: Backup) -> None:
-    """Raise `BackupNotUsable` for a backup written by a former engine."""
-    if not is_managed(backup.release_id):
-        raise BackupNotUsable(
-            f"The backup was taken with engine release {backup.release_id}, which Flowplane does not run any more. "
-            "The new engine cannot read it. It stays in the store until you delete it."
-        )
 
 
 def _require_readable(backup: Backup, release: Release) -> None:
@@ -286,16 +265,13 @@ def _schedule_fields(row: Cluster, schedule: Schedule) -> dict[str, Any]:
                 raise InvalidSpec(f"{field} must be between {low} and {high}, not {value}.", field=field)
             fields[field] = value
     if "backup_every_hours" in fields:
-        fields["backup_due_at"] = _now_of(row) if fields["backup_every_hours"] else None
+        fields["backup_due_at"] = now_of(row) if fields["backup_every_hours"] else None
     if (days := fields.get("drill_every_days")) is not None:
-        fields["drill_due_at"] = _now_of(row) + timedelta(days=days) if days else None
+        fields["drill_due_at"] = now_of(row) + timedelta(days=days) if days else None
     return fields
 
 
 def validate_suspend(row: Cluster) -> ValidatedChange:
-    if row.former_engine_state == FormerState.STOPPING:
-        raise OperationInProgress("The former engine may still be serving. Complete the start on the new engine first.")
-    rollouts.require_no_rollout(row)
     fields = {"lifecycle": Lifecycle.SUSPENDED.value}
     return ValidatedChange(
         OperationKind.SUSPEND, fields, describe_changes(row, fields), _simulate_lifecycle(row, Lifecycle.SUSPENDED)
@@ -303,7 +279,6 @@ def validate_suspend(row: Cluster) -> ValidatedChange:
 
 
 def validate_resume(row: Cluster) -> ValidatedChange:
-    rollouts.require_no_rollout(row)
     fields = {"lifecycle": Lifecycle.RUNNING.value, "start_attempts": 0, "start_after": None}
     return ValidatedChange(
         OperationKind.RESUME, fields, describe_changes(row, fields), _simulate_lifecycle(row, Lifecycle.RUNNING)
@@ -312,7 +287,6 @@ def validate_resume(row: Cluster) -> ValidatedChange:
 
 def validate_revoke_access(row: Cluster) -> ValidatedChange:
     """Validate revoking all tokens. This also increments the audience's token version in the database."""
-    rollouts.require_no_rollout(row)
     before = read.last_observed(row)
     version = tenancy.increment_token_version(row.audience_id)
     row.audience.token_version = version
@@ -325,7 +299,6 @@ def validate_resize(size_slug: str) -> ChangeValidator:
     """Return a validator for a resize. The node count and memory may change, but not the partitions."""
 
     def validate(row: Cluster) -> ValidatedChange:
-        rollouts.require_no_rollout(row)
         size: Size = _get_catalogue_row(Size, size_slug, "plan_type", is_offered=True)
         before = read.last_observed(row)
         previous = row.size
@@ -364,10 +337,8 @@ def validate_upgrade(version: str, *, without_backup: bool) -> ChangeValidator:
     def validate(row: Cluster) -> ValidatedChange:
         if version == row.release_id and row.previous_release_id is None:
             return ValidatedChange(OperationKind.UPGRADE, {}, {}, steps=())
-        rollouts.require_no_rollout(row)
         release = _get_release(row.channel, version)
         _require_upgrade_path(row.release, release)
-        _require_available(row, "Only a healthy cluster can be upgraded")
         before = replace(read.last_observed(row), release=_guess_release_state(row.region, release))
         previous = row.release
         row.release = release
@@ -395,35 +366,14 @@ def _require_upgrade_path(current: Release, target: Release) -> None:
     )
 
 
-def _require_available(row: Cluster, requirement: str) -> None:
-    conditions = from_json(row.conditions)
-    if row.lifecycle != Lifecycle.RUNNING or not is_true(conditions, ConditionType.AVAILABLE):
-        raise NotAvailable(f"{requirement}. Resume this cluster, or wait until it is healthy.")
-
-
 def validate_backup(reason: BackupReason) -> ChangeValidator:
     """Return a validator for taking a backup now."""
 
     def validate(row: Cluster) -> ValidatedChange:
-        rollouts.require_no_rollout(row)
-        _require_available(row, "Only a healthy cluster can be backed up")
-        _require_idle(row)
         number = next_backup_number(row)
         return ValidatedChange(OperationKind.BACK_UP, {}, {"backup": [None, number]}, (StepKind.TAKE_BACKUP,), reason)
 
     return validate
-
-
-def _require_idle(row: Cluster) -> None:
-    """Reject a backup while an operation is open, because a backup must not supersede another change."""
-    current = Operation.objects.filter(cluster=row, state__in=OPEN_STATES).first()
-    if current is None:
-        return
-    if current.kind == OperationKind.BACK_UP:
-        raise OperationInProgress("A backup of this cluster is in progress. Wait for it to finish, or cancel it first.")
-    raise OperationInProgress(
-        f"Another operation ({label_of(current.kind).lower()}) is in progress. Take the backup when it has finished."
-    )
 
 
 def next_backup_number(row: Cluster) -> int:
@@ -440,9 +390,7 @@ def validate_restore(backup_id: UUID) -> ChangeValidator:
     """Return a validator for restoring a backup. The current data is kept until the engine is healthy again."""
 
     def validate(row: Cluster) -> ValidatedChange:
-        if not rollouts.has_failed_irreversibly(row):
-            rollouts.require_no_rollout(row)
-        backup = _lock_usable_backup(row.organization_id, backup_id)
+        backup = _lock_usable_backup(row.organization_id, backup_id, policy.BackupUse.RESTORE)
         _require_layout(backup, row.size)
         _require_readable(backup, row.release)
         before = read.last_observed(row)
@@ -463,18 +411,12 @@ def validate_restore(backup_id: UUID) -> ChangeValidator:
     return validate
 
 
-def require_unprotected(row: Cluster) -> None:
-    if row.is_protected:
-        raise DeletionProtected("This cluster is protected against deletion. Turn off the protection first.")
-
-
 def validate_deletion(purge: bool) -> ChangeValidator:
     """Return a validator for a deletion. `purge` skips the undo window."""
 
     def validate(row: Cluster) -> ValidatedChange:
-        require_unprotected(row)
         window = timedelta(seconds=0 if purge else settings.UNDO_WINDOW_SECONDS)
-        deletion = {"lifecycle": Lifecycle.DELETED.value, "delete_after": _now_of(row) + window}
+        deletion = {"lifecycle": Lifecycle.DELETED.value, "delete_after": now_of(row) + window}
         steps: tuple[StepKind, ...] = (StepKind.REMOVE, StepKind.FINISH_DELETION)
         if window:
             steps = (*_simulate_lifecycle(row, Lifecycle.SUSPENDED), StepKind.UNDO_WINDOW, *steps)
@@ -489,16 +431,7 @@ def validate_deletion(purge: bool) -> ChangeValidator:
     return validate
 
 
-def require_undo_window(row: Cluster) -> None:
-    """Refuse unless the cluster's deletion can still be undone."""
-    if row.lifecycle != Lifecycle.DELETED:
-        raise NotCancellable("This cluster is not being deleted, so there is nothing to undo.")
-    if row.delete_after is None or row.delete_after <= _now_of(row):
-        raise AlreadyDeleting("The undo window has closed, and the cluster’s data is being deleted.")
-
-
 def validate_undo_deletion(row: Cluster) -> ValidatedChange:
-    require_undo_window(row)
     lock_organization(row.organization_id)
     _require_quota_and_name(row)
     before = _lifecycle_before_deletion(row)
@@ -534,6 +467,6 @@ def _to_json_value(value: Any) -> Any:
     return value.isoformat() if isinstance(value, datetime) else value
 
 
-def _now_of(row: Cluster) -> datetime:
+def now_of(row: Cluster) -> datetime:
     """Return the database time that was annotated on the locked row."""
     return cast(datetime, row.now)  # type: ignore[attr-defined]

@@ -55,13 +55,13 @@ def test_a_backup_is_taken_with_a_button(browser: Browser, alice: Person, health
     assert "A backup of this cluster is in progress" in again
 
 
-def test_an_unhealthy_cluster_has_no_backup_button(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
+def test_backing_up_is_disabled_until_healthy(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
     session = browser(alice)
     text = text_of(session, page("cluster_backups", orders.row.pk))
-    assert "Back up now" not in text
+    assert 'id="back-up" type="button" disabled' in text
     assert "Only a healthy cluster can be backed up" in text
     response = session.post(page("cluster_back_up", orders.row.pk), follow=True).content.decode()
-    assert "Resume this cluster, or wait until it is healthy" in response
+    assert response.count("Wait until this cluster is healthy.") == 2
 
 
 def test_backup_pages_poll_only_while_work_is_in_progress(browser: Browser, alice: Person, backup: Backup) -> None:

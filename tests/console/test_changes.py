@@ -140,7 +140,7 @@ def test_a_blocked_deletion_can_be_forced(browser: Browser, alice: Person, healt
     operation = services.request_deletion(actor=alice.actor, cluster_id=healthy.pk, purge=True)
     session, url = browser(alice), page("operation_force", operation.pk)
     assert url not in text_of(session, page("operation", operation.pk))
-    assert "Force delete is not available" in text_of(session, url)
+    assert "Only a stuck or failed deletion can be forced" in text_of(session, url)
     assert "Only a stuck or failed deletion" in session.post(url, follow=True).content.decode()
     Operation.objects.filter(pk=operation.pk).update(error_code="region_unreachable", error_message="No response.")
     assert url in text_of(session, page("operation", operation.pk))

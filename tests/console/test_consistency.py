@@ -7,7 +7,6 @@ from typing import Any
 import pytest
 
 from provisioning import selectors, services
-from provisioning.errors import OperationInProgress
 from provisioning.models import Cluster, Operation
 from provisioning.selectors import ClusterDetail
 from provisioning.spec import ClusterRequest
@@ -30,19 +29,6 @@ def start_operation(kind: str, person: Person, cluster: Cluster) -> Operation:
     if kind == "upgrade":
         return services.upgrade_cluster(actor=person.actor, cluster_id=cluster.pk, release="1.0.1")
     return services.back_up_cluster(actor=person.actor, cluster_id=cluster.pk)
-
-
-@pytest.mark.parametrize("kind", ["restore", "upgrade"])
-def test_a_rollout_hides_the_actions_it_blocks(browser: Browser, alice: Person, healthy: Cluster, kind: str) -> None:
-    session, backup = browser(alice), make_backup(healthy)
-    start_operation(kind, alice, healthy)
-    assert session.get(page("cluster", healthy.pk)).context["buttons"] == {"settings", "delete"}
-    assert "restore" not in session.get(page("backup", backup.pk)).context["buttons"]
-    with pytest.raises(OperationInProgress) as refusal:
-        start_operation("backup", alice, healthy)
-    text = text_of(session, page("cluster_backups", healthy.pk))
-    assert refusal.value.message in text
-    assert 'id="back-up"' not in text
 
 
 def test_only_a_user_who_may_cancel_sees_the_button(

@@ -28,7 +28,7 @@ from tests.provisioning.shared_region import SharedRegion
 @pytest.fixture(autouse=True)
 def reset_outage(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keep another test's database outage from hiding a worker crash in this one."""
-    monkeypatch.setattr(reconciler, "_outage", DatabaseOutage(reconciler.OUTAGE_GRACE_SECONDS))
+    monkeypatch.setattr(reconciler.loop, "_outage", DatabaseOutage(reconciler.loop.OUTAGE_GRACE_SECONDS))
 
 
 @pytest.fixture

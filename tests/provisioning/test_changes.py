@@ -109,7 +109,7 @@ def test_incremental_removal_is_not_stuck_after_many_attempts(
 
 @pytest.mark.parametrize(
     ("is_watched", "seconds"),
-    [(False, reconciler.REMOVE_RETRY_SECONDS), (True, reconciler.REMOVE_WATCHED_RETRY_SECONDS)],
+    [(False, reconciler.delays.REMOVE_RETRY_SECONDS), (True, reconciler.delays.REMOVE_WATCHED_RETRY_SECONDS)],
 )
 def test_slow_removal_is_polled_at_the_removal_interval(
     alice: Person,

@@ -151,8 +151,8 @@ def test_a_claim_loads_all_inputs_in_one_query(cluster: Cluster) -> None:
     loaded = selectors.load_reconcile_input(cluster.pk)
     assert inputs.desired == loaded.desired
     assert inputs.open_operation_id == loaded.open_operation_id == Operation.objects.get(cluster=cluster).pk
-    assert inputs.open_operation_kind is loaded.open_operation_kind is OperationKind.CREATE
-    assert inputs.tried_steps == loaded.tried_steps == frozenset()
+    assert inputs.situation.operation is loaded.situation.operation is OperationKind.CREATE
+    assert inputs.attempts.tried_steps == loaded.attempts.tried_steps == frozenset()
     for field in Cluster._meta.concrete_fields:
         assert getattr(claimed, field.attname) == getattr(loaded.row, field.attname), field.name
 

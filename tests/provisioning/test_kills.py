@@ -352,7 +352,7 @@ def test_a_permanent_failure_is_reported_and_then_retried_or_rolled_back(
         assert status_of(failed) == (OperationState.FAILED, "stalled", "It cannot be done."), verb
         with harness.region.opened() as region:
             region.faults.clear()
-        assert read.can_retry(failed) == (verb not in rolled_back), verb
+        assert read.operation(harness.person.actor, failed.pk).can_retry == (verb not in rolled_back), verb
         if verb not in rolled_back:
             services.retry_operation(actor=harness.person.actor, operation_id=failed.pk)
         harness.run(cluster)

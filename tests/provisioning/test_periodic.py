@@ -35,7 +35,7 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
 def one_reconciliation_each(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make a tick deterministic on a busy machine: it has time for all clusters, and none becomes due twice."""
     monkeypatch.setattr(periodic, "TAKE_OVER_SLICE_SECONDS", 60.0)
-    monkeypatch.setattr(reconciler, "AFTER_ACTION_SECONDS", 60.0)
+    monkeypatch.setattr(reconciler.delays, "AFTER_ACTION_SECONDS", 60.0)
 
 
 def make_overdue(cluster: Cluster, seconds: float) -> None:

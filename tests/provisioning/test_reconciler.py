@@ -198,7 +198,7 @@ def test_backoff_does_not_overflow_after_days_of_failures(cluster: Cluster, regi
     assert row.failures == 2001
     assert row.due_at is not None
     assert row.observed_at is not None
-    longest = reconciler.MAX_BACKOFF_SECONDS
+    longest = reconciler.delays.MAX_BACKOFF_SECONDS
     assert longest <= (row.due_at - row.observed_at).total_seconds() < 2 * longest
 
 
@@ -295,7 +295,7 @@ def test_the_resync_request_rate_does_not_grow_with_the_cluster_count(
     clusters: int, is_watched: bool, seconds: float
 ) -> None:
     observed = ObservedCluster(exists=True, nodes=(ObservedNode(0, running=True),), observe_requests=14)
-    assert reconciler.resync_seconds(clusters, observed, is_watched=is_watched) == seconds
+    assert reconciler.delays.resync_seconds(clusters, observed, is_watched=is_watched) == seconds
 
 
 def test_a_crashed_engine_is_restarted(alice: Person, healthy: Cluster, region: FakeRegion) -> None:

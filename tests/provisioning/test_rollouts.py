@@ -267,7 +267,7 @@ def test_force_waits_for_the_undo_window_and_for_the_operator(
 def test_unpausing_approves_an_unrequested_deletion(
     alice: Person, region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(selectors, "MAX_UNREQUESTED_DELETIONS", 1)
+    monkeypatch.setattr(selectors.deletion_limit, "MAX_UNREQUESTED_DELETIONS", 1)
     lost = [create_healthy(alice, cluster_request(name=name)) for name in ("first", "second")]
     for cluster in lost:
         # An earlier deletion request that was undone must not authorize this deletion.

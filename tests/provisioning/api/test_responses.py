@@ -114,7 +114,7 @@ def names_on_pages(rest, url, **filters):
 
 
 def test_the_filter_by_phase_looks_past_the_first_batch(rest, alice, monkeypatch):
-    monkeypatch.setattr(selectors, "MAX_LIMIT", 1)
+    monkeypatch.setattr(selectors.clusters, "MAX_LIMIT", 1)
     Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
     for name in "abcd":
         operation = services.create_cluster(actor=alice.actor, request=cluster_request(name=name))

@@ -19,7 +19,7 @@ from provisioning.backends.kubernetes.throttle import FAILURES_TO_OPEN, MAX_OPEN
 from provisioning.enums import OPEN_STATES, OperationState
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Cluster, Operation
-from provisioning.reconciler import MAX_BACKOFF_SECONDS
+from provisioning.reconciler.delays import MAX_BACKOFF_SECONDS
 from tenants.paging import Page
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.faults import control_plane

@@ -1,0 +1,59 @@
+"""The one answer to "may this be done now?". Pure.
+
+Services, the reconciler, the console and the operator site all ask here. Each `*_refusal` function returns the error
+that says why not, or None. Rules on a request's arguments, such as a size or a name, are in `services.validation`.
+"""
+
+from __future__ import annotations
+
+from common.errors import ControlPlaneError
+from provisioning.policy.actions import (
+    PAUSED_SECONDS,
+    Reconciliation,
+    action_refusal,
+    maintenance_refusal,
+    may_run_while_stalled,
+    rolls_back,
+    waiting_reason,
+)
+from provisioning.policy.backups import BackupUse, backup_refusal, is_backup_use_relevant, permission_for_backup
+from provisioning.policy.changes import Change, change_refusal, is_change_relevant, permission_for_change
+from provisioning.policy.operations import (
+    ROLLOUT_KINDS,
+    Control,
+    can_undo,
+    control_refusal,
+    is_control_relevant,
+    permission_for_control,
+)
+
+__all__ = [
+    "PAUSED_SECONDS",
+    "ROLLOUT_KINDS",
+    "BackupUse",
+    "Change",
+    "Control",
+    "Reconciliation",
+    "action_refusal",
+    "backup_refusal",
+    "can_undo",
+    "change_refusal",
+    "control_refusal",
+    "enforce",
+    "is_backup_use_relevant",
+    "is_change_relevant",
+    "is_control_relevant",
+    "maintenance_refusal",
+    "may_run_while_stalled",
+    "permission_for_backup",
+    "permission_for_change",
+    "permission_for_control",
+    "rolls_back",
+    "waiting_reason",
+]
+
+
+def enforce(refusal: ControlPlaneError | None) -> None:
+    """Raise the refusal, if there is one."""
+    if refusal is not None:
+        raise refusal

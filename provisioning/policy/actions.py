@@ -1,0 +1,228 @@
+"""Which of the planner's actions the reconciler must not execute now."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from common.errors import ControlPlaneError, Permanent
+from provisioning import planner
+from provisioning.enums import OperationKind, PauseReason, StepKind
+from provisioning.errors import (
+    BackupFailed,
+    DataDamaged,
+    DataMissing,
+    DeletionLimitReached,
+    EngineCrashLoop,
+    InMaintenance,
+    ReconcilePaused,
+    ReleaseUnavailable,
+    RestoreFailed,
+    UpgradeFailed,
+)
+from provisioning.placement import format_minute
+from provisioning.planner import Action, PrepareRelease, RestoreData, StartEngine, StopEngine, TakeBackup, Wait
+from provisioning.policy.operations import ROLLOUT_KINDS
+from provisioning.situation import Attempts, Situation
+from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
+
+# A cluster that waits for an operator is checked this often, in case the cause has gone away.
+PAUSED_SECONDS = 60.0
+
+# A rollout is rolled back after this many failed starts.
+MAX_ROLLOUT_STARTS = 3
+
+_PAUSE_MESSAGES = {
+    PauseReason.STALE_DATABASE: (
+        "Changes are paused: Flowplane’s database was restored from an older copy and may lack recent changes to "
+        "this cluster. The engine is left as it is. An operator must review this."
+    ),
+    PauseReason.DELETION_LIMIT: DeletionLimitReached.default_message,
+}
+_EARLY_EXIT = "The engine exited soon after it started."
+
+
+@dataclass(frozen=True, slots=True)
+class Reconciliation:
+    """What one reconciliation knows about its cluster."""
+
+    situation: Situation
+    desired: DesiredCluster
+    observed: ObservedCluster
+    attempts: Attempts
+
+    @property
+    def is_rollout(self) -> bool:
+        """Whether the open operation is an upgrade or restore that still has its rollback data."""
+        rollout = self.situation.rollout
+        return rollout is not None and not rollout.is_committed and self.situation.operation in ROLLOUT_KINDS
+
+
+def waiting_reason(situation: Situation) -> str:
+    """Return why an accepted change would not be carried out now, or "" if it would."""
+    region = situation.region
+    if refusal := maintenance_refusal(situation):
+        return refusal.message
+    if region.unreachable_since is not None:
+        return f"The region “{region.name}” is unreachable. This change waits until it responds again."
+    return _pause_message(situation.pause_reason) if situation.pause_reason else ""
+
+
+def maintenance_refusal(situation: Situation) -> InMaintenance | None:
+    """Return the refusal of every action in a region that is in maintenance, or None."""
+    region = situation.region
+    if region.maintenance_since is None:
+        return None
+    note = f" {region.maintenance_note}" if region.maintenance_note else ""
+    return InMaintenance(
+        f"The region “{region.name}” has been in maintenance since {format_minute(region.maintenance_since)}."
+        f"{note} Your changes will be applied when maintenance ends.",
+        retry_after_seconds=PAUSED_SECONDS,
+    )
+
+
+def action_refusal(action: Action, known: Reconciliation) -> ControlPlaneError | None:
+    """Return why the action must not be executed: it was just tried and failed, or it would do harm. Otherwise None."""
+    return _maintenance_or_pause(known.situation) or _refusal_by_action(action, known) or _missed_deadline(known)
+
+
+def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
+    """Return whether an action maintains a stalled cluster, which otherwise waits for a user.
+
+    A node that exits is restarted while the others are serving. Network rules also apply to an engine that fails.
+    """
+    is_upkeep = isinstance(action, StartEngine) and (known.observed.available or not action.node_ids)
+    return is_upkeep and _maintenance_or_pause(known.situation) is None
+
+
+def rolls_back(known: Reconciliation) -> bool:
+    """Return whether a permanent failure now would roll the open operation back."""
+    return known.is_rollout and _has_rollback_data(known)
+
+
+def _maintenance_or_pause(situation: Situation) -> ControlPlaneError | None:
+    if refusal := maintenance_refusal(situation):
+        return refusal
+    if situation.pause_reason:
+        return ReconcilePaused(_pause_message(situation.pause_reason), retry_after_seconds=PAUSED_SECONDS)
+    return None
+
+
+def _pause_message(reason: PauseReason) -> str:
+    return _PAUSE_MESSAGES.get(reason, "Changes to this cluster are paused until an operator has reviewed it.")
+
+
+def _refusal_by_action(action: Action, known: Reconciliation) -> ControlPlaneError | None:
+    observed, attempts = known.observed, known.attempts
+    # Without an operation, every second reconciliation retries, with the maximum backoff in between.
+    has_tried = action.step in attempts.tried_steps if known.situation.operation else not attempts.failures
+    match action:
+        case PrepareRelease() if observed.release is ReleaseState.FAILED and has_tried:
+            return ReleaseUnavailable(observed.release_detail)
+        case RestoreData() if observed.data is TaskState.FAILED and has_tried:
+            return RestoreFailed(observed.data_detail)
+        case RestoreData() if not known.is_rollout:
+            # No restore was requested. The data source is the backup from which the cluster was cloned or restored.
+            return _missing_data(known)
+        case TakeBackup() if observed.backup is TaskState.FAILED:
+            return BackupFailed(observed.backup_detail)
+        case StopEngine():
+            return _downgrade(known)
+        case StartEngine(node_ids) if node_ids:
+            return _missing_data(known) or _start_refusal(known)
+        case Wait(StepKind.AWAIT_HEALTHY) if observed.damage:
+            return _damage_error(known)
+        case Wait(StepKind.AWAIT_HEALTHY) if attempts.rollout_deadline and observed.failed_starts >= MAX_ROLLOUT_STARTS:
+            return _rollout_error(known, observed.last_exit)
+        case _:
+            return None
+
+
+def _downgrade(known: Reconciliation) -> ReconcilePaused | None:
+    """Refuse to stop an engine that is newer than the desired release, because that release cannot read its data.
+
+    This happens when Flowplane's database was restored from a copy that predates an upgrade.
+    """
+    desired, observed = known.desired, known.observed
+    if desired.size.nodes > 1 or observed.keeps_previous or desired.lifecycle is not Lifecycle.RUNNING:
+        return None
+    readable = ("", desired.release.version, *desired.release.upgrades_from)
+    unreadable = [node.release for node in observed.nodes if node.has_desired_data and node.release not in readable]
+    if not unreadable:
+        return None
+    return ReconcilePaused(
+        f"The engine runs {unreadable[0]}, but the desired release is {desired.release.version}. Its data cannot be "
+        "downgraded, so it keeps running until an operator corrects the desired release.",
+        retry_after_seconds=PAUSED_SECONDS,
+    )
+
+
+def _missing_data(known: Reconciliation) -> DataMissing | None:
+    """Refuse to replace a cluster that has disappeared, whether with an empty one or from its last restored backup."""
+    if not known.desired.requires_data or (known.observed.exists and known.observed.nodes):
+        return None
+    return DataMissing(
+        "This cluster and its data are missing from the region. No empty engine is started in its place. It "
+        "resumes if an operator brings the data back. Otherwise, restore a backup into this cluster, or delete it."
+    )
+
+
+def _start_refusal(known: Reconciliation) -> ControlPlaneError | None:
+    observed, attempts = known.observed, known.attempts
+    # A new operation or a retry gets one start, because the files may have been repaired.
+    if observed.damage and (known.situation.operation is None or StepKind.START_ENGINE in attempts.tried_steps):
+        return _damage_error(known)
+    reason = observed.last_exit or _EARLY_EXIT
+    if attempts.rollout_deadline is not None and attempts.starts >= MAX_ROLLOUT_STARTS:
+        return _rollout_error(known, reason)
+    if attempts.start_after is None or not attempts.is_in_backoff:
+        return None
+    seconds = (attempts.start_after - attempts.now).total_seconds()
+    message = f"{reason} Start attempt {attempts.starts + 1} follows in {seconds:.0f} s."
+    return EngineCrashLoop(message, retry_after_seconds=seconds, attempts=attempts.starts)
+
+
+def _damage_error(known: Reconciliation) -> Permanent:
+    """Return the error for damaged data. It is permanent, because neither waiting nor a restart helps."""
+    if known.is_rollout:
+        return _rollout_error(known, known.observed.damage)
+    return DataDamaged(
+        f"{known.observed.damage} The files are kept for an operator to examine. Restore a backup into this cluster. "
+        "Without a backup, suspend the cluster, have an operator repair its files, and resume it; or delete it."
+    )
+
+
+def _missed_deadline(known: Reconciliation) -> Permanent | None:
+    if known.situation.region.unreachable_since is not None:
+        return None  # the region responds again, but the deadline has not been extended by the outage yet
+    ends_at = known.attempts.rollout_deadline
+    if ends_at is None or ends_at >= known.attempts.now or planner.is_fully_serving(known.desired, known.observed):
+        return None
+    return _rollout_error(known, f"The engine was not healthy in time. {known.observed.waits_for}".strip())
+
+
+def _has_rollback_data(known: Reconciliation) -> bool:
+    """Return whether the rollback data still holds every acknowledged write.
+
+    Once a node has served on the new release next to others, its acknowledged writes exist nowhere else. From then on
+    the upgrade can only be completed, while the other nodes keep serving.
+    """
+    situation, desired = known.situation, known.desired
+    # While an upgrade waits for its backup, the previous release is still the desired one.
+    is_upgrading = bool(situation.rollout and situation.rollout.previous_release)
+    if not is_upgrading or desired.release.version != situation.release or desired.size.replication_factor == 1:
+        return True
+    return not any(node.healthy and node.release == situation.release for node in known.observed.nodes)
+
+
+def _rollout_error(known: Reconciliation, reason: str) -> UpgradeFailed | RestoreFailed:
+    rollout = known.situation.rollout
+    if known.situation.operation is not OperationKind.UPGRADE or rollout is None:
+        return RestoreFailed(f"{reason} The cluster is rolled back to its previous data.")
+    if _has_rollback_data(known):
+        return UpgradeFailed(
+            f"{reason} The cluster is rolled back to {rollout.previous_release}, with its previous data."
+        )
+    return UpgradeFailed(
+        f"{reason} Other nodes already run the new release, so only the pre-upgrade backup can undo this. The "
+        "cluster keeps serving with its remaining nodes."
+    )

@@ -1,0 +1,168 @@
+"""One reconciliation of a claimed cluster: observe, plan, ask the policy, act, record."""
+
+from __future__ import annotations
+
+import logging
+import time
+import uuid
+
+from common.errors import Permanent, Temporary
+from provisioning import executor, policy, services
+from provisioning import selectors as read
+from provisioning.backends.base import ClusterBackend
+from provisioning.conditions import code_of
+from provisioning.enums import Condition
+from provisioning.errors import (
+    DeletionLimitReached,
+    Fenced,
+    FormerEngineRestarted,
+)
+from provisioning.executor import ActionResult
+from provisioning.models import Cluster
+from provisioning.planner import (
+    Action,
+    DeleteFormerData,
+    DiscardPrevious,
+    RemoveCluster,
+    StopFormerEngine,
+    Wait,
+)
+from provisioning.reconciler import delays, observing, results
+from provisioning.services import ReconcileResult
+from provisioning.spec import Lifecycle, ObservedCluster
+from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
+
+logger = logging.getLogger(__package__)
+
+
+def reconcile_claimed(row: Cluster) -> bool:
+    """Reconcile a claimed cluster and record the result. Return True if it needs a prompt follow-up."""
+    inputs = read.build_reconcile_input(row)
+    if inputs.situation.is_observe_only:
+        # Never act, whatever the desired state. If the region fails, users see the last observation with its age.
+        former = observing.observe_former_engine(row)
+        services.record_former_observation(inputs, former, due_in_seconds=delays.former_engine_seconds(row.region))
+        return False
+    reconcile_id, started = uuid.uuid4().hex, time.monotonic()
+    result = (
+        results.quarantined(inputs)
+        if row.worker_crashes >= MAX_WORKER_CRASHES
+        else _observe_and_act(inputs, reconcile_id)
+    )
+    try:
+        services.record_reconciliation(inputs, result)
+    except Fenced:
+        logger.warning("reconciliation was superseded", extra={"cluster_id": row.pk, "reconcile_id": reconcile_id})
+        return False
+    if result.action is not None or result.error_code:
+        logger.info(
+            "reconcile: %s%s",
+            result.action.step if result.action else "observed",
+            "" if result.executed else " (waiting)",
+            extra={
+                "cluster_id": row.pk,
+                "organization_id": row.organization_id,
+                "spec_generation": row.spec_generation,
+                "reconcile_id": reconcile_id,
+                "code": result.error_code,
+                "seconds": round(time.monotonic() - started, 3),
+            },
+        )
+    return result.executed and (result.due_in_seconds or 0.0) <= delays.AFTER_ACTION_SECONDS
+
+
+def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
+    """Observe, plan and act. Every error except a database outage is returned as a result."""
+    observed: ObservedCluster | None = None
+    action: Action | None = None
+    try:
+        backend = executor.backend_of(inputs.row.region_id, inputs.row.region.backend)
+        observed = observing.observe(inputs, backend)
+        action = observing.next_action(inputs, observed)
+        if action is None:
+            return results.converged(inputs, observed)
+        if inputs.stall is not None:
+            return _maintain_stalled(inputs, backend, observed, action, inputs.stall)
+        return _check_and_act(inputs, backend, observed, action)
+    except Temporary as error:
+        return results.temporary_failure(inputs, observed, action, error)
+    except Permanent as error:
+        return results.permanent_failure(inputs, observed, action, error)
+    except Exception as error:  # error boundary: one broken cluster must not block the others or cause a hot loop
+        if is_unavailable(error):
+            raise
+        logger.exception("reconciliation failed", extra={"cluster_id": inputs.row.pk, "reconcile_id": reconcile_id})
+        return results.unexpected_failure(observed, action, reconcile_id)
+
+
+def _check_and_act(
+    inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster, action: Action
+) -> ReconcileResult:
+    policy.enforce(policy.action_refusal(action, inputs.with_observed(observed)))
+    _check_former_engine_stopped(inputs.row, backend, action)
+    if isinstance(action, DiscardPrevious):
+        services.commit_rollout(inputs.row)
+    if isinstance(action, RemoveCluster):
+        _check_deletion_limit(inputs)
+        if action.step not in inputs.attempts.tried_steps:
+            services.record_deletion_report(inputs, backend.list_resources(inputs.row.pk))
+    action_result = _act(action, backend, inputs)
+    is_former_done = action_result is ActionResult.COMPLETED and isinstance(action, StopFormerEngine | DeleteFormerData)
+    executed = action_result is not ActionResult.NONE
+    return ReconcileResult(
+        observed,
+        action,
+        executed=executed,
+        waits_for=results.waiting_message(action, observed),
+        due_in_seconds=delays.after_action(action, action_result, inputs) if executed else delays.WAITING_SECONDS,
+        former=backend.former.observe(inputs.row.pk) if is_former_done else None,
+    )
+
+
+def _maintain_stalled(
+    inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster, action: Action, stall: Condition
+) -> ReconcileResult:
+    """Keep a stalled cluster waiting for a user, and execute only the actions that maintain it."""
+    is_allowed = policy.may_run_while_stalled(action, inputs.with_observed(observed))
+    may_act = is_allowed and not inputs.attempts.is_in_backoff
+    return ReconcileResult(
+        observed,
+        action,
+        executed=may_act and _act(action, backend, inputs) is not ActionResult.NONE,
+        error_code=code_of(stall),
+        error_message=stall.message,
+        is_permanent=True,
+        due_in_seconds=delays.UNWATCHED_SECONDS if is_allowed else delays.after_failure(action, observed),
+    )
+
+
+def _act(action: Action, backend: ClusterBackend, inputs: read.ReconcileInput) -> ActionResult:
+    if not isinstance(action, Wait):
+        services.record_action()
+    return executor.execute(action, backend, inputs.desired, fencing_token=inputs.row.fencing_token)
+
+
+def _check_former_engine_stopped(row: Cluster, backend: ClusterBackend, action: Action) -> None:
+    """Refuse to delete the data of a former engine that is running again. The owner did not request a stop."""
+    if not isinstance(action, DeleteFormerData) or row.release.is_managed or row.lifecycle == Lifecycle.DELETED:
+        return
+    if backend.former.observe(row.pk).is_running:
+        raise FormerEngineRestarted("The former engine is running again, so nothing was deleted. Stop it first.")
+
+
+def _check_deletion_limit(inputs: read.ReconcileInput) -> None:
+    """Allow a requested deletion. Pause unrequested ones if there are too many.
+
+    Raises:
+        DeletionLimitReached: the unrequested deletions that are due in this region exceed the limit.
+    """
+    counts = read.unrequested_deletions(inputs.row)
+    if counts is not None:
+        logger.error(
+            "%d of a region's %d clusters would be deleted without a request; the limit is %d",
+            counts.due,
+            counts.live,
+            counts.allowed,
+            extra={"cluster_id": inputs.row.pk},
+        )
+        raise DeletionLimitReached(DeletionLimitReached.default_message, retry_after_seconds=policy.PAUSED_SECONDS)

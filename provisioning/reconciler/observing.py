@@ -1,0 +1,84 @@
+"""Observe a cluster in its region, and choose the next action without executing it."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from uuid import UUID
+
+from common.errors import Permanent, Temporary
+from provisioning import executor, planner, policy
+from provisioning import selectors as read
+from provisioning.backends.base import ClusterBackend
+from provisioning.backends.former import FormerEngine
+from provisioning.circuit_breaker import RegionBreaker
+from provisioning.enums import FormerState, OperationKind
+from provisioning.errors import (
+    Unmanaged,
+)
+from provisioning.models import Cluster
+from provisioning.planner import (
+    Action,
+    DeleteFormerData,
+    StopFormerEngine,
+)
+from provisioning.spec import Lifecycle, ObservedCluster
+
+_breaker = RegionBreaker()
+
+
+def preview_action(cluster_id: UUID) -> tuple[read.ReconcileInput, ObservedCluster, Action | None]:
+    """Observe the cluster in its region and return the next action, without executing it.
+
+    Raises:
+        Temporary: the region did not respond.
+        Unmanaged: the cluster's former engine is only observed. The region is not called.
+    """
+    inputs = read.load_reconcile_input(cluster_id)
+    if inputs.situation.is_observe_only:
+        raise Unmanaged.of(inputs.row.release_id)
+    backend = executor.backend_of(inputs.row.region.slug, inputs.row.region.backend)
+    observed = _observe(inputs, backend)
+    return inputs, observed, next_action(inputs, observed)
+
+
+def observe(inputs: read.ReconcileInput, backend: ClusterBackend) -> ObservedCluster:
+    """Observe through the circuit breaker. During maintenance, a region's errors are reported as `InMaintenance`."""
+    try:
+        with _breaker.call(inputs.row.region_id):
+            return _observe(inputs, backend)
+    except (Temporary, Permanent):
+        policy.enforce(policy.maintenance_refusal(inputs.situation))
+        raise
+
+
+def observe_former_engine(row: Cluster) -> FormerEngine | None:
+    """Observe a former engine through the circuit breaker. Return None if the region fails."""
+    with suppress(Temporary, Permanent), _breaker.call(row.region_id):
+        return executor.backend_of(row.region_id, row.region.backend).former.observe(row.pk)
+    return None
+
+
+def _observe(inputs: read.ReconcileInput, backend: ClusterBackend) -> ObservedCluster:
+    """Observe Flowplane's own engine. A cluster has none until its former engine is stopped and it has moved."""
+    row = inputs.row
+    if row.former_engine_state == FormerState.STOPPING:
+        return ObservedCluster(exists=True, waits_for="The former engine is stopping.")
+    if row.release.is_managed:
+        return backend.observe(inputs.desired)
+    is_removed = inputs.desired.lifecycle is Lifecycle.DELETED and row.former_engine_state != FormerState.DELETING
+    return ObservedCluster(exists=not is_removed or bool(backend.list_resources(row.pk)))
+
+
+def next_action(inputs: read.ReconcileInput, observed: ObservedCluster) -> Action | None:
+    """Return the planner's action, unless the owner's request for the former engine comes first."""
+    row = inputs.row
+    if row.former_engine_state == FormerState.STOPPING:
+        return StopFormerEngine()
+    action = planner.next_action(inputs.desired, observed)
+    if row.former_engine_state != FormerState.DELETING:
+        return action
+    # The first attempt precedes the new engine, which may need the disk space. A slow deletion must not delay it.
+    is_first_try = inputs.situation.operation is OperationKind.DELETE_FORMER and not (
+        inputs.attempts.tried_steps or row.failures
+    )
+    return DeleteFormerData() if action is None or is_first_try or not row.release.is_managed else action

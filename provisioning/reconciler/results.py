@@ -1,0 +1,108 @@
+"""Describe how a reconciliation ended, for `services.record_reconciliation`."""
+
+from __future__ import annotations
+
+import random
+
+from common.errors import Permanent, Temporary
+from provisioning import policy
+from provisioning import selectors as read
+from provisioning.enums import StepKind
+from provisioning.errors import (
+    ClusterQuarantined,
+    RegionUnreachable,
+)
+from provisioning.placement import format_minute
+from provisioning.planner import (
+    Action,
+    RemoveCluster,
+)
+from provisioning.reconciler import delays
+from provisioning.services import ReconcileResult
+from provisioning.spec import ObservedCluster
+from provisioning.sql import MAX_WORKER_CRASHES
+
+
+def converged(inputs: read.ReconcileInput, observed: ObservedCluster) -> ReconcileResult:
+    """Return the result for a cluster that matches its desired state."""
+    if inputs.awaits_upgrade_backup:
+        return ReconcileResult(observed, None, executed=True, due_in_seconds=0.0)
+    seconds = delays.idle_seconds(inputs.row.region, observed)
+    seconds *= random.uniform(0.8, 1.2)  # noqa: S311 - jitter, not security
+    if not inputs.is_in_undo_window:
+        return ReconcileResult(observed, None, due_in_seconds=seconds)
+    until = inputs.row.delete_after
+    assert until is not None, "an undo window has an end"
+    return ReconcileResult(
+        observed,
+        None,
+        waits_for=f"The undo window closes at {format_minute(until)}. Until then, the deletion can be undone.",
+        due_in_seconds=min(seconds, (until - inputs.now).total_seconds()),
+    )
+
+
+def waiting_message(action: Action, observed: ObservedCluster) -> str:
+    details = {
+        StepKind.PREPARE_RELEASE: observed.release_detail,
+        StepKind.RESTORE_DATA: observed.data_detail,
+        StepKind.TAKE_BACKUP: observed.backup_detail,
+        StepKind.RESCALE: "The engine is moving its partitions." if observed.is_rescaling else "",
+    }
+    message = details.get(action.step, "") or observed.waits_for or observed.release_detail
+    return message or ("The cluster’s resources are being deleted." if isinstance(action, RemoveCluster) else "")
+
+
+def quarantined(inputs: read.ReconcileInput) -> ReconcileResult:
+    """Return the result for a cluster that keeps crashing workers, without even observing it."""
+    # Without an operation, a user has nothing to retry. Retry automatically, but rarely.
+    is_permanent = inputs.open_operation_id is not None or inputs.stall is not None
+    error = ClusterQuarantined(
+        f"This cluster is quarantined: the worker that reconciled it crashed {MAX_WORKER_CRASHES} times in a row. "
+        + ("It will not be retried automatically. " if is_permanent else "It will be retried in an hour. ")
+        + "An operator must investigate."
+    )
+    return ReconcileResult(
+        None,
+        None,
+        error_code=error.code,
+        error_message=error.message,
+        is_permanent=is_permanent,
+        due_in_seconds=None if is_permanent else delays.QUARANTINE_SECONDS,
+    )
+
+
+def temporary_failure(
+    inputs: read.ReconcileInput, observed: ObservedCluster | None, action: Action | None, error: Temporary
+) -> ReconcileResult:
+    """Return the result for an error that is retried with backoff."""
+    seconds = max(error.retry_after_seconds, delays.backoff_seconds(inputs.row.failures))
+    message, unreachable_since = error.message, inputs.situation.region.unreachable_since
+    if isinstance(error, RegionUnreachable) and unreachable_since is not None:
+        message += f" It has been unreachable since {format_minute(unreachable_since)}."
+    return ReconcileResult(observed, action, error_code=error.code, error_message=message, due_in_seconds=seconds)
+
+
+def permanent_failure(
+    inputs: read.ReconcileInput, observed: ObservedCluster | None, action: Action | None, error: Permanent
+) -> ReconcileResult:
+    """Return the result for an error that ends the open operation, by a rollback if there is one."""
+    # Without an operation, a user has nothing to retry. Retry automatically.
+    is_permanent = inputs.open_operation_id is not None
+    is_rolled_back = policy.rolls_back(inputs.with_observed(observed or ObservedCluster()))
+    return ReconcileResult(
+        observed,
+        action,
+        error_code=error.code,
+        error_message=error.message,
+        is_permanent=is_permanent and not is_rolled_back,
+        is_rolled_back=is_rolled_back,
+        due_in_seconds=delays.after_failure(action, observed) if is_permanent else delays.MAX_BACKOFF_SECONDS,
+    )
+
+
+def unexpected_failure(observed: ObservedCluster | None, action: Action | None, reconcile_id: str) -> ReconcileResult:
+    """Return the result for a bug. The message names the log entry and nothing of the error."""
+    message = f"An unexpected error occurred. An operator must investigate. Reference: {reconcile_id}."
+    return ReconcileResult(
+        observed, action, error_code="internal", error_message=message, due_in_seconds=delays.MAX_BACKOFF_SECONDS
+    )

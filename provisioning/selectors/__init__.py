@@ -1,0 +1,78 @@
+"""Read clusters, operations and the catalogue. Another organization's object is "not found", never "forbidden"."""
+
+from __future__ import annotations
+
+from provisioning.selectors.backups import BackupDetail, backup, backups_of
+from provisioning.selectors.clusters import (
+    ClusterDetail,
+    DrillResult,
+    FormerEngineDetail,
+    cluster,
+    clusters_of,
+    former_engine_of,
+    phase_of,
+    with_operation,
+)
+from provisioning.selectors.deletion_limit import unrequested_deletions
+from provisioning.selectors.desired_state import desired_of, last_observed, ref_of
+from provisioning.selectors.notices import announcements
+from provisioning.selectors.operations import (
+    OperationDetail,
+    StepDetail,
+    operation,
+    operations_across_organizations,
+    operations_of,
+    paces_of,
+)
+from provisioning.selectors.options import Catalogue, catalogue, regions, sizes_for, sizes_on_new_engine, supports_size
+from provisioning.selectors.reconcile_input import (
+    ReconcileInput,
+    build_reconcile_input,
+    due_clusters,
+    load_reconcile_input,
+)
+from provisioning.selectors.situations import (
+    latest_rollout,
+    load_backup_situation,
+    load_situation,
+    operation_situation_of,
+)
+
+__all__ = [
+    "BackupDetail",
+    "Catalogue",
+    "ClusterDetail",
+    "DrillResult",
+    "FormerEngineDetail",
+    "OperationDetail",
+    "ReconcileInput",
+    "StepDetail",
+    "announcements",
+    "backup",
+    "backups_of",
+    "build_reconcile_input",
+    "catalogue",
+    "cluster",
+    "clusters_of",
+    "desired_of",
+    "due_clusters",
+    "former_engine_of",
+    "last_observed",
+    "latest_rollout",
+    "load_backup_situation",
+    "load_reconcile_input",
+    "load_situation",
+    "operation",
+    "operation_situation_of",
+    "operations_across_organizations",
+    "operations_of",
+    "paces_of",
+    "phase_of",
+    "ref_of",
+    "regions",
+    "sizes_for",
+    "sizes_on_new_engine",
+    "supports_size",
+    "unrequested_deletions",
+    "with_operation",
+]

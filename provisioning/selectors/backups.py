@@ -1,0 +1,96 @@
+"""Read backups for display."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+from uuid import UUID
+
+from django.db.models import Exists, OuterRef, Q, QuerySet, Subquery
+
+from common.errors import NotFound
+from provisioning import policy
+from provisioning.enums import (
+    OPEN_STATES,
+    BackupState,
+    OperationKind,
+    OperationState,
+)
+from provisioning.models import Backup, Operation
+from provisioning.situation import BackupSituation
+from provisioning.spec import (
+    is_managed,
+)
+from tenants.actor import Actor
+from tenants.paging import Page, Slice, slice_newest_first
+from tenants.roles import Permission
+
+
+@dataclass(frozen=True, slots=True)
+class BackupDetail:
+    """A backup's row, with the values that are derived on read. `drill_id` is its restore test in progress."""
+
+    row: Backup
+    drill_id: UUID | None
+    is_cancelled: bool = False
+
+    @property
+    def is_of_former_engine(self) -> bool:
+        """Whether a former engine wrote it, so that it can only be kept or deleted."""
+        return not is_managed(self.row.release_id)
+
+    @property
+    def is_testable(self) -> bool:
+        """Whether a restore test applies to it at all."""
+        situation = BackupSituation(self.row.release_id, BackupState(self.row.state))
+        return policy.is_backup_use_relevant(policy.BackupUse.TEST, situation)
+
+    @property
+    def is_changing(self) -> bool:
+        """Whether it is being created, tested or deleted."""
+        return self.drill_id is not None or self.row.state in (BackupState.PENDING, BackupState.REMOVING)
+
+    @property
+    def is_cluster_gone(self) -> bool:
+        """Whether it has outlived its cluster."""
+        return self.row.cluster.deleted_at is not None
+
+
+def backups_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> Slice[BackupDetail]:
+    """Return the organization's backups, or one cluster's, newest first and without deleted ones. One query."""
+    actor.require(Permission.CLUSTERS_READ)
+    rows = _annotated_backups(actor).exclude(state=BackupState.REMOVED)
+    if cluster_id is not None:
+        rows = rows.filter(cluster_id=cluster_id)
+    found = slice_newest_first(rows, page)
+    return Slice([_backup_detail(row) for row in found.items], found.next_cursor)
+
+
+def backup(actor: Actor, backup_id: UUID) -> BackupDetail:
+    """Return one backup, even if it or its cluster is deleted. One query.
+
+    Raises:
+        NotFound: no such backup in the actor's organization.
+    """
+    actor.require(Permission.CLUSTERS_READ)
+    row = _annotated_backups(actor).filter(pk=backup_id).first()
+    if row is None:
+        raise NotFound("There is no such backup in this organization.")
+    return _backup_detail(row)
+
+
+def _annotated_backups(actor: Actor) -> QuerySet[Backup]:
+    copies = Operation.objects.filter(organization=OuterRef("organization"), cluster__drill_of=OuterRef("pk"))
+    drills = copies.filter(kind=OperationKind.CREATE, state__in=OPEN_STATES)
+    rows = Backup.objects.for_organization(actor.organization).select_related("cluster__region")
+    # A backup that is cancelled with its operation is stored as failed, with that operation's message.
+    cancelled = Operation.objects.filter(
+        cluster=OuterRef("cluster"), state=OperationState.CANCELLED, error_message=OuterRef("error_message")
+    )
+    is_cancelled = Q(state=BackupState.FAILED) & Exists(cancelled)
+    return rows.annotate(drill_id=Subquery(drills.values("pk")[:1]), is_cancelled=is_cancelled)
+
+
+def _backup_detail(row: Backup) -> BackupDetail:
+    annotated: Any = row  # the annotations are invisible to the type checker
+    return BackupDetail(row, annotated.drill_id, annotated.is_cancelled)

@@ -1,0 +1,232 @@
+"""Read clusters for display."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from functools import cache, lru_cache
+from itertools import islice
+from typing import Any, cast
+from uuid import UUID
+
+from django.db.models import QuerySet
+from django.db.models.functions import Now
+
+from common.errors import NotFound
+from provisioning import conditions, sql
+from provisioning.catalogue import version_order
+from provisioning.enums import (
+    Condition,
+    FormerState,
+    OperationKind,
+    Phase,
+    summarize,
+)
+from provisioning.errors import Unmanaged
+from provisioning.models import Backup, Cluster, Region, Size
+from provisioning.selectors.desired_state import host_name_of
+from provisioning.selectors.situations import open_operation_field, situation_of
+from provisioning.situation import Situation
+from provisioning.spec import (
+    Lifecycle,
+    is_managed,
+)
+from tenants.actor import Actor
+from tenants.paging import MAX_LIMIT, Page, Slice, position_of, slice_of
+from tenants.roles import Permission
+
+# The tables read for a cluster, in the order of the statement's columns.
+_CLUSTER_TABLES = (("cluster", Cluster), ("region", Region), ("size", Size), ("data_source", Backup))
+
+
+@dataclass(frozen=True, slots=True)
+class DrillResult:
+    """The result of the latest restore test of any of a cluster's backups."""
+
+    backup_id: UUID
+    verified_at: datetime
+    recovery_seconds: float
+    loss_seconds: float
+
+
+@dataclass(frozen=True, slots=True)
+class FormerEngineDetail:
+    """The last observed state of a cluster's former engine. `is_running` is None before the first observation."""
+
+    release: str
+    state: FormerState
+    is_running: bool | None
+    observed_at: datetime | None
+    locations: Sequence[str]
+    backups: int
+
+    @property
+    def reason(self) -> str:
+        """Why Flowplane does not manage it."""
+        return (
+            f"Flowplane now has an engine of its own, and no longer runs release {self.release}. The new engine cannot "
+            "read the former one’s data or backups. They stay untouched until you delete them, and count towards no "
+            "limit."
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterDetail:
+    """A cluster's row, with the values that are derived on read.
+
+    `upgrades` are the releases in its channel that it can upgrade to now. `backed_up_at` is when its newest completed
+    backup started.
+    """
+
+    row: Cluster
+    situation: Situation
+    phase: Phase
+    conditions: Sequence[Condition]
+    current_operation_id: UUID | None
+    upgrades: Sequence[str]
+    backed_up_at: datetime | None
+    last_drill: DrillResult | None
+    former_engine: FormerEngineDetail | None
+
+    @property
+    def is_available(self) -> bool:
+        """Whether the engine reported all its partitions healthy."""
+        return self.situation.is_available
+
+    @property
+    def is_managed(self) -> bool:
+        """Whether it is on Flowplane's own engine; see `spec.is_managed`."""
+        return is_managed(self.row.release_id)
+
+    @property
+    def notice(self) -> str:
+        """Why the usual changes are refused; "" on Flowplane's own engine."""
+        return "" if self.is_managed else Unmanaged.of(self.row.release_id).message
+
+    @property
+    def host_name(self) -> str:
+        """The cluster's own name in its region's domain."""
+        return host_name_of(self.row)
+
+
+def clusters_of(actor: Actor, page: Page) -> Slice[ClusterDetail]:
+    """Return the organization's clusters, newest first. One prepared statement, unless they are filtered by phase."""
+    actor.require(Permission.CLUSTERS_READ)
+    phase = page.filters.get("phase")
+    # The phase is derived on read, so that filter scans in larger batches until the page is full.
+    rows = _listed_clusters(actor, page, batch=(MAX_LIMIT if phase else page.limit) + 1)
+    matching = (row for row in rows if not phase or phase_of(row) == phase)
+    found = slice_of(list(islice(matching, page.limit + 1)), page)
+    return Slice([_cluster_detail(row) for row in found.items], found.next_cursor)
+
+
+def _listed_clusters(actor: Actor, page: Page, *, batch: int) -> Iterator[Cluster]:
+    fields = Cluster._meta.concrete_fields
+    columns = {str(field.column): page.filters[field.name] for field in fields if field.name in page.filters}
+    after = position_of(page)
+    while True:
+        statement = _list_statement(batch, tuple(columns), is_first=after is None)
+        created_at, cluster_id = after or (None, None)
+        parameters = {**columns, "organization_id": actor.organization, "created_at": created_at, "id": cluster_id}
+        rows = [_build_cluster(values) for values in sql.fetch_all(statement, parameters)]
+        yield from rows
+        if len(rows) < batch:
+            return
+        after = rows[-1].created_at, rows[-1].pk
+
+
+def cluster(actor: Actor, cluster_id: UUID) -> ClusterDetail:
+    """Return one cluster, even if it is being deleted. One prepared statement.
+
+    Raises:
+        NotFound: no such cluster in the actor's organization, or it is gone.
+    """
+    actor.require(Permission.CLUSTERS_READ)
+    parameters = {"organization_id": actor.organization, "cluster_id": cluster_id}
+    values = sql.fetch(_view_statement(), parameters)
+    if values is None:
+        raise NotFound("There is no such cluster in this organization.")
+    return _cluster_detail(_build_cluster(values))
+
+
+def with_operation(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:
+    """Annotate clusters with the time and the open operation, which `phase_of` needs."""
+    return rows.annotate(
+        now=Now(), open_operation_id=open_operation_field("pk"), open_operation_kind=open_operation_field("kind")
+    )
+
+
+def phase_of(row: Cluster) -> Phase:
+    """Return the phase of a row that `with_operation` annotated. No query."""
+    annotated: Any = row  # the annotations are invisible to the type checker
+    if row.is_observe_only and row.deleted_at is None:
+        # The desired state is not being applied, so only the observation counts.
+        if row.is_deletion_paused:
+            return Phase.DELETION_SCHEDULED
+        if row.former_engine_runs is not None:
+            stopped_phase = Phase.UNHEALTHY if row.lifecycle == Lifecycle.RUNNING else Phase.SUSPENDED
+            return Phase.HEALTHY if row.former_engine_runs else stopped_phase
+    return summarize(
+        conditions.from_json(row.conditions),
+        lifecycle=Lifecycle(row.lifecycle),
+        was_healthy=row.was_healthy,
+        operation=OperationKind(annotated.open_operation_kind) if annotated.open_operation_kind else None,
+        is_observed=row.observed_generation >= row.spec_generation,
+        is_deleted=row.deleted_at is not None,
+        undo_window_open=row.delete_after is not None and row.delete_after > annotated.now,
+    )
+
+
+def former_engine_of(row: Cluster, backups: int) -> FormerEngineDetail | None:
+    """Return the former engine's details. None if the cluster never had one, or nothing of it is left."""
+    state = FormerState(row.former_engine_state)
+    if is_managed(row.release_id) and not (row.former_engine_locations or backups or state is FormerState.STOPPING):
+        return None
+    return FormerEngineDetail(
+        release=row.former_engine_release or row.release_id,
+        state=state,
+        is_running=row.former_engine_runs,
+        observed_at=row.former_engine_observed_at,
+        locations=row.former_engine_locations,
+        backups=backups,
+    )
+
+
+@cache
+def _view_statement() -> str:
+    return sql.view_statement(sql.columns_of(_CLUSTER_TABLES))
+
+
+@lru_cache(maxsize=256)
+def _list_statement(limit: int, matching: tuple[str, ...], *, is_first: bool) -> str:
+    return sql.list_statement(sql.columns_of(_CLUSTER_TABLES), limit=limit, is_first=is_first, matching=matching)
+
+
+def _build_cluster(values: Sequence[Any]) -> Cluster:
+    """Build a cluster from a statement's row, as a query set with `select_related` and annotations would."""
+    rest = iter(values)
+    row, *related = (cast(Any, sql.read_instance(model, rest)) for _, model in _CLUSTER_TABLES)
+    for (name, _), other in zip(_CLUSTER_TABLES[1:], related, strict=True):
+        setattr(row, name, other)
+    row.now, row.open_operation_id, row.open_operation_kind, row.upgrades, *backup_values = rest
+    row.backed_up_at, row.former_backups, *drill = backup_values
+    row.last_drill = DrillResult(*drill) if drill[0] else None
+    return cast(Cluster, row)
+
+
+def _cluster_detail(row: Cluster) -> ClusterDetail:
+    annotated: Any = row  # the annotations are invisible to the type checker
+    # Only one upgrade can be in progress.
+    may_upgrade = not row.previous_release_id and is_managed(row.release_id)
+    return ClusterDetail(
+        row,
+        situation=situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind),
+        phase=phase_of(row),
+        conditions=conditions.from_json(row.conditions),
+        current_operation_id=annotated.open_operation_id,
+        upgrades=sorted(annotated.upgrades, key=version_order) if may_upgrade else (),
+        backed_up_at=annotated.backed_up_at,
+        last_drill=annotated.last_drill,
+        former_engine=former_engine_of(row, annotated.former_backups),
+    )

@@ -1,0 +1,122 @@
+"""Translate a cluster's row into the desired and the observed state that the planner reads."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import datetime
+
+from provisioning import conditions
+from provisioning.enums import (
+    ConditionType,
+    is_true,
+)
+from provisioning.models import Backup, Cluster, Release
+from provisioning.spec import (
+    BackupRef,
+    DesiredCluster,
+    DesiredData,
+    DesiredRelease,
+    DesiredSize,
+    Gateway,
+    Lifecycle,
+    ObservedCluster,
+    ObservedNode,
+    ReleaseState,
+)
+
+
+def lifecycle_at(row: Cluster, now: datetime) -> Lifecycle:
+    """Return the effective lifecycle. A deleted cluster is suspended until its undo window closes."""
+    lifecycle = Lifecycle(row.lifecycle)
+    if lifecycle is Lifecycle.DELETED and row.delete_after is not None and row.delete_after > now:
+        return Lifecycle.SUSPENDED
+    return lifecycle
+
+
+def desired_of(
+    row: Cluster, *, lifecycle: Lifecycle, backup: int | None = None, is_before_upgrade: bool = False
+) -> DesiredCluster:
+    """Return the desired state with the given lifecycle. No query if the row's relations are loaded.
+
+    Args:
+        backup: the number of a pending backup.
+        is_before_upgrade: that backup precedes an upgrade. The previous release stays desired until it completes.
+    """
+    release = row.release
+    if is_before_upgrade and row.previous_release is not None:
+        release = row.previous_release
+    return DesiredCluster(
+        cluster_id=row.pk,
+        spec_generation=row.spec_generation,
+        lifecycle=lifecycle,
+        release=_desired_release(release),
+        size=DesiredSize(
+            nodes=row.size.nodes,
+            partitions=row.partitions,
+            replication_factor=row.size.replication_factor,
+            memory_mib=row.size.memory_mib,
+            heap_mib=row.size.heap_mib,
+            disk_mib=row.size.disk_mib,
+        ),
+        audience=row.audience.value,
+        host_name=host_name_of(row),
+        data=DesiredData(row.timeline, ref_of(row.data_source) if row.data_source else None),
+        backup=BackupRef(row.pk, backup) if backup is not None else None,
+        gateway=Gateway(row.size.gateway),
+        manifest=manifest_of(row),
+        requires_data=row.requires_data,
+    )
+
+
+def _desired_release(release: Release) -> DesiredRelease:
+    return DesiredRelease(
+        version=release.version,
+        rolls_from=tuple(release.rolls_from),
+        upgrades_from=tuple(release.upgrades_from),
+    )
+
+
+def ref_of(backup: Backup) -> BackupRef:
+    """Return a backup's location in the store."""
+    return BackupRef(backup.cluster_id, backup.number)
+
+
+def manifest_of(row: Cluster) -> dict[str, str]:
+    """Return the names and ids needed to recreate the cluster's row. They include no engine data."""
+    return {
+        "organization": str(row.organization_id),
+        "name": row.name,
+        "stage": row.stage,
+        "plan_type": row.size_id,
+        "channel": row.channel_id,
+        "release": row.release_id,
+        "partitions": str(row.partitions),
+        "data_epoch": str(row.timeline),
+        "data_source": f"{row.data_source.cluster_id}/{row.data_source.number}" if row.data_source else "",
+        "lifecycle": str(row.lifecycle),
+        "drill": "yes" if row.drill_of_id else "",
+    }
+
+
+def host_name_of(row: Cluster) -> str:
+    """Return the engine's host name, such as 5f0c….local.flowplane.internal."""
+    return f"{row.pk}.{row.region.domain}"
+
+
+def last_observed(row: Cluster) -> ObservedCluster:
+    """Rebuild the observed state from the row, to simulate steps without calling the region."""
+    stored = conditions.from_json(row.conditions)
+    desired = desired_of(row, lifecycle=Lifecycle.RUNNING)
+    running = is_true(stored, ConditionType.APPLIED) and Lifecycle(row.lifecycle) is Lifecycle.RUNNING
+    available = is_true(stored, ConditionType.AVAILABLE)
+    node = ObservedNode(
+        0, running=running, digest=desired.digest, release=row.release_id, responds=running, healthy=available
+    )
+    exists = row.observed_generation > 0
+    return ObservedCluster(
+        exists=exists,
+        nodes=tuple(replace(node, node_id=node_id) for node_id in desired.node_ids) if exists else (),
+        available=available,
+        members=tuple(desired.node_ids) if available else (),
+        release=ReleaseState.READY if row.was_healthy else ReleaseState.ABSENT,
+    )

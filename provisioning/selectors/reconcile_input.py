@@ -1,0 +1,116 @@
+"""Read what the reconciler needs: the clusters that are due, and the inputs of one reconciliation."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+from uuid import UUID
+
+from django.contrib.postgres.expressions import ArraySubquery
+from django.db.models import F, OuterRef, Subquery
+from django.db.models.functions import Now
+
+from provisioning import conditions, policy
+from provisioning.enums import (
+    BackupReason,
+    BackupState,
+    Condition,
+    ConditionStatus,
+    ConditionType,
+    StepKind,
+)
+from provisioning.models import Backup, Cluster, OperationStep
+from provisioning.selectors.desired_state import desired_of, lifecycle_at
+from provisioning.selectors.situations import open_operation_field, situation_of
+from provisioning.situation import Attempts, Deletion, Situation
+from provisioning.spec import (
+    DesiredCluster,
+    ObservedCluster,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class ReconcileInput:
+    """The inputs of one reconciliation."""
+
+    row: Cluster
+    desired: DesiredCluster
+    situation: Situation
+    attempts: Attempts
+    open_operation_id: UUID | None
+
+    @property
+    def now(self) -> datetime:
+        """The database's time."""
+        return self.attempts.now
+
+    @property
+    def is_in_undo_window(self) -> bool:
+        """Whether a requested deletion can still be undone."""
+        return self.situation.deletion is Deletion.UNDOABLE
+
+    @property
+    def awaits_upgrade_backup(self) -> bool:
+        """Whether an upgrade is waiting for its backup, so that `desired` still has the previous release."""
+        return self.desired.release.version != self.row.release_id
+
+    @property
+    def stall(self) -> Condition | None:
+        """The permanent failure that waits for a user, if any. A new change or a retry clears it."""
+        stored = conditions.from_json(self.row.conditions)
+        return next((c for c in stored if c.type is ConditionType.STALLED and c.status is ConditionStatus.TRUE), None)
+
+    def with_observed(self, observed: ObservedCluster) -> policy.Reconciliation:
+        """Return what the policy needs to judge an action."""
+        return policy.Reconciliation(self.situation, self.desired, observed, self.attempts)
+
+
+def due_clusters(limit: int) -> list[tuple[UUID, float]]:
+    """Return (id, seconds overdue) of due clusters, most overdue first. One query on a partial index."""
+    rows = Cluster.objects.due().annotate(overdue=Now() - F("due_at")).order_by("due_at")
+    return [(pk, overdue.total_seconds()) for pk, overdue in rows.values_list("pk", "overdue")[:limit]]
+
+
+def load_reconcile_input(cluster_id: UUID) -> ReconcileInput:
+    """Load a reconciliation's inputs without claiming the cluster, for previews. One query."""
+    tried = OperationStep.objects.filter(operation=OuterRef("open_operation_id"), attempts__gt=0)
+    row = (
+        Cluster.objects.select_related("audience", "region", "size", "release", "previous_release", "data_source")
+        .annotate(
+            now=Now(), open_operation_id=open_operation_field("pk"), open_operation_kind=open_operation_field("kind")
+        )
+        .annotate(tried_steps=ArraySubquery(tried.values("kind")))
+        .annotate(
+            pending_backup_number=_pending_backup("number"),
+            pending_backup_reason=_pending_backup("reason"),
+        )
+        .get(pk=cluster_id)
+    )
+    return build_reconcile_input(row)
+
+
+def build_reconcile_input(row: Cluster) -> ReconcileInput:
+    """Build the inputs from a row that `claim` returned, or one with the same annotations. No query."""
+    annotated: Any = row  # the annotations are invisible to the type checker
+    desired = desired_of(
+        row,
+        lifecycle=lifecycle_at(row, annotated.now),
+        backup=annotated.pending_backup_number,
+        is_before_upgrade=annotated.pending_backup_reason == BackupReason.BEFORE_UPGRADE,
+    )
+    situation = situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind)
+    attempts = Attempts(
+        now=annotated.now,
+        tried_steps=frozenset(StepKind(kind) for kind in annotated.tried_steps),
+        failures=row.failures,
+        starts=row.start_attempts,
+        start_after=row.start_after,
+        rollout_deadline=row.rollout_deadline,
+    )
+    return ReconcileInput(row, desired, situation, attempts, annotated.open_operation_id)
+
+
+def _pending_backup(field: str) -> Subquery:
+    """Select a field of the cluster's pending backup. There is at most one."""
+    return Subquery(Backup.objects.filter(cluster=OuterRef("pk"), state=BackupState.PENDING).values(field)[:1])

@@ -1,0 +1,140 @@
+"""Read from rows the situations on which `policy` decides."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import datetime
+
+from django.db.models import Count, OuterRef, Q, Subquery
+
+from provisioning import conditions, policy
+from provisioning.enums import (
+    OPEN_STATES,
+    PASSED_STEPS,
+    BackupState,
+    ConditionType,
+    FormerState,
+    OperationKind,
+    OperationState,
+    PauseReason,
+    StepKind,
+    StepState,
+    is_true,
+)
+from provisioning.models import IS_RESTORING, Backup, Cluster, Operation, OperationStep, Region
+from provisioning.situation import (
+    BackupSituation,
+    Deletion,
+    FormerEngineStatus,
+    OperationSituation,
+    RegionStatus,
+    Rollout,
+    Situation,
+)
+from provisioning.spec import Lifecycle, is_managed
+from tenants.db_time import database_now
+
+
+def load_situation(row: Cluster, now: datetime | None = None) -> Situation:
+    """Return a cluster's situation, with a query for its open operation.
+
+    A locking query cannot bring that along: after waiting for the lock, its subqueries still see the earlier snapshot.
+    """
+    operation = Operation.objects.filter(cluster=row, state__in=OPEN_STATES).values_list("kind", flat=True).first()
+    return situation_of(row, now=now or database_now(), operation_kind=operation)
+
+
+def situation_of(row: Cluster, *, now: datetime, operation_kind: str | None) -> Situation:
+    """Return a cluster's situation. No query if its region is loaded, except after a failed upgrade."""
+    has_former_engine = not is_managed(row.release_id) or bool(row.former_engine_release or row.former_engine_state)
+    former = FormerEngineStatus(
+        FormerState(row.former_engine_state), row.former_engine_runs, has_data=bool(row.former_engine_locations)
+    )
+    return Situation(
+        release=row.release_id,
+        lifecycle=Lifecycle(row.lifecycle),
+        deletion=_deletion_of(row, now),
+        rollout=_rollout_of(row, is_idle=not operation_kind),
+        pause_reason=PauseReason(row.pause_reason),
+        region=_status_of(row.region),
+        is_available=is_true(conditions.from_json(row.conditions), ConditionType.AVAILABLE),
+        is_protected=row.is_protected,
+        is_temporary=row.drill_of_id is not None,
+        operation=OperationKind(operation_kind) if operation_kind else None,
+        former_engine=former if has_former_engine else None,
+    )
+
+
+def operation_situation_of(row: Operation, steps: Iterable[OperationStep] | None = None) -> OperationSituation:
+    """Return an operation's situation. No query if its cluster is loaded, and its steps are given or loaded."""
+    found = list(row.steps.all() if steps is None else steps)
+    return OperationSituation(
+        kind=OperationKind(row.kind),
+        state=OperationState(row.state),
+        is_latest=row.spec_generation == row.cluster.spec_generation,
+        error_code=row.error_code,
+        started_steps=frozenset(StepKind(step.kind) for step in found if _has_started(step)),
+        unfinished_steps=frozenset(StepKind(step.kind) for step in found if step.state not in PASSED_STEPS),
+    )
+
+
+def load_backup_situation(row: Backup) -> BackupSituation:
+    """Return a backup's situation. One query if its cluster's region is loaded."""
+    clusters = Cluster.objects.for_organization(row.organization_id).managed()
+    counts = clusters.aggregate(
+        readers=Count("pk", filter=IS_RESTORING & Q(data_source=row)),
+        own_copies=Count("pk", filter=Q(drill_of=row)),
+        copies=Count("pk", filter=Q(drill_of__isnull=False)),
+    )
+    return BackupSituation(
+        release=row.release_id,
+        state=BackupState(row.state),
+        region=_status_of(row.cluster.region),
+        is_being_read=counts["readers"] > 0,
+        is_being_tested=counts["own_copies"] > 0,
+        is_another_being_tested=counts["copies"] > counts["own_copies"],
+    )
+
+
+def latest_rollout(row: Cluster) -> Operation | None:
+    """Return the cluster's latest upgrade or restore. One query."""
+    operations = Operation.objects.filter(cluster=row, kind__in=policy.ROLLOUT_KINDS).select_related("cluster")
+    return operations.order_by("-created_at").first()
+
+
+def open_operation_field(field: str, cluster: str = "pk") -> Subquery:
+    """Select a field of the open operation of the outer query's `cluster`. There is at most one."""
+    operations = Operation.objects.filter(cluster=OuterRef(cluster), state__in=OPEN_STATES)
+    return Subquery(operations.values(field)[:1])
+
+
+def _deletion_of(row: Cluster, now: datetime) -> Deletion:
+    if row.lifecycle != Lifecycle.DELETED:
+        return Deletion.NONE
+    if row.is_deletion_paused and row.deleted_at is None:
+        return Deletion.PAUSED
+    return Deletion.UNDOABLE if row.delete_after is not None and row.delete_after > now else Deletion.FINAL
+
+
+def _rollout_of(row: Cluster, *, is_idle: bool) -> Rollout | None:
+    if row.previous_release_id is None:
+        return Rollout() if row.is_rolling_out else None
+    has_failed = is_idle and is_managed(row.release_id) and _has_failed_irreversibly(row)
+    return Rollout(row.previous_release_id, is_committed=not row.is_rolling_out, has_failed_irreversibly=has_failed)
+
+
+def _has_failed_irreversibly(row: Cluster) -> bool:
+    operation = latest_rollout(row)
+    if operation is None or operation.state != OperationState.FAILED:
+        return False
+    upgrade = operation_situation_of(operation)
+    return not (row.is_rolling_out and upgrade.is_latest and policy.can_undo(upgrade))
+
+
+def _status_of(region: Region) -> RegionStatus:
+    return RegionStatus(region.name, region.maintenance_since, region.maintenance_note, region.unreachable_since)
+
+
+def _has_started(step: OperationStep) -> bool:
+    # A rolling restart first waits for all nodes to be healthy, so it has no effect before its first attempt.
+    return bool(step.attempts) if step.kind == StepKind.ROLLING_RESTART else step.state != StepState.PENDING

@@ -1,0 +1,127 @@
+"""The actions that the reconciler must not execute."""
+
+from dataclasses import replace
+from datetime import timedelta
+from uuid import uuid4
+
+import pytest
+
+from provisioning.enums import StepKind
+from provisioning.planner import PrepareRelease, RestoreData, StartEngine, StopEngine, TakeBackup, Wait
+from provisioning.policy import Reconciliation, action_refusal, may_run_while_stalled, rolls_back, waiting_reason
+from provisioning.situation import Attempts, RegionStatus
+from provisioning.spec import (
+    DesiredCluster,
+    DesiredRelease,
+    DesiredSize,
+    Lifecycle,
+    ObservedCluster,
+    ObservedNode,
+    ReleaseState,
+    TaskState,
+)
+from tests.provisioning.policy.situations import NOW, SITUATIONS, code_of, healthy
+
+DESIRED = DesiredCluster(
+    uuid4(),
+    1,
+    Lifecycle.RUNNING,
+    DesiredRelease("1.0.1", upgrades_from=("1.0.0",)),
+    DesiredSize(1, 1, 1, 512, 0, 1024),
+    "audience",
+    "host",
+    requires_data=True,
+)
+START, STOP, AWAIT = StartEngine((0,)), StopEngine((0,)), Wait(StepKind.AWAIT_HEALTHY)
+SOON, PAST = NOW + timedelta(seconds=8), NOW - timedelta(seconds=1)
+SITUATIONS = SITUATIONS | {
+    "upgrading after an outage": replace(SITUATIONS["upgrading"], region=RegionStatus("North", unreachable_since=NOW))
+}
+
+
+def known(situation, observed=None, attempts=None, desired=DESIRED):
+    observed = ObservedCluster(**{"exists": True, "nodes": (ObservedNode(0),)} | (observed or {}))
+    return Reconciliation(SITUATIONS[situation], desired, observed, Attempts(NOW, **attempts or {}))
+
+
+def running(release):
+    return {"nodes": (ObservedNode(0, running=True, healthy=True, release=release),)}
+
+
+@pytest.mark.parametrize(
+    ("action", "situation", "observed", "attempts", "code"),
+    [
+        (START, "healthy", {}, {}, None),
+        (START, "maintenance", {}, {}, "in_maintenance"),
+        (START, "paused", {}, {}, "held_back"),
+        (START, "healthy", {"exists": False, "nodes": ()}, {}, "data_gone"),
+        (START, "healthy", {}, {"starts": 2, "start_after": SOON}, "engine_keeps_ending"),
+        (START, "healthy", {}, {"starts": 2, "start_after": PAST}, None),
+        (START, "healthy", {"damage": "Unreadable."}, {}, "data_damaged"),
+        (START, "resizing", {"damage": "Unreadable."}, {}, None),
+        (START, "resizing", {"damage": "Unreadable."}, {"tried_steps": {StepKind.START_ENGINE}}, "data_damaged"),
+        (START, "upgrading", {}, {"starts": 2, "rollout_deadline": SOON}, None),
+        (START, "upgrading", {}, {"starts": 3, "rollout_deadline": SOON}, "upgrade_failed"),
+        (AWAIT, "restoring", {"damage": "Unreadable."}, {}, "restore_failed"),
+        (AWAIT, "restoring", {"failed_starts": 3}, {"rollout_deadline": SOON}, "restore_failed"),
+        (AWAIT, "upgrading", {}, {"rollout_deadline": PAST}, "upgrade_failed"),
+        (AWAIT, "upgrading after an outage", {}, {"rollout_deadline": PAST}, None),
+        (STOP, "healthy", running("1.0.0"), {}, None),
+        (STOP, "healthy", running("1.1.0"), {}, "held_back"),
+        (STOP, "healthy", running("1.1.0") | {"keeps_previous": True}, {}, None),
+        (PrepareRelease(), "resizing", {"release": ReleaseState.FAILED}, {}, None),
+        (PrepareRelease(), "healthy", {"release": ReleaseState.FAILED}, {}, "release_unavailable"),
+        (PrepareRelease(), "healthy", {"release": ReleaseState.FAILED}, {"failures": 1}, None),
+        (RestoreData(), "healthy", {"nodes": ()}, {}, "data_gone"),
+        (RestoreData(), "restoring", {"nodes": ()}, {}, None),
+        (
+            RestoreData(),
+            "restoring",
+            {"data": TaskState.FAILED},
+            {"tried_steps": {StepKind.RESTORE_DATA}},
+            "restore_failed",
+        ),
+        (TakeBackup(), "healthy", {"backup": TaskState.FAILED}, {}, "backup_failed"),
+    ],
+)
+def test_refusals(action, situation, observed, attempts, code):
+    assert code_of(action_refusal(action, known(situation, observed, attempts))) == code
+
+
+@pytest.mark.parametrize(
+    ("action", "situation", "is_serving", "expected"),
+    [
+        (START, "healthy", True, True),
+        (START, "healthy", False, False),
+        (START, "paused", True, False),
+        (START, "maintenance", True, False),
+        (STOP, "healthy", True, False),
+    ],
+)
+def test_a_stalled_cluster_is_only_maintained(action, situation, is_serving, expected):
+    assert may_run_while_stalled(action, known(situation, {"available": is_serving})) is expected
+
+
+@pytest.mark.parametrize(
+    ("situation", "replicas", "serving", "expected"),
+    [
+        ("resizing", 1, "1.0.1", False),
+        ("restoring", 3, "1.0.1", True),
+        ("upgrading", 1, "1.0.1", True),
+        ("upgrading", 3, "1.0.0", True),
+        ("upgrading", 3, "1.0.1", False),
+    ],
+)
+def test_a_failed_rollout_is_rolled_back_unless_that_loses_writes(situation, replicas, serving, expected):
+    desired = replace(DESIRED, size=replace(DESIRED.size, nodes=replicas, replication_factor=replicas))
+    assert rolls_back(known(situation, running(serving), desired=desired)) is expected
+
+
+@pytest.mark.parametrize("name", ["maintenance", "paused"])
+def test_a_preview_gives_the_reconcilers_own_reason_for_waiting(name):
+    assert waiting_reason(SITUATIONS[name]) == action_refusal(START, known(name)).message
+
+
+def test_a_change_waits_for_an_unreachable_region_and_for_nothing_else():
+    assert "“North” is unreachable" in waiting_reason(healthy(region=RegionStatus("North", unreachable_since=NOW)))
+    assert waiting_reason(healthy()) == ""

@@ -1,0 +1,121 @@
+"""Every change in every situation."""
+
+from dataclasses import replace
+
+import pytest
+
+from provisioning.enums import FormerState, OperationKind
+from provisioning.policy import Change, change_refusal, is_change_relevant, permission_for_change
+from provisioning.situation import Rollout
+from tenants.roles import Permission
+from tests.provisioning.policy.situations import MAINTENANCE, SITUATIONS, STOPPED, code_of, healthy
+
+CODES = {
+    ".": None,
+    "B": "change_under_way",
+    "C": "not_cancellable",
+    "D": "already_deleting",
+    "H": "not_available",
+    "N": "no_former_engine",
+    "P": "deletion_protected",
+    "R": "former_engine_runs",
+    "T": "throw_away_copy",
+    "U": "unmanaged",
+}
+# One column for each `Change`, in its order:
+#                     update schedule grant revoke | suspend resume resize upgrade | back_up restore roll_back
+#                   | delete undo | start_new stop_former delete_former
+REFUSALS = {
+    "healthy":         ". . . .  . . . .  . . .  . C  N N N",
+    "unhealthy":       ". . . .  . . . H  H . .  . C  N N N",
+    "suspended":       ". . . .  . . . H  H . .  . C  N N N",
+    "protected":       ". . . .  . . . .  . . .  P C  N N N",
+    "resizing":        ". . . .  . . . .  B . .  . C  N N N",
+    "upgrading":       ". . . B  B B B B  B B .  . C  N N N",
+    "upgrade failed":  ". . . B  B B B B  B . .  . C  N N N",
+    "restoring":       ". . . B  B B B B  B B .  . C  N N N",
+    "paused":          ". . . .  . . . .  . . .  . C  N N N",
+    "maintenance":     ". . . .  . . . .  . . .  . C  N N N",
+    "undo window":     "D D D D  D D D D  D D D  D .  D D D",
+    "deleting":        "D D D D  D D D D  D D D  D D  D D D",
+    "temporary":       "T T T T  T T T T  T T T  T T  T T T",
+    "former":          ". U . U  U U U U  U U U  . C  . . R",
+    "former stopped":  ". U . U  U U U U  U U U  . C  . . .",
+    "former deletion": "D U D U  U U U U  U U U  . .  D D D",
+    "moving":          ". . . .  B . . H  H . .  . C  . . R",
+    "moved":           ". . . .  . . . .  . . .  . C  . . .",
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("name", SITUATIONS)
+def test_refusals(name):
+    expected = {change: CODES[letter] for change, letter in zip(Change, REFUSALS[name].split(), strict=True)}
+    assert {change: code_of(change_refusal(change, SITUATIONS[name])) for change in Change} == expected
+
+
+ALWAYS = {"update", "schedule", "grant_access", "revoke_access", "resize", "upgrade", "back_up", "restore_backup"}
+ALWAYS |= {"roll_back", "delete"}
+ON_FORMER = {"update", "grant_access", "delete", "start_new_engine"}
+
+
+@pytest.mark.parametrize(
+    ("name", "relevant"),
+    [
+        ("healthy", ALWAYS | {"suspend"}),
+        ("restoring", ALWAYS | {"suspend"}),
+        ("suspended", ALWAYS | {"resume"}),
+        ("undo window", {"undo_deletion"}),
+        ("deleting", {"undo_deletion"}),
+        ("temporary", set()),
+        ("former", ON_FORMER | {"stop_former"}),
+        ("former stopped", ON_FORMER | {"delete_former"}),
+        ("former deletion", {"delete", "undo_deletion"}),
+        ("moved", ALWAYS | {"suspend", "delete_former"}),
+    ],
+)
+def test_relevant_changes(name, relevant):
+    assert {change for change in Change if is_change_relevant(change, SITUATIONS[name])} == relevant
+
+
+@pytest.mark.parametrize(
+    ("name", "code"),
+    [("suspended", None), ("restoring", None), ("upgrading", "change_under_way"), ("undo window", "already_deleting")],
+)
+def test_an_upgrade_to_the_current_release_is_a_repeat(name, code):
+    assert code_of(change_refusal(Change.UPGRADE, SITUATIONS[name], release="1.0.1")) == code
+
+
+@pytest.mark.parametrize(
+    ("fields", "code"),
+    [
+        ({"is_protected": True}, "deletion_protected"),
+        ({"rollout": Rollout()}, "change_under_way"),
+        ({"operation": OperationKind.RESIZE}, "change_under_way"),
+        ({"operation": OperationKind.START_NEW_ENGINE}, None),
+        ({"is_protected": True, "former_engine": replace(STOPPED, state=FormerState.DELETED)}, None),
+    ],
+)
+def test_deleting_old_data_after_the_move(fields, code):
+    assert code_of(change_refusal(Change.DELETE_FORMER, replace(SITUATIONS["moved"], **fields))) == code
+
+
+@pytest.mark.parametrize(
+    ("situation", "sentence"),
+    [
+        (SITUATIONS["suspended"], "Resume the cluster first."),
+        (SITUATIONS["unhealthy"], "Wait until this cluster is healthy."),
+        (healthy(is_available=False, region=MAINTENANCE), "when the region’s maintenance ends"),
+        (SITUATIONS["resizing"], "Another operation (resize) is in progress."),
+        (SITUATIONS["upgrading"], "The upgrade from 1.0.0 to 1.0.1 is in progress."),
+        (SITUATIONS["upgrade failed"], "Retry it, or restore a backup."),
+        (SITUATIONS["deleting"], "can no longer be undone"),
+    ],
+)
+def test_a_refusal_says_what_to_do(situation, sentence):
+    assert sentence in change_refusal(Change.BACK_UP, situation).message
+
+
+def test_changes_that_can_lose_data_need_the_permission_to_delete():
+    destructive = {change for change in Change if permission_for_change(change) is Permission.CLUSTERS_DELETE}
+    former = {"start_new_engine", "stop_former", "delete_former"}
+    assert destructive == {"restore_backup", "delete", "undo_deletion"} | former
