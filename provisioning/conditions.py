@@ -9,7 +9,7 @@ from dataclasses import fields, replace
 from typing import Any
 
 from provisioning.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType
-from provisioning.planner import Action
+from provisioning.planner import Action, RepairDrift
 from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
 
 _NAMES = tuple(field.name for field in fields(Condition))
@@ -47,7 +47,7 @@ def derive(
             ConditionType.UP_TO_DATE,
             _status(observed is not None and action is None and not stalled_reason),
             "Converged" if action is None else _camel_case(action.step),
-            "" if action is None else STEP_TITLES[action.step],
+            "" if action is None else _describe_action(action, observed),
         ),
         (
             ConditionType.STALLED,
@@ -119,6 +119,11 @@ def _applied(desired: DesiredCluster, observed: ObservedCluster) -> tuple[Condit
     if all(observed.node(node_id).digest == desired.digest for node_id in desired.node_ids):
         return ConditionStatus.TRUE, "DigestMatches", ""
     return ConditionStatus.FALSE, "DigestDiffers" if observed.exists else "NothingThere", ""
+
+
+def _describe_action(action: Action, observed: ObservedCluster | None) -> str:
+    title = STEP_TITLES[action.step]
+    return f"{title}: {observed.drift}" if isinstance(action, RepairDrift) and observed is not None else title
 
 
 def _status(value: bool) -> ConditionStatus:

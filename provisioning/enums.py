@@ -135,6 +135,8 @@ class StepKind(OpenEnum):
     FINISH_DELETION = "close"
     STOP_FORMER = "stop_former"
     DELETE_FORMER = "delete_former"
+    # Never stored as a step: a repair happens during whichever step is in progress.
+    REPAIR_DRIFT = "repair_drift"
 
 
 class StepState(StrEnum):
@@ -234,6 +236,7 @@ STEP_TITLES: dict[StepKind, str] = {
     StepKind.FINISH_DELETION: "Finish deletion",
     StepKind.STOP_FORMER: "Stop the former engine permanently, keeping its data",
     StepKind.DELETE_FORMER: "Delete the former engine’s data",
+    StepKind.REPAIR_DRIFT: "Repair changed objects",
 }
 
 # These stored values are part of the API, but people read other words for them.
@@ -302,7 +305,8 @@ def summarize(
         return Phase.SUSPENDED if is_converged else Phase.SUSPENDING
     if is_converged and is_true(current, ConditionType.AVAILABLE):
         return Phase.HEALTHY
-    if not was_healthy:
+    # A new engine may serve before its creation is complete.
+    if not was_healthy or operation is OperationKind.CREATE:
         return Phase.CREATING
     if operation in (OperationKind.RESUME, OperationKind.UNDO_DELETION):
         return Phase.RESUMING

@@ -24,6 +24,7 @@ from provisioning.planner import (
     PrepareRelease,
     Rebalance,
     RemoveCluster,
+    RepairDrift,
     Rescale,
     RestoreData,
     RetireNodes,
@@ -152,12 +153,14 @@ def _retire_former(
 
 
 def _start_task(
-    action: Rescale | Rebalance | TakeBackup | RestoreData | DiscardPrevious,
+    action: RepairDrift | Rescale | Rebalance | TakeBackup | RestoreData | DiscardPrevious,
     backend: ClusterBackend,
     desired: DesiredCluster,
     fencing_token: int,
 ) -> None:
     match action:
+        case RepairDrift():
+            backend.repair(desired, fencing_token=fencing_token)
         case Rescale():
             backend.rescale(desired, fencing_token=fencing_token)
         case Rebalance():

@@ -46,7 +46,7 @@ class RestoreData:
 
 @dataclass(frozen=True, slots=True)
 class StartEngine:
-    """Configure and start these nodes, and the proxy if the cluster has one."""
+    """Configure and start these nodes."""
 
     node_ids: NodeIds
     step: StepKind = StepKind.START_ENGINE
@@ -58,6 +58,13 @@ class StopEngine:
 
     node_ids: NodeIds
     step: StepKind = StepKind.STOP_ENGINE
+
+
+@dataclass(frozen=True, slots=True)
+class RepairDrift:
+    """Restore the objects of a running cluster to the desired state, without restarting a node."""
+
+    step: StepKind = StepKind.REPAIR_DRIFT
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,6 +137,7 @@ Action = (
     | RestoreData
     | StartEngine
     | StopEngine
+    | RepairDrift
     | Rescale
     | RetireNodes
     | Rebalance
@@ -148,7 +156,7 @@ def next_action(desired: DesiredCluster, observed: ObservedCluster) -> Action | 
         case Lifecycle.DELETED:
             return RemoveCluster() if observed.exists else FinishDeletion()
         case Lifecycle.SUSPENDED:
-            return _stop_all(observed) if observed.running or observed.proxy else None
+            return _stop_all(observed) if observed.running else None
         case Lifecycle.RUNNING:
             return _plan_running(desired, observed)
         case _:
@@ -169,9 +177,9 @@ def is_fully_serving(desired: DesiredCluster, observed: ObservedCluster) -> bool
 
 
 def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
-    if observed.proxy is False and any(node.running and not node.stopping for node in observed.nodes):
-        # Start the proxy first. Running nodes are unreachable without it, and it needs no release or node capacity.
-        return StartEngine(())
+    if observed.drift and any(node.running and not node.stopping for node in observed.nodes):
+        # Repair first. Drift can leave running nodes unreachable or exposed, and a repair needs no release or capacity.
+        return RepairDrift()
     if observed.data is not TaskState.DONE:
         return _plan_restore(observed)
     node_ids = _node_ids_to_run(desired, observed)
@@ -314,7 +322,7 @@ def _stop_all(observed: ObservedCluster) -> Action:
 
 def _stop_nodes(nodes: list[ObservedNode], step: StepKind) -> Action:
     in_grace_period = all(node.stopping and node.stopping_seconds < STOP_GRACE_SECONDS for node in nodes)
-    return Wait(step) if in_grace_period and nodes else StopEngine(tuple(node.node_id for node in nodes), step)
+    return Wait(step) if in_grace_period else StopEngine(tuple(node.node_id for node in nodes), step)
 
 
 def simulate(desired: DesiredCluster, observed: ObservedCluster) -> tuple[StepKind, ...]:
@@ -337,8 +345,9 @@ def expected_after(action: Action, desired: DesiredCluster, observed: ObservedCl
         case StopEngine():
             nodes = tuple(_as_stopped(node) if node.node_id in action.node_ids else node for node in observed.nodes)
             all_stopped = not any(node.running for node in nodes)
-            proxy = observed.proxy and not all_stopped
-            return replace(observed, nodes=nodes, available=not all_stopped and observed.available, proxy=proxy)
+            return replace(observed, nodes=nodes, available=not all_stopped and observed.available)
+        case RepairDrift():
+            return replace(observed, drift="")
         case RetireNodes():
             return replace(
                 observed, nodes=tuple(node for node in observed.nodes if node.node_id not in action.node_ids)
@@ -361,7 +370,7 @@ def _after_start(node_ids: NodeIds, desired: DesiredCluster, observed: ObservedC
         observed,
         exists=True,
         nodes=tuple(sorted([*others, *started], key=lambda node: node.node_id)),
-        proxy=None if observed.proxy is None else True,
+        drift="",
         available=observed.available and bool(others),
         keeps_previous=observed.keeps_previous or has_changed,
     )

@@ -204,7 +204,8 @@ class ObservedCluster:
     Attributes:
         exists: any of its resources exist in the region (folder, namespace, volume).
         nodes: every node that has any resources, ordered by id.
-        proxy: whether the proxy in front of the nodes is running; None if clients connect to the nodes directly.
+        drift: a description of the first object that is missing, changed or extra; "" if none was found. Users read
+            it, so it names objects and fields but never their values.
         serves_clients: False if the cluster has standalone gateways and none is ready.
         is_proxy_current: every gateway that still serves clients has the desired configuration.
         available: the engine reports that every partition has a leader and is healthy.
@@ -232,7 +233,7 @@ class ObservedCluster:
 
     exists: bool = False
     nodes: tuple[ObservedNode, ...] = ()
-    proxy: bool | None = None
+    drift: str = ""
     serves_clients: bool = True
     is_proxy_current: bool = True
     available: bool = False

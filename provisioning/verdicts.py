@@ -45,6 +45,7 @@ PRIORS: dict[StepKind, Pace] = {
     StepKind.FINISH_DELETION: Pace(median=0.5, p95=5.0),
     StepKind.STOP_FORMER: Pace(median=5.0, p95=35.0),
     StepKind.DELETE_FORMER: Pace(median=2.0, p95=30.0),
+    StepKind.REPAIR_DRIFT: Pace(median=0.5, p95=5.0),
 }
 
 # With fewer samples than this, the priors are more reliable.

@@ -68,9 +68,12 @@ class ClusterBackend(Protocol):
         """
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
-        """Stop these nodes gracefully and keep their data. A repeated call after the grace period kills them.
+        """Stop these nodes gracefully and keep their data. A repeated call after the grace period kills them."""
 
-        The proxy stops with the last node.
+    def repair(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        """Undo the drift that `observe` reports, without restarting a node. A stopped or absent cluster stays so.
+
+        Raises `Temporary` if the cluster has needed too many repairs recently.
         """
 
     def rescale(self, desired: DesiredCluster, *, fencing_token: int) -> None:

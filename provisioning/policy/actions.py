@@ -20,7 +20,16 @@ from provisioning.errors import (
     UpgradeFailed,
 )
 from provisioning.placement import format_minute
-from provisioning.planner import Action, PrepareRelease, RestoreData, StartEngine, StopEngine, TakeBackup, Wait
+from provisioning.planner import (
+    Action,
+    PrepareRelease,
+    RepairDrift,
+    RestoreData,
+    StartEngine,
+    StopEngine,
+    TakeBackup,
+    Wait,
+)
 from provisioning.policy.operations import ROLLOUT_KINDS
 from provisioning.situation import Attempts, Situation
 from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
@@ -88,9 +97,10 @@ def action_refusal(action: Action, known: Reconciliation) -> ControlPlaneError |
 def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
     """Return whether an action maintains a stalled cluster, which otherwise waits for a user.
 
-    A node that exits is restarted while the others are serving. Network rules also apply to an engine that fails.
+    A node that exits is restarted while the others are serving. Drift is repaired even if the engine is unavailable,
+    because network rules also protect one that fails to start.
     """
-    is_upkeep = isinstance(action, StartEngine) and (known.observed.available or not action.node_ids)
+    is_upkeep = isinstance(action, RepairDrift) or (isinstance(action, StartEngine) and known.observed.available)
     return is_upkeep and _maintenance_or_pause(known.situation) is None
 
 
@@ -127,7 +137,7 @@ def _refusal_by_action(action: Action, known: Reconciliation) -> ControlPlaneErr
             return BackupFailed(observed.backup_detail)
         case StopEngine():
             return _downgrade(known)
-        case StartEngine(node_ids) if node_ids:
+        case StartEngine():
             return _missing_data(known) or _start_refusal(known)
         case Wait(StepKind.AWAIT_HEALTHY) if observed.damage:
             return _damage_error(known)

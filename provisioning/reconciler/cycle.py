@@ -124,11 +124,19 @@ def _maintain_stalled(
 ) -> ReconcileResult:
     """Keep a stalled cluster waiting for a user, and execute only the actions that maintain it."""
     is_allowed = policy.may_run_while_stalled(action, inputs.with_observed(observed))
-    may_act = is_allowed and not inputs.attempts.is_in_backoff
+    executed = False
+    try:
+        if is_allowed and not inputs.attempts.is_in_backoff:
+            executed = _act(action, backend, inputs) is not ActionResult.NONE
+    except Fenced:
+        raise
+    except (Temporary, Permanent) as error:
+        # Recording this error instead would clear the stall, and hide what the user has to act on.
+        logger.warning("maintaining a stalled cluster failed: %s", error.code, extra={"cluster_id": inputs.row.pk})
     return ReconcileResult(
         observed,
         action,
-        executed=may_act and _act(action, backend, inputs) is not ActionResult.NONE,
+        executed=executed,
         error_code=code_of(stall),
         error_message=stall.message,
         is_permanent=True,

@@ -11,8 +11,8 @@ from provisioning.planner import (
     Action,
     DeleteFormerData,
     RemoveCluster,
+    RepairDrift,
     Rescale,
-    StartEngine,
     StopFormerEngine,
     TakeBackup,
     Wait,
@@ -54,7 +54,6 @@ QUARANTINE_SECONDS = 3600.0
 
 def after_action(action: Action, action_result: ActionResult, inputs: read.ReconcileInput) -> float:
     """Return the delay after an action. It is longer for slow actions, and for repeats of one that had no effect."""
-    is_proxy_only = isinstance(action, StartEngine) and not action.node_ids
     if action.step in inputs.attempts.tried_steps and isinstance(action, Rescale):
         return RESCALE_RETRY_SECONDS
     if isinstance(action, RemoveCluster) and action_result is ActionResult.STARTED:
@@ -62,7 +61,7 @@ def after_action(action: Action, action_result: ActionResult, inputs: read.Recon
         return REMOVE_WATCHED_RETRY_SECONDS if is_watched else REMOVE_RETRY_SECONDS
     if isinstance(action, StopFormerEngine | DeleteFormerData) and action_result is ActionResult.STARTED:
         return WAITING_SECONDS
-    return WAITING_SECONDS if is_proxy_only else AFTER_ACTION_SECONDS
+    return WAITING_SECONDS if isinstance(action, RepairDrift) else AFTER_ACTION_SECONDS
 
 
 def after_failure(action: Action | None, observed: ObservedCluster | None) -> float | None:

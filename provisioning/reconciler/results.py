@@ -47,6 +47,7 @@ def waiting_message(action: Action, observed: ObservedCluster) -> str:
         StepKind.RESTORE_DATA: observed.data_detail,
         StepKind.TAKE_BACKUP: observed.backup_detail,
         StepKind.RESCALE: "The engine is moving its partitions." if observed.is_rescaling else "",
+        StepKind.REPAIR_DRIFT: f"Changed objects are being repaired: {observed.drift}.",
     }
     message = details.get(action.step, "") or observed.waits_for or observed.release_detail
     return message or ("The cluster’s resources are being deleted." if isinstance(action, RemoveCluster) else "")

@@ -164,7 +164,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         fields["observed_generation"] = row.spec_generation
     if observed is not None and observed.endpoint is not None:
         fields |= {"endpoint_grpc": observed.endpoint.grpc, "endpoint_rest": observed.endpoint.rest}
-    is_start = isinstance(result.action, planner.StartEngine) and bool(result.action.node_ids) and result.executed
+    is_start = isinstance(result.action, planner.StartEngine) and result.executed
     if is_start:
         fields |= _start_backoff_fields(inputs)
     elif _should_reset_start_attempts(inputs, result):
@@ -271,6 +271,7 @@ def _current_position(steps: Sequence[OperationStep], inputs: read.ReconcileInpu
     if kind is StepKind.FINISH_DELETION:
         kind = None
     first_open = next((i for i, step in enumerate(steps) if step.state not in PASSED_STEPS), len(steps))
+    # An action without a step of its own, such as a repair, leaves the operation where it is.
     position = next((index for index, step in enumerate(steps) if step.kind == kind), first_open)
     if kind is None:
         position = first_open + 1 if inputs.awaits_upgrade_backup else len(steps)

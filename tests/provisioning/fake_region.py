@@ -52,7 +52,7 @@ class FakeCluster:
     starts: int = 0
     last_exit: str = ""
     manifest: Mapping[str, str] = field(default_factory=dict)
-    proxy: bool | None = None
+    drift: str = ""
     damage: str = ""
 
 
@@ -129,7 +129,7 @@ class FakeRegion:
             damage=cluster.damage
             if all(node.timeline == desired.data.timeline for node in cluster.nodes.values())
             else "",
-            proxy=cluster.proxy,
+            drift=cluster.drift,
         )
 
     @staticmethod
@@ -169,7 +169,7 @@ class FakeRegion:
             if not node.running:
                 self._launch(cluster, node, desired)
         cluster.endpoint = Endpoint(f"{desired.host_name}:26500")
-        cluster.proxy = None if cluster.proxy is None else True
+        cluster.drift = ""
         cluster.manifest = desired.manifest
         cluster.members = cluster.members or tuple(sorted(cluster.nodes))
         self._raise("start", self.faults_after)
@@ -199,6 +199,13 @@ class FakeRegion:
             node = cluster.nodes[node_id]
             node.running, node.stopping, node.healthy = self.slow, self.slow, False
         self._raise("stop", self.faults_after)
+
+    def repair(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        self._fence(desired.cluster_id, fencing_token)
+        self._enter("repair", fencing_token)
+        if cluster := self.clusters.get(desired.cluster_id):
+            cluster.drift = ""
+        self._raise("repair", self.faults_after)
 
     def rescale(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         cluster = self._enter_cluster("rescale", desired.cluster_id, fencing_token)

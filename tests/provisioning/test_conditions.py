@@ -42,6 +42,14 @@ def test_an_engine_about_to_be_replaced_serves_and_is_not_up_to_date() -> None:
     assert conditions[ConditionType.UP_TO_DATE].reason == "StopEngine"
 
 
+def test_a_drifted_cluster_serves_and_names_the_object_to_repair() -> None:
+    conditions = conditions_by_type(desired(), replace(HEALTHY, drift="Service gateway is missing"))
+    up_to_date = conditions[ConditionType.UP_TO_DATE]
+    assert conditions[ConditionType.AVAILABLE].status is ConditionStatus.TRUE
+    assert (up_to_date.status, up_to_date.reason) == (ConditionStatus.FALSE, "RepairDrift")
+    assert up_to_date.message == "Repair changed objects: Service gateway is missing"
+
+
 def test_an_unobserved_cluster_is_unknown_rather_than_absent() -> None:
     conditions = conditions_by_type(desired(), None)
     assert conditions[ConditionType.AVAILABLE].status is ConditionStatus.UNKNOWN

@@ -116,6 +116,13 @@ def cancel_upgrade(harness: Harness) -> Operation:
     return services.cancel_operation(actor=harness.person.actor, operation_id=operation.pk)
 
 
+def request_change_with_drift(harness: Harness) -> Operation:
+    cluster = harness.healthy()
+    with harness.region.opened() as region:
+        region.clusters[cluster.pk].drift = "Service gateway is missing"
+    return harness.request_change(services.revoke_access, cluster)
+
+
 def from_former(service: Callable[..., Operation], *, is_stopped: bool = False) -> Callable[[Harness], Operation]:
     def start(harness: Harness) -> Operation:
         cluster = put_on_former_engine(harness.healthy())
@@ -156,6 +163,7 @@ SCENARIOS = [
     Scenario("stop a former engine", from_former(services.stop_former_engine)),
     Scenario("start on the new engine", from_former(services.start_on_new_engine)),
     Scenario("delete a former engine's data", from_former(services.delete_former_data, is_stopped=True)),
+    Scenario("repair drift before a change", request_change_with_drift),
 ]
 
 
@@ -306,6 +314,7 @@ VERBS = {
     planner.RestoreData: "restore",
     planner.StartEngine: "start",
     planner.StopEngine: "stop",
+    planner.RepairDrift: "repair",
     planner.Rescale: "rescale",
     planner.RetireNodes: "retire",
     planner.Rebalance: "rebalance",

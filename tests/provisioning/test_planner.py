@@ -18,6 +18,7 @@ from provisioning.planner import (
     PrepareRelease,
     Rebalance,
     RemoveCluster,
+    RepairDrift,
     Rescale,
     RestoreData,
     RetireNodes,
@@ -49,6 +50,7 @@ ROLLING = replace(NEXT, rolls_from=("1.0.0",))
 THREE = DesiredSize(nodes=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=1024)
 FOUR = replace(THREE, nodes=4)
 BACKUP = BackupRef(UUID(int=2), 7)
+DRIFT = "Service gateway is missing"
 
 
 def of_three(**overrides: Any) -> DesiredCluster:
@@ -90,6 +92,7 @@ def single_node(**overrides: Any) -> ObservedCluster:
         (replace(NOTHING, release=ReleaseState.PREPARING), Wait(StepKind.PREPARE_RELEASE)),
         (replace(NOTHING, release=ReleaseState.READY), StartEngine((0,))),
         (STOPPED, StartEngine((0,))),
+        (replace(STOPPED, drift=DRIFT), StartEngine((0,))),
         (replace(HEALTHY, available=False), Wait(StepKind.AWAIT_HEALTHY)),
         (HEALTHY, None),
         (single_node(digest="old"), StopEngine((0,))),
@@ -108,8 +111,8 @@ def test_next_action_for_a_running_cluster(observed: ObservedCluster, expected: 
         (STOPPED, None),
         (HEALTHY, StopEngine((0,))),
         (single_node(digest="old"), StopEngine((0,))),
-        (replace(STOPPED, proxy=True), StopEngine(())),
-        (replace(STOPPED, proxy=False), None),
+        (replace(HEALTHY, drift=DRIFT), StopEngine((0,))),
+        (replace(STOPPED, drift=DRIFT), None),
     ],
 )
 def test_a_suspended_cluster_is_only_stopped(observed: ObservedCluster, expected: Action | None) -> None:
@@ -142,8 +145,8 @@ def test_a_healthy_engine_is_left_alone_when_its_release_folder_is_gone() -> Non
     [
         (replace(NOTHING, release=ReleaseState.READY), StartEngine(NODES)),
         (observed_cluster(), None),
-        (observed_cluster(proxy=True), None),
-        (observed_cluster(proxy=False), StartEngine(())),
+        (observed_cluster(drift=""), None),
+        (observed_cluster(drift=DRIFT), RepairDrift()),
         (observed_cluster(up(0), down(1), up(2)), StartEngine((1,))),
         (observed_cluster(up(0), up(1, healthy=False), up(2)), Wait(StepKind.AWAIT_HEALTHY)),
         (observed_cluster(available=False), Wait(StepKind.AWAIT_HEALTHY)),
@@ -248,24 +251,22 @@ LATER = of_three(release=ROLLING)
 @pytest.mark.parametrize(
     ("target", "observed"),
     [
-        (LATER, observed_cluster(proxy=False, release=ReleaseState.PREPARING)),
-        (LATER, observed_cluster(proxy=False)),
-        (of_three(release=NEXT), observed_cluster(proxy=False)),
-        (of_three(), observed_cluster(up(0), down(1), up(2), proxy=False)),
-        (of_three(), observed_cluster(up(0), down(1), up(2), proxy=False, release=ReleaseState.ABSENT)),
-        (of_three(), observed_cluster(up(0), up(1), up(2, stopping=True), proxy=False)),
-        (of_three(data=DesiredData(5, BACKUP)), observed_cluster(proxy=False, data=TaskState.RUNNING)),
+        (LATER, observed_cluster(drift=DRIFT, release=ReleaseState.PREPARING)),
+        (LATER, observed_cluster(drift=DRIFT)),
+        (of_three(release=NEXT), observed_cluster(drift=DRIFT)),
+        (of_three(), observed_cluster(up(0), down(1), up(2), drift=DRIFT)),
+        (of_three(), observed_cluster(up(0), down(1), up(2), drift=DRIFT, release=ReleaseState.ABSENT)),
+        (of_three(), observed_cluster(up(0), up(1), up(2, stopping=True), drift=DRIFT)),
+        (of_three(data=DesiredData(5, BACKUP)), observed_cluster(drift=DRIFT, data=TaskState.RUNNING)),
     ],
 )
-def test_a_missing_proxy_is_restarted_before_any_other_action(
-    target: DesiredCluster, observed: ObservedCluster
-) -> None:
-    assert next_action(target, observed) == StartEngine((), StepKind.START_ENGINE)
-    assert next_action(target, replace(observed, proxy=True)) != StartEngine((), StepKind.START_ENGINE)
+def test_drift_is_repaired_before_any_other_action(target: DesiredCluster, observed: ObservedCluster) -> None:
+    assert next_action(target, observed) == RepairDrift()
+    assert next_action(target, replace(observed, drift="")) != RepairDrift()
 
 
-def test_the_proxy_is_not_started_while_all_nodes_are_stopping() -> None:
-    stopping = observed_cluster(*(up(node_id, stopping=True) for node_id in NODES), proxy=False)
+def test_drift_is_not_repaired_while_all_nodes_are_stopping() -> None:
+    stopping = observed_cluster(*(up(node_id, stopping=True) for node_id in NODES), drift=DRIFT)
     assert next_action(of_three(release=NEXT), stopping) == Wait(StepKind.STOP_ENGINE)
 
 
@@ -364,6 +365,7 @@ REPLACED = (StepKind.STOP_ENGINE, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
         (desired(Lifecycle.SUSPENDED), HEALTHY, (StepKind.STOP_ENGINE,)),
         (desired(Lifecycle.DELETED), HEALTHY, (StepKind.REMOVE, StepKind.FINISH_DELETION)),
         (desired(), HEALTHY, ()),
+        (desired(), replace(HEALTHY, drift=DRIFT), (StepKind.REPAIR_DRIFT,)),
         (of_three(size=FOUR), observed_cluster(), (StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY, StepKind.RESCALE)),
         (
             of_three(),
@@ -440,7 +442,7 @@ def worlds(draw: st.DrawFn) -> tuple[DesiredCluster, ObservedCluster]:
         ObservedCluster,
         exists=st.just(bool(node_ids)),
         nodes=st.just(nodes),
-        proxy=st.sampled_from([None, True, False]),
+        drift=st.sampled_from(["", DRIFT]),
         available=st.booleans(),
         members=st.sampled_from([(), *{tuple(sorted(node_ids)), tuple(target.node_ids)}]),
         is_rescaling=st.booleans(),
@@ -462,12 +464,12 @@ def world_after(action: Action, target: DesiredCluster, observed: ObservedCluste
                 node_id: ObservedNode(node_id, running=True, digest=target.digest, release=target.release.version)
                 for node_id in node_ids
             }
-            proxy = None if observed.proxy is None else True
-            return with_nodes(observed, nodes, exists=True, proxy=proxy, available=False)
+            return with_nodes(observed, nodes, exists=True, available=False)
         case StopEngine(node_ids):
             nodes |= {node_id: replace(nodes[node_id], running=False, stopping=False) for node_id in node_ids}
-            proxy = observed.proxy and any(node.running for node in nodes.values())
-            return with_nodes(observed, nodes, available=False, proxy=proxy)
+            return with_nodes(observed, nodes, available=False)
+        case RepairDrift():
+            return replace(observed, drift="")
         case RetireNodes(node_ids):
             return with_nodes(observed, {node_id: node for node_id, node in nodes.items() if node_id not in node_ids})
         case Rescale() | Wait(StepKind.RESCALE):
@@ -525,6 +527,7 @@ def test_the_planner_converges_from_any_observed_state(
             assert all(node.has_desired_data for node in observed.nodes)
             assert observed.data is TaskState.DONE
             assert not observed.keeps_previous
+            assert not observed.drift
         case Lifecycle.SUSPENDED:
             assert not observed.running
         case Lifecycle.DELETED:
@@ -542,16 +545,22 @@ def test_an_engine_is_never_started_beside_a_running_one(world: tuple[DesiredClu
     target, observed = world
     if isinstance(action := next_action(target, observed), StartEngine):
         assert target.lifecycle is Lifecycle.RUNNING
-        if not action.node_ids:
-            assert observed.proxy is False
-            assert any(node.running and not node.stopping for node in observed.nodes)
-            return
+        assert action.node_ids
         assert not any(observed.node(node_id).running for node_id in action.node_ids)
         assert observed.release is ReleaseState.READY
         assert observed.data is TaskState.DONE
         assert not any(
             node.running and not node.has_desired_data for node in observed.nodes if node.node_id in target.node_ids
         )
+
+
+@given(worlds())
+def test_drift_is_repaired_exactly_when_a_node_keeps_running(world: tuple[DesiredCluster, ObservedCluster]) -> None:
+    target, observed = world
+    keeps_running = target.lifecycle is Lifecycle.RUNNING and any(
+        node.running and not node.stopping for node in observed.nodes
+    )
+    assert (next_action(target, observed) == RepairDrift()) == (bool(observed.drift) and keeps_running)
 
 
 @given(worlds())

@@ -77,6 +77,38 @@ def test_a_skipped_step_does_not_count_as_progress(
     assert operation.percent < 50
 
 
+def test_a_repair_during_creation_keeps_its_steps_and_progress(
+    alice: Person, cluster: Cluster, region: FakeRegion
+) -> None:
+    """On Kubernetes, every new cluster has one repair when it first serves."""
+    region.release = ReleaseState.READY
+    reconciler.reconcile_once(cluster.pk)
+    before = latest_operation(cluster, alice)
+    region.clusters[cluster.pk].drift = "Service gateway is missing"
+    make_due(cluster)
+    reconciler.reconcile_once(cluster.pk)
+
+    during, view = latest_operation(cluster, alice), selectors.cluster(alice.actor, cluster.pk)
+    assert region.verbs() == ["start", "repair"]
+    assert during.waits_for == "Changed objects are being repaired: Service gateway is missing."
+    assert [(step.kind, step.state, step.attempts, step.started_at, step.finished_at) for step in during.steps] == [
+        (step.kind, step.state, step.attempts, step.started_at, step.finished_at) for step in before.steps
+    ]
+    assert during.percent >= before.percent
+    assert view.phase is Phase.CREATING
+    reconcile_until_idle(cluster)
+    assert latest_operation(cluster, alice).state is OperationState.SUCCEEDED
+
+
+def test_a_repair_before_a_change_skips_none_of_its_steps(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
+    region.clusters[healthy.pk].drift = "Service gateway is missing"
+    services.revoke_access(actor=alice.actor, cluster_id=healthy.pk)
+    reconciler.reconcile_once(healthy.pk)
+    steps = latest_operation(healthy, alice).steps
+    assert [step.state for step in steps] == [StepState.RUNNING, StepState.PENDING, StepState.PENDING]
+    assert [step.attempts for step in steps] == [0, 0, 0]
+
+
 def test_a_converged_cluster_costs_two_statements_and_no_action(healthy: Cluster, region: FakeRegion) -> None:
     region.calls.clear()
     make_due(healthy)

@@ -11,10 +11,10 @@ from django.db import connection
 from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
-from common.errors import Temporary
+from common.errors import Permanent, Temporary
 from provisioning import planner, reconciler, selectors, services
 from provisioning.enums import BackupState, OperationState, PauseReason, Phase, StepKind
-from provisioning.models import Backup, Cluster, Operation
+from provisioning.models import Backup, Cluster, Operation, Region
 from provisioning.services import schedules, stale_database
 from provisioning.spec import ReleaseState
 from tests.factories import Person
@@ -182,21 +182,48 @@ def test_supporting_resources_are_repaired_after_a_failed_upgrade(
     resources = region.clusters[three_nodes.pk]
     for node in resources.nodes.values():
         node.healthy = False
-    resources.proxy, starts = False, resources.starts
+    resources.drift, starts = "NetworkPolicy default-deny is missing", resources.starts
     reconcile_now(three_nodes)
-    assert (resources.proxy, resources.starts) == (True, starts)
+    assert (resources.drift, resources.starts) == ("", starts)
 
 
-def test_proxy_repair_does_not_count_as_an_engine_start(
-    alice: Person, three_nodes: Cluster, region: FakeRegion
+@pytest.mark.parametrize("error", [Temporary("Not now."), Permanent("Never.")])
+def test_a_failed_repair_leaves_the_cluster_stalled(alice, three_nodes, region, error):
+    fail_upgrade_midway(alice, three_nodes, region)
+    region.clusters[three_nodes.pk].drift = "Service gateway is missing"
+    region.faults["repair"] = [error]
+    reconcile_now(three_nodes)
+    assert not region.faults["repair"]
+    stalled = next(condition for condition in reloaded(three_nodes).conditions if condition["type"] == "Stalled")
+    assert (stalled["status"], stalled["reason"]) == ("True", "UpgradeFailed")
+
+
+@pytest.mark.parametrize("is_stalled", [False, True])
+@pytest.mark.parametrize("obstacle", ["pause", "maintenance"])
+def test_drift_is_not_repaired_while_paused_or_in_maintenance(
+    alice: Person, three_nodes: Cluster, region: FakeRegion, obstacle: str, is_stalled: bool
 ) -> None:
+    if is_stalled:
+        fail_upgrade_midway(alice, three_nodes, region)
+    if obstacle == "pause":
+        Cluster.objects.filter(pk=three_nodes.pk).update(pause_reason=PauseReason.STALE_DATABASE)
+    else:
+        Region.objects.filter(pk=three_nodes.region_id).update(maintenance_since=Now())
+    region.clusters[three_nodes.pk].drift = "Service gateway is missing"
+    region.calls.clear()
+    reconcile_now(three_nodes, 2)
+    assert region.calls == []
+    assert "RepairDrift" in {condition["reason"] for condition in reloaded(three_nodes).conditions}
+
+
+def test_a_repair_does_not_count_as_an_engine_start(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
     region.slow = True
     services.upgrade_cluster(actor=alice.actor, cluster_id=three_nodes.pk, release="1.0.1", without_backup=True)
     region.release = ReleaseState.PREPARING
-    region.clusters[three_nodes.pk].proxy = False
+    region.clusters[three_nodes.pk].drift = "Service gateway is missing"
     reconcile_now(three_nodes, 2)
     row = reloaded(three_nodes)
-    assert region.clusters[three_nodes.pk].proxy
+    assert region.clusters[three_nodes.pk].drift == ""
     assert (row.start_attempts, row.start_after, row.rollout_deadline) == (0, None, None)
 
 

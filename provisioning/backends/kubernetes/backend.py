@@ -85,8 +85,6 @@ class KubernetesBackend:
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`. Applies all objects, but never restarts a running pod, even an outdated one.
 
-        With no nodes, this repairs drift and prunes objects that are not desired.
-
         Raises:
             NoCapacity: an object exceeds a quota in the region.
             Fenced: a newer reconciliation has taken over.
@@ -94,28 +92,37 @@ class KubernetesBackend:
         """
         # Check first, so that a refusal does not leave an empty namespace behind.
         self.check_move(desired)
-        is_repair = not tuple(nodes)
-        if is_repair:
-            self._repair_limit.record_repair(desired.cluster_id)
         fenced = self._acquire_or_create(desired, fencing_token)
         if fenced.is_new:
             self._apply_all(desired, fenced, Workload(), starts=1)
             return
         workload = read_workload(self._api, desired.cluster_id)
-        if (
-            is_repair
-            and workload.replicas
-            and workload.render_input(desired).requires_data
-            and not workload.template.requires_data
-        ):
+        is_start = not workload.replicas
+        finalized = self._apply_all(desired, fenced, workload, starts=max(workload.starts + is_start, 1))
+        if workload.stateful_set is None and FORMER_STOPPED in fenced.annotations:
+            apply.prune(self._api, fenced, kinds_in(self._settings.values), finalized)
+        apply.prune(self._api, fenced, unused_kinds_in(self._settings.values), finalized, skip_unavailable=True)
+
+    def repair(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        """See `ClusterBackend`. Applies all objects, and prunes those that are not desired. Raises like `start`."""
+        self.check_move(desired)
+        self._repair_limit.record_repair(desired.cluster_id)
+        fenced = self._acquire_and_label(desired, fencing_token)
+        if fenced is None:
+            fence.require_not_deleted(self._api, desired.cluster_id, fencing_token)
+            return
+        _require_not_terminating(fenced)
+        workload = read_workload(self._api, desired.cluster_id)
+        if not workload.replicas and workload.pod is None:
+            # Applying the StatefulSet would start the engine without the reconciler's checks for a start.
+            return
+        if workload.has_unrecorded_data(desired):
             # Every cluster gets here once, when it first serves. Any other drift is left to the next comparison.
             stateful_set = self._charts.render_stateful_set(workload.render_input(desired))
             apply.apply_objects(self._api, fenced, apply.finalize([stateful_set], workload, starts=workload.starts))
             return
-        is_start = not is_repair and not workload.replicas
-        finalized = self._apply_all(desired, fenced, workload, starts=max(workload.starts + is_start, 1))
-        if is_repair or (workload.stateful_set is None and FORMER_STOPPED in fenced.annotations):
-            apply.prune(self._api, fenced, kinds_in(self._settings.values), finalized)
+        finalized = self._apply_all(desired, fenced, workload, starts=max(workload.starts, 1))
+        apply.prune(self._api, fenced, kinds_in(self._settings.values), finalized)
         apply.prune(self._api, fenced, unused_kinds_in(self._settings.values), finalized, skip_unavailable=True)
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
@@ -274,17 +281,21 @@ class KubernetesBackend:
             raise Temporary("The cluster does not exist in the region.", internal=namespace_of(desired.cluster_id))
         return fenced
 
-    def _acquire_or_create(self, desired: DesiredCluster, fencing_token: int) -> FencedNamespace:
+    def _acquire_and_label(self, desired: DesiredCluster, fencing_token: int) -> FencedNamespace | None:
+        """Acquire the namespace, if it exists, and restore the labels and annotations from the region's values."""
         extra = extra_metadata(self._settings.values, desired.cluster_id)
         annotations = {**extra["annotations"], **_desired_annotations(desired)}
-        fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, annotations, extra_labels=extra["labels"])
+        return fence.acquire(self._api, desired.cluster_id, fencing_token, annotations, extra_labels=extra["labels"])
+
+    def _acquire_or_create(self, desired: DesiredCluster, fencing_token: int) -> FencedNamespace:
+        fenced = self._acquire_and_label(desired, fencing_token)
         if fenced is None:
+            extra = extra_metadata(self._settings.values, desired.cluster_id)
             try:
                 fenced = fence.create_namespace(self._api, desired, fencing_token, extra)
             except ObjectChanged:
                 fenced = self._acquire(desired, fencing_token)
-        if fenced.is_terminating:
-            raise Temporary("Waiting for the cluster's previous namespace to be deleted.", retry_after_seconds=2.0)
+        _require_not_terminating(fenced)
         return fenced
 
     def _require_store(self) -> StoreClient:
@@ -299,6 +310,11 @@ class KubernetesBackend:
 def _desired_annotations(desired: DesiredCluster) -> Mapping[str, str | None]:
     """Return the namespace annotations of a cluster that should exist. They clear any deletion marker."""
     return {MANIFEST: encode_manifest(desired), REMOVING: None}
+
+
+def _require_not_terminating(fenced: FencedNamespace) -> None:
+    if fenced.is_terminating:
+        raise Temporary("Waiting for the cluster's previous namespace to be deleted.", retry_after_seconds=2.0)
 
 
 def _refuse_multi_node() -> NoReturn:

@@ -30,6 +30,8 @@ def first_difference(rendered: Iterable[Object], live: Mapping[Key, Object]) -> 
 
     Fields, labels and finalizers added by third parties are not drift. The exception is the spec of a policy object,
     where any addition changes the meaning.
+
+    Users read the description. It names the object and the field, and never a value, which may be secret.
     """
     desired = {key_of(obj): obj for obj in rendered}
     for key, obj in desired.items():

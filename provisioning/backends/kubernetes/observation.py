@@ -38,7 +38,7 @@ class ObservedObjects:
     Attributes:
         status, keeps_previous: as reported by the node.
         fetch: the state of the download, if the node runs on other data than desired.
-        drift: a description of the first drifted object, "" if there is none, or None if drift was not checked.
+        drift: a description of the first drifted object, or "" if there is none or drift was not checked.
         backup: the state of the requested backup.
         service: the gateway Service, in regions where clients connect to its ports.
     """
@@ -49,7 +49,7 @@ class ObservedObjects:
     status: NodeStatus = NodeStatus.NO_RESPONSE
     keeps_previous: bool = False
     fetch: tuple[TaskState, str] = (TaskState.DONE, "")
-    drift: str | None = None
+    drift: str = ""
     backup: tuple[TaskState, str] = (TaskState.ABSENT, "")
     service: Object | None = None
     now: datetime = _UNIX_EPOCH
@@ -77,8 +77,7 @@ class Observation:
             absent,
             exists=True,
             nodes=(node,) if pod or self._workload.has_claim else (),
-            # There is no proxy on Kubernetes. Reporting it as down makes the planner reapply the drifted objects.
-            proxy=False if self._objects.drift else None,
+            drift=self._objects.drift,
             available=node.healthy,
             healthy_partitions=int(node.healthy),
             data=data,

@@ -54,6 +54,8 @@ from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
 # and backs off: when a machine fails, all engines on it are late at once.
 COMPARE_LATE_SECONDS = 10.0
 MAX_COMPARE_LATE_SECONDS = 300.0
+# Every new cluster has this drift once. A field path would suggest that someone edited the object.
+UNRECORDED_DATA_DRIFT = "StatefulSet engine does not record the engine's first successful start yet"
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +81,7 @@ class ClusterObserver:
             return Observation(desired, ObservedObjects(), self.settings).report()
         fence.require_owned(namespace, desired.cluster_id)
         if desired.lifecycle is Lifecycle.DELETED:
+            self._drift_checks.pop(desired.cluster_id, None)
             # The contents do not matter: they are deleted with the namespace.
             return Observation(desired, ObservedObjects(namespace=namespace), self.settings).report()
         objects = ObservedObjects(
@@ -142,7 +145,8 @@ class ClusterObserver:
         rendered = self.charts.render(inputs, ClusterSecrets(pair, document))
         finalized = apply.finalize(rendered, workload, starts=workload.starts)
         copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
-        return first_difference((*copied, *map(apply.without_version, finalized)), live)
+        drift = first_difference((*copied, *map(apply.without_version, finalized)), live)
+        return UNRECORDED_DATA_DRIFT if drift and workload.has_unrecorded_data(desired) else drift
 
     def _list_owned(self, kind: Kind, namespace: str, desired: DesiredCluster) -> dict[Key, Object]:
         """Return this cluster's Flowplane-managed objects of a kind, without those that Kubernetes derived."""

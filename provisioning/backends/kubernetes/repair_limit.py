@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import threading
 import time
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from uuid import UUID
@@ -19,10 +20,12 @@ RETRY_SECONDS = 60.0
 
 @dataclass(slots=True)
 class RepairLimit:
-    """Tracks this process's recent repairs per cluster."""
+    """Tracks this process's recent repairs per cluster. Thread-safe."""
 
     clock: Callable[[], float] = time.monotonic
-    _times: dict[UUID, deque[float]] = field(default_factory=dict)
+    # Ordered by each cluster's latest repair.
+    _times: OrderedDict[UUID, deque[float]] = field(default_factory=OrderedDict)
+    _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def record_repair(self, cluster_id: UUID) -> None:
         """Count a repair that is about to start.
@@ -30,14 +33,22 @@ class RepairLimit:
         Raises:
             Temporary: the limit is reached. The caller must not repair.
         """
-        now = self.clock()
-        times = self._times.setdefault(cluster_id, deque())
-        while times and now - times[0] > WINDOW_SECONDS:
-            times.popleft()
-        if len(times) >= MAX_REPAIRS:
-            raise Temporary(
-                "Something in the region keeps changing this cluster's objects, so repairs are skipped for a while. "
-                "Find out what is changing them.",
-                retry_after_seconds=min(RETRY_SECONDS, WINDOW_SECONDS - (now - times[0])),
-            )
-        times.append(now)
+        with self._lock:
+            now = self.clock()
+            self._forget_idle_clusters(now)
+            times = self._times.setdefault(cluster_id, deque())
+            while times and now - times[0] > WINDOW_SECONDS:
+                times.popleft()
+            if len(times) >= MAX_REPAIRS:
+                raise Temporary(
+                    "Something in the region keeps changing this cluster's objects, so repairs are skipped for a "
+                    "while. Find out what is changing them.",
+                    retry_after_seconds=min(RETRY_SECONDS, WINDOW_SECONDS - (now - times[0])),
+                )
+            times.append(now)
+            self._times.move_to_end(cluster_id)
+
+    def _forget_idle_clusters(self, now: float) -> None:
+        """Drop the clusters without a repair in the window. This covers those that another process has deleted."""
+        while self._times and now - next(iter(self._times.values()))[-1] > WINDOW_SECONDS:
+            self._times.popitem(last=False)

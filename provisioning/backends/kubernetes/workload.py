@@ -70,6 +70,10 @@ class Workload:
         requires_data = desired.requires_data or self._has_served(desired.data)
         return RenderInput(desired, retained_mib=self.retained_mib, requires_data=requires_data)
 
+    def has_unrecorded_data(self, desired: DesiredCluster) -> bool:
+        """Return whether the engine has served its data, but the pod template does not say so yet."""
+        return bool(self.replicas) and self.render_input(desired).requires_data and not self.template.requires_data
+
     def _has_served(self, data: DesiredData) -> bool:
         """Return whether a node has served this data.
 

@@ -96,6 +96,13 @@ class LocalBackend:
             if nodes:
                 stopping.request_stop(cluster)
 
+    @translate_os_errors()
+    def repair(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        """See `ClusterBackend`. Only records the fencing token: a local region never reports drift."""
+        self._require_region()
+        with fence.acquire(self._region.cluster(desired.cluster_id), fencing_token):
+            pass
+
     def rescale(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         _reject_multi_node()

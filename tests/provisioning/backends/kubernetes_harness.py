@@ -96,7 +96,7 @@ class KubernetesHarness:
             annotations = self.cluster.get("namespace", self.namespace(desired).name)["metadata"]["annotations"]
             # The test's own reconciler may do this first.
             with suppress(Fenced):
-                with_retries(self.another_backend().start, desired, (), fencing_token=int(annotations[FENCING_TOKEN]))
+                with_retries(self.another_backend().repair, desired, fencing_token=int(annotations[FENCING_TOKEN]))
 
     def namespace(self, desired: DesiredCluster) -> Namespace:
         """Return a kubectl wrapper for the cluster's namespace."""

@@ -177,6 +177,9 @@ def test_a_restart_keeps_data_and_address_and_a_new_audience_invalidates_tokens(
     before = fill(harness, cluster)
     stopped = suspend(harness, cluster)
     assert (stopped.exists, stopped.last_exit, find_nodes(cluster)) == (True, "", [])
+    # A repair leaves it stopped. Otherwise the count of starts below would be higher.
+    with_retries(harness.backend.repair, cluster, fencing_token=harness.next_token())
+    assert not with_retries(harness.backend.observe, cluster).running
     # A new watch reports every existing cluster.
     with follow(harness.another_backend()) as changes:
         await_change(changes, cluster.cluster_id, lambda: True)
@@ -218,6 +221,7 @@ def test_start_is_idempotent_and_a_stale_worker_is_fenced(harness: Harness, shar
     for call in (
         lambda: other.start(shared, shared.node_ids, fencing_token=old),
         lambda: other.stop(shared, shared.node_ids, fencing_token=old),
+        lambda: other.repair(shared, fencing_token=old),
         lambda: other.back_up(replace(shared, backup=backup), fencing_token=old),
         lambda: other.restore(replace(shared, data=DesiredData(1, backup)), fencing_token=old),
         lambda: other.discard_previous(shared, fencing_token=old),
@@ -228,6 +232,22 @@ def test_start_is_idempotent_and_a_stale_worker_is_fenced(harness: Harness, shar
 
     assert reconcile_fully(harness, shared).restarts == before.restarts
     assert find_nodes(shared) == nodes != []
+
+
+def test_a_repair_is_idempotent_and_restarts_no_node(harness: Harness, shared: DesiredCluster) -> None:
+    nodes, before = find_nodes(shared), with_retries(harness.backend.observe, shared)
+    for _ in range(2):
+        with_retries(harness.another_backend().repair, shared, fencing_token=harness.next_token())
+
+    after = await_observed(harness.backend, shared, lambda observed: observed.available)
+    assert (after.drift, after.restarts) == ("", before.restarts)
+    assert find_nodes(shared) == nodes != []
+
+
+def test_a_repair_does_not_create_a_missing_cluster(harness: Harness) -> None:
+    desired = harness.desired()
+    with_retries(harness.backend.repair, desired, fencing_token=harness.next_token())
+    assert not with_retries(harness.backend.observe, desired).exists
 
 
 def test_a_stale_worker_cannot_recreate_a_deleted_cluster(harness: Harness) -> None:

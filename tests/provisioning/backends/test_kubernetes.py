@@ -110,7 +110,7 @@ def test_older_reconciliation_is_fenced_between_two_requests(
     with pytest.raises((Temporary, Fenced)):
         slow_backend.start(replace(cluster, audience="older"), cluster.node_ids, fencing_token=old)
     annotations = harness.namespace(cluster).get("statefulset/engine")["spec"]["template"]["metadata"]["annotations"]
-    with_retries(harness.backend.start, cluster, (), fencing_token=harness.next_token())
+    with_retries(harness.backend.repair, cluster, fencing_token=harness.next_token())
 
     assert annotations["flowplane.dev/digest"] == replace(cluster, audience="newer").digest
 
@@ -129,7 +129,7 @@ def test_unschedulable_pod_is_reported(harness: KubernetesHarness, cluster: Desi
 
 def test_blocked_namespace_deletion_reports_the_cause(harness: KubernetesHarness) -> None:
     desired = harness.desired()
-    with_retries(harness.backend.start, replace(desired), (), fencing_token=harness.next_token())
+    with_retries(harness.backend.start, desired, desired.node_ids, fencing_token=harness.next_token())
     namespace = harness.namespace(desired)
     namespace.kubectl("create", "configmap", "stuck")
     namespace.kubectl(

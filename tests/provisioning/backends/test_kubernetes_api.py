@@ -483,6 +483,19 @@ def test_repair_limit_pauses_repairs_for_a_while() -> None:
     limit.record_repair(one_cluster)
 
 
+def test_repair_limit_forgets_clusters_without_a_recent_repair() -> None:
+    now = [0.0]
+    limit = RepairLimit(clock=lambda: now[0])
+    repaired_again, deleted, new = uuid4(), uuid4(), uuid4()
+    limit.record_repair(repaired_again)
+    limit.record_repair(deleted)
+    now[0] += WINDOW_SECONDS
+    limit.record_repair(repaired_again)
+    now[0] += 1
+    limit.record_repair(new)
+    assert set(limit._times) == {repaired_again, new}
+
+
 def test_token_keys_are_compared_for_a_minute_after_a_change_and_every_five_minutes(tmp_path: Path) -> None:
     """Each comparison lists every cluster's copy, which is expensive with thousands of clusters."""
     jwks, now = {"keys": ["a"]}, 0.0

@@ -98,5 +98,5 @@ def test_deleted_claim_is_reported_and_a_backup_restores_the_data(harness: Kuber
 
 
 def repair(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
-    await_observed(harness.backend, cluster, lambda observed: observed.proxy is False)
-    with_retries(harness.backend.start, cluster, (), fencing_token=harness.next_token())
+    await_observed(harness.backend, cluster, lambda observed: bool(observed.drift))
+    with_retries(harness.backend.repair, cluster, fencing_token=harness.next_token())

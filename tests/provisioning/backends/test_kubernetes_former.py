@@ -81,7 +81,7 @@ def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
         assert set(versions(namespace)) == {*rendered, *claims, "Pod/engine-0", "PersistentVolumeClaim/data-engine-0"}
 
         pods = harness.pod_uids(desired)
-        with_retries(harness.backend.start, desired, (), fencing_token=harness.next_token())
+        with_retries(harness.backend.repair, desired, fencing_token=harness.next_token())
         assert with_retries(former.stop, cluster_id, fencing_token=harness.next_token())
         with pytest.raises(Fenced):
             with_retries(former.delete_data, cluster_id, fencing_token=1)
@@ -107,7 +107,7 @@ def check_untouched(harness: KubernetesHarness, desired: DesiredCluster) -> None
     for call in (
         lambda: backend.observe(desired),
         lambda: backend.start(desired, desired.node_ids, fencing_token=token),
-        lambda: backend.start(desired, (), fencing_token=token),
+        lambda: backend.repair(desired, fencing_token=token),
         lambda: backend.stop(desired, desired.node_ids, fencing_token=token),
         lambda: backend.discard_previous(desired, fencing_token=token),
         lambda: backend.delete(desired.cluster_id, fencing_token=token),

@@ -14,9 +14,10 @@ from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.kinds import INGRESS
 from provisioning.backends.kubernetes.observation import OBSERVE_REQUESTS
+from provisioning.backends.kubernetes.observer import UNRECORDED_DATA_DRIFT
 from provisioning.backends.kubernetes.watch import KubernetesWatch
 from provisioning.enums import StepKind
-from provisioning.planner import StartEngine, Wait, next_action
+from provisioning.planner import RepairDrift, Wait, next_action
 from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.contract import await_change, await_observed, follow, is_healthy, with_retries
@@ -78,10 +79,23 @@ def test_a_first_start_costs_about_one_request_for_each_object(harness: Kubernet
     assert observe_requests == OBSERVE_REQUESTS
 
 
+def test_the_first_successful_start_is_recorded_by_one_repair(harness: KubernetesHarness) -> None:
+    desired = harness.desired()
+    with_retries(harness.backend.start, desired, desired.node_ids, fencing_token=harness.next_token())
+    try:
+        before = await_observed(harness.backend, desired, is_healthy(desired))
+        with_retries(harness.backend.repair, desired, fencing_token=harness.next_token())
+        after = await_observed(harness.backend, desired, is_healthy(desired))
+    finally:
+        with_retries(harness.backend.delete, desired.cluster_id, fencing_token=harness.next_token())
+
+    assert (before.drift, after.drift, after.restarts) == (UNRECORDED_DATA_DRIFT, "", 1)
+
+
 def test_steady_cluster_has_no_drift(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
     observed = await_observed(harness.backend, cluster, lambda observed: next_action(cluster, observed) is None)
 
-    assert observed.proxy is None
+    assert observed.drift == ""
 
 
 @pytest.mark.parametrize("name", EDITS)
@@ -99,11 +113,11 @@ def test_manual_change_to_an_object_is_reverted(
     else:
         namespace.kubectl("delete", name, "--wait=true")
     observed = await_observed(
-        harness.backend, cluster, lambda observed: next_action(cluster, observed) == StartEngine(())
+        harness.backend, cluster, lambda observed: next_action(cluster, observed) == RepairDrift()
     )
 
-    assert observed.proxy is False
-    with_retries(harness.backend.start, cluster, (), fencing_token=harness.next_token())
+    assert observed.drift
+    with_retries(harness.backend.repair, cluster, fencing_token=harness.next_token())
     await_observed(
         harness.backend,
         cluster,
@@ -120,20 +134,20 @@ def test_third_party_additions_are_kept_and_extra_managed_objects_are_pruned(
 ) -> None:
     namespace = harness.namespace(cluster)
     namespace.kubectl("annotate", "service/gateway", "other.example/note=kept")
-    assert with_retries(harness.backend.observe, cluster).proxy is None
+    assert with_retries(harness.backend.observe, cluster).drift == ""
     labels = ("app.kubernetes.io/managed-by=flowplane", f"flowplane.dev/cluster={cluster.cluster_id}")
     namespace.kubectl("create", "configmap", "left-over")
     namespace.kubectl("label", "configmap/left-over", *labels)
     namespace.kubectl("create", "configmap", "foreign")
-    await_observed(harness.backend, cluster, lambda observed: observed.proxy is False)
+    await_observed(harness.backend, cluster, lambda observed: bool(observed.drift))
 
-    with_retries(harness.backend.start, cluster, (), fencing_token=harness.next_token())
+    with_retries(harness.backend.repair, cluster, fencing_token=harness.next_token())
 
     names = {obj["metadata"]["name"] for obj in namespace.get("configmap")["items"]}
     assert "left-over" not in names
     assert "foreign" in names
     assert "other.example/note" in namespace.get("service/gateway")["metadata"]["annotations"]
-    assert with_retries(harness.backend.observe, cluster).proxy is None
+    assert with_retries(harness.backend.observe, cluster).drift == ""
 
 
 def test_watch_reports_a_pod_change(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
@@ -156,7 +170,7 @@ def test_policy_repair_keeps_third_party_annotations(harness: KubernetesHarness,
     patch = {"spec": {"podSelector": {"matchLabels": {"a": "b"}}}}
     namespace.kubectl("patch", "networkpolicy/default-deny", "--type=merge", "-p", json.dumps(patch))
 
-    with_retries(harness.another_backend().start, cluster, (), fencing_token=harness.next_token())
+    with_retries(harness.another_backend().repair, cluster, fencing_token=harness.next_token())
 
     after = namespace.get("networkpolicy/default-deny")
     assert after["spec"] == before["spec"]
@@ -169,7 +183,7 @@ def test_edge_objects_are_created_watched_and_pruned(harness: KubernetesHarness)
     desired = unschedulable_cluster(harness)
     namespace = harness.namespace(desired)
     labels = {"app.kubernetes.io/managed-by": "flowplane", "flowplane.dev/cluster": str(desired.cluster_id)}
-    with_retries(backend.start, desired, (), fencing_token=harness.next_token())
+    with_retries(backend.start, desired, desired.node_ids, fencing_token=harness.next_token())
     try:
         ingress = namespace.get("ingress/grpc")
         left_over = {**ingress, "metadata": {"name": "left-over", "labels": labels}}
@@ -178,15 +192,15 @@ def test_edge_objects_are_created_watched_and_pruned(harness: KubernetesHarness)
         namespace.kubectl("create", "-f", "-", objects=json.dumps(left_over))
         assert next(changes) == desired.cluster_id
         changes.close()
-        with_retries(backend.start, desired, (), fencing_token=harness.next_token())
+        with_retries(backend.repair, desired, fencing_token=harness.next_token())
 
         assert ingress["spec"]["rules"][0]["host"] == desired.host_name
         assert [obj["metadata"]["name"] for obj in namespace.get("ingress")["items"]] == ["grpc"]
         # After the region's edge changes, the previous edge's objects must stop routing clients here. The reconciler
         # has to detect this although it does not list disabled kinds.
         after = with_edge(harness, "none")
-        await_observed(after, desired, lambda observed: next_action(desired, observed) == StartEngine(()))
-        with_retries(after.start, desired, (), fencing_token=harness.next_token())
+        await_observed(after, desired, lambda observed: next_action(desired, observed) == RepairDrift())
+        with_retries(after.repair, desired, fencing_token=harness.next_token())
         assert namespace.get("ingress")["items"] == []
     finally:
         with_retries(backend.delete, desired.cluster_id, fencing_token=harness.next_token())
@@ -228,11 +242,11 @@ def test_missing_objects_of_an_unready_engine_are_recreated(harness: KubernetesH
             harness.backend, desired, lambda observed: next_action(desired, observed) == Wait(StepKind.AWAIT_HEALTHY)
         )
         namespace.kubectl("delete", "networkpolicy/default-deny", "service/engines", "--wait=true")
-        await_observed(harness.backend, desired, lambda observed: next_action(desired, observed) == StartEngine(()))
+        await_observed(harness.backend, desired, lambda observed: next_action(desired, observed) == RepairDrift())
         backend = harness.another_backend()
-        with_retries(backend.start, desired, (), fencing_token=harness.next_token())
+        with_retries(backend.repair, desired, fencing_token=harness.next_token())
         # The first observation compares all objects. An unready pod alone must not count as drift.
-        assert with_retries(backend.observe, desired).proxy is None
+        assert with_retries(backend.observe, desired).drift == ""
         assert namespace.get("networkpolicy/default-deny")["spec"]["podSelector"] == {}
         assert namespace.get("service/engines")["spec"]["clusterIP"] == "None"
     finally:

@@ -12,6 +12,7 @@ import pytest
 
 from common.errors import Temporary
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeStatus, restore_from
+from provisioning.backends.kubernetes.drift import first_difference
 from provisioning.backends.kubernetes.node_client import PodProxyClient
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
 from provisioning.backends.kubernetes.observer import _query_node
@@ -23,6 +24,7 @@ from provisioning.planner import (
     DiscardPrevious,
     PrepareRelease,
     RemoveCluster,
+    RepairDrift,
     RestoreData,
     StartEngine,
     StopEngine,
@@ -126,7 +128,7 @@ def test_healthy_cluster() -> None:
     assert observed.available
     assert observed.healthy_partitions == 1
     assert observed.waits_for == ""
-    assert observed.proxy is None
+    assert observed.drift == ""
     assert observed.restarts == 1
     assert observed.endpoint is not None
     assert observed.endpoint.grpc == f"{CLUSTER_ID}.region.example:443"
@@ -247,11 +249,19 @@ def test_terminating_pod() -> None:
     assert observed.waits_for == "The engine is stopping."
 
 
-def test_drift_is_reported_as_a_missing_proxy_and_triggers_a_repair() -> None:
+def test_drift_is_reported_with_its_description_and_triggers_a_repair() -> None:
     observed = observe(pod=ready(), drift="Service gateway is missing")
 
-    assert observed.proxy is False
-    assert next_action(DESIRED, observed) == StartEngine(())
+    assert observed.drift == "Service gateway is missing"
+    assert next_action(DESIRED, observed) == RepairDrift()
+
+
+@pytest.mark.parametrize("live_data", [{"key": "edited-secret"}, {"added-secret": "edited-secret"}])
+def test_drift_names_the_object_and_field_but_no_value(live_data: dict[str, str]) -> None:
+    rendered = {"kind": "Secret", "metadata": {"name": "store"}, "data": {"key": "desired-secret"}}
+    live = {("Secret", "store"): {**rendered, "data": live_data}}
+
+    assert first_difference([rendered], live) == "Secret store differs at .data.key"
 
 
 def test_drift_is_only_checked_if_the_pod_matches_the_desired_state() -> None:

@@ -169,4 +169,4 @@ def test_a_version_of_tls_route_that_is_not_served_is_named(
     with pytest.raises(Permanent, match=r"set edge\.tlsRoute\.apiVersion"):
         with_retries(backend.check_configuration)
     with pytest.raises(Permanent, match=r"set edge\.tlsRoute\.apiVersion"):
-        with_retries(backend.start, cluster, (), fencing_token=harness.next_token())
+        with_retries(backend.repair, cluster, fencing_token=harness.next_token())

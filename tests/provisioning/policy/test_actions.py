@@ -7,7 +7,7 @@ from uuid import uuid4
 import pytest
 
 from provisioning.enums import StepKind
-from provisioning.planner import PrepareRelease, RestoreData, StartEngine, StopEngine, TakeBackup, Wait
+from provisioning.planner import PrepareRelease, RepairDrift, RestoreData, StartEngine, StopEngine, TakeBackup, Wait
 from provisioning.policy import Reconciliation, action_refusal, may_run_while_stalled, rolls_back, waiting_reason
 from provisioning.situation import Attempts, RegionStatus
 from provisioning.spec import (
@@ -96,6 +96,8 @@ def test_refusals(action, situation, observed, attempts, code):
         (START, "paused", True, False),
         (START, "maintenance", True, False),
         (STOP, "healthy", True, False),
+        (RepairDrift(), "healthy", False, True),
+        (RepairDrift(), "paused", False, False),
     ],
 )
 def test_a_stalled_cluster_is_only_maintained(action, situation, is_serving, expected):

@@ -107,7 +107,7 @@ def test_deletion_catches_a_namespace_created_by_an_older_reconciliation(
     desired, older = region.desired(), region.next_token()
 
     def start_with_older_token(handler: ProxyHandler) -> None:
-        region.harness.backend.start(desired, (), fencing_token=older)
+        region.harness.backend.start(desired, desired.node_ids, fencing_token=older)
         forward(handler)
 
     def is_fence(request: ProxiedRequest) -> bool:
@@ -409,7 +409,7 @@ def test_incomplete_chart_deletes_nothing(region: ProxiedRegion, healthy: Desire
     broken = KubernetesBackend(replace(region.settings, chart=tmp_path / "chart"))
     for call in (
         lambda: broken.observe(healthy),
-        lambda: broken.start(healthy, (), fencing_token=region.next_token()),
+        lambda: broken.repair(healthy, fencing_token=region.next_token()),
         lambda: broken.start(healthy, healthy.node_ids, fencing_token=region.next_token()),
     ):
         with pytest.raises(Permanent, match="does not render all"):

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from provisioning.backends.kubernetes.kinds import INGRESS, OWNED
-from provisioning.planner import StartEngine, next_action
+from provisioning.planner import RepairDrift, next_action
 from provisioning.spec import DesiredCluster
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.contract import await_observed, with_retries
@@ -54,9 +54,9 @@ def steady(direct_region: DirectRegion, cluster: DesiredCluster) -> Iterator[Non
 def repair(direct_region: DirectRegion, cluster: DesiredCluster) -> None:
     """Wait until drift is detected, then repair it. A fresh backend avoids the repair limit."""
     await_observed(
-        direct_region.harness.backend, cluster, lambda observed: next_action(cluster, observed) == StartEngine(())
+        direct_region.harness.backend, cluster, lambda observed: next_action(cluster, observed) == RepairDrift()
     )
-    with_retries(direct_region.harness.another_backend().start, cluster, (), fencing_token=direct_region.next_token())
+    with_retries(direct_region.harness.another_backend().repair, cluster, fencing_token=direct_region.next_token())
 
 
 def test_the_cluster_has_objects_of_every_kind(direct_region: DirectRegion, cluster: DesiredCluster) -> None:
@@ -77,7 +77,7 @@ def test_each_deleted_object_is_recreated(direct_region: DirectRegion, cluster: 
 
         assert after.keys() == before.keys()
         assert {key for key, uid in after.items() if uid != before[key]} == {name}
-        assert direct_region.harness.backend.observe(cluster).proxy is None
+        assert direct_region.harness.backend.observe(cluster).drift == ""
 
 
 def test_removed_ownership_labels_are_restored(direct_region: DirectRegion, cluster: DesiredCluster) -> None:
@@ -102,7 +102,7 @@ def test_third_party_additions_are_not_drift_and_survive_a_repair(
         direct_region.patch(cluster, name, {"metadata": {"finalizers": ["other.example/x"]}})
     direct_region.patch(cluster, "configmap/token-keys", {"data": {"theirs": "kept"}})
     try:
-        assert direct_region.harness.backend.observe(cluster).proxy is None
+        assert direct_region.harness.backend.observe(cluster).drift == ""
         namespace.edit("service/gateway", lambda obj: obj["spec"]["selector"].update(matches="nothing"))
         namespace.edit("networkpolicy/default-deny", lambda obj: obj["spec"].update(ingress=[{}]))
         repair(direct_region, cluster)
@@ -146,7 +146,7 @@ def test_entries_added_to_a_managed_list_are_removed(
 
     assert part_of(after, path) == part_of(before, path)
     assert after["metadata"]["uid"] == before["metadata"]["uid"]
-    assert direct_region.harness.backend.observe(cluster).proxy is None
+    assert direct_region.harness.backend.observe(cluster).drift == ""
 
 
 def part_of(found: Any, path: tuple[str | int, ...]) -> Any:

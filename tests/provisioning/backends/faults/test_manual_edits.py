@@ -13,7 +13,7 @@ from common.errors import Temporary
 from provisioning import workqueue
 from provisioning.backends.kubernetes.repair_limit import MAX_REPAIRS
 from provisioning.models import Cluster
-from provisioning.planner import StartEngine, next_action
+from provisioning.planner import RepairDrift, next_action
 from tests.kubernetes import Namespace
 from tests.provisioning.backends.contract import await_change, follow, with_retries
 from tests.provisioning.backends.faults.customers import Customers, desired_of, loop_until
@@ -49,9 +49,9 @@ def test_each_kind_is_repaired_in_place_and_keeps_third_party_metadata(region: P
     before = objects_in(namespace)
     for name in EDITS:
         namespace.edit(name, partial(tamper, name))
-    assert next_action(desired, with_retries(region.backend.observe, desired)) == StartEngine(())
+    assert next_action(desired, with_retries(region.backend.observe, desired)) == RepairDrift()
 
-    with_retries(region.backend.start, desired, (), fencing_token=region.next_token())
+    with_retries(region.backend.repair, desired, fencing_token=region.next_token())
 
     region.await_converged(desired)
     assert region.uids(desired) == uids
@@ -93,13 +93,13 @@ def test_repairs_stop_when_another_writer_keeps_reverting_them(region: ProxiedRe
     edits = {"spec": {"publishNotReadyAddresses": False}}
     for _ in range(MAX_REPAIRS):
         region.patch(desired, "service/engines", edits)
-        region.backend.start(desired, (), fencing_token=region.next_token())
+        region.backend.repair(desired, fencing_token=region.next_token())
     region.patch(desired, "service/engines", edits)
     sent = len(region.proxy.requests)
     with pytest.raises(Temporary, match="keeps changing"):
-        region.backend.start(desired, (), fencing_token=region.next_token())
+        region.backend.repair(desired, fencing_token=region.next_token())
 
     assert len(region.proxy.requests) == sent
-    region.another_backend().start(desired, (), fencing_token=region.next_token())
+    region.another_backend().repair(desired, fencing_token=region.next_token())
     region.await_converged(desired)
     region.remove(desired)

@@ -193,7 +193,7 @@ def test_stale_list_does_not_delete_a_recreated_object(region: ProxiedRegion) ->
     before = region.uids(desired)
     # Delete a Service manually. The repair recreates it with a new UID.
     namespace.kubectl("delete", "service/gateway")
-    region.another_backend().start(desired, (), fencing_token=region.next_token())
+    region.another_backend().repair(desired, fencing_token=region.next_token())
     after = region.uids(desired)
     assert after["Service/gateway"] != before["Service/gateway"]
     left_over = {"metadata": {"labels": namespace.get("configmap/token-keys")["metadata"]["labels"]}}
@@ -203,7 +203,7 @@ def test_stale_list_does_not_delete_a_recreated_object(region: ProxiedRegion) ->
     with region.proxy.inject(
         record(responses), lambda request: request.method == "GET" and request.path.startswith(listed)
     ):
-        region.another_backend().start(desired, (), fencing_token=region.next_token())
+        region.another_backend().repair(desired, fencing_token=region.next_token())
     namespace.kubectl("create", "configmap", "left-over")
     region.patch(desired, "configmap/left-over", left_over)
     new_uid = namespace.get("configmap/left-over")["metadata"]["uid"]
@@ -215,11 +215,11 @@ def test_stale_list_does_not_delete_a_recreated_object(region: ProxiedRegion) ->
     assert lists
 
     with region.proxy.inject(replay(lists)) as fault:
-        region.another_backend().start(desired, (), fencing_token=region.next_token())
+        region.another_backend().repair(desired, fencing_token=region.next_token())
 
     assert any(request.path in lists for request in fault.hits)
     assert namespace.get("configmap/left-over")["metadata"]["uid"] == new_uid
-    region.another_backend().start(desired, (), fencing_token=region.next_token())
+    region.another_backend().repair(desired, fencing_token=region.next_token())
     region.await_converged(desired)
     assert region.uid(desired) == namespace_uid
     region.remove(desired)
@@ -253,7 +253,7 @@ def test_stale_pod_list_does_not_stop_the_replacement_pod(region: ProxiedRegion)
     region.harness.backend.start(desired, desired.node_ids, fencing_token=region.next_token())
     assert eventually(lambda: ready(region, desired) == 1)
     with region.proxy.inject(record(responses), reads_pods):
-        region.backend.start(desired, (), fencing_token=region.next_token())
+        region.backend.repair(desired, fencing_token=region.next_token())
     region.namespace(desired).kubectl("delete", "pod/engine-0", "--wait=true")
     assert eventually(lambda: ready(region, desired) == 1)
     # `stop` only deletes the pod directly if there is no StatefulSet.

@@ -188,7 +188,7 @@ def test_expired_watch_relists_once_and_misses_nothing(region: ProxiedRegion) ->
             lambda: [count_lists(region, kind) for kind in ("services", "configmaps")] == [2, 2], seconds=60
         )
         assert untouched.cluster_id not in reported
-    region.another_backend().start(gone, (), fencing_token=region.next_token())
+    region.another_backend().repair(gone, fencing_token=region.next_token())
     for desired in (changed, gone, created, untouched):
         region.await_converged(desired)
     assert region.uids(untouched) == before
