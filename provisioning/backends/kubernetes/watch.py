@@ -69,8 +69,13 @@ class Reflector:
             try:
                 if not self._version:
                     self._list()
+                contact_at = self.last_contact_at
                 self._watch(stopped)
-                pause = RETRY_SECONDS
+                if self.last_contact_at > contact_at:
+                    pause = RETRY_SECONDS
+                else:  # a proxy that closes every watch at once must not cause a hot loop
+                    stopped.wait(pause)
+                    pause = min(pause * 2, MAX_RETRY_SECONDS)
             except VersionExpired:
                 self._version = ""
                 stopped.wait(random.uniform(0, JITTER_SECONDS))  # noqa: S311

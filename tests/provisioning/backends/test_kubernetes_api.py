@@ -350,6 +350,20 @@ def test_watch_without_bookmarks_counts_as_contact_if_it_runs_until_its_timeout(
     assert int(server.requests[0].path.rpartition("timeoutSeconds=")[2]) < api_module.WATCH_IDLE_SECONDS
 
 
+def test_a_watch_that_is_closed_at_once_is_reopened_with_backoff(tmp_path):
+    pauses = []
+
+    class Stopped(threading.Event):
+        def wait(self, timeout=None):
+            pauses.append(timeout)
+            if len(pauses) == 3:
+                self.set()
+
+    with scripted(list_reply("5", "a"), *[Reply(lines=())] * 3) as server:
+        Reflector(client_of(kubeconfig(tmp_path, server.port)), NAMESPACE, queue.SimpleQueue(), set()).run(Stopped())
+        assert (pauses, len(server.requests)) == ([watch_module.RETRY_SECONDS * factor for factor in (1, 2, 4)], 4)
+
+
 def test_watch_age_is_infinite_until_every_kind_is_listed(tmp_path: Path) -> None:
     with scripted(list_reply("5", "a"), Reply(lines=(), hangs=True)) as server:
         watch = KubernetesWatch(client_of(kubeconfig(tmp_path, server.port)), (NAMESPACE, POD), lambda _: None)
