@@ -35,7 +35,8 @@ class Rollout:
     Attributes:
         previous_release: the release before an upgrade; "" for a restore.
         is_committed: the engine was healthy, and its rollback data is being deleted.
-        has_failed_irreversibly: an upgrade failed and cannot be rolled back.
+        has_failed_irreversibly: an upgrade failed and cannot be rolled back. Only a restore depends on this, and it
+            costs two queries, so only `selectors.load_situation` sets it.
     """
 
     previous_release: str = ""
@@ -109,7 +110,6 @@ class OperationSituation:
         is_latest: no later change has superseded it.
         error_code: why it failed or waits for its next attempt; "" if neither.
         started_steps: the steps that may have had an effect.
-        unfinished_steps: the steps that it has not moved past.
     """
 
     kind: OperationKind
@@ -117,7 +117,6 @@ class OperationSituation:
     is_latest: bool = True
     error_code: str = ""
     started_steps: frozenset[StepKind] = frozenset()
-    unfinished_steps: frozenset[StepKind] = frozenset()
 
     @property
     def is_open(self) -> bool:

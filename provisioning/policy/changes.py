@@ -123,14 +123,12 @@ def _no_rollout(situation: Situation) -> OperationInProgress | None:
     rollout = situation.rollout
     if rollout is None:
         return None
-    upgrade = f"The upgrade from {rollout.previous_release} to {situation.release}"
-    if rollout.has_failed_irreversibly:
-        return OperationInProgress(f"{upgrade} has failed and cannot be rolled back. Retry it, or restore a backup.")
-    if rollout.previous_release:
-        return OperationInProgress(f"{upgrade} is in progress. Wait for it to finish, or cancel it first.")
-    return OperationInProgress(
-        "A backup is being restored to this cluster. Wait for the restore to finish, or cancel it first."
-    )
+    previous = rollout.previous_release
+    what = f"The upgrade from {previous} to {situation.release}" if previous else "The restore of a backup"
+    if situation.operation is not None:
+        return OperationInProgress(f"{what} is in progress. Wait for it to finish, or cancel it while you still can.")
+    last_resort = " If it cannot be cancelled, restore a backup." if previous else ""
+    return OperationInProgress(f"{what} has failed. Retry or cancel it.{last_resort}")
 
 
 def _no_rollout_unless_failed(situation: Situation) -> OperationInProgress | None:
@@ -146,7 +144,7 @@ def _healthy(participle: str) -> Callable[[Situation], NotAvailable | None]:
         elif situation.region.maintenance_since is not None:
             advice = "Try again when the region’s maintenance ends."
         else:
-            advice = "Wait until this cluster is healthy."
+            advice = "This cluster’s conditions say what it is waiting for."
         return NotAvailable(f"Only a healthy cluster can be {participle}. {advice}")
 
     return rule
@@ -176,7 +174,7 @@ def _undoable(situation: Situation) -> ControlPlaneError | None:
     if situation.deletion is Deletion.NONE:
         return NotCancellable("This cluster is not being deleted, so there is nothing to undo.")
     if situation.deletion is Deletion.FINAL:
-        return AlreadyDeleting("The undo window has closed, and the cluster’s data is being deleted.")
+        return AlreadyDeleting("This deletion can no longer be undone: there is no undo window left.")
     return None
 
 

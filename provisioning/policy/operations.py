@@ -114,7 +114,7 @@ def _why_not_cancellable(operation: OperationSituation, situation: Situation) ->
     if situation.is_temporary and operation.kind is not OperationKind.CREATE:
         return "The restore test has ended, and its temporary copy is being deleted."
     if operation.kind is OperationKind.DELETE and situation.deletion is Deletion.FINAL:
-        return "This deletion can no longer be cancelled: the cluster’s data is being deleted."
+        return "This deletion can no longer be cancelled: there is no undo window left."
     # A rollback has the kind of the operation that it undoes, and no rollout.
     is_final = operation.kind in ROLLOUT_KINDS and (situation.rollout is None or situation.rollout.is_committed)
     if is_final or not can_undo(operation):
@@ -129,6 +129,6 @@ def _force_refusal(operation: OperationSituation, situation: Situation) -> NotFo
         return NotForceable("This deletion cannot be forced until an operator has reviewed the paused cluster.")
     if operation.error_code == InMaintenance.code:
         return NotForceable("This deletion continues by itself when the region’s maintenance ends.")
-    if StepKind.UNDO_WINDOW in operation.unfinished_steps:
+    if situation.deletion is Deletion.UNDOABLE:
         return NotForceable("This deletion cannot be forced until its undo window has closed.")
     return None

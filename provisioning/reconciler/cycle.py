@@ -132,7 +132,7 @@ def _maintain_stalled(
         raise
     except (Temporary, Permanent) as error:
         # Recording this error instead would clear the stall, and hide what the user has to act on.
-        logger.warning("maintaining a stalled cluster failed: %s", error.code, extra={"cluster_id": inputs.row.pk})
+        logger.warning("maintaining a stalled cluster failed: %s", error.message, extra={"cluster_id": inputs.row.pk})
     return ReconcileResult(
         observed,
         action,

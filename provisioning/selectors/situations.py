@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from datetime import datetime
 
 from django.db.models import Count, OuterRef, Q, Subquery
@@ -10,7 +11,6 @@ from django.db.models import Count, OuterRef, Q, Subquery
 from provisioning import conditions, policy
 from provisioning.enums import (
     OPEN_STATES,
-    PASSED_STEPS,
     BackupState,
     ConditionType,
     FormerState,
@@ -41,11 +41,14 @@ def load_situation(row: Cluster, now: datetime | None = None) -> Situation:
     A locking query cannot bring that along: after waiting for the lock, its subqueries still see the earlier snapshot.
     """
     operation = Operation.objects.filter(cluster=row, state__in=OPEN_STATES).values_list("kind", flat=True).first()
-    return situation_of(row, now=now or database_now(), operation_kind=operation)
+    situation = situation_of(row, now=now or database_now(), operation_kind=operation)
+    if situation.rollout and row.previous_release_id and not operation and _has_failed_irreversibly(row):
+        return replace(situation, rollout=replace(situation.rollout, has_failed_irreversibly=True))
+    return situation
 
 
 def situation_of(row: Cluster, *, now: datetime, operation_kind: str | None) -> Situation:
-    """Return a cluster's situation. No query if its region is loaded, except after a failed upgrade."""
+    """Return a cluster's situation. No query if its region is loaded."""
     has_former_engine = not is_managed(row.release_id) or bool(row.former_engine_release or row.former_engine_state)
     former = FormerEngineStatus(
         FormerState(row.former_engine_state), row.former_engine_runs, has_data=bool(row.former_engine_locations)
@@ -54,7 +57,7 @@ def situation_of(row: Cluster, *, now: datetime, operation_kind: str | None) -> 
         release=row.release_id,
         lifecycle=Lifecycle(row.lifecycle),
         deletion=_deletion_of(row, now),
-        rollout=_rollout_of(row, is_idle=not operation_kind),
+        rollout=_rollout_of(row),
         pause_reason=PauseReason(row.pause_reason),
         region=_status_of(row.region),
         is_available=is_true(conditions.from_json(row.conditions), ConditionType.AVAILABLE),
@@ -67,14 +70,13 @@ def situation_of(row: Cluster, *, now: datetime, operation_kind: str | None) -> 
 
 def operation_situation_of(row: Operation, steps: Iterable[OperationStep] | None = None) -> OperationSituation:
     """Return an operation's situation. No query if its cluster is loaded, and its steps are given or loaded."""
-    found = list(row.steps.all() if steps is None else steps)
+    found = row.steps.all() if steps is None else steps
     return OperationSituation(
         kind=OperationKind(row.kind),
         state=OperationState(row.state),
         is_latest=row.spec_generation == row.cluster.spec_generation,
         error_code=row.error_code,
         started_steps=frozenset(StepKind(step.kind) for step in found if _has_started(step)),
-        unfinished_steps=frozenset(StepKind(step.kind) for step in found if step.state not in PASSED_STEPS),
     )
 
 
@@ -116,11 +118,10 @@ def _deletion_of(row: Cluster, now: datetime) -> Deletion:
     return Deletion.UNDOABLE if row.delete_after is not None and row.delete_after > now else Deletion.FINAL
 
 
-def _rollout_of(row: Cluster, *, is_idle: bool) -> Rollout | None:
-    if row.previous_release_id is None:
-        return Rollout() if row.is_rolling_out else None
-    has_failed = is_idle and is_managed(row.release_id) and _has_failed_irreversibly(row)
-    return Rollout(row.previous_release_id, is_committed=not row.is_rolling_out, has_failed_irreversibly=has_failed)
+def _rollout_of(row: Cluster) -> Rollout | None:
+    if row.previous_release_id is None and not row.is_rolling_out:
+        return None
+    return Rollout(row.previous_release_id or "", is_committed=not row.is_rolling_out)
 
 
 def _has_failed_irreversibly(row: Cluster) -> bool:

@@ -61,7 +61,7 @@ def test_backing_up_is_disabled_until_healthy(browser: Browser, alice: Person, o
     assert 'id="back-up" type="button" disabled' in text
     assert "Only a healthy cluster can be backed up" in text
     response = session.post(page("cluster_back_up", orders.row.pk), follow=True).content.decode()
-    assert response.count("Wait until this cluster is healthy.") == 2
+    assert response.count("conditions say what it is waiting for.") == 2
 
 
 def test_backup_pages_poll_only_while_work_is_in_progress(browser: Browser, alice: Person, backup: Backup) -> None:

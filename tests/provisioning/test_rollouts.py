@@ -17,6 +17,7 @@ from provisioning.enums import BackupState, OperationState, PauseReason, Phase, 
 from provisioning.models import Backup, Cluster, Operation, Region
 from provisioning.services import schedules, stale_database
 from provisioning.spec import ReleaseState
+from tenants.paging import parse_page
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
@@ -187,6 +188,13 @@ def test_supporting_resources_are_repaired_after_a_failed_upgrade(
     assert (resources.drift, resources.starts) == ("", starts)
 
 
+def test_a_failed_upgrade_adds_no_queries_to_lists(alice, three_nodes, region, django_assert_num_queries):
+    fail_upgrade_midway(alice, three_nodes, region)
+    with django_assert_num_queries(3):
+        assert len(selectors.operations_of(alice.actor, parse_page("", "")).items) > 1
+        assert selectors.clusters_of(alice.actor, parse_page("", "")).items
+
+
 @pytest.mark.parametrize("error", [Temporary("Not now."), Permanent("Never.")])
 def test_a_failed_repair_leaves_the_cluster_stalled(alice, three_nodes, region, error):
     fail_upgrade_midway(alice, three_nodes, region)
@@ -285,7 +293,7 @@ def test_force_waits_for_the_undo_window_and_for_the_operator(
     region.faults["stop"] = [Temporary("No response.") for _ in range(9)]
     reconcile_now(healthy)
     assert error_code_of(services.force_operation, actor=alice.actor, operation_id=operation.pk) == "not_forceable"
-    operation.steps.update(state="done")
+    Cluster.objects.filter(pk=healthy.pk).update(delete_after=Now())
     assert selectors.operation(alice.actor, operation.pk).can_force
     Cluster.objects.filter(pk=healthy.pk).update(pause_reason=PauseReason.STALE_DATABASE)
     assert not selectors.operation(alice.actor, operation.pk).can_force

@@ -103,11 +103,12 @@ def test_deleting_old_data_after_the_move(fields, code):
     ("situation", "sentence"),
     [
         (SITUATIONS["suspended"], "Resume the cluster first."),
-        (SITUATIONS["unhealthy"], "Wait until this cluster is healthy."),
+        (SITUATIONS["unhealthy"], "conditions say what it is waiting for"),
         (healthy(is_available=False, region=MAINTENANCE), "when the region’s maintenance ends"),
         (SITUATIONS["resizing"], "Another operation (resize) is in progress."),
         (SITUATIONS["upgrading"], "The upgrade from 1.0.0 to 1.0.1 is in progress."),
-        (SITUATIONS["upgrade failed"], "Retry it, or restore a backup."),
+        (SITUATIONS["upgrade failed"], "has failed. Retry or cancel it. If it cannot be cancelled, restore a backup."),
+        (healthy(rollout=Rollout()), "The restore of a backup has failed. Retry or cancel it."),
         (SITUATIONS["deleting"], "can no longer be undone"),
     ],
 )

@@ -42,7 +42,7 @@ SITUATIONS = SITUATIONS | {
         (Kind.UPGRADE, {}, "healthy", NO_RETRY, NO_CANCEL, NO_FORCE),
         (Kind.RESTORE_BACKUP, FAILED, "restoring", None, None, NO_FORCE),
         (Kind.DELETE, {}, "undo window", NO_RETRY, None, NO_FORCE),
-        (Kind.DELETE, FAILED | {"unfinished_steps": {StepKind.UNDO_WINDOW}}, "undo window", None, NO_CANCEL, NO_FORCE),
+        (Kind.DELETE, FAILED, "undo window", None, NO_CANCEL, NO_FORCE),
         (Kind.DELETE, {}, "deleting", NO_RETRY, NO_CANCEL, NO_FORCE),
         (Kind.DELETE, FAILED, "deleting", None, NO_CANCEL, None),
         (Kind.DELETE, {"error_code": "region_unreachable"}, "deleting", None, NO_CANCEL, None),
