@@ -510,9 +510,9 @@ def write_file(path: Path, content: bytes, *, mode: int = 0o600) -> None:
     _sync_folder(path.parent)
 
 
-def main(argv: Sequence[str] | None = None) -> int:
+def main(argv: Sequence[str] | None = None, *, prog: str = "python -m config.archive") -> int:
     """Verify a backup file or extract its secrets, without a database or settings."""
-    parser = argparse.ArgumentParser(prog="python -m config.archive", description=main.__doc__)
+    parser = argparse.ArgumentParser(prog=prog, description=main.__doc__)
     parser.add_argument("action", choices=("show", "secrets"))
     parser.add_argument("--from", dest="source", type=Path, required=True, metavar="FILE", help="the backup")
     parser.add_argument("--identity", type=Path, required=True, metavar="FILE", help="the private key that decrypts it")

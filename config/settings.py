@@ -129,7 +129,7 @@ TEMPLATES = [
     },
 ]
 STATIC_URL = "/static/"
-FRONTEND_DIR = Path(env.text("FRONTEND_DIR"))
+FRONTEND_DIR = Path(env.text("FRONTEND_DIR", str(Path(__file__).resolve().parent.parent)))
 STATICFILES_DIRS = [
     ("tabler", FRONTEND_DIR / "node_modules/@tabler/core/dist"),
     ("htmx", FRONTEND_DIR / "node_modules/htmx.org/dist"),

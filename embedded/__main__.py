@@ -19,7 +19,7 @@ from embedded.environment import (
     refuse_unsupported_settings,
 )
 from embedded.errors import SetupError
-from embedded.home import locate, prepare_cache
+from embedded.home import locate, prepare_cache, require_marker
 from embedded.processes import run_as_command
 
 if TYPE_CHECKING:
@@ -36,9 +36,12 @@ def _dispatch(options: argparse.Namespace) -> int:
     if options.action == "detached":
         return _exec(options.command, detached_environment())
     if options.action == "engine-release":
-        return _install_engine(options.version)
+        print(_install_engine(options.version))
+        return 0
+    if options.action == "engine":
+        return _exec([str(_install_engine() / "flowplane-engine"), *strip_separator(options.command)], dict(os.environ))
     refuse_unsupported_settings(also=(TEST_KUBECONFIG,) if options.action == "bench" else ())
-    if options.action == "run":
+    if options.action == "run" and not options.start_servers:
         return _run(options.role, options.command)
     # Every product process starts through `run`, which should not pay for these imports.
     from embedded import backups, demo, machine, testbench  # noqa: PLC0415
@@ -46,6 +49,8 @@ def _dispatch(options: argparse.Namespace) -> int:
     if options.action == "bench":
         return testbench.run_on_bench(strip_separator(options.command))
     home, ports = locate(), chosen_ports()
+    if options.action == "run":
+        return machine.run_with_servers(home, ports, options.role, strip_separator(options.command))
     if options.action == "demo":
         return demo.run(home, ports, once=options.once)
     if options.action == "backup":
@@ -74,8 +79,11 @@ def _parser() -> argparse.ArgumentParser:
     restore.add_argument("--identity", type=Path, metavar="FILE", help="the private key (default: the demo's own key)")
     release = actions.add_parser("engine-release", help="install the engine's release in the cache; print its folder")
     release.add_argument("--version", help="build the same code as a later version, to try an upgrade")
+    engine = actions.add_parser("engine", help="run a standalone engine from that release")
+    engine.add_argument("command", nargs=argparse.REMAINDER, metavar="-- ARGUMENTS")
     run = actions.add_parser("run", help="run a command in the demo's environment")
     run.add_argument("--role", choices=sorted(ROLES), default="app", help="the database role to use")
+    run.add_argument("--start-servers", action="store_true", help="if the demo is stopped, run its servers meanwhile")
     run.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")
     bench = actions.add_parser("bench", help="run a command on a temporary, migrated database")
     bench.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")
@@ -84,17 +92,15 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _install_engine(version: str | None) -> int:
+def _install_engine(version: str | None = None) -> Path:
     home = locate()
     prepare_cache(home)
-    print(provide_engine(home.cache, version=version))
-    return 0
+    return provide_engine(home.cache, version=version)
 
 
 def _run(role: str, command: list[str]) -> int:
     home = locate()
-    if not home.has_marker:
-        raise SetupError(f"{home.root} is not a Flowplane state directory yet: run `make demo` first.")
+    require_marker(home)
     return _exec(command, environment(home, binaries.provide_binaries(home.cache), role))
 
 

@@ -11,7 +11,7 @@ from embedded import certificates, database, keyring
 from embedded.environment import base_environment
 from embedded.errors import SetupError
 from embedded.files import write_atomically
-from embedded.home import prepare
+from embedded.home import prepare, require_marker
 from embedded.machine import database_up, prepare_machine, wait_for_web
 from embedded.processes import run
 from embedded.setup import CHECKOUT, VENV
@@ -34,8 +34,7 @@ def back_up(home: Home, ports: ServerPorts, to: Path) -> str:
     Raises:
         SetupError: there is no state directory, or the backup failed.
     """
-    if not home.has_marker:
-        raise SetupError(f"{home.root} is not a Flowplane state directory yet: run `make demo` first.")
+    require_marker(home)
     machine = prepare_machine(home, ports)
     is_new = not keyring.backup_identity_file(home).exists()
     recipient = keyring.ensure_backup_identity(home)

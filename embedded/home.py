@@ -121,6 +121,12 @@ def _folder(environ: Mapping[str, str], variable: str, xdg: str, *, system: str,
     return (base / "flowplane").resolve()
 
 
+def require_marker(home: Home) -> None:
+    """Refuse a state directory in which the demo has never run."""
+    if not home.has_marker:
+        raise SetupError(f"{home.root} is not a Flowplane state directory yet: run `make demo` first.")
+
+
 def prepare(home: Home) -> None:
     """Create the folders with their owners and modes. Nothing outside the state directory and the cache changes.
 

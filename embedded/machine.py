@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import http.client
 import os
+import subprocess
 import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
@@ -13,8 +14,16 @@ from embedded import binaries, broker, certificates, database, keyring, store
 from embedded.environment import ServerPorts, environment
 from embedded.errors import SetupError
 from embedded.files import file_lock
-from embedded.home import Home, prepare, purge
-from embedded.processes import OsProcess, ignore_interrupts, processes_inside, run, runs_inside, stop
+from embedded.home import Home, prepare, purge, require_marker
+from embedded.processes import (
+    OsProcess,
+    forward_interrupts,
+    ignore_interrupts,
+    processes_inside,
+    run,
+    runs_inside,
+    stop,
+)
 from embedded.setup import CHECKOUT, VENV
 from embedded.supervision import (
     DATA_SERVERS,
@@ -143,6 +152,23 @@ def database_up(machine: Machine) -> Iterator[Supervisor | None]:
                 _stop_servers(machine.home, supervisor)
 
 
+def run_with_servers(home: Home, ports: ServerPorts, role: str, command: Sequence[str]) -> int:
+    """Run a command in the demo's environment, on this terminal, whether or not the demo is running.
+
+    Raises:
+        SetupError: the demo has never run here, or its servers did not start.
+    """
+    require_marker(home)
+    machine = prepare_machine(home, ports)
+    with (
+        database_up(machine),
+        subprocess.Popen(command, env=machine.environment(role)) as child,
+        forward_interrupts(child),
+    ):
+        status = child.wait()
+    return status if status >= 0 else 128 - status
+
+
 def _is_locked_elsewhere(home: Home, stack: contextlib.ExitStack) -> bool:
     """Return True if another process holds the lock. Otherwise hold it until the stack unwinds."""
     try:
@@ -241,7 +267,7 @@ def _stop_running_demo(home: Home) -> None:
     except SetupError:
         pid = home.lock.read_text(encoding="ascii")
     holder = [OsProcess(int(pid))] if pid else []
-    stop(holder, lambda process: "embedded" in process.command, grace_seconds=DEMO_STOP_SECONDS)
+    stop(holder, lambda process: process.has_open(home.lock), grace_seconds=DEMO_STOP_SECONDS)
 
 
 def take_down(home: Home, ports: ServerPorts, *, with_state: bool) -> bool:

@@ -209,6 +209,15 @@ class OsProcess:
         except OSError:
             return []
 
+    def has_open(self, file: Path) -> bool:
+        """Return whether it has this file open; False when it is gone or access is denied."""
+        with contextlib.suppress(OSError):
+            for descriptor in (self.folder / "fd").iterdir():
+                with contextlib.suppress(OSError):
+                    if descriptor.samefile(file):
+                        return True
+        return False
+
     @property
     def leads_session(self) -> bool:
         try:

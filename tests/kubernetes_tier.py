@@ -22,7 +22,7 @@ SMOKE = "kubernetes and smoke"
 COVERED = (
     *("Makefile", "pyproject.toml", "requirements", "package-lock.json", "manage.py"),
     *("charts", "docs/region-rights.yaml", "testbed", "embedded/__main__.py"),
-    *("billing", "common", "config", "provisioning", "tenants"),
+    *("billing", "common", "config", "flowplane", "provisioning", "tenants"),
     *("tests/charts", "tests/kubernetes_tier.py", "tests/parallel.py"),
     # Only the parts of the engine that matter in a pod. BPMN runs the same everywhere, and the smoke test covers it.
     *("engine/Containerfile", "engine/Containerfile.dockerignore", "engine/pyproject.toml"),

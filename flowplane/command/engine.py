@@ -1,0 +1,23 @@
+"""The workflow engine, which runs from a release with its own locked packages."""
+
+from __future__ import annotations
+
+import argparse
+
+from flowplane.command import embedded_mode
+
+
+def run(name: str, arguments: list[str]) -> int:
+    """Install the release if needed, and replace this process with it."""
+    return embedded_mode.run(name, ["engine", "--", *(arguments or ["--help"])])
+
+
+def install(name: str, arguments: list[str]) -> int:
+    parser = argparse.ArgumentParser(
+        prog=name,
+        description="Install the engine's release under FLOWPLANE_CACHE and print its folder. For a local region, add "
+        "that folder to FLOWPLANE_ENGINE_RELEASES of the worker and clock processes.",
+    )
+    parser.add_argument("--version", help="build the same code as a later version, to try an upgrade")
+    version = parser.parse_args(arguments).version
+    return embedded_mode.run(name, ["engine-release", *([f"--version={version}"] if version else [])])
