@@ -1,20 +1,21 @@
-"""`make backup` and `make restore` for Flowplane's own database and secrets, whether or not the demo is running."""
+"""Back up and restore Flowplane's own database and secrets, whether or not the demo is running."""
 
 from __future__ import annotations
 
 import contextlib
+import sys
 import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from embedded import certificates, database, keyring
+from embedded import certificates, database, hints, keyring
 from embedded.environment import base_environment
 from embedded.errors import SetupError
 from embedded.files import write_atomically
 from embedded.home import prepare, require_marker
 from embedded.machine import database_up, prepare_machine, wait_for_web
 from embedded.processes import run
-from embedded.setup import CHECKOUT, VENV
+from embedded.setup import CHECKOUT
 from embedded.supervision import PRODUCT
 from provisioning.backends.local.layout import create_region
 from provisioning.catalogue import DEFAULT_REGION
@@ -40,7 +41,7 @@ def back_up(home: Home, ports: ServerPorts, to: Path) -> str:
     recipient = keyring.ensure_backup_identity(home)
     with database_up(machine):
         output = machine.manage("owner", "installation_backup", "--to", str(to.absolute()), "--recipient", recipient)
-    hint = f"\nA private key for backups was created, and `demo-down PURGE=1` deletes it. {keyring.KEY_STORAGE_ADVICE}"
+    hint = f"\nA private key for backups was created, and `{hints.PURGE}` deletes it. {keyring.KEY_STORAGE_ADVICE}"
     return output.strip() + (hint if is_new else "")
 
 
@@ -55,7 +56,7 @@ def restore(home: Home, ports: ServerPorts, source: Path, identity: Path | None)
     prepare(home)
     key = identity or keyring.backup_identity_file(home)
     if not key.exists():
-        raise SetupError(f"{key} does not exist. Specify the backup's private key with IDENTITY=FILE.")
+        raise SetupError(f"{key} does not exist. Specify the backup's private key with {hints.IDENTITY_OPTION}.")
     arguments = ["--from", str(source.absolute()), "--identity", str(key.absolute())]
     is_fresh = not home.database_folder.exists()
     _restore_secrets(home, arguments)
@@ -84,7 +85,7 @@ def _restore_secrets(home: Home, arguments: list[str]) -> None:
     # Write the certificate last: without it, the CA counts as not yet created.
     targets |= {"ca.key": certificates.authority_key_file(home), "ca.pem": home.certificate}
     with tempfile.TemporaryDirectory(dir=home.secrets) as folder:
-        argv = [str(VENV / "bin" / "python"), "-m", "config.archive", "secrets", *arguments, "--to", folder]
+        argv = [sys.executable, "-m", "config.archive", "secrets", *arguments, "--to", folder]
         run(argv, purpose="Reading the backup", cwd=CHECKOUT, env=base_environment())
         extracted = {path.name: path.read_text(encoding="utf-8") for path in Path(folder).iterdir()}
     contents = {target: extracted[name] for name, target in targets.items() if name in extracted}
@@ -92,7 +93,7 @@ def _restore_secrets(home: Home, arguments: list[str]) -> None:
     if conflicts:
         raise SetupError(
             f"The state directory has secrets that differ from the backup: {', '.join(conflicts)}. Choose a new "
-            "FLOWPLANE_HOME, or delete this one with `make demo-down PURGE=1`."
+            f"FLOWPLANE_HOME, or delete this one with `{hints.PURGE}`."
         )
     for target, text in contents.items():
         write_atomically(target, text, mode=0o644 if target == home.certificate else 0o600)

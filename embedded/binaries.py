@@ -12,6 +12,7 @@ from importlib.metadata import Distribution, PackageNotFoundError, distribution
 from pathlib import Path
 from tempfile import mkdtemp
 
+from embedded import hints
 from embedded.engine import provide_engine
 from embedded.errors import SetupError
 from embedded.files import UNFINISHED, create_readable_folder, digest, drop_unfinished, file_lock, make_world_readable
@@ -77,7 +78,7 @@ def _find(spec: WheelContents) -> Distribution:
     try:
         return distribution(spec.wheel)
     except PackageNotFoundError:
-        raise SetupError(f"The wheel {spec.wheel} is not installed: run `python3 -m embedded.setup`.") from None
+        raise SetupError(f"The wheel {spec.wheel} is not installed: {hints.INSTALL}.") from None
 
 
 def content_digest(spec: WheelContents, wheel: Distribution) -> str:

@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from embedded import hints
 from embedded.errors import SetupError
 from embedded.files import write_atomically
 
@@ -65,7 +66,7 @@ def _ensure_authority(home: Home, now: datetime) -> tuple[x509.Certificate, ec.E
     except (OSError, ValueError) as error:
         raise SetupError(
             f"The CA key {authority_key_file(home)} and certificate {home.certificate} must both exist and be valid "
-            f"({error}). Restore them, or start over with `make demo-down PURGE=1`."
+            f"({error}). Restore them, or start over with `{hints.PURGE}`."
         ) from error
     if not isinstance(stored_key, ec.EllipticCurvePrivateKey) or stored_key.public_key() != certificate.public_key():
         raise SetupError(f"The key {authority_key_file(home)} does not belong to the certificate {home.certificate}.")

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import psycopg
 
+from embedded import hints
 from embedded.accounts import invoking_user
 from embedded.environment import ROLES, base_environment
 from embedded.errors import SetupError
@@ -84,7 +85,7 @@ def _require_same_major_version(home: Home, binaries: Binaries) -> None:
     if data_major != server_major:
         raise SetupError(
             f"The data in {home.database_folder} is from PostgreSQL {data_major}, but this release includes "
-            f"{server_major}. Dump it with the release that created it, or start over with `make demo-down PURGE=1`."
+            f"{server_major}. Dump it with the release that created it, or start over with `{hints.PURGE}`."
         )
 
 

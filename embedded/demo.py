@@ -1,4 +1,4 @@
-"""`make demo`: start everything, run the example workflow with live progress, and serve until Ctrl-C."""
+"""The demo: start everything, run the example workflow with live progress, and serve until Ctrl-C."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import sys
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from embedded import keyring
+from embedded import hints, keyring
 from embedded.errors import SetupError
 from embedded.home import prepare
 from embedded.http_client import UserClient
@@ -46,10 +46,10 @@ def _run_demo(machine: Machine, terminal: Terminal, *, once: bool) -> int:
             done = True
             _print_results(machine, terminal, journey, counts)
             if not once:
-                terminal.print_line("\nServing until Ctrl-C; `make demo-down` stops it from another terminal.")
+                terminal.print_line(f"\nServing until Ctrl-C; `{hints.STOP}` stops it from another terminal.")
                 supervisor.wait()
     except KeyboardInterrupt:
-        terminal.print_line("\nStopped. The state is kept, and `make demo` resumes from it.")
+        terminal.print_line(f"\nStopped. The state is kept, and `{hints.DEMO}` resumes from it.")
         return 0 if done else INTERRUPTED
     return 0
 

@@ -69,16 +69,23 @@ def provide_engine(cache: Path, *, version: str | None = None) -> Path:
     return release
 
 
+def _source_files() -> list[Path]:
+    return [SOURCE / "pyproject.toml", *sorted((SOURCE / "flowplane_engine").rglob("*.py"))]
+
+
 def _read_sources() -> list[bytes]:
-    files = (SOURCE / "pyproject.toml", *sorted((SOURCE / "flowplane_engine").rglob("*.py")))
-    return [part for path in files for part in (bytes(path.relative_to(SOURCE)), path.read_bytes())]
+    return [part for path in _source_files() for part in (bytes(path.relative_to(SOURCE)), path.read_bytes())]
 
 
 def _build_wheel(folder: Path, version: str | None) -> Path:
     source = folder / "source"
-    shutil.copytree(SOURCE / "flowplane_engine", source / "flowplane_engine", ignore=shutil.ignore_patterns("*.pyc"))
-    for file in (SOURCE / "pyproject.toml", CHECKOUT / "LICENSE", CHECKOUT / "NOTICE"):
-        shutil.copy(file, source)
+    # Only contents are copied: the modes of a read-only installation would prevent the build.
+    for file in _source_files():
+        copy = source / file.relative_to(SOURCE)
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(file, copy)
+    for name in ("LICENSE", "NOTICE"):
+        shutil.copyfile(CHECKOUT / name, source / name)
     hatchling = [sys.executable, "-m", "hatchling"]
     if version:
         run([*hatchling, "version", version], purpose="Setting the engine's version", cwd=source)
@@ -117,7 +124,7 @@ def _copy_python(target: Path) -> None:
     for library in (base / "lib").glob("*.so*"):
         shutil.copy(library, target / "lib", follow_symlinks=False)
     # A node cannot write here, so it would compile these at each start.
-    run([sys.executable, "-m", "compileall", "-q", target], purpose="Compiling Python's library")
+    run([sys.executable, "-m", "compileall", "-q", target], purpose="Compiling Python's library", cwd=target)
 
 
 def _install(target: Path, *arguments: str | Path) -> None:

@@ -52,8 +52,9 @@ OVERRIDABLE_SETTINGS = tuple(
         "METRICS_TOKEN_FILE",
     )
 )
-# libpq's variables could redirect processes to another server, and Django's to other settings.
-DROPPED_PREFIXES = ("FLOWPLANE_", "PG", "DJANGO_SETTINGS_MODULE")
+# libpq's variables could redirect processes to another server, and Django's to other settings. Processes find
+# Flowplane's packages in their working directory, which PYTHONSAFEPATH would prevent.
+DROPPED_PREFIXES = ("FLOWPLANE_", "PG", "DJANGO_SETTINGS_MODULE", "PYTHONSAFEPATH")
 
 
 @dataclass(frozen=True)

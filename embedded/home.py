@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from embedded import hints
 from embedded.accounts import Account, require_access, service_account
 from embedded.errors import SetupError
 from embedded.files import write_atomically
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 MARKER = ".flowplane-home"
-MARKER_TEXT = "All state of one Flowplane. `make demo-down PURGE=1` removes this folder.\n"
+MARKER_TEXT = f"All state of one Flowplane. `{hints.PURGE}` removes this folder.\n"
 # Linux keeps a unix socket's path in 108 bytes, the last of them zero.
 MAX_SOCKET_PATH_BYTES = 107
 # Supervisor first binds its socket with its pid as a suffix, and then renames it.
@@ -124,7 +125,7 @@ def _folder(environ: Mapping[str, str], variable: str, xdg: str, *, system: str,
 def require_marker(home: Home) -> None:
     """Refuse a state directory in which the demo has never run."""
     if not home.has_marker:
-        raise SetupError(f"{home.root} is not a Flowplane state directory yet: run `make demo` first.")
+        raise SetupError(f"{home.root} is not a Flowplane state directory yet: run `{hints.DEMO}` first.")
 
 
 def prepare(home: Home) -> None:

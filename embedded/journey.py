@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
+import sys
 import time
 from dataclasses import dataclass, replace
 from itertools import chain, count
@@ -17,7 +18,7 @@ from embedded.errors import SetupError
 from embedded.files import write_atomically
 from embedded.http_client import UserClient, confirmation_path, is_served, pause, wait_for
 from embedded.processes import stop_session
-from embedded.setup import CHECKOUT, VENV
+from embedded.setup import CHECKOUT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -277,7 +278,7 @@ class ExampleProcess:
 
     def __init__(self, env_file: Path, ledger: Path, command: str) -> None:
         variables = json.loads(env_file.read_text(encoding="utf-8"))
-        argv = [str(VENV / "bin" / "python"), "-m", "examples.order_fulfilment"]
+        argv = [sys.executable, "-m", "examples.order_fulfilment"]
         argv += ["--folder", str(ledger), "--timeout", f"{ORDERS_SECONDS:.0f}", command]
         self._output: list[str] = []
         self.events = self._read()

@@ -6,12 +6,13 @@ import contextlib
 import http.client
 import os
 import subprocess
+import sys
 import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from embedded import binaries, broker, certificates, database, keyring, store
-from embedded.environment import ServerPorts, environment
+from embedded import binaries, broker, certificates, database, hints, keyring, store
+from embedded.environment import ServerPorts, base_environment, environment
 from embedded.errors import SetupError
 from embedded.files import file_lock
 from embedded.home import Home, prepare, purge, require_marker
@@ -24,7 +25,7 @@ from embedded.processes import (
     runs_inside,
     stop,
 )
-from embedded.setup import CHECKOUT, VENV
+from embedded.setup import CHECKOUT
 from embedded.supervision import (
     DATA_SERVERS,
     PRODUCT,
@@ -64,7 +65,7 @@ class Machine:
         Raises:
             SetupError: it failed; the end of its output is quoted.
         """
-        argv = [str(VENV / "bin" / "python"), "manage.py", *arguments]
+        argv = [sys.executable, "manage.py", *arguments]
         purpose = f"`manage.py {' '.join(arguments)}`"
         return run(argv, purpose=purpose, cwd=CHECKOUT, env=self.environment(role))
 
@@ -86,7 +87,7 @@ def lock_home(home: Home) -> Iterator[None]:
         SetupError: another process holds the lock.
     """
     busy_message = (
-        f"Another `make demo` is using {home.root}. Stop it with Ctrl-C there, or give this one its own folder: "
+        f"Another `{hints.DEMO}` is using {home.root}. Stop it with Ctrl-C there, or give this one its own folder: "
         "FLOWPLANE_HOME=..., with FLOWPLANE_WEB_PORT, FLOWPLANE_WEB_TLS_PORT and FLOWPLANE_STORE_PORT."
     )
     with file_lock(home.lock, busy_message):
@@ -247,8 +248,8 @@ def stop_engines(machine: Machine) -> None:
     region = machine.home.region
     try:
         for folder in sorted(region.iterdir()):
-            argv = [str(VENV / "bin" / "python"), "-m", "provisioning.backends.local.stop_all", str(folder)]
-            run(argv, purpose="Stopping the engines", cwd=CHECKOUT)
+            argv = [sys.executable, "-m", "provisioning.backends.local.stop_all", str(folder)]
+            run(argv, purpose="Stopping the engines", cwd=CHECKOUT, env=base_environment())
     finally:
         remaining = [process for process in processes_inside(region) if _is_engine_process(process)]
         stop(remaining, lambda process: runs_inside(process, region))

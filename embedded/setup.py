@@ -23,6 +23,7 @@ from embedded.processes import INTERRUPTED, install_interrupt_handlers, run
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+# In an installed wheel this is the folder `flowplane`, which has the same layout and may be read-only.
 CHECKOUT = Path(__file__).resolve().parent.parent
 VENV = CHECKOUT / ".venv"
 # The versions that the tests run on; newest first, because that is what a fresh virtual environment gets.

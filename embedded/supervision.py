@@ -8,23 +8,24 @@ import os
 import signal
 import socket
 import subprocess
+import sys
 import time
 from dataclasses import dataclass
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 from xmlrpc.client import Fault, ServerProxy, Transport
 
 from supervisor.xmlrpc import SupervisorTransport
 
-from embedded import broker, certificates, database, store
+from embedded import broker, certificates, database, hints, store
 from embedded.environment import base_environment, chosen_settings
 from embedded.errors import SetupError
 from embedded.files import write_atomically
 from embedded.processes import OsProcess, processes, stop, stop_session
-from embedded.setup import CHECKOUT, VENV
+from embedded.setup import CHECKOUT
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-    from pathlib import Path
 
     from embedded.binaries import Binaries
     from embedded.environment import ServerPorts
@@ -39,7 +40,7 @@ DATA_SERVERS = ("postgres", "redis", "store")
 PRODUCT = ("web", "worker", "clock", "watch")
 # Django's system checks load every page's code. The worker runs them, and once is enough.
 SKIP_CHECKS = "--skip-checks"
-HYPERCORN = (str(VENV / "bin" / "python"), "-m", "hypercorn", "--config", "python:config.hypercorn")
+HYPERCORN = (sys.executable, "-m", "hypercorn", "--config", "python:config.hypercorn")
 
 
 @dataclass(frozen=True)
@@ -63,10 +64,12 @@ def programs(home: Home, binaries: Binaries, ports: ServerPorts) -> tuple[Progra
 def data_servers(home: Home, binaries: Binaries, ports: ServerPorts) -> tuple[Program, ...]:
     """Return the servers that everything else needs."""
     user = home.account.name if home.account else None
+    # The service user may be unable to enter the folder that Flowplane is installed in.
+    folder = Path("/")
     return (
-        Program("postgres", database.server_command(home, binaries), 10, user, "INT", 30),
-        Program("redis", broker.server_command(home, binaries), 20, user),
-        Program("store", store.server_command(home, binaries, ports.store), 25, user),
+        Program("postgres", database.server_command(home, binaries), 10, user, "INT", 30, folder=folder),
+        Program("redis", broker.server_command(home, binaries), 20, user, folder=folder),
+        Program("store", store.server_command(home, binaries, ports.store), 25, user, folder=folder),
     )
 
 
@@ -75,13 +78,12 @@ def product(home: Home, ports: ServerPorts, *, checkout: Path = CHECKOUT) -> tup
 
     `checkout` may contain another release. Its code uses this virtual environment and builds its own settings.
     """
-    venv_bin = VENV / "bin"
-    manage = [str(venv_bin / "python"), "manage.py"]
+    manage = [sys.executable, "manage.py"]
     web = [*HYPERCORN, "--graceful-timeout", "10"]
     web += ["--bind", f"127.0.0.1:{ports.tls}", "--insecure-bind", f"127.0.0.1:{ports.plain}"]
     web += ["--certfile", str(certificates.server_certificate_file(home))]
     web += ["--keyfile", str(certificates.server_key_file(home)), "config.asgi:application"]
-    worker = [str(venv_bin / "celery"), "--quiet", "-A", "config.celery", "worker", "--pool", "threads"]
+    worker = [sys.executable, "-m", "celery", "--quiet", "-A", "config.celery", "worker", "--pool", "threads"]
     worker += [
         "--concurrency",
         "4",
@@ -101,7 +103,7 @@ def product(home: Home, ports: ServerPorts, *, checkout: Path = CHECKOUT) -> tup
 
 def _with_role(role: str, command: Sequence[str]) -> list[str]:
     """Wrap a command in `embedded run`, so that it gets the same environment as when started from a shell."""
-    return [str(VENV / "bin" / "python"), "-m", "embedded", "run", "--role", role, "--", *command]
+    return [sys.executable, "-m", "embedded", "run", "--role", role, "--", *command]
 
 
 def render_configuration(home: Home, supervised: Sequence[Program]) -> str:
@@ -188,7 +190,7 @@ class Supervisor:
         self.home.supervisor_socket.unlink(missing_ok=True)
         with (self.home.logs / "supervisor.out").open("wb") as output:
             self._child = subprocess.Popen(
-                [VENV / "bin" / "supervisord", "--configuration", self._configuration],
+                [sys.executable, "-m", "supervisor.supervisord", "--configuration", self._configuration],
                 cwd=CHECKOUT,
                 env={**base_environment(), **chosen_settings(self.home, self.ports)},
                 stdin=subprocess.DEVNULL,
@@ -368,7 +370,7 @@ def require_free_ports(ports: ServerPorts) -> None:
         if not _is_free(port):
             raise SetupError(
                 f"Port {port} of 127.0.0.1 is taken by another program. Stop it, or choose another port: "
-                f"{variable}={port + 1000} make demo"
+                f"{variable}={port + 1000} {hints.DEMO}"
             )
 
 
