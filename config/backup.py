@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import subprocess
-import tomllib
 import uuid
 from collections.abc import Iterator, Sequence
 from datetime import datetime
@@ -13,6 +12,7 @@ from pathlib import Path
 from django.conf import settings
 from django.db import connection, transaction
 
+from common import __version__
 from config import archive, installation
 from config.archive import ArchiveManifest, InstallationBackupError
 from config.postgres_tools import find_tools
@@ -77,13 +77,12 @@ def _snapshot() -> Iterator[tuple[str, datetime]]:
 
 
 def _manifest(taken_at: datetime, secrets: tuple[str, ...]) -> ArchiveManifest:
-    project = tomllib.loads((CHECKOUT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
     return ArchiveManifest(
         archive_id=str(uuid.uuid4()),
         installation=settings.PUBLIC_URL,
         created_at=taken_at,
-        version=project["version"],
-        commit=_commit(),
+        version=__version__,
+        commit=read_commit(CHECKOUT),
         postgres_major=server_major(),
         migrations=installation.applied_migrations(),
         rows=installation.rows_by_table(),
@@ -91,9 +90,10 @@ def _manifest(taken_at: datetime, secrets: tuple[str, ...]) -> ArchiveManifest:
     )
 
 
-def _commit() -> str:
-    """Return the checkout's commit, or "" if there is no checkout or git is missing or fails."""
+def read_commit(folder: Path) -> str:
+    """Return the folder's commit, or "" if it is not the top of a checkout or git is missing or fails."""
     with contextlib.suppress(OSError):
-        argv = ["git", "-C", str(CHECKOUT), "rev-parse", "HEAD"]
+        # Left to search, git would find any repository that contains an installed wheel.
+        argv = ["git", f"--git-dir={folder / '.git'}", "rev-parse", "--verify", "HEAD"]
         return subprocess.run(argv, capture_output=True, text=True, check=False).stdout.strip()
     return ""
