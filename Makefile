@@ -24,7 +24,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup setup-development setup-bench check test screenshots bench
-.PHONY: engine engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
+.PHONY: wheel engine engine-release chaos-engine test-engine test-here test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-kubernetes-smoke test-kubernetes-changed testbed-build chaos-kills chaos-product
 .PHONY: bench-product bench-queue bench-engine bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines static-stability format lock
@@ -50,6 +50,10 @@ engine: setup ## Run a standalone workflow engine until Ctrl-C (DATA=FOLDER: its
 
 engine-release: setup ## Install the engine's release under FLOWPLANE_CACHE, and print its folder
 	@exec $(EMBEDDED) engine-release $(ARGS)
+
+wheel: setup ## Build Flowplane's wheel into dist/
+	@rm -f dist/flowplane-*.whl
+	$(BIN)/python -m hatchling build --target wheel
 
 shell: setup ## Open a Django shell in the demo's environment
 	@exec $(EMBEDDED) run --role owner -- $(BIN)/python manage.py shell
