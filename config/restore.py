@@ -203,7 +203,7 @@ def _require_same_keys(manifest: ArchiveManifest, secrets: Mapping[str, bytes], 
     if not missing:
         return
     remedy = (
-        "extract its secrets with `python -m config.archive secrets --from FILE --identity FILE --to FOLDER`, point "
+        "extract its secrets with `flowplane archive secrets --from FILE --identity FILE --to FOLDER`, point "
         + " and ".join(f"FLOWPLANE_{name}_FILE" for name in missing)
         + " at them, and retry"
     )
@@ -224,7 +224,7 @@ def _install_secrets(secrets: Mapping[str, bytes]) -> tuple[str, ...]:
     if not _install_authority(secrets):
         notes.append(
             f"{settings.CA_CERT_FILE} contains a different CA than the backup, and was kept. Existing clients and "
-            "engines trust the backup's CA, which `python -m config.archive secrets` extracts."
+            "engines trust the backup's CA, which `flowplane archive secrets` extracts."
         )
     return tuple(notes)
 

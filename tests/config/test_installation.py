@@ -673,7 +673,7 @@ def test_backup_of_another_installation_cannot_replace_existing_data(
     assert result.status == 1
     assert "The backup is from another installation (http://localhost:8080)" in result.output
     assert "do not contain its MASTER_KEYS, and the current database has data" in result.output
-    assert "python -m config.archive secrets" in result.output
+    assert "flowplane archive secrets" in result.output
 
 
 def test_new_machine_needs_the_secrets_first(installation: Installation, saved: Path, other_keys: Path) -> None:

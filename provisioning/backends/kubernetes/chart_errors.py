@@ -14,7 +14,7 @@ from provisioning.backends.kubernetes.values import is_set, value_at
 
 _REGION = (
     "this region's values. Correct its file in FLOWPLANE_REGION_VALUES_DIR (region.values in Flowplane's chart); "
-    "`manage.py check_regions` names the value."
+    "`flowplane manage check_regions` names the value."
 )
 _SIZE = "this cluster's size. An operator has to correct it in the catalogue, or offer another."
 _RELEASE = "this cluster's release. An operator must make it unavailable in the catalogue and offer another."

@@ -219,7 +219,7 @@ class LocalBackend:
             return ""
         return (
             f"The engine release {release.version} is not installed on this machine. "
-            "An operator must run `make engine-release` and add the release's folder to FLOWPLANE_ENGINE_RELEASES."
+            "An operator must run `flowplane engine install` and add the folder it prints to FLOWPLANE_ENGINE_RELEASES."
         )
 
     def _require_store(self) -> BackupStore:
