@@ -39,7 +39,8 @@ def _dispatch(options: argparse.Namespace) -> int:
         print(_install_engine(options.version))
         return 0
     if options.action == "engine":
-        return _exec([str(_install_engine() / "flowplane-engine"), *strip_separator(options.command)], dict(os.environ))
+        arguments = options.command[1:] if options.command[:1] == ["--"] else options.command
+        return _exec([str(_install_engine() / "flowplane-engine"), *arguments], dict(os.environ))
     refuse_unsupported_settings(also=(TEST_KUBECONFIG,) if options.action == "bench" else ())
     if options.action == "run" and not options.start_servers:
         return _run(options.role, options.command)

@@ -9,7 +9,7 @@ from flowplane.command import embedded_mode
 
 def run(name: str, arguments: list[str]) -> int:
     """Install the release if needed, and replace this process with it."""
-    return embedded_mode.run(name, ["engine", "--", *(arguments or ["--help"])])
+    return embedded_mode.run(name, ["engine", "--", *arguments])
 
 
 def install(name: str, arguments: list[str]) -> int:

@@ -14,6 +14,8 @@ from flowplane.command.errors import CommandFailed
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+SETTINGS_PAGE = "docs/production.md"
+
 
 def has_settings() -> bool:
     """Return whether the environment describes an installation. The demo's variables alone do not."""
@@ -49,7 +51,7 @@ def loaded(advice: str = "To try Flowplane without settings, run `flowplane demo
         _ = settings.INSTALLED_APPS
         yield
     except ImproperlyConfigured as error:
-        where = f"\n{ROOT / 'docs' / 'production.md'} lists the settings. {advice}"
+        where = f"\n{ROOT / SETTINGS_PAGE if (ROOT / 'docs').is_dir() else SETTINGS_PAGE} lists the settings. {advice}"
         raise CommandFailed(f"{error}{'' if has_settings() else where}") from error
     except OperationalError as error:
         raise CommandFailed(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+from typing import NoReturn
 
 from flowplane import ROOT
 from flowplane.command import product
@@ -20,7 +21,12 @@ def web(name: str, arguments: list[str]) -> int:
         allow_abbrev=False,
     )
     parser.add_argument(
-        "-b", "--bind", action="append", metavar="HOST:PORT", help=f"or unix:PATH; repeatable; default {DEFAULT_BIND}"
+        "-b",
+        "--bind",
+        action="append",
+        type=_address,
+        metavar="HOST:PORT",
+        help=f"or unix:PATH; repeatable; default {DEFAULT_BIND}",
     )
     options, further = parser.parse_known_args(arguments)
     binds = [f"--bind={address}" for address in options.bind or [DEFAULT_BIND]]
@@ -33,7 +39,7 @@ def web(name: str, arguments: list[str]) -> int:
         return main(["--config", "python:config.hypercorn", *binds, *further, f"{ROOT}/config.asgi:application"])
 
 
-def worker(name: str, arguments: list[str]) -> int:
+def worker(name: str, arguments: list[str]) -> NoReturn:
     """Run a Celery worker with a pool of threads."""
     parser = argparse.ArgumentParser(
         prog=name,
@@ -43,18 +49,20 @@ def worker(name: str, arguments: list[str]) -> int:
     )
     parser.add_argument("-c", "--concurrency", type=_positive, default=4, metavar="THREADS", help="default 4")
     options, further = parser.parse_known_args(arguments)
-    argv = ["--quiet", "worker", "--pool", "threads", "--concurrency", str(options.concurrency), "--loglevel", "INFO"]
+    argv = ["worker", "--pool", "threads", "--concurrency", str(options.concurrency), "--loglevel", "INFO"]
     argv += ["--without-gossip", "--without-mingle", "--without-heartbeat", *further]
     with product.loaded():
-        from click import ClickException
+        # `app.worker_main` would discard the worker's exit status.
+        from celery.bin.celery import celery
 
-        from config.celery import app
+        celery.main(["--quiet", "--app", "config.celery", *argv], prog_name="celery")
 
-        try:
-            app.worker_main(argv)
-        except ClickException as error:
-            parser.error(error.format_message())
-    return 0
+
+def _address(text: str) -> str:
+    host, _, port = text.rpartition(":")
+    if not text.startswith(("unix:", "fd://")) and not (host and port.isdecimal() and int(port) <= 65535):
+        raise argparse.ArgumentTypeError(f"{text!r} is not HOST:PORT or unix:PATH")
+    return text
 
 
 def _positive(text: str) -> int:

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from flowplane.command import database, demo, engine, export, management, servers
+from flowplane.command.product import SETTINGS_PAGE
 
 
 class Subcommand(NamedTuple):
@@ -77,9 +78,9 @@ _DEMO_SETTINGS = """\
 The demo keeps its state in FLOWPLANE_HOME and its programs in FLOWPLANE_CACHE. Its ports are
 FLOWPLANE_WEB_PORT (8080), FLOWPLANE_WEB_TLS_PORT (8443), FLOWPLANE_STORE_PORT (8333) and the
 range FLOWPLANE_ENGINE_PORTS (26500-26999)."""
-_SETTINGS = """\
-An installation reads its settings from FLOWPLANE_* variables; see docs/production.md. (owner), (system)
-and (app) name the database role in FLOWPLANE_DATABASE_URL, such as flowplane_owner."""
+_SETTINGS = f"""\
+An installation reads its settings from FLOWPLANE_* variables; see {SETTINGS_PAGE}.
+(owner), (system) and (app) name the database role in FLOWPLANE_DATABASE_URL, such as flowplane_owner."""
 
 
 def format_help(group: list[str]) -> str:
