@@ -12,6 +12,7 @@ from embedded.testbench import Testbench
 FIRST = (
     "tests/config/test_installation.py",
     "tests/embedded/test_demo.py",
+    "tests/command/test_wheel.py",
     "tests/provisioning/test_kills.py",
     "tests/released/",
     "tests/e2e/",

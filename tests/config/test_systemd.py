@@ -5,6 +5,7 @@ import re
 import pytest
 
 from embedded.setup import CHECKOUT
+from flowplane.command.subcommands import SUBCOMMANDS
 
 UNITS = CHECKOUT / "config" / "systemd"
 
@@ -18,6 +19,13 @@ def test_units_that_start_engines_leave_them_running(process):
     unit = read_unit(f"flowplane-{process}.service")
     assert (unit["KillMode"], unit["OOMPolicy"]) == ("process", "continue")
     assert not unit.keys() & {"PrivateTmp", "DynamicUser", "RuntimeDirectory", "SendSIGKILL"}
+
+
+@pytest.mark.parametrize("process", ["web", "worker", "clock", "watch"])
+def test_units_start_subcommands_which_a_checkout_and_a_wheel_both_have(process):
+    command = read_unit(f"flowplane-{process}.service")["ExecStart"].split()
+    assert command[1:4] == ["-m", "flowplane", process]
+    assert process in {subcommand.name for subcommand in SUBCOMMANDS}
 
 
 def test_the_target_starts_and_stops_every_unit():
