@@ -96,7 +96,9 @@ def run_checks() -> dict[str, Check]:
 
 def _check_migrations() -> Check:
     if pending := _pending_migrations():
-        return Check(False, f"{pending} database migrations are missing. Run `flowplane database migrate` as the owner role.")
+        return Check(
+            False, f"{pending} database migrations are missing. Run `flowplane database migrate` as the owner role."
+        )
     return Check(True, "All migrations are applied.")
 
 

@@ -40,7 +40,8 @@ class RegionForm(AvailabilityForm):
             self.refuse("domain", INVALID_DOMAIN_MESSAGE)
         if self.changes("backend") and self.value_of("backend") == "local":
             self.refuse(
-                "backend", "Add the single local region with `flowplane database bootstrap`, which also creates its folder."
+                "backend",
+                "Add the single local region with `flowplane database bootstrap`, which also creates its folder.",
             )
 
 
