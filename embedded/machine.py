@@ -5,17 +5,27 @@ from __future__ import annotations
 import contextlib
 import http.client
 import os
+import subprocess
+import sys
 import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from embedded import binaries, broker, certificates, database, keyring, store
-from embedded.environment import ServerPorts, environment
+from embedded import binaries, broker, certificates, database, hints, keyring, store
+from embedded.environment import ServerPorts, base_environment, environment
 from embedded.errors import SetupError
 from embedded.files import file_lock
-from embedded.home import Home, prepare, purge
-from embedded.processes import OsProcess, ignore_interrupts, processes_inside, run, runs_inside, stop
-from embedded.setup import CHECKOUT, VENV
+from embedded.home import Home, prepare, purge, require_marker
+from embedded.processes import (
+    OsProcess,
+    forward_interrupts,
+    ignore_interrupts,
+    processes_inside,
+    run,
+    runs_inside,
+    stop,
+)
+from embedded.setup import CHECKOUT
 from embedded.supervision import (
     DATA_SERVERS,
     PRODUCT,
@@ -55,7 +65,7 @@ class Machine:
         Raises:
             SetupError: it failed; the end of its output is quoted.
         """
-        argv = [str(VENV / "bin" / "python"), "manage.py", *arguments]
+        argv = [sys.executable, "manage.py", *arguments]
         purpose = f"`manage.py {' '.join(arguments)}`"
         return run(argv, purpose=purpose, cwd=CHECKOUT, env=self.environment(role))
 
@@ -77,7 +87,7 @@ def lock_home(home: Home) -> Iterator[None]:
         SetupError: another process holds the lock.
     """
     busy_message = (
-        f"Another `make demo` is using {home.root}. Stop it with Ctrl-C there, or give this one its own folder: "
+        f"Another `{hints.DEMO}` is using {home.root}. Stop it with Ctrl-C there, or give this one its own folder: "
         "FLOWPLANE_HOME=..., with FLOWPLANE_WEB_PORT, FLOWPLANE_WEB_TLS_PORT and FLOWPLANE_STORE_PORT."
     )
     with file_lock(home.lock, busy_message):
@@ -141,6 +151,23 @@ def database_up(machine: Machine) -> Iterator[Supervisor | None]:
         finally:
             with ignore_interrupts():
                 _stop_servers(machine.home, supervisor)
+
+
+def run_with_servers(home: Home, ports: ServerPorts, role: str, command: Sequence[str]) -> int:
+    """Run a command in the demo's environment, on this terminal, whether or not the demo is running.
+
+    Raises:
+        SetupError: the demo has never run here, or its servers did not start.
+    """
+    require_marker(home)
+    machine = prepare_machine(home, ports)
+    with (
+        database_up(machine),
+        subprocess.Popen(command, env=machine.environment(role)) as child,
+        forward_interrupts(child),
+    ):
+        status = child.wait()
+    return status if status >= 0 else 128 - status
 
 
 def _is_locked_elsewhere(home: Home, stack: contextlib.ExitStack) -> bool:
@@ -221,8 +248,8 @@ def stop_engines(machine: Machine) -> None:
     region = machine.home.region
     try:
         for folder in sorted(region.iterdir()):
-            argv = [str(VENV / "bin" / "python"), "-m", "provisioning.backends.local.stop_all", str(folder)]
-            run(argv, purpose="Stopping the engines", cwd=CHECKOUT)
+            argv = [sys.executable, "-m", "provisioning.backends.local.stop_all", str(folder)]
+            run(argv, purpose="Stopping the engines", cwd=CHECKOUT, env=base_environment())
     finally:
         remaining = [process for process in processes_inside(region) if _is_engine_process(process)]
         stop(remaining, lambda process: runs_inside(process, region))
@@ -241,7 +268,7 @@ def _stop_running_demo(home: Home) -> None:
     except SetupError:
         pid = home.lock.read_text(encoding="ascii")
     holder = [OsProcess(int(pid))] if pid else []
-    stop(holder, lambda process: "embedded" in process.command, grace_seconds=DEMO_STOP_SECONDS)
+    stop(holder, lambda process: process.has_open(home.lock), grace_seconds=DEMO_STOP_SECONDS)
 
 
 def take_down(home: Home, ports: ServerPorts, *, with_state: bool) -> bool:

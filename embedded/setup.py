@@ -23,6 +23,7 @@ from embedded.processes import INTERRUPTED, install_interrupt_handlers, run
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+# In an installed wheel this is the folder `flowplane`, which has the same layout and may be read-only.
 CHECKOUT = Path(__file__).resolve().parent.parent
 VENV = CHECKOUT / ".venv"
 # The versions that the tests run on; newest first, because that is what a fresh virtual environment gets.
@@ -190,7 +191,7 @@ def compile_sources() -> None:
     Container images often tell Python to write no bytecode, and then every process would compile them again.
     """
     apps = ("billing", "common", "config", "console", "provisioning", "tenants")
-    for package in (*apps, "embedded", "engine/flowplane_engine", "examples", "testbed"):
+    for package in (*apps, "embedded", "engine/flowplane_engine", "examples", "flowplane", "testbed"):
         compileall.compile_dir(CHECKOUT / package, quiet=2)
 
 
