@@ -35,6 +35,7 @@ class Image:
     user: str = ""
     folder: str = "/"
     variables: Mapping[str, str] = field(default_factory=dict)
+    labels: Mapping[str, str] = field(default_factory=dict)
 
     def configuration(self, digests: Sequence[str]) -> dict[str, Any]:
         """Return the image's configuration with its layers' digests."""
@@ -48,6 +49,7 @@ class Image:
                 "User": self.user,
                 "Entrypoint": list(self.entrypoint),
                 "Cmd": list(self.command),
+                "Labels": dict(self.labels),
             },
             "rootfs": {"type": "layers", "diff_ids": digests},
         }
