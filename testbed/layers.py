@@ -6,11 +6,11 @@ import os
 import re
 import shutil
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from embedded.processes import run
-from embedded.setup import CHECKOUT, VENV
+from embedded.setup import VENV
 from testbed import oci
 from testbed.cache import build_cached
 from testbed.steps import step
@@ -54,11 +54,6 @@ def provide_base(cache: Path, name: str, layers: Sequence[Path]) -> Path:
         oci.write_archive(folder / oci.ARCHIVE, [oci.Image(f"localhost/{name}:testbed", layers)])
 
     return build_cached(cache, name, [*map(bytes, layers), Path(oci.__file__).read_bytes()], build) / oci.ARCHIVE
-
-
-def read_sources(files: Iterable[Path]) -> list[bytes]:
-    """Return the names and contents of the checkout's files, as inputs for `build_cached`."""
-    return [part for path in files for part in (bytes(path.relative_to(CHECKOUT)), path.read_bytes())]
 
 
 def compile_python(folder: Path) -> None:

@@ -1,82 +1,77 @@
-"""The images of Flowplane and its evaluation databases, from Debian packages and the locked wheels.
+"""Flowplane's image as the Containerfile describes it, and an image for the chart's evaluation databases.
 
 Only tests that run Flowplane in pods need them, so a node does not import them at startup.
 """
 
 from __future__ import annotations
 
-import shutil
+from dataclasses import replace
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from embedded.errors import SetupError
 from embedded.setup import CHECKOUT
-from testbed import layers, oci
-from testbed.build import Programs
+from testbed import assembly, layers, oci
+from testbed.build import HELM, Programs
 from testbed.cache import build_cached
 from testbed.oci import Image
+from testbed.recipe import Recipe, read_recipe
 
 FLOWPLANE = "localhost/flowplane:dev"
+CONTAINERFILE = CHECKOUT / "Containerfile"
 SERVERS = "localhost/trial-servers:testbed"
-SUITE = "bookworm"
-PACKAGES = "bash,ca-certificates,curl,postgresql-15,procps,python3,redis-server"
-CODE = ("billing", "charts", "common", "config", "console", "provisioning", "tenants", "manage.py")
-FRONTEND = ("node_modules/@tabler/core/dist", "node_modules/htmx.org/dist")
-HOME, WHEELS = "/srv/flowplane", "/srv/wheels"
-USER, SERVERS_USER = 1001, 999
-ACCOUNTS = (
-    f'chroot "$1" useradd --uid {USER} --user-group --no-create-home flowplane && '
-    f'chroot "$1" usermod --uid {SERVERS_USER} postgres && ln -s python3 "$1/usr/bin/python"'
-)
-LOCK = CHECKOUT / "requirements" / "runtime.txt"
+SERVERS_PACKAGES = "postgresql-15,redis-server"
+SERVERS_SUITE = "bookworm"
+SERVERS_USER = 999
 
 
 def provide(cache: Path, programs: Programs) -> list[Path]:
     """Return the archives to import, in order. A code change rebuilds only the last one.
 
     Raises:
-        SetupError: a package, a wheel or a front-end file is unavailable.
+        SetupError: the Containerfile cannot be reproduced, or a package or a wheel cannot be downloaded.
     """
-    if missing := [name for name in FRONTEND if not (CHECKOUT / name).is_dir()]:
-        raise SetupError(f"{missing[0]} is missing: `make setup` fetches it.")
-    base_layers = [layers.provide_debian(cache, SUITE, PACKAGES, ACCOUNTS), layers.provide_wheels(cache, LOCK, WHEELS)]
+    recipe = read_recipe(CONTAINERFILE)
+    helm = find_helm(recipe)
+    base_layers = assembly.provide_base_layers(cache, recipe)
     base = layers.provide_base(cache, "product-base", base_layers)
-    sources = layers.read_sources([Path(__file__), CHECKOUT / "package-lock.json", *_sources()])
 
     def build(folder: Path) -> None:
-        _write_images(folder, base_layers, programs)
+        with TemporaryDirectory(dir=folder) as name:
+            scratch = Path(name)
+            assembly.copy_files(recipe, scratch / "root")
+            added = [
+                oci.write_layer(scratch / "helm.tar", [(programs.folder / "helm", helm)]),
+                assembly.write_code_layer(scratch / "root", scratch / "code.tar"),
+            ]
+            image = replace(recipe.image, name=FLOWPLANE, layers=[*base_layers, *added])
+            oci.write_archive(folder / oci.ARCHIVE, [image], without=base_layers)
 
-    return [
-        base,
-        build_cached(cache, "product-images", [bytes(base), bytes(programs.folder), *sources], build) / oci.ARCHIVE,
-    ]
+    inputs = [bytes(base), bytes(programs.folder), helm.encode(), Path(__file__).read_bytes()]
+    flowplane = build_cached(cache, "product-images", [*inputs, *assembly.read_inputs(recipe)], build)
+    return [_provide_servers(cache), base, flowplane / oci.ARCHIVE]
 
 
-def _sources() -> list[Path]:
-    """Return Flowplane's source files, excluding bytecode."""
-    paths = [path for name in CODE for path in (CHECKOUT / name, *sorted((CHECKOUT / name).rglob("*")))]
-    return [path for path in paths if path.is_file() and "__pycache__" not in path.parts]
+def find_helm(recipe: Recipe) -> str:
+    """Return Helm's path in the image. The testbed puts the Helm that it has already compiled there.
+
+    Raises:
+        SetupError: the Containerfile compiles another version, or other programs.
+    """
+    if list(recipe.programs.values()) != [HELM]:
+        compiled = ", ".join(recipe.programs.values()) or "nothing"
+        raise SetupError(f"The Containerfile compiles {compiled}, but testbed/build.py has {HELM}. Make them agree.")
+    return str(*recipe.programs)
 
 
-def _write_images(folder: Path, base_layers: list[Path], programs: Programs) -> None:
-    code = folder / "code"
-    for path in _sources():
-        target = code / path.relative_to(CHECKOUT)
-        target.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(path, target)
-    layers.compile_python(code)
-    frontend = [(CHECKOUT / name, f"{HOME}/{name}") for name in FRONTEND]
-    helm = oci.write_layer(folder / "helm.tar", [(programs.folder / "helm", "/usr/local/bin/helm")])
-    code_layer = oci.write_layer(folder / "code.tar", [(code, HOME), *frontend])
-    flowplane = Image(
-        FLOWPLANE,
-        [*base_layers, helm, code_layer],
-        command=["python", "manage.py", "help"],
-        user=f"{USER}:{USER}",
-        folder=HOME,
-        variables={"PYTHONPATH": WHEELS, "LC_ALL": "C.UTF-8"},
+def _provide_servers(cache: Path) -> Path:
+    root = layers.provide_debian(
+        cache, SERVERS_SUITE, SERVERS_PACKAGES, f'chroot "$1" usermod --uid {SERVERS_USER} postgres'
     )
-    servers = Image(SERVERS, base_layers[:1], command=["bash"], user=f"{SERVERS_USER}:{SERVERS_USER}")
-    oci.write_archive(folder / oci.ARCHIVE, [flowplane, servers], without=base_layers)
-    for layer in (helm, code_layer):
-        layer.unlink()
-    shutil.rmtree(code)
+    image = Image(SERVERS, [root], command=["bash"], user=f"{SERVERS_USER}:{SERVERS_USER}")
+
+    def build(folder: Path) -> None:
+        oci.write_archive(folder / oci.ARCHIVE, [image])
+
+    inputs = [repr(image).encode(), Path(oci.__file__).read_bytes()]
+    return build_cached(cache, "trial-servers", inputs, build) / oci.ARCHIVE

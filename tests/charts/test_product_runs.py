@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import email
 import json
+import re
 import secrets
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -20,15 +21,20 @@ from urllib.parse import urlsplit
 import pytest
 import requests
 from django.conf import settings
+from pyrage import x25519
 
+from common import __version__
 from embedded.http_client import UserClient, confirmation_path, wait_for
 from embedded.keyring import SECRETS
 from provisioning.backends.engine.store import BackupStore
 from testbed.bed import NODE_ADDRESS
+from testbed.build import HELM
 from testbed.engine_image import REPOSITORY
 from testbed.plane import FIRST_PORT
-from testbed.product import FLOWPLANE, SERVERS
+from testbed.product import CONTAINERFILE, FLOWPLANE, SERVERS
+from testbed.recipe import read_recipe
 from tests.charts.cases import ARBITRARY_USER, EDGE, Object, merged, run_helm
+from tests.charts.images import check_pod
 from tests.charts.installations import NEW, OLD, fulfil_orders
 from tests.charts.product_cases import CHART, TRIAL
 from tests.e2e.stack import Customer
@@ -209,6 +215,42 @@ def test_each_web_pod_is_scraped_by_its_address(trial: Namespace) -> None:
         address = f"http://{pod['status']['podIP']}:8000/metrics"
         response = requests.get(address, headers={"Authorization": f"Bearer {METRICS_TOKEN}"}, timeout=30)
         assert "flowplane_turns_overdue_seconds" in response.text
+
+
+# --- the image --------------------------------------------------------------------------------------------------------
+
+
+def test_running_pod_matches_the_containerfile(trial: Namespace) -> None:
+    check_pod(trial, "deploy/worker", read_recipe(CONTAINERFILE))
+
+
+def test_image_has_its_programs_but_no_servers(trial: Namespace) -> None:
+    def run(script: str) -> str:
+        return trial.in_pod("deploy/worker", "sh", "-c", script)
+
+    assert run("id -u").strip() == str(ARBITRARY_USER["runAsUser"])
+    assert not trial.can("deploy/worker", "touch", "/var/tmp/file"), "the root file system is read-only"
+    assert run("cd / && flowplane --help").startswith("usage: flowplane")
+    assert run("cd / && flowplane database migrate --check") == ""
+    assert __version__ in run("flowplane --version")
+    assert run("helm version --short").startswith(HELM.partition("@")[2].rpartition(".")[0])
+    assert run("find /usr -type f '(' -name postgres -o -name 'redis-*' ')'") == ""
+
+
+def test_console_serves_the_front_end_files(trial: Namespace) -> None:
+    paths = re.findall(r'"(/static/[^"]+)"', UserClient(ADDRESS).page("/accounts/login/"))
+    assert {"tabler", "htmx"} <= {path.split("/")[2] for path in paths}
+    assert {requests.get(ADDRESS + path, timeout=30).status_code for path in paths} == {200}
+
+
+def test_image_can_back_up_flowplane_and_test_the_restore(trial: Namespace) -> None:
+    url = base64.b64decode(trial.get("secret/flowplane-database-owner")["data"]["uri"]).decode()
+    as_owner = ("deploy/worker", "env", "--unset=FLOWPLANE_DATABASE_URL_FILE", f"FLOWPLANE_DATABASE_URL={url}")
+    identity = x25519.Identity.generate()
+    trial.in_pod("deploy/worker", "sh", "-c", f"echo {identity} > /tmp/identity")
+    recipient = f"--recipient={identity.to_public()}"
+    trial.in_pod(*as_owner, "flowplane", "backup", "--to=/tmp/backup.age", recipient)
+    trial.in_pod(*as_owner, "flowplane", "restore", "--from=/tmp/backup.age", "--identity=/tmp/identity", "--rehearse")
 
 
 # --- engines ----------------------------------------------------------------------------------------------------------

@@ -1,0 +1,62 @@
+# Flowplane's image, for charts/flowplane. Build it in the repository's root, with the version as its tag:
+#
+#   docker build --file Containerfile --tag registry.example/flowplane:0.2.0 .
+#
+# The testbed builds its image from this file too. testbed/recipe.py lists the commands that RUN may use.
+ARG SUITE=bookworm
+
+FROM debian:${SUITE}-slim AS system
+# Flowplane's own backups need pg_dump and pg_restore.
+ARG PACKAGES="ca-certificates postgresql-client python-is-python3 python3"
+RUN apt-get update && apt-get install --yes --no-install-recommends ${PACKAGES} && rm -rf /var/lib/apt/lists/*
+
+# Helm renders the engines' chart. Go verifies every module with its checksum database; Helm's own hash is also pinned.
+FROM golang:1.26-${SUITE} AS helm
+ARG HELM=helm.sh/helm/v4/cmd/helm@v4.3.1
+ARG HELM_HASH=h1:UndCoLe9UPmNoL7IvWzaUXveL7T5t/ijoorEmgJdI9g=
+RUN CGO_ENABLED=0 GOBIN=/opt/helm go install -trimpath -ldflags "-s -w" ${HELM} \
+    && go version -m /opt/helm/helm > /tmp/modules && grep --fixed-strings ${HELM_HASH} /tmp/modules
+
+FROM node:22-${SUITE}-slim AS frontend
+WORKDIR /opt/frontend
+COPY package.json package-lock.json ./
+RUN npm ci --ignore-scripts --no-audit --no-fund
+
+FROM system AS build
+RUN apt-get update && apt-get install --yes --no-install-recommends python3-pip
+COPY requirements/runtime.txt /tmp/
+RUN pip install --no-deps --require-hashes --only-binary :all: --no-compile --target /opt/packages -r /tmp/runtime.txt
+WORKDIR /srv/flowplane
+COPY --from=frontend /opt/frontend/node_modules/@tabler/core/dist node_modules/@tabler/core/dist
+COPY --from=frontend /opt/frontend/node_modules/htmx.org/dist node_modules/htmx.org/dist
+COPY billing billing
+COPY charts charts
+COPY common common
+COPY config config
+COPY console console
+COPY flowplane flowplane
+COPY provisioning provisioning
+COPY tenants tenants
+COPY LICENSE NOTICE manage.py ./
+COPY container/flowplane /usr/local/bin/
+# The file system is read-only in a pod, so Python would compile everything again at each start.
+RUN python3 -m compileall -q -f --invalidation-mode unchecked-hash /opt/packages /srv/flowplane \
+    && chmod -R a+rX /opt/packages /srv/flowplane /usr/local/bin
+
+FROM system
+LABEL org.opencontainers.image.title="Flowplane" \
+      org.opencontainers.image.description="A control plane that offers workflow engines as a service" \
+      org.opencontainers.image.version="0.2.0" \
+      org.opencontainers.image.licenses="Apache-2.0"
+COPY --from=helm /opt/helm/helm /usr/local/bin/
+COPY --from=build /opt/packages /opt/packages
+COPY --from=build /srv/flowplane /srv/flowplane
+COPY --from=build /usr/local/bin/flowplane /usr/local/bin/
+ENV PATH=/usr/local/bin:/usr/bin
+ENV PYTHONPATH=/srv/flowplane:/opt/packages
+ENV LANG=C.UTF-8
+# An arbitrary user has no home folder.
+ENV HOME=/tmp
+WORKDIR /srv/flowplane
+USER 1001:1001
+CMD ["flowplane", "--help"]

@@ -1,0 +1,107 @@
+"""The Containerfiles list everything that their programs need. tests/charts runs the images in pods."""
+
+from __future__ import annotations
+
+import ast
+import re
+import sys
+from importlib.metadata import packages_distributions
+from pathlib import Path, PurePosixPath
+
+import pytest
+from django.apps import apps
+from django.conf import settings
+
+from embedded.setup import CHECKOUT
+from testbed import assembly, engine_image, product
+from testbed.containerfile import read_instructions
+from testbed.recipe import Recipe, read_recipe
+
+# A folder -> the packages that its modules import only if they exist. The image has no demo.
+OPTIONAL = {CHECKOUT / "flowplane/command": {"embedded"}}
+
+both = pytest.mark.parametrize(
+    "containerfile", [product.CONTAINERFILE, engine_image.CONTAINERFILE], ids=["flowplane", "engine"]
+)
+
+
+@pytest.fixture(scope="module")
+def recipe() -> Recipe:
+    return read_recipe(product.CONTAINERFILE)
+
+
+def list_paths(recipe: Recipe) -> set[PurePosixPath]:
+    """Return the image's files from the checkout, and their folders."""
+    return {path for _, target in assembly.list_files(recipe) for path in (target, *target.parents)}
+
+
+def list_imports(source: Path) -> set[str]:
+    """Return the top-level packages that a file imports, except in a block for type checkers."""
+    names, pending = set(), [ast.parse(source.read_bytes())]
+    while pending:
+        match pending.pop():
+            case ast.If(test=ast.Name(id="TYPE_CHECKING"), orelse=orelse):
+                pending += orelse
+            case ast.Import(names=aliases):
+                names |= {alias.name for alias in aliases}
+            case ast.ImportFrom(module=module, level=0):
+                names.add(module)
+            case node:
+                pending += ast.iter_child_nodes(node)
+    return {name.partition(".")[0] for name in names}
+
+
+@both
+def test_build_context_is_exactly_what_is_copied(containerfile: Path) -> None:
+    copies = [line.text.split() for line in read_instructions(containerfile) if line.keyword == "COPY"]
+    copied = {source for words in copies if not words[0].startswith("--from=") for source in words[:-1]}
+    first, *allowed, last = containerfile.with_suffix(".dockerignore").read_text().split()
+    assert (first, last) == ("*", "**/__pycache__")
+    assert allowed == [f"!{source}" for source in sorted(copied)]
+
+
+@both
+def test_every_import_is_in_the_image(containerfile: Path) -> None:
+    recipe = read_recipe(containerfile)
+    (lock,) = recipe.locks.values()
+    locked = set(re.findall(r"^(\S+)==", lock.read_text(), re.MULTILINE))
+    from_wheels = {
+        package
+        for package, wheels in packages_distributions().items()
+        if locked & {re.sub("[_.]", "-", wheel.lower()) for wheel in wheels}
+    }
+    python_path = [PurePosixPath(folder) for folder in recipe.image.variables["PYTHONPATH"].split(":")]
+    assert set(recipe.locks) <= set(python_path)
+    copied = {path.stem for path in list_paths(recipe) if path.parent in python_path}
+    available = {*sys.stdlib_module_names, *from_wheels, *copied}
+    sources = [source for source, _ in assembly.list_files(recipe) if source.suffix == ".py"]
+    missing = {source: list_imports(source) - available - OPTIONAL.get(source.parent, set()) for source in sources}
+    assert {source: names for source, names in missing.items() if names} == {}
+
+
+@both
+def test_image_runs_as_a_numeric_user_other_than_root(containerfile: Path) -> None:
+    """Kubernetes can check `runAsNonRoot` only for a number."""
+    assert re.fullmatch(r"[1-9]\d*:[1-9]\d*", read_recipe(containerfile).image.user)
+
+
+def test_image_has_the_folders_that_the_settings_name(recipe: Recipe) -> None:
+    own_apps = [Path(app.path) for app in apps.get_app_configs() if Path(app.path).parent == CHECKOUT]
+    static = [Path(folder) for _, folder in settings.STATICFILES_DIRS]
+    needed = {recipe.resolve(str(path.relative_to(CHECKOUT))) for path in (*own_apps, *static, settings.CHART)}
+    assert own_apps
+    assert needed - list_paths(recipe) == set()
+
+
+def test_image_has_the_paths_that_the_chart_uses(recipe: Recipe) -> None:
+    templates = "".join(path.read_text() for path in (CHECKOUT / "charts/flowplane/templates").iterdir())
+    assert set(re.findall(r"workingDir: (\S+)", templates)) == {recipe.image.folder}
+    paths = re.findall(rf"{recipe.image.folder}[\w/.]*|\bmanage\.py", templates)
+    assert {recipe.resolve(path) for path in paths} - list_paths(recipe) == set()
+
+
+def test_flowplane_and_the_testbeds_helm_are_on_the_path(recipe: Recipe) -> None:
+    folder = PurePosixPath(recipe.image.variables["PATH"].split(":")[0])
+    assert product.find_helm(recipe) == str(folder / settings.HELM)
+    assert recipe.files[folder / "flowplane"].stat().st_mode & 0o100
+    assert recipe.resolve("flowplane/__main__.py") in list_paths(recipe)
