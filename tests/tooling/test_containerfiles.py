@@ -17,8 +17,8 @@ from testbed import assembly, engine_image, product
 from testbed.containerfile import read_instructions
 from testbed.recipe import Recipe, read_recipe
 
-# A folder -> the packages that its modules import only if they exist. The image has no demo.
-OPTIONAL = {CHECKOUT / "flowplane/command": {"embedded"}}
+# A folder -> the packages that it imports only for the demo, or to build the wheel. An image does neither.
+OPTIONAL = {CHECKOUT / "flowplane/command": {"embedded"}, CHECKOUT / "flowplane/packaging": {"hatchling"}}
 
 both = pytest.mark.parametrize(
     "containerfile", [product.CONTAINERFILE, engine_image.CONTAINERFILE], ids=["flowplane", "engine"]
