@@ -34,6 +34,7 @@ COPY charts charts
 COPY common common
 COPY config config
 COPY console console
+COPY docs docs
 COPY flowplane flowplane
 COPY provisioning provisioning
 COPY tenants tenants
