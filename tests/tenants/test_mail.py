@@ -14,7 +14,7 @@ from django.utils import timezone
 
 from config import celery_app
 from tenants import mail, services
-from tenants.auth import AccountAdapter
+from tenants.auth.accounts import AccountAdapter
 from tenants.db_time import database_now
 from tenants.models import MailKind, OutgoingMail
 from tests.factories import make_invitation, make_organization, make_user

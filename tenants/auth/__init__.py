@@ -1,0 +1,158 @@
+"""Authentication: turns user sessions and API tokens into an `Actor`, and sets the row-level security scope."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+from uuid import UUID
+
+from django.contrib.auth.models import AnonymousUser
+from django.http import HttpRequest
+from rest_framework.authentication import BaseAuthentication, SessionAuthentication
+from rest_framework.exceptions import AuthenticationFailed
+from rest_framework.permissions import BasePermission
+from rest_framework.request import Request
+
+from common.errors import NotFound
+from tenants import tokens
+from tenants.actor import Actor, PrincipalKind
+from tenants.errors import InvalidToken, SignInNeeded
+from tenants.models import Membership, User
+from tenants.roles import Role, permissions_of
+from tenants.scoping import scope
+
+if TYPE_CHECKING:
+    # REST framework's views import this module by name, through the settings.
+    from rest_framework.views import APIView
+
+ORGANIZATION_KEY = "organization_id"
+ORGANIZATION_HEADER = "X-Organization"
+REQUEST_ORGANIZATION_KEY = "flowplane.organization_id"
+REQUEST_ID_KEY = "flowplane.request_id"
+
+
+# --- Requests ---------------------------------------------------------------------------------------------------------
+
+
+def actor_of(request: HttpRequest | Request) -> Actor:
+    """Return the request's actor and set its database scope.
+
+    For a REST request this is the authenticated actor, otherwise the session's user. A user acts in the organization
+    selected in the session, or else in the first one they joined, if any. Needs a transaction. At most three
+    statements.
+
+    Raises:
+        SignInNeeded: no user is signed in.
+    """
+    authenticated = getattr(request, "auth", None)
+    if isinstance(authenticated, Actor):
+        return authenticated
+    return _user_actor(request, request.META.get(REQUEST_ORGANIZATION_KEY) or request.session.get(ORGANIZATION_KEY, ""))
+
+
+def act_in(request: HttpRequest, organization: UUID | str) -> Actor:
+    """Switch only this request to another of the user's organizations. Raises `NotFound`, `SignInNeeded`."""
+    actor = _user_actor(request, str(organization), is_strict=True)
+    request.META[REQUEST_ORGANIZATION_KEY] = str(organization)
+    return actor
+
+
+def switch_organization(request: HttpRequest, organization_id: UUID) -> None:
+    """Switch the session to another of the user's organizations. Raises `NotFound`, `SignInNeeded`."""
+    _user_actor(request, str(organization_id), is_strict=True)
+    request.session[ORGANIZATION_KEY] = str(organization_id)
+
+
+def source_address_of(request: HttpRequest | Request) -> str:
+    """Return the client's IP address."""
+    return str(request.META.get("REMOTE_ADDR", ""))
+
+
+def request_id_of(request: HttpRequest | Request) -> str:
+    """Return the id that correlates this request's audit events and log lines. The middleware sets it."""
+    return str(request.META.get(REQUEST_ID_KEY, ""))
+
+
+def _user_actor(request: HttpRequest | Request, organization: str, *, is_strict: bool = False) -> Actor:
+    user = request.user
+    if not isinstance(user, User) or not user.is_active:
+        raise SignInNeeded("Sign in first.")
+    scope(user_id=user.pk)
+    membership = _membership(user, organization, is_strict=is_strict)
+    if membership is None:
+        return actor_for(request, user)
+    scope(organization_id=membership.organization_id)
+    return actor_for(request, user, membership)
+
+
+def _membership(user: User, organization: str, *, is_strict: bool) -> Membership | None:
+    """Return the user's membership in the requested organization, or their oldest one if none was requested.
+
+    A user who was removed from the session's organization has none until they choose one. A change meant for one
+    organization must never be written to another.
+    """
+    memberships = list(Membership.objects.filter(user_id=user.pk).order_by("created_at", "pk"))
+    for membership in memberships:
+        if str(membership.organization_id) == organization.lower():
+            return membership
+    if is_strict:
+        raise NotFound("You are not a member of this organization, or it does not exist.")
+    return memberships[0] if memberships and not organization else None
+
+
+def actor_for(request: HttpRequest | Request, user: User, membership: Membership | None = None) -> Actor:
+    """Return the actor of a user who need not be signed in yet. This sets no database scope."""
+    return Actor(
+        kind=PrincipalKind.PERSON,
+        principal_id=str(user.pk),
+        label=user.email,
+        organization_id=membership.organization_id if membership else None,
+        permissions=permissions_of(Role(membership.role)) if membership else frozenset(),
+        source_address=source_address_of(request),
+        request_id=request_id_of(request),
+    )
+
+
+# --- REST API ---------------------------------------------------------------------------------------------------------
+
+
+class BearerAuthentication(BaseAuthentication):
+    """Authenticates an API credential's access token and sets `request.auth` to its actor."""
+
+    def authenticate(self, request: Request) -> tuple[AnonymousUser, Actor] | None:
+        """Return the credential's actor, or None if no token was sent."""
+        scheme, _, token = request.headers.get("Authorization", "").partition(" ")
+        if scheme.lower() != "bearer":
+            return None
+        try:
+            actor = tokens.verify_api_token(
+                token.strip(), source_address=source_address_of(request), request_id=request_id_of(request)
+            )
+        except InvalidToken as error:
+            raise AuthenticationFailed(error.message, code=error.code) from error
+        return AnonymousUser(), actor
+
+    def authenticate_header(self, request: Request) -> str:
+        """Return the WWW-Authenticate header for a 401 response."""
+        return 'Bearer realm="Flowplane"'
+
+
+class ConsoleSessionAuthentication(SessionAuthentication):
+    """Authenticates a console session with its CSRF token and sets `request.auth` to the user's actor."""
+
+    def authenticate(self, request: Request) -> tuple[User, Actor] | None:
+        """Return the user's actor in the organization from the header or session, or None without a session."""
+        user = getattr(request._request, "user", None)
+        if not isinstance(user, User) or not user.is_active:
+            return None
+        self.enforce_csrf(request)
+        requested = request.headers.get(ORGANIZATION_HEADER, "")
+        chosen = requested or request._request.session.get(ORGANIZATION_KEY, "")
+        return user, _user_actor(request._request, chosen, is_strict=bool(requested))
+
+
+class IsAuthenticatedActor(BasePermission):
+    """Requires an authenticated actor. Services and selectors check its permissions."""
+
+    def has_permission(self, request: Request, view: APIView) -> bool:
+        """Return whether the request has an actor."""
+        return isinstance(request.auth, Actor)

@@ -1,0 +1,141 @@
+"""Flowplane's hooks into allauth's sign-up, sign-in and account pages."""
+
+from __future__ import annotations
+
+import logging
+from typing import Any, cast
+
+from allauth.account.adapter import DefaultAccountAdapter
+from allauth.account.models import EmailAddress, EmailConfirmationHMAC
+from allauth.core.exceptions import ImmediateHttpResponse
+from allauth.mfa.models import Authenticator
+from allauth.mfa.signals import authenticator_added
+from django.contrib.auth.base_user import AbstractBaseUser
+from django.contrib.auth.hashers import make_password
+from django.core.exceptions import ValidationError
+from django.db import IntegrityError, transaction
+from django.dispatch import receiver
+from django.http import HttpRequest, HttpResponse
+
+from common.errors import NotFound
+from tenants import selectors
+from tenants.auth import actor_for
+from tenants.mail import INVITATION_PATH
+from tenants.models import MailKind, User
+from tenants.services import queue_mail, record_account_change
+
+log = logging.getLogger(__name__)
+
+MAX_ADDRESS_LENGTH = 254
+
+
+class AccountAdapter(DefaultAccountAdapter):
+    """Hooks into allauth to queue mails by id and to audit every account change."""
+
+    error_messages = DefaultAccountAdapter.error_messages | {
+        "email_password_mismatch": "The address or the password is not correct. Try again, or reset your password.",
+        "enter_current_password": "This is not your current password. Try again, or reset it.",
+        "incorrect_password": "This password is not correct. Try again.",
+        "too_many_login_attempts": "Too many attempts have failed. Wait five minutes, then try again.",
+    }
+
+    def clean_email(self, email: str) -> str:
+        """Validate an address. An overlong one would be truncated and could become another user's address."""
+        if len(email) > MAX_ADDRESS_LENGTH:
+            raise ValidationError(f"This address has {len(email)} characters. The maximum is {MAX_ADDRESS_LENGTH}.")
+        cleaned: str = super().clean_email(email)
+        return cleaned
+
+    def save_user(self, request: HttpRequest, user: AbstractBaseUser, form: Any, commit: bool = True) -> User:
+        """Create the user who is signing up.
+
+        If two sign-ups race for one address, the loser sees the usual page and the winner's mail is sent.
+        """
+        try:
+            with transaction.atomic():
+                saved = cast(User, super().save_user(request, user, form, commit))
+        except IntegrityError as error:
+            response = cast(HttpResponse, self.respond_email_verification_sent(request, None))
+            raise ImmediateHttpResponse(response) from error
+        self._record(request, saved, "account.created", email=(None, saved.email))
+        if _is_invited(request, saved.email):
+            self.stash_verified_email(request, saved.email)
+            self._record(request, saved, "account.address_confirmed", email=(None, saved.email))
+        return saved
+
+    def confirm_email(self, request: HttpRequest, email_address: EmailAddress) -> bool:
+        """Mark an address as confirmed."""
+        is_confirmed: bool = super().confirm_email(request, email_address)
+        if is_confirmed:
+            self._record(request, email_address.user, "account.address_confirmed", email=(None, email_address.email))
+        return is_confirmed
+
+    def login(self, request: HttpRequest, user: AbstractBaseUser) -> None:
+        """Start a session."""
+        super().login(request, user)
+        self._record(request, cast(User, user), "account.signed_in")
+
+    def send_confirmation_mail(
+        self, request: HttpRequest, emailconfirmation: EmailConfirmationHMAC, signup: bool
+    ) -> None:
+        """Queue the mail with the confirmation link."""
+        address = emailconfirmation.email_address
+        queue_mail(kind=MailKind.CONFIRM_ADDRESS, address=address.email, user=address.user, subject_id=str(address.pk))
+
+    def send_account_already_exists_mail(self, email: str) -> None:
+        """Notify the address by mail only, so that neither the page nor its timing reveals the account.
+
+        A new sign-up spends its time hashing the password, so this computes a hash too.
+        """
+        make_password(email)
+        queue_mail(kind=MailKind.ALREADY_REGISTERED, address=email)
+
+    def send_password_reset_mail(self, user: AbstractBaseUser, email: str, context: dict[str, Any]) -> None:
+        """Queue the mail with the reset link."""
+        queue_mail(kind=MailKind.RESET_PASSWORD, address=email, user=cast(User, user))
+
+    # allauth calls this from on-commit hooks too, after the request's transaction and its scope have ended.
+    @transaction.atomic
+    def send_notification_mail(
+        self,
+        template_prefix: str,
+        user: AbstractBaseUser,
+        context: dict[str, Any] | None = None,
+        email: str | None = None,
+    ) -> None:
+        """Audit a change to a user's sign-in methods and queue a security notice."""
+        person, notice = cast(User, user), template_prefix.rpartition("/")[2]
+        self._record(self.request, person, f"account.{notice}")
+        queue_mail(kind=MailKind.SECURITY_NOTICE, address=email or person.email, user=person, subject_id=notice)
+
+    def send_mail(self, template_prefix: str, email: str, context: dict[str, Any]) -> None:
+        """Queue the mail for a password reset of an unknown address.
+
+        Any other mail belongs to a disabled allauth feature, so it is dropped and logged.
+        """
+        if template_prefix.endswith("unknown_account"):
+            queue_mail(kind=MailKind.UNKNOWN_ACCOUNT, address=email)
+        else:
+            log.error("mail %s is not sent: it has no template", template_prefix)
+
+    def _record(self, request: HttpRequest, user: User, action: str, **changes: tuple[Any, Any]) -> None:
+        record_account_change(actor=actor_for(request, user), user=user, action=action, changes=changes)
+
+
+@receiver(authenticator_added)
+def _spend_activation_code(request: HttpRequest, authenticator: Authenticator, **_: Any) -> None:
+    """Mark the code that activated an app as used. RFC 6238, 5.2 requires this, but allauth does not do it."""
+    if authenticator.type == Authenticator.Type.TOTP:
+        authenticator.wrap().validate_code(request.POST["code"].strip())  # type: ignore[no-untyped-call]
+
+
+def _is_invited(request: HttpRequest, address: str) -> bool:
+    """Return whether a sign-up came from a pending invitation to this address, which proves ownership of it."""
+    path = request.POST.get("next") or request.GET.get("next", "")
+    if not path.startswith(INVITATION_PATH):
+        return False
+    try:
+        invitation = selectors.presented_invitation(path.removeprefix(INVITATION_PATH))
+    except NotFound:
+        return False
+    return invitation.state == "pending" and invitation.email == address.lower()
