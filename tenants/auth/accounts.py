@@ -16,10 +16,11 @@ from django.core.exceptions import ValidationError
 from django.db import IntegrityError, transaction
 from django.dispatch import receiver
 from django.http import HttpRequest, HttpResponse
+from django.urls import reverse
 
 from common.errors import NotFound
 from tenants import selectors
-from tenants.auth import actor_for
+from tenants.auth import actor_for, actor_of
 from tenants.mail import INVITATION_PATH
 from tenants.models import MailKind, User
 from tenants.services import queue_mail, record_account_change
@@ -74,6 +75,15 @@ class AccountAdapter(DefaultAccountAdapter):
         """Start a session."""
         super().login(request, user)
         self._record(request, cast(User, user), "account.signed_in")
+
+    def get_login_redirect_url(self, request: HttpRequest) -> str:
+        """Send an operator who has no organization and no invitation to the operator site."""
+        if request.user.is_staff:
+            with transaction.atomic():
+                actor = actor_of(request)
+                if actor.organization_id is None and not selectors.invitation_tokens_of(actor):
+                    return reverse("admin:index")
+        return super().get_login_redirect_url(request)
 
     def send_confirmation_mail(
         self, request: HttpRequest, emailconfirmation: EmailConfirmationHMAC, signup: bool

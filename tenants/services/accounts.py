@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from allauth.account.models import EmailAddress
+from allauth.mfa.models import Authenticator
 from allauth.usersessions.models import UserSession
 from django.db import transaction
 
+from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
 from tenants.audit import Changes
@@ -28,3 +31,40 @@ def end_session(*, actor: Actor, session_id: int) -> None:
     session = UserSession.objects.filter(pk=session_id, user_id=actor.principal_id).first()
     if session is not None:
         session.end()
+
+
+def end_all_sessions(*, user: User) -> None:
+    """Sign the user out of every browser."""
+    for session in UserSession.objects.filter(user=user):
+        session.end()
+
+
+def find_owner(*, address: str) -> User | None:
+    """Return the user who has confirmed this lower-case address."""
+    confirmed = EmailAddress.objects.filter(email=address, verified=True)
+    return User.objects.filter(pk__in=confirmed.values("user_id")).first()
+
+
+@transaction.atomic
+def claim_address(*, address: str) -> User:
+    """Return an account without a password for the proven owner of a lower-case address that has no `find_owner`.
+
+    Anybody can register somebody else's address and leave it unconfirmed. Such an account is reused, but loses every
+    way to sign in that its creator may have left in it.
+
+    Raises:
+        Conflict: the address is the unconfirmed primary address of an account that is in use.
+    """
+    user, _ = User.objects.select_for_update().get_or_create(email__iexact=address, defaults={"email": address})
+    addresses = EmailAddress.objects.filter(user=user)
+    if addresses.filter(verified=True, email=address).exists():
+        return user  # a concurrent request was first
+    if addresses.filter(verified=True).exists():
+        raise Conflict(f"Another account uses {address} without having confirmed it. Confirm or remove it there first.")
+    addresses.delete()
+    Authenticator.objects.filter(user=user).delete()
+    end_all_sessions(user=user)
+    user.set_unusable_password()
+    user.save(update_fields=["password"])
+    EmailAddress.objects.create(user=user, email=address, verified=True, primary=True)
+    return user

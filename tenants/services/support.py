@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from allauth.mfa.models import Authenticator
-from allauth.usersessions.models import UserSession
 from django.db import transaction
 
 from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
 from tenants.models import MailKind, User
+from tenants.services.accounts import end_all_sessions
 from tenants.services.mails import queue_mail
 
 
@@ -26,7 +26,6 @@ def reset_second_factor(*, actor: Actor, user: User) -> None:
         raise Conflict("This account has no second factor.")
     factors.delete()
     # The lost device may still be signed in.
-    for session in UserSession.objects.filter(user=user):
-        session.end()
+    end_all_sessions(user=user)
     audit.record(actor, action="operator.user.second_factor_reset", target=user, changes={"factors": (kinds, None)})
     queue_mail(kind=MailKind.SECURITY_NOTICE, address=user.email, user=user, subject_id="second_factor_reset")

@@ -1,0 +1,45 @@
+"""What a visitor does on the sign-in pages."""
+
+from __future__ import annotations
+
+from html import unescape
+from typing import Any
+
+from django.test import Client
+
+from tenants.models import User
+from tests.factories import make_user, unique
+from tests.tenants.test_races import committed
+
+PASSWORD = "a quiet harbour 7"
+
+
+def new_address(domain: str = "corp.example") -> str:
+    return f"{unique('ada')}@{domain}"
+
+
+def new_user(**overrides: Any) -> User:
+    return committed(lambda: make_user(**{"email": new_address(), "password": PASSWORD, **overrides}))
+
+
+def has_account(address: str) -> bool:
+    return User.objects.filter(email=address.lower()).exists()
+
+
+def sign_in(address: str, password: str = PASSWORD) -> Client:
+    client = Client()
+    client.post("/accounts/login/", {"login": address, "password": password})
+    return client
+
+
+def signed_in_as(client: Client) -> str | None:
+    user_id = client.session.get("_auth_user_id")
+    return user_id and User.objects.get(pk=user_id).email
+
+
+def text_of(response: Any) -> str:
+    return unescape(response.text)
+
+
+def path_of(response: Any) -> str:
+    return response.request["PATH_INFO"]
