@@ -1,7 +1,7 @@
 """The operator site. It shows every organization, so only operators have access.
 
 Views run in the request's transaction as the system role, but only after the permission check. Operators use the
-product's sign-in page, so its second factor also protects this site.
+product's sign-in page, and their session must have shown a second factor.
 """
 
 from __future__ import annotations
@@ -18,9 +18,12 @@ from django.http.response import HttpResponseBase
 from django.template.response import SimpleTemplateResponse, TemplateResponse
 from django.urls import reverse
 
+from tenants.auth import second_factor
 from tenants.scoping import as_system
 
 View = TypeVar("View", bound=Callable[..., HttpResponseBase])
+
+_PERMISSION_KEY = "flowplane.may_operate"
 
 
 class OperatorSite(AdminSite):
@@ -44,8 +47,11 @@ class OperatorSite(AdminSite):
         return super().each_context(request) | {"site_url": self.site_url if is_member else None}
 
     def has_permission(self, request: HttpRequest) -> bool:
-        """Allow only users whom another operator has marked as operators."""
-        return bool(request.user.is_active and request.user.is_staff)
+        """Allow only operators, and only with their second factor."""
+        # A page asks several times for each model in its menu.
+        if _PERMISSION_KEY not in request.META:
+            request.META[_PERMISSION_KEY] = _is_operator(request) and not second_factor.is_missing(request)
+        return bool(request.META[_PERMISSION_KEY])
 
     def admin_view(self, view: View, cacheable: bool = False) -> View:
         """Wrap a view of the site: permission first, then the system role, then the view and its page.
@@ -63,8 +69,12 @@ class OperatorSite(AdminSite):
         return super().admin_view(cast(View, as_operator), cacheable)
 
     def login(self, request: HttpRequest, extra_context: dict[str, Any] | None = None) -> HttpResponse:
-        """Redirect to the product's sign-in page, or deny a signed-in user who is not an operator."""
-        if request.user.is_authenticated and not self.has_permission(request):
+        """Redirect to the product's page for sign-in or the second factor. Deny a user who is not an operator."""
+        if request.user.is_authenticated and not _is_operator(request):
             raise PermissionDenied
         target = request.GET.get("next") or reverse(f"{self.name}:index")
-        return redirect_to_login(target, reverse("account_login"))
+        return redirect_to_login(target, "operator_second_factor" if _is_operator(request) else "account_login")
+
+
+def _is_operator(request: HttpRequest) -> bool:
+    return bool(request.user.is_active and request.user.is_staff)

@@ -10,6 +10,7 @@ from config.connections.broker import read_broker_url
 from config.connections.database import read_database_url
 from config.connections.mail import read_mail_url
 from config.env import Environment
+from config.sign_in import read_sign_in_settings
 from provisioning.enums import (
     ConditionStatus,
     ConditionType,
@@ -109,6 +110,7 @@ MIDDLEWARE = [
     "django.middleware.clickjacking.XFrameOptionsMiddleware",
     "allauth.account.middleware.AccountMiddleware",
     "allauth.usersessions.middleware.UserSessionsMiddleware",
+    "tenants.auth.second_factor.SecondFactorMiddleware",
     "console.csp.ContentSecurityPolicyMiddleware",
     "config.problems.ProblemMiddleware",
 ]
@@ -139,6 +141,7 @@ WHITENOISE_USE_FINDERS = True
 WHITENOISE_AUTOREFRESH = False
 
 # --- Users -----------------------------------------------------------------------------------------------------------
+SIGN_IN = read_sign_in_settings(env)
 AUTH_USER_MODEL = "tenants.User"
 AUTHENTICATION_BACKENDS = ["allauth.account.auth_backends.AuthenticationBackend"]
 AUTH_PASSWORD_VALIDATORS = [
@@ -163,7 +166,7 @@ ACCOUNT_EMAIL_NOTIFICATIONS = True
 ACCOUNT_SESSION_REMEMBER = True
 ACCOUNT_DEFAULT_HTTP_PROTOCOL = "https" if _is_https else "http"
 USERSESSIONS_TRACK_ACTIVITY = True
-MFA_SUPPORTED_TYPES = ["totp", "recovery_codes", "webauthn"] if env.flag("MFA", "on") else []
+MFA_SUPPORTED_TYPES = ["totp", "recovery_codes", "webauthn"] if SIGN_IN.has_mfa else []
 MFA_PASSKEY_LOGIN_ENABLED = bool(MFA_SUPPORTED_TYPES)
 MFA_WEBAUTHN_ALLOW_INSECURE_ORIGIN = not _is_https
 

@@ -14,7 +14,7 @@ urlpatterns = [
     path("api/v1/", include("config.api_urls")),
     path("", include("tenants.api.token_urls")),
     path("operator/", admin.site.urls),
-    path("accounts/", include("allauth.urls")),
+    path("accounts/", include("console.account_urls")),
     path("", include("console.urls")),
 ]
 

@@ -33,7 +33,7 @@ from tenants.auth import ORGANIZATION_KEY
 from tenants.models import Organization
 from tenants.roles import Role
 from tenants.scoping import leave_scope
-from tests.factories import Person, make_credential, make_organization, make_person
+from tests.factories import Person, make_credential, make_organization, make_person, sign_in_with_factor
 from tests.kubernetes import Kubernetes, marked_cluster
 from tests.provisioning.sizes import add_larger_sizes
 
@@ -217,7 +217,10 @@ def browser() -> Callable[[Person], WebClient]:
 
     def sign_in(person: Person) -> WebClient:
         client = WebClient()
-        client.force_login(person.user)
+        if person.user.is_staff:
+            sign_in_with_factor(client, person.user)
+        else:
+            client.force_login(person.user)
         session = client.session
         session[ORGANIZATION_KEY] = str(person.organization.pk)
         session.save()

@@ -8,10 +8,14 @@ from typing import Any
 from uuid import uuid4
 
 from allauth.account.models import EmailAddress
+from allauth.mfa.models import Authenticator
+from allauth.mfa.totp.internal.auth import TOTP, generate_totp_secret
+from django.test import Client
 from django.utils import timezone
 
 from tenants import services, tokens
 from tenants.actor import Actor, PrincipalKind
+from tenants.auth.second_factor import ADDED_FACTOR_KEY
 from tenants.models import Audience, Credential, Invitation, Membership, Organization, User
 from tenants.roles import Role, permissions_of
 from tenants.services import NewSecret
@@ -109,3 +113,12 @@ def make_credential(person: Person, /, **overrides: Any) -> NewSecret:
 def expire(credential: Credential) -> None:
     """Move the credential's expiry into the past."""
     Credential.objects.filter(pk=credential.pk).update(expires_at=timezone.now() - timedelta(seconds=1))
+
+
+def sign_in_with_factor(client: Client, user: User) -> None:
+    """Sign in as if the user had just set up an authenticator app in this browser."""
+    client.force_login(user)
+    app = Authenticator.objects.filter(user=user).first() or TOTP.activate(user, generate_totp_secret()).instance
+    session = client.session
+    session[ADDED_FACTOR_KEY] = app.pk
+    session.save()

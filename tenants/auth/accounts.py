@@ -12,6 +12,7 @@ from allauth.mfa.models import Authenticator
 from allauth.mfa.signals import authenticator_added
 from django.contrib.auth.base_user import AbstractBaseUser
 from django.contrib.auth.hashers import make_password
+from django.contrib.auth.models import AnonymousUser
 from django.core.exceptions import ValidationError
 from django.db import IntegrityError, transaction
 from django.dispatch import receiver
@@ -20,7 +21,7 @@ from django.urls import reverse
 
 from common.errors import NotFound
 from tenants import selectors
-from tenants.auth import actor_for, actor_of
+from tenants.auth import actor_for, actor_of, second_factor
 from tenants.mail import INVITATION_PATH
 from tenants.models import MailKind, User
 from tenants.services import queue_mail, record_account_change
@@ -84,6 +85,13 @@ class AccountAdapter(DefaultAccountAdapter):
                 if actor.organization_id is None and not selectors.invitation_tokens_of(actor):
                     return reverse("admin:index")
         return super().get_login_redirect_url(request)
+
+    def get_reauthentication_methods(self, user: AbstractBaseUser | AnonymousUser) -> list[dict[str, Any]]:
+        """Leave out the password while an operator's session has to show the second factor."""
+        methods: list[dict[str, Any]] = super().get_reauthentication_methods(user)
+        if second_factor.can_be_shown(self.request):
+            return [method for method in methods if method["id"] != "reauthenticate"]
+        return methods
 
     def send_confirmation_mail(
         self, request: HttpRequest, emailconfirmation: EmailConfirmationHMAC, signup: bool

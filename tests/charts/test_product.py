@@ -17,7 +17,7 @@ from tests.charts.product_cases import ALL, CHART, EXTERNAL, NAMESPACE, RELEASE,
 pytestmark = pytest.mark.kubernetes
 
 CHECKOUT = Path(__file__).parents[2]
-SETTINGS = (CHECKOUT / "config" / "settings.py").read_text()
+SETTINGS = "".join((CHECKOUT / "config" / name).read_text() for name in ("settings.py", "sign_in.py"))
 REGION_RIGHTS = CHECKOUT / "docs" / "region-rights.yaml"
 CLUSTER_SCOPED = {"ClusterRole", "ClusterRoleBinding", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
 # All kinds that `helm uninstall` deletes.

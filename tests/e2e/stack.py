@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -16,6 +18,7 @@ import grpc
 import psycopg
 import pytest
 import requests
+from allauth.mfa.totp.internal.auth import format_hotp_value, hotp_value
 from pyzeebe.proto import gateway_pb2, gateway_pb2_grpc
 
 from embedded.database import superuser_address
@@ -33,6 +36,20 @@ TIMEOUT_SECONDS = 300.0
 
 class Customer(UserClient):
     """A signed-up user with an organization, who calls the REST API."""
+
+    password: str
+
+    def set_up_second_factor(self) -> None:
+        """Activate an authenticator app."""
+        assert self.submit("/accounts/reauthenticate/", password=self.password)
+        path = "/accounts/2fa/totp/activate/"
+
+        def activate() -> bool:  # a code may expire on its way
+            (secret,) = set(re.findall(r'value="([A-Z2-7]{32})"', self.page(path)))
+            code = format_hotp_value(hotp_value(secret, int(time.time()) // 30))
+            return "Incorrect code" not in self.press(path, code=code)
+
+        wait_for(activate, seconds=60, what="The authenticator app's activation")
 
     def at(self, url: str) -> Customer:
         """Return the same signed-in user, connected to another web process."""
@@ -119,6 +136,7 @@ class Stack:
         """Sign up a new user through the console's forms and create an organization."""
         user = Customer(self.public_url)
         email, password = f"{uuid4().hex[:10]}@example.com", f"pw-{uuid4().hex}"
+        user.password = password
         assert user.submit("/accounts/signup/", email=email, password1=password)
         link = wait_for(
             lambda: confirmation_path(user.page(f"/mailbox?to={email}")), seconds=60, what="The confirmation mail"

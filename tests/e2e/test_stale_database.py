@@ -36,8 +36,9 @@ def stack() -> Iterator[Stack]:
         yield Stack(machine, supervisor)
 
 
-def make_operator(stack: Stack) -> None:
-    """Make all existing users operators."""
+def make_operator(stack: Stack, customer: Customer) -> None:
+    """Make all existing users operators, and give this one the second factor that the operator site needs."""
+    customer.set_up_second_factor()
     with stack.superuser() as admin:
         admin.execute("UPDATE tenants_user SET is_staff = true, is_superuser = true")
 
@@ -76,7 +77,7 @@ def find_orphan(customer: Customer, cluster_id: str) -> str | None:
 
 def test_a_stale_database_stops_no_engine_and_reports_the_differences(stack: Stack, tmp_path: Path) -> None:
     customer, neighbour = stack.customer(), stack.customer()
-    make_operator(stack)
+    make_operator(stack, customer)
     unchanged, suspended = healthy_cluster(customer), healthy_cluster(customer)
     backup_file = tmp_path / "older.age"
     command(stack, "backup", "--to", backup_file)

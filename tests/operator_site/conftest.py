@@ -11,7 +11,7 @@ from provisioning.services import stale_database
 from tenants import services as tenancy
 from tenants.models import MailKind, OutgoingMail, User
 from tests.conftest import WebClient
-from tests.factories import Person, make_invitation, make_user
+from tests.factories import Person, make_invitation, make_user, sign_in_with_factor
 from tests.operator_site.pages import make_orphan
 from tests.provisioning.conftest import cluster_request, region
 from tests.provisioning.fake_region import FakeRegion
@@ -30,7 +30,7 @@ def operator() -> User:
 def site(operator: User) -> WebClient:
     """The operator's browser."""
     client = WebClient()
-    client.force_login(operator)
+    sign_in_with_factor(client, operator)
     return client
 
 

@@ -8,6 +8,7 @@ from django.db.models.functions import Now
 from django.test import Client
 
 from provisioning.models import Region
+from tests.factories import sign_in_with_factor
 from tests.operator_site.pages import page
 
 pytestmark = pytest.mark.django_db
@@ -56,7 +57,7 @@ def test_enter_saves_on_every_editable_page(site, cluster, since):
 
 def test_region_actions_submit_their_own_form_with_the_note(operator, region):
     site = Client(enforce_csrf_checks=True)
-    site.force_login(operator)
+    sign_in_with_factor(site, operator)
     forms = Forms(page(site, "provisioning_region_change", "pretend"))
     fields, buttons = forms.fields["region-actions"], forms.buttons["region-actions"]
     assert fields.keys() == {"csrfmiddlewaretoken", "note"}

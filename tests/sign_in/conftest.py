@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
 from django.core.cache import cache
 from django.db import connection
+
+from config.env import Environment
+from config.sign_in import read_sign_in_settings
 
 
 @pytest.fixture
@@ -17,3 +20,15 @@ def database(django_db_setup: None, django_db_blocker: Any) -> Iterator[None]:
         yield
         cache.clear()
         connection.close()
+
+
+@pytest.fixture
+def configure(settings: Any) -> Callable[..., None]:
+    """Return a function that applies sign-in variables, named without their prefix."""
+
+    def apply(**variables: str) -> None:
+        env = Environment({f"FLOWPLANE_{name}": value for name, value in variables.items()})
+        settings.SIGN_IN = read_sign_in_settings(env)
+        env.refuse_unknown()
+
+    return apply

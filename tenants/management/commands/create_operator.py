@@ -55,6 +55,8 @@ class Command(BaseCommand):
         if keeps_password:
             self.stdout.write("The account already existed, so its password is unchanged. --reset-password sets one.")
         self.stdout.write(f"Sign in at {settings.PUBLIC_URL}{reverse('admin:index')}")
+        if settings.SIGN_IN.operators_need_mfa:
+            self.stdout.write("The operator site needs a second factor: have an authenticator app or a key ready.")
 
 
 def _clean_address(text: str) -> str:

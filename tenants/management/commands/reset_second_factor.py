@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from django.conf import settings
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 
 from common.errors import Conflict
@@ -31,3 +32,5 @@ class Command(BaseCommand):
         except Conflict as error:
             raise CommandError(error.message) from error
         self.stdout.write(f"{user.email} can sign in with the password alone.")
+        if user.is_staff and settings.SIGN_IN.operators_need_mfa:
+            self.stdout.write("The operator site will ask them to set up a new second factor.")

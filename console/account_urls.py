@@ -1,0 +1,14 @@
+"""The pages under /accounts/: allauth's, and Flowplane's additions."""
+
+from __future__ import annotations
+
+from django.urls import include, path
+
+from console.views import sign_in
+
+urlpatterns = [
+    path("", include("allauth.account.urls")),
+    path("2fa/", include("allauth.mfa.urls")),
+    path("2fa/required/", sign_in.operator_second_factor, name="operator_second_factor"),
+    path("sessions/", include("allauth.usersessions.urls")),
+]

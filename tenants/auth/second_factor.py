@@ -1,0 +1,69 @@
+"""The second factor that operators must show. It is a property of the session, not of the account."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from allauth.account.authentication import get_authentication_records
+from allauth.mfa.models import Authenticator
+from allauth.mfa.signals import authenticator_added
+from django.conf import settings
+from django.contrib.auth.views import redirect_to_login
+from django.dispatch import receiver
+from django.http import HttpRequest, HttpResponse
+from django.http.response import HttpResponseBase
+
+from tenants.models import User
+
+ADDED_FACTOR_KEY = "added_second_factor_id"
+# The account pages that a session may use before it has shown the factor.
+_OPEN_PAGES = frozenset({"account_logout", "mfa_reauthenticate", "mfa_reauthenticate_webauthn"})
+
+
+def is_missing(request: HttpRequest) -> bool:
+    """Return whether this is an operator's session that has shown none of the account's present factors."""
+    user = request.user
+    if not (settings.SIGN_IN.operators_need_mfa and isinstance(user, User) and user.is_staff):
+        return False
+    shown = [record.get("id") for record in get_authentication_records(request, user) if record["method"] == "mfa"]
+    return not Authenticator.objects.filter(user=user, pk__in=[*shown, request.session.get(ADDED_FACTOR_KEY)]).exists()
+
+
+def can_be_shown(request: HttpRequest) -> bool:
+    """Return whether the factor is missing although the account has one."""
+    factors = Authenticator.objects.exclude(type=Authenticator.Type.RECOVERY_CODES)
+    return is_missing(request) and factors.filter(user_id=request.user.pk).exists()
+
+
+def ask_for_it(target: str) -> HttpResponse:
+    """Redirect to the page that asks for the factor or its set-up, and from there to `target`."""
+    return redirect_to_login(target, "operator_second_factor")
+
+
+class SecondFactorMiddleware:
+    """Closes the account pages to an operator's session that began without the factor.
+
+    With the password alone, such a session could otherwise read the recovery codes or replace the factor.
+    """
+
+    def __init__(self, get_response: Callable[[HttpRequest], HttpResponseBase]) -> None:
+        self._get_response = get_response
+
+    def __call__(self, request: HttpRequest) -> HttpResponseBase:
+        """Pass the request on. The check needs the resolved view."""
+        return self._get_response(request)
+
+    def process_view(self, request: HttpRequest, view: Callable[..., Any], *_: Any) -> HttpResponse | None:
+        """Ask for the factor before any of allauth's pages."""
+        page = request.resolver_match.url_name if request.resolver_match else None
+        if view.__module__.startswith("allauth.") and page not in _OPEN_PAGES and can_be_shown(request):
+            return ask_for_it(request.get_full_path())
+        return None
+
+
+@receiver(authenticator_added)
+def _accept_added_factor(request: HttpRequest, authenticator: Authenticator, **_: Any) -> None:
+    """Count the set-up as showing the factor: it needed a code from the app, or the key itself."""
+    if authenticator.type != Authenticator.Type.RECOVERY_CODES:
+        request.session[ADDED_FACTOR_KEY] = authenticator.pk
