@@ -153,6 +153,10 @@ AUTH_PASSWORD_VALIDATORS = [
 LOGIN_URL = "account_login"
 LOGIN_REDIRECT_URL = "/"
 ACCOUNT_ADAPTER = "tenants.auth.accounts.AccountAdapter"
+ACCOUNT_FORMS = {
+    "signup": "tenants.auth.forms.RestrictedSignupForm",
+    "add_email": "tenants.auth.forms.RestrictedAddEmailForm",
+}
 ACCOUNT_LOGIN_METHODS = {"email"}
 ACCOUNT_SIGNUP_FIELDS = ["email*", "password1*"]
 ACCOUNT_USER_MODEL_USERNAME_FIELD = None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 from django.conf import settings
@@ -16,7 +17,7 @@ from django.utils.functional import SimpleLazyObject
 
 from provisioning import selectors as fleet
 from tenants import selectors
-from tenants.auth import actor_of
+from tenants.auth import actor_of, sign_up
 from tenants.roles import Permission
 
 
@@ -84,11 +85,13 @@ def _disambiguate_names(organizations: list[selectors.OrganizationEntry]) -> lis
 
 
 def frame(request: HttpRequest) -> dict[str, Any]:
-    """Return the page frame for signed-in users, the current time, and whether MFA and the mailbox are enabled."""
+    """Return the page frame for signed-in users, the current time, and the installation's options."""
     user = getattr(request, "user", None)
     return {
         "frame": SimpleLazyObject(lambda: PageFrame(request)) if user and user.is_authenticated else None,
         "moment": timezone.now(),
         "has_mfa": bool(settings.MFA_SUPPORTED_TYPES),
+        "sign_up_domains": settings.SIGN_IN.sign_up_domains,
+        "sign_up_refusal": partial(sign_up.form_refusal, request),
         "has_mailbox": settings.MAILBOX_DIR is not None,
     }

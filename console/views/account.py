@@ -16,6 +16,7 @@ from console.views.common import call_service, no_store, status_of, user_page
 from console.views.organization import member_limit
 from tenants import auth, selectors, services
 from tenants.actor import Actor
+from tenants.auth import sign_up
 from tenants.services.accounts import end_session
 
 
@@ -59,7 +60,8 @@ def organization_switch(request: HttpRequest, _actor: Actor) -> HttpResponse:
 def invitation(request: HttpRequest, token: str) -> HttpResponse:
     """Show an invitation, with or without sign-in. This changes nothing, because mail scanners follow links."""
     is_own = request.user.is_authenticated and token in selectors.invitation_tokens_of(auth.actor_of(request))
-    context = {"invitation": selectors.presented_invitation(token), "is_own": is_own}
+    detail = selectors.presented_invitation(token)
+    context = {"invitation": detail, "is_own": is_own, "refusal": sign_up.refusal(detail.email, is_invited=True)}
     return render(request, "console/invitation.html", context)
 
 

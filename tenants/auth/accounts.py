@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from http import HTTPStatus
 from typing import Any, cast
 
 from allauth.account.adapter import DefaultAccountAdapter
@@ -17,12 +18,11 @@ from django.core.exceptions import ValidationError
 from django.db import IntegrityError, transaction
 from django.dispatch import receiver
 from django.http import HttpRequest, HttpResponse
+from django.shortcuts import render
 from django.urls import reverse
 
-from common.errors import NotFound
 from tenants import selectors
-from tenants.auth import actor_for, actor_of, second_factor
-from tenants.mail import INVITATION_PATH
+from tenants.auth import actor_for, actor_of, second_factor, sign_up
 from tenants.models import MailKind, User
 from tenants.services import queue_mail, record_account_change
 
@@ -48,6 +48,10 @@ class AccountAdapter(DefaultAccountAdapter):
         cleaned: str = super().clean_email(email)
         return cleaned
 
+    def is_open_for_signup(self, request: HttpRequest) -> bool:
+        """Return whether this visitor gets the sign-up form. The form then checks the address."""
+        return not sign_up.form_refusal(request)
+
     def save_user(self, request: HttpRequest, user: AbstractBaseUser, form: Any, commit: bool = True) -> User:
         """Create the user who is signing up.
 
@@ -60,13 +64,15 @@ class AccountAdapter(DefaultAccountAdapter):
             response = cast(HttpResponse, self.respond_email_verification_sent(request, None))
             raise ImmediateHttpResponse(response) from error
         self._record(request, saved, "account.created", email=(None, saved.email))
-        if _is_invited(request, saved.email):
+        if sign_up.invited_address(request) == saved.email:
             self.stash_verified_email(request, saved.email)
             self._record(request, saved, "account.address_confirmed", email=(None, saved.email))
         return saved
 
     def confirm_email(self, request: HttpRequest, email_address: EmailAddress) -> bool:
-        """Mark an address as confirmed."""
+        """Mark an address as confirmed, if the sign-up rules still allow it."""
+        if refusal := sign_up.confirmation_refusal(request, email_address):
+            raise ImmediateHttpResponse(refusal_page(request, "This address cannot be confirmed", refusal))
         is_confirmed: bool = super().confirm_email(request, email_address)
         if is_confirmed:
             self._record(request, email_address.user, "account.address_confirmed", email=(None, email_address.email))
@@ -147,13 +153,9 @@ def _spend_activation_code(request: HttpRequest, authenticator: Authenticator, *
         authenticator.wrap().validate_code(request.POST["code"].strip())  # type: ignore[no-untyped-call]
 
 
-def _is_invited(request: HttpRequest, address: str) -> bool:
-    """Return whether a sign-up came from a pending invitation to this address, which proves ownership of it."""
-    path = request.POST.get("next") or request.GET.get("next", "")
-    if not path.startswith(INVITATION_PATH):
-        return False
-    try:
-        invitation = selectors.presented_invitation(path.removeprefix(INVITATION_PATH))
-    except NotFound:
-        return False
-    return invitation.state == "pending" and invitation.email == address.lower()
+def refusal_page(
+    request: HttpRequest, heading: str, explanation: str, *, status: int = HTTPStatus.FORBIDDEN, target: str | None = ""
+) -> HttpResponse:
+    """Explain why the visitor is not signed in. A new attempt continues to `target`."""
+    context = {"heading": heading, "explanation": explanation, "next": target}
+    return render(request, "account/refused.html", context, status=status)

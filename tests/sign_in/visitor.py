@@ -8,7 +8,7 @@ from typing import Any
 from django.test import Client
 
 from tenants.models import User
-from tests.factories import make_user, unique
+from tests.factories import make_invitation, make_person, make_user, unique
 from tests.tenants.test_races import committed
 
 PASSWORD = "a quiet harbour 7"
@@ -20,6 +20,12 @@ def new_address(domain: str = "corp.example") -> str:
 
 def new_user(**overrides: Any) -> User:
     return committed(lambda: make_user(**{"email": new_address(), "password": PASSWORD, **overrides}))
+
+
+def invite(address: str, **overrides: Any) -> str:
+    """Invite the address to a new organization, and return the link's path."""
+    _, token = committed(lambda: make_invitation(make_person().organization, email=address, **overrides))
+    return f"/invitations/{token}"
 
 
 def has_account(address: str) -> bool:
