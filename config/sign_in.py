@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+import ssl
+from dataclasses import dataclass, field
+from urllib.parse import urlsplit
 
 import idna
 from django.core.exceptions import ImproperlyConfigured
@@ -11,6 +13,25 @@ from django.core.exceptions import ImproperlyConfigured
 from config.env import Environment
 
 _SIGN_UP_MODES = ("open", "closed", "domain", "invitation")
+_LOOPBACK_HOSTS = ("localhost", "127.0.0.1", "::1")
+
+
+@dataclass(frozen=True, slots=True)
+class OidcSettings:
+    """The installation's OpenID Connect provider.
+
+    Attributes:
+        trusted_domains: addresses here count as verified if the provider does not say whether they are.
+        is_only: only operators may sign in without the provider.
+    """
+
+    issuer: str
+    client_id: str
+    client_secret: str = field(repr=False)
+    name: str
+    ca_file: str
+    trusted_domains: tuple[str, ...]
+    is_only: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +42,7 @@ class SignInSettings:
     operators_need_mfa: bool
     sign_up: str
     sign_up_domains: tuple[str, ...]
+    oidc: OidcSettings | None
 
 
 def read_sign_in_settings(env: Environment) -> SignInSettings:
@@ -34,7 +56,39 @@ def read_sign_in_settings(env: Environment) -> SignInSettings:
             "Remove one of them."
         )
     domains = _read_domains("SIGN_UP_DOMAINS", env.text("SIGN_UP_DOMAINS", ""))
-    return SignInSettings(has_mfa, operators_need_mfa, _read_sign_up(env, has_domains=bool(domains)), domains)
+    sign_up = _read_sign_up(env, has_domains=bool(domains))
+    return SignInSettings(has_mfa, operators_need_mfa, sign_up, domains, _read_oidc(env))
+
+
+def _read_oidc(env: Environment) -> OidcSettings | None:
+    client = env.all_or_none("OIDC_ISSUER", "OIDC_CLIENT_ID", "OIDC_CLIENT_SECRET")
+    name, ca_file, is_only = env.text("OIDC_NAME", ""), env.text("OIDC_CA_FILE", ""), env.flag("OIDC_ONLY", "off")
+    trusted_domains = _read_domains("OIDC_TRUSTED_DOMAINS", env.text("OIDC_TRUSTED_DOMAINS", ""))
+    if client is None:
+        options = {"NAME": name, "CA_FILE": ca_file, "ONLY": is_only, "TRUSTED_DOMAINS": trusted_domains}
+        if given := [f"FLOWPLANE_OIDC_{option}" for option, value in options.items() if value]:
+            raise ImproperlyConfigured(f"FLOWPLANE_OIDC_ISSUER must be set too, because {given[0]} is.")
+        return None
+    # Providers often show the discovery document's address instead.
+    issuer = env.web_address("OIDC_ISSUER").strip().removesuffix("/.well-known/openid-configuration").rstrip("/")
+    if issuer.startswith("http://") and urlsplit(issuer).hostname not in _LOOPBACK_HOSTS:
+        raise ImproperlyConfigured(f"FLOWPLANE_OIDC_ISSUER is “{issuer}”, but must start with https://.")
+    if ca_file:
+        try:
+            ssl.create_default_context(cafile=ca_file)
+        except OSError:
+            raise ImproperlyConfigured(
+                "FLOWPLANE_OIDC_CA_FILE must name a readable file with certificates in PEM format."
+            ) from None
+    return OidcSettings(
+        issuer=issuer,
+        client_id=client["OIDC_CLIENT_ID"].strip(),
+        client_secret=client["OIDC_CLIENT_SECRET"].strip(),
+        name=name.strip() or "your company account",
+        ca_file=ca_file,
+        trusted_domains=trusted_domains,
+        is_only=is_only,
+    )
 
 
 def _read_sign_up(env: Environment, *, has_domains: bool) -> str:

@@ -84,6 +84,14 @@ def _disambiguate_names(organizations: list[selectors.OrganizationEntry]) -> lis
     ]
 
 
+def _company_sign_in() -> dict[str, Any] | None:
+    oidc = settings.SIGN_IN.oidc
+    if oidc is None:
+        return None
+    # The provider returns to the public address, so the session must begin there too.
+    return {"name": oidc.name, "is_only": oidc.is_only, "url": f"{settings.PUBLIC_URL}{reverse('oidc_login')}"}
+
+
 def frame(request: HttpRequest) -> dict[str, Any]:
     """Return the page frame for signed-in users, the current time, and the installation's options."""
     user = getattr(request, "user", None)
@@ -91,6 +99,7 @@ def frame(request: HttpRequest) -> dict[str, Any]:
         "frame": SimpleLazyObject(lambda: PageFrame(request)) if user and user.is_authenticated else None,
         "moment": timezone.now(),
         "has_mfa": bool(settings.MFA_SUPPORTED_TYPES),
+        "company": _company_sign_in(),
         "sign_up_domains": settings.SIGN_IN.sign_up_domains,
         "sign_up_refusal": partial(sign_up.form_refusal, request),
         "has_mailbox": settings.MAILBOX_DIR is not None,

@@ -11,6 +11,7 @@ from allauth.account.models import EmailAddress, EmailConfirmationHMAC
 from allauth.core.exceptions import ImmediateHttpResponse
 from allauth.mfa.models import Authenticator
 from allauth.mfa.signals import authenticator_added
+from django.conf import settings
 from django.contrib.auth.base_user import AbstractBaseUser
 from django.contrib.auth.hashers import make_password
 from django.contrib.auth.models import AnonymousUser
@@ -77,6 +78,15 @@ class AccountAdapter(DefaultAccountAdapter):
         if is_confirmed:
             self._record(request, email_address.user, "account.address_confirmed", email=(None, email_address.email))
         return is_confirmed
+
+    def pre_login(self, request: HttpRequest, user: AbstractBaseUser, **kwargs: Any) -> HttpResponse | None:
+        """Refuse passwords, passkeys and confirmation links if only company sign-in is allowed."""
+        oidc = settings.SIGN_IN.oidc
+        is_from_provider = "sociallogin" in (kwargs["signal_kwargs"] or {})
+        if oidc and oidc.is_only and not is_from_provider and not cast(User, user).is_staff:
+            explanation = f"Only operators use a password or passkey here. Sign in with {oidc.name} instead."
+            return refusal_page(request, "Use company sign-in", explanation, target=kwargs["redirect_url"])
+        return super().pre_login(request, user, **kwargs)
 
     def login(self, request: HttpRequest, user: AbstractBaseUser) -> None:
         """Start a session."""

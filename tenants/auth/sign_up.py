@@ -45,6 +45,9 @@ def refusal(address: str | None, *, is_invited: bool) -> str:
 
 def form_refusal(request: HttpRequest, address: str | None = None) -> str:
     """Return why this request may not sign up with a password, or ""."""
+    oidc = settings.SIGN_IN.oidc
+    if oidc and oidc.is_only and settings.SIGN_IN.sign_up != "closed":
+        return f"Accounts are created at the first sign-in with {oidc.name}."
     invited = invited_address(request)
     return refusal(address, is_invited=invited is not None and address in (None, invited))
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from allauth.account.models import EmailAddress
 from allauth.mfa.models import Authenticator
+from allauth.socialaccount.models import SocialAccount
 from allauth.usersessions.models import UserSession
 from django.db import transaction
 
@@ -11,8 +12,9 @@ from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
 from tenants.audit import Changes
-from tenants.models import User
+from tenants.models import MailKind, User
 from tenants.scoping import scope
+from tenants.services.mails import queue_mail
 
 
 @transaction.atomic
@@ -68,3 +70,14 @@ def claim_address(*, address: str) -> User:
     user.save(update_fields=["password"])
     EmailAddress.objects.create(user=user, email=address, verified=True, primary=True)
     return user
+
+
+@transaction.atomic
+def link_identity(*, actor: Actor, user: User, provider: str, uid: str) -> SocialAccount:
+    """Let an identity at the company's provider sign in to this account. An account in use is notified by mail."""
+    identity, is_new = SocialAccount.objects.get_or_create(provider=provider, uid=uid, defaults={"user": user})
+    if is_new:
+        record_account_change(actor=actor, user=user, action="account.identity_linked")
+        if user.last_login:
+            queue_mail(kind=MailKind.SECURITY_NOTICE, address=user.email, user=user, subject_id="identity_linked")
+    return identity

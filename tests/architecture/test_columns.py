@@ -122,6 +122,9 @@ THIRD_PARTY = {
     "contenttypes.ContentType": "Django: names of our models",
     "mfa.Authenticator": "allauth: second factors of people",
     "sessions.Session": "Django: who is signed in and in which organization",
+    "socialaccount.SocialAccount": "allauth: a digest of each person's identity at the provider, and no claims",
+    "socialaccount.SocialApp": "allauth: unused, the provider comes from the settings",
+    "socialaccount.SocialToken": "allauth: unused, no token is stored",
     "usersessions.UserSession": "allauth: from where people are signed in",
 }
 

@@ -11,6 +11,7 @@ from django.db import connection
 
 from config.env import Environment
 from config.sign_in import read_sign_in_settings
+from tests.sign_in.identity_provider import IdentityProvider, running_provider
 
 
 @pytest.fixture
@@ -32,3 +33,10 @@ def configure(settings: Any) -> Callable[..., None]:
         env.refuse_unknown()
 
     return apply
+
+
+@pytest.fixture(scope="session")
+def provider(tmp_path_factory: pytest.TempPathFactory) -> Iterator[IdentityProvider]:
+    """A real OpenID Connect provider."""
+    with running_provider(tmp_path_factory.mktemp("provider")) as running:
+        yield running

@@ -1,0 +1,164 @@
+"""Company sign-in: the round trip to the provider, and the account that it leads to."""
+
+from __future__ import annotations
+
+import logging
+import re
+from functools import partial
+from http import HTTPStatus
+from typing import Any
+
+import requests
+from allauth.core.exceptions import ImmediateHttpResponse
+from allauth.socialaccount.adapter import DefaultSocialAccountAdapter, get_adapter
+from allauth.socialaccount.models import SocialApp, SocialLogin
+from allauth.socialaccount.providers.base.constants import AuthError, AuthProcess
+from allauth.socialaccount.providers.oauth2.client import OAuth2Error
+from allauth.socialaccount.providers.oauth2.views import OAuth2CallbackView
+from django.conf import settings
+from django.db import transaction
+from django.http import HttpRequest, HttpResponse
+
+from common.errors import Conflict, NotPermitted
+from tenants.auth import actor_for, sign_up
+from tenants.auth.accounts import refusal_page
+from tenants.auth.oidc_provider import CompanyClient
+from tenants.models import User
+from tenants.services import accounts
+
+log = logging.getLogger(__name__)
+
+PROVIDER_ID = "company"
+# A sign-in makes up to three requests, inside a transaction that may be idle for 30 s.
+TIMEOUT_SECONDS = 4
+
+
+def start(request: HttpRequest, target: str | None) -> HttpResponse:
+    """Redirect to the provider, and afterwards to `target`. The visitor can choose no other parameter."""
+    provider = get_adapter().get_provider(request, PROVIDER_ID)
+    try:
+        response: HttpResponse = provider.redirect(request, process=AuthProcess.LOGIN, next_url=target)
+    except (OAuth2Error, requests.RequestException) as error:
+        return _failure_page(request, _describe(error), target)
+    return response
+
+
+def finish(request: HttpRequest) -> HttpResponse:
+    """Handle the provider's answer."""
+    view = OAuth2CallbackView.adapter_view(CompanyClient(request, PROVIDER_ID))  # type: ignore[no-untyped-call]
+    try:
+        response: HttpResponse = view(request)
+    except (OAuth2Error, requests.RequestException) as error:  # allauth does not expect discovery to fail
+        return _failure_page(request, _describe(error), None)
+    return response
+
+
+class CompanyAccountAdapter(DefaultSocialAccountAdapter):
+    """Configures allauth's provider from the settings, and decides whose account a sign-in opens."""
+
+    def list_apps(self, request: HttpRequest, provider: Any = None, client_id: Any = None) -> list[SocialApp]:
+        """Return the configured provider. Rows in allauth's table of providers are ignored."""
+        oidc = settings.SIGN_IN.oidc
+        if oidc is None:
+            return []
+        options = {
+            "issuer": oidc.issuer,
+            "server_url": f"{oidc.issuer}/.well-known/openid-configuration",
+            "scope": ["openid", "email"],
+            "oauth_pkce_enabled": True,
+        }
+        client = {"name": oidc.name, "client_id": oidc.client_id, "secret": oidc.client_secret}
+        return [SocialApp(provider="openid_connect", provider_id=PROVIDER_ID, settings=options, **client)]
+
+    def get_requests_session(self) -> requests.Session:
+        """Set the CA on each request, because REQUESTS_CA_BUNDLE would override the session's."""
+        session, oidc = requests.Session(), settings.SIGN_IN.oidc
+        verify = oidc.ca_file if oidc and oidc.ca_file else True
+        session.request = partial(session.request, timeout=TIMEOUT_SECONDS, verify=verify)  # type: ignore[method-assign]
+        return session
+
+    def pre_social_login(self, request: HttpRequest, sociallogin: SocialLogin) -> None:
+        """Link an identity that signs in for the first time to its account."""
+        # allauth would keep it in the session while it asks for a second factor.
+        sociallogin.token = None
+        if sociallogin.is_existing:
+            return
+        try:
+            with transaction.atomic():
+                address = _verified_address(sociallogin)
+                user = accounts.find_owner(address=address) or _sign_up(request, address)
+                identity = accounts.link_identity(
+                    actor=actor_for(request, user), user=user, provider=PROVIDER_ID, uid=sociallogin.account.uid
+                )
+        except (NotPermitted, Conflict) as error:
+            page = refusal_page(request, "You cannot sign in", error.message, target=sociallogin.state.get("next"))
+            raise ImmediateHttpResponse(page) from error
+        sociallogin.user, sociallogin.account = identity.user, identity
+
+    def on_authentication_error(
+        self, request: HttpRequest, provider: Any, error: Any = None, exception: Any = None, extra_context: Any = None
+    ) -> None:
+        """Replace allauth's general error page with one that says what happened."""
+        state = extra_context.get("state")
+        if state is None:
+            explanation = "It took more than ten minutes, was already used, or began in another browser. Try again."
+            page = refusal_page(request, "This sign-in has expired", explanation, status=HTTPStatus.BAD_REQUEST)
+        elif error == AuthError.CANCELLED:
+            explanation = (
+                f"The sign-in with {provider.name} was cancelled or denied. Try again, or ask your company's "
+                "administrators for access to Flowplane."
+            )
+            page = refusal_page(request, "You are not signed in", explanation, target=state.get("next"))
+        else:
+            reason = _describe(exception) if exception else f"The provider says {request.GET.get('error', '')[:64]!r}."
+            page = _failure_page(request, reason, state.get("next"))
+        raise ImmediateHttpResponse(page)
+
+
+def _verified_address(login: SocialLogin) -> str:
+    if not login.email_addresses:
+        raise NotPermitted(
+            "Your company's sign-in provider sent no valid e-mail address, and every account needs one. Ask its "
+            "administrators to add your address and to share it with Flowplane."
+        )
+    (address,) = login.email_addresses
+    if not address.verified:
+        raise NotPermitted(
+            f"Your company's sign-in provider does not confirm that {address.email} is yours. Verify it there. If it "
+            "confirms no addresses at all, an operator must set FLOWPLANE_OIDC_TRUSTED_DOMAINS."
+        )
+    return str(address.email)
+
+
+def _sign_up(request: HttpRequest, address: str) -> User:
+    """Create the account, then apply the rules: only the owner of an address can see its invitations."""
+    user = accounts.claim_address(address=address)
+    if not user.is_staff and (refusal := sign_up.refusal(address, is_invited=sign_up.has_invitation(request, user))):
+        raise NotPermitted(f"{address} has no account. {refusal}")
+    for action in ("account.created", "account.address_confirmed"):
+        accounts.record_account_change(
+            actor=actor_for(request, user), user=user, action=action, changes={"email": (None, address)}
+        )
+    return user
+
+
+def _describe(error: Exception) -> str:
+    """Return the reason for the log. Of the token endpoint's response, which may hold tokens, keep only the code."""
+    text = str(error)
+    if text.startswith("Error retrieving access token"):
+        code = re.search(r'"error"\s*:\s*"(\w{1,64})"', text)
+        return (
+            f"The token endpoint says {code[1] if code else 'no'}. "
+            "Check FLOWPLANE_OIDC_CLIENT_ID and FLOWPLANE_OIDC_CLIENT_SECRET."
+        )
+    return f"{text}: {error.__cause__}" if error.__cause__ else text
+
+
+def _failure_page(request: HttpRequest, reason: str, target: str | None) -> HttpResponse:
+    log.warning("company sign-in failed: %s", reason)
+    explanation = (
+        "The provider did not answer, or did not accept Flowplane's request. Running clusters are not affected. "
+        "Try again in a minute. If it fails again, tell an operator: the web process has logged the reason."
+    )
+    heading = "Company sign-in is unavailable"
+    return refusal_page(request, heading, explanation, status=HTTPStatus.SERVICE_UNAVAILABLE, target=target)

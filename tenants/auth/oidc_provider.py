@@ -1,0 +1,104 @@
+"""The OpenID Connect protocol: allauth's client, with the checks that it leaves out."""
+
+from __future__ import annotations
+
+import hashlib
+from functools import cached_property
+from typing import Any
+
+from allauth.account.models import EmailAddress
+from allauth.socialaccount.providers.oauth2.client import OAuth2Error
+from allauth.socialaccount.providers.openid_connect.provider import OpenIDConnectProvider
+from allauth.socialaccount.providers.openid_connect.views import OpenIDConnectOAuth2Adapter
+from django.conf import settings
+from django.core.exceptions import ValidationError
+from django.core.validators import validate_email
+from django.http import HttpRequest
+from django.urls import reverse
+
+from tenants.auth.accounts import MAX_ADDRESS_LENGTH
+from tenants.auth.sign_up import is_in_domains
+
+Claims = dict[str, Any]
+
+# Microsoft Entra ID never sends the first one. The second is its optional claim with the same meaning.
+_VERIFICATION_CLAIMS = ("email_verified", "xms_edov")
+
+
+class CompanyClient(OpenIDConnectOAuth2Adapter):
+    """Talks to the provider. The ID token comes straight from it over TLS, which replaces a check of its signature."""
+
+    @cached_property
+    def openid_config(self) -> Claims:
+        """The discovery document, if it belongs to the configured issuer (OpenID Connect Discovery, 4.3)."""
+        try:
+            document: Claims = super().openid_config
+        except AttributeError:
+            raise OAuth2Error("The discovery document is not a JSON object.") from None
+        issuer = settings.SIGN_IN.oidc.issuer  # type: ignore[union-attr]
+        if str(document.get("issuer")).rstrip("/") != issuer:
+            raise OAuth2Error(f"FLOWPLANE_OIDC_ISSUER is {issuer}, but the provider says {document.get('issuer')!r}.")
+        schemes = ("https://", f"{issuer.partition(':')[0]}://")
+        endpoints = {"authorization_endpoint": None, "token_endpoint": None, "userinfo_endpoint": issuer}
+        for name, default in endpoints.items():
+            if not str(document.get(name, default)).startswith(schemes):
+                raise OAuth2Error(f"The discovery document has no https address in {name}.")
+        return {"jwks_uri": ""} | document
+
+    def get_callback_url(self, request: HttpRequest, app: Any) -> str:
+        """Return the one redirect URI that is registered at the provider, whichever host was asked."""
+        return f"{settings.PUBLIC_URL}{reverse('oidc_callback')}"
+
+    def complete_login(self, request: HttpRequest, app: Any, token: Any, **kwargs: Any) -> Any:
+        """Read the claims from the ID token, and from the UserInfo endpoint if that leaves the address in doubt."""
+        claims = self._decode_id_token(app, kwargs["response"].get("id_token", ""))
+        if not claims.get("sub"):
+            raise OAuth2Error("The ID token has no subject.")
+        if not _is_verified(claims) and "userinfo_endpoint" in self.openid_config:
+            details = self._fetch_user_info(token.token)
+            if not isinstance(details, dict) or details.get("sub") != claims["sub"]:
+                raise OAuth2Error("The UserInfo response is about another subject than the ID token.")
+            # One address's verification says nothing about another address.
+            claims = claims | details if details.get("email") in (None, claims.get("email")) else details
+        return self.get_provider().sociallogin_from_response(request, claims)  # type: ignore[no-untyped-call]
+
+
+class CompanyProvider(OpenIDConnectProvider):
+    """Reduces the claims to an identity and an address."""
+
+    oauth2_adapter_class = CompanyClient
+
+    def extract_uid(self, data: Claims) -> str:
+        """Return a digest of issuer and subject. A subject alone may mean somebody else at the next provider."""
+        return hashlib.sha256(f"{self.app.settings['issuer']} {data['sub']}".encode()).hexdigest()
+
+    def extract_extra_data(self, data: Claims) -> Claims:
+        """Keep no claims."""
+        return {}
+
+    def extract_common_fields(self, data: Claims) -> Claims:
+        """Keep no name or picture."""
+        return {}
+
+    def extract_email_addresses(self, data: Claims) -> list[EmailAddress]:
+        """Return the address, if there is a valid one."""
+        address = _address_in(data)
+        return [EmailAddress(email=address, verified=_is_verified(data), primary=True)] if address else []
+
+
+def _address_in(claims: Claims) -> str:
+    address = str(claims.get("email"))
+    try:
+        validate_email(address)
+    except ValidationError:
+        return ""
+    # Lowering a letter such as the Kelvin sign would yield another person's address.
+    return address.lower() if address.rpartition("@")[0].isascii() and len(address) <= MAX_ADDRESS_LENGTH else ""
+
+
+def _is_verified(claims: Claims) -> bool:
+    """Return whether the provider vouches for the address. Some send the claim as the text "true" or "false"."""
+    address = _address_in(claims)
+    if answers := [str(claims[name]).lower() for name in _VERIFICATION_CLAIMS if claims.get(name) is not None]:
+        return bool(address) and all(answer in ("true", "1") for answer in answers)
+    return is_in_domains(address, settings.SIGN_IN.oidc.trusted_domains)  # type: ignore[union-attr]

@@ -1,0 +1,264 @@
+"""Company sign-in against a real provider, which demands PKCE."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+import sys
+from urllib.parse import parse_qs, urlsplit
+from uuid import uuid4
+
+import pytest
+import requests
+from allauth.mfa.totp.internal import auth as totp
+from allauth.socialaccount.models import SocialAccount, SocialToken
+from django.test import Client
+from playwright.sync_api import expect
+
+from embedded import screenshots
+from embedded.scratch import free_port
+from tenants.models import OutgoingMail, User
+from tests.sign_in.identity_provider import CLIENT_SECRET
+from tests.sign_in.visitor import (
+    PASSWORD,
+    has_account,
+    invite,
+    new_address,
+    new_user,
+    path_of,
+    sign_in,
+    signed_in_as,
+    text_of,
+)
+from tests.tenants.test_accounts import actions_of
+from tests.tenants.test_races import committed
+from tests.tenants.test_second_factor import code_of
+
+START, CALLBACK = "/accounts/oidc/login/", "/accounts/oidc/callback/"
+
+
+@pytest.fixture(autouse=True)
+def use_provider(database, configure, provider):
+    def apply(**variables):
+        configure(**provider.variables | variables)
+
+    apply()
+    return apply
+
+
+@pytest.fixture
+def visit_provider(provider):
+    """Return a function that submits the provider's form, and returns the query that it sends back."""
+
+    def visit(client, form, target=""):
+        url = client.get(START, {"next": target})["Location"]
+        with requests.Session() as session:
+            options = {"verify": str(provider.ca_file), "timeout": 60}
+            url = session.get(url, **options).url
+            url = session.post(url, form, allow_redirects=False, **options).headers["Location"]
+            url = session.get(url, allow_redirects=False, **options).headers["Location"]
+        return parse_qs(urlsplit(url).query)
+
+    return visit
+
+
+@pytest.fixture
+def round_trip(visit_provider):
+    """Return a function that signs in with these claims in a new browser, and returns the last page."""
+
+    def run(claims, target=""):
+        client = Client()
+        return client.get(CALLBACK, visit_provider(client, {"claims": json.dumps(claims)}, target), follow=True)
+
+    return run
+
+
+def claims_of(address, **overrides):
+    claims = {"sub": uuid4().hex, "name": "Ada Lovelace", "email": address, "email_verified": True} | overrides
+    return {name: value for name, value in claims.items() if value is not None}
+
+
+def test_the_first_sign_in_creates_an_account_and_stores_no_claim_or_token(round_trip):
+    address = new_address()
+    assert "Create your organization" in round_trip(claims := claims_of(address.upper())).text
+    user = User.objects.get(email=address)
+    assert not user.has_usable_password()
+    assert {"account.created", "account.identity_linked"} <= set(committed(lambda: actions_of(user)))
+    identity = SocialAccount.objects.get(user=user)
+    assert (identity.extra_data, SocialToken.objects.count()) == ({}, 0)
+    assert claims["sub"] not in identity.uid
+    assert not committed(OutgoingMail.objects.filter(address=address).exists)
+
+
+def test_a_known_identity_keeps_its_account_whatever_its_address_becomes(round_trip, use_provider):
+    round_trip(claims := claims_of(address := new_address()))
+    use_provider(SIGN_UP="closed")
+    assert signed_in_as(round_trip(claims | {"email": new_user().email}).client) == address
+    User.objects.filter(email=address).update(is_active=False)
+    assert path_of(round_trip(claims)) == "/accounts/inactive/"
+
+
+def test_a_verified_address_links_an_existing_account(round_trip, use_provider):
+    use_provider(SIGN_UP="closed")
+    sign_in(address := new_user().email)
+    assert signed_in_as(round_trip(claims_of(address)).client) == address
+    assert signed_in_as(sign_in(address)) == address
+    assert committed(OutgoingMail.objects.filter(address=address, subject_id="identity_linked").exists)
+
+
+def test_whoever_registered_the_address_without_confirming_it_loses_the_password(round_trip):
+    address = new_user(is_verified=False).email
+    assert signed_in_as(round_trip(claims_of(address)).client) == address
+    assert signed_in_as(sign_in(address)) is None
+
+
+@pytest.mark.parametrize(
+    ("claims", "trusted", "is_linked"),
+    [
+        ({"email_verified": "true"}, "", True),
+        ({"email_verified": False}, "corp.example", False),
+        ({"email_verified": "false"}, "", False),
+        ({"email_verified": None}, "", False),
+        ({"email_verified": None}, "other.example", False),
+        ({"email_verified": None}, "corp.example", True),
+        ({"email_verified": None, "xms_edov": True}, "", True),
+        ({"email_verified": None, "xms_edov": False}, "corp.example", False),
+    ],
+)
+def test_only_a_verified_address_links(round_trip, use_provider, claims, trusted, is_linked):
+    use_provider(OIDC_TRUSTED_DOMAINS=trusted)
+    page = round_trip(claims_of(address := new_user().email, **claims))
+    assert signed_in_as(page.client) == (address if is_linked else None)
+    assert ("does not confirm" in page.text) is not is_linked
+
+
+@pytest.mark.parametrize("address", [None, "", "ada", ["ada@corp.example"], "\N{KELVIN SIGN}im@corp.example"])
+def test_a_missing_address_is_explained(round_trip, address):
+    assert "no valid e-mail address" in round_trip(claims_of(address)).text
+
+
+@pytest.mark.parametrize(
+    ("variables", "reason"),
+    [
+        ({"SIGN_UP": "closed"}, "no new accounts"),
+        ({"SIGN_UP": "invitation"}, "need an invitation"),
+        ({"SIGN_UP_DOMAINS": "other.example"}, "only addresses at other.example"),
+    ],
+)
+def test_the_sign_up_rules_apply(round_trip, use_provider, variables, reason):
+    use_provider(**variables)
+    assert reason in round_trip(claims_of(address := new_address())).text
+    assert not has_account(address)
+
+
+def test_an_invited_address_needs_no_link(round_trip, use_provider):
+    use_provider(SIGN_UP="invitation")
+    link = invite(address := new_address())
+    assert path_of(round_trip(claims_of(address))) == link
+
+
+def test_the_provider_does_not_replace_an_operators_second_factor(round_trip, monkeypatch, settings):
+    monkeypatch.setattr(totp, "yield_hotp_counters_from_time", lambda: [1])
+    settings.MFA_TOTP_PERIOD = 3600
+    operator = new_user(is_staff=True)
+    claims = claims_of(operator.email)
+    assert "Set up a second factor" in round_trip(claims).text
+    totp.TOTP.activate(operator, secret := totp.generate_totp_secret())
+    client = round_trip(claims, "/operator/").client
+    assert signed_in_as(client) is None
+    assert not re.search(r"\btoken\b|Lovelace", json.dumps(dict(client.session)))
+    assert path_of(client.post("/accounts/2fa/authenticate/", code_of(secret), follow=True)) == "/operator/"
+
+
+def test_passwords_can_be_reserved_for_operators(round_trip, use_provider):
+    use_provider(OIDC_ONLY="on")
+    user, operator, client = new_user(), new_user(is_staff=True), Client()
+    assert "Use company sign-in" in client.post("/accounts/login/", {"login": user.email, "password": PASSWORD}).text
+    assert signed_in_as(client) is None
+    assert signed_in_as(sign_in(operator.email)) == operator.email
+    assert signed_in_as(round_trip(claims_of(user.email)).client) == user.email
+    link = invite(address := new_address())
+    assert all("/accounts/signup/" not in client.get(path).text for path in ("/accounts/login/", link))
+    client.post("/accounts/signup/", {"email": address, "password1": PASSWORD, "next": link})
+    assert not has_account(address)
+
+
+def test_an_own_ca_is_trusted_and_a_subject_belongs_to_its_issuer(round_trip, use_provider, provider, caplog):
+    round_trip(claims := claims_of(new_address()))
+    use_provider(OIDC_ISSUER=provider.tls_issuer)
+    assert Client().get(START).status_code == 503
+    assert "CERTIFICATE_VERIFY_FAILED" in caplog.text
+    use_provider(OIDC_ISSUER=provider.tls_issuer, OIDC_CA_FILE=str(provider.ca_file))
+    assert signed_in_as(round_trip(claims | {"email": (other := new_address())}).client) == other
+
+
+def test_denied_consent_is_explained_and_keeps_the_destination(visit_provider):
+    page = (client := Client()).get(CALLBACK, visit_provider(client, {"deny": ""}, "/members"))
+    assert "cancelled or denied" in page.text
+    assert "/accounts/login/?next=/members" in page.text
+
+
+def test_an_answer_works_once_and_only_in_the_browser_that_asked(visit_provider):
+    answer = visit_provider(client := Client(), {"claims": json.dumps(claims_of(new_address()))}, "//evil.example")
+    assert "has expired" in Client().get(CALLBACK, answer).text
+    assert client.get(CALLBACK, answer)["Location"] == "/"
+    assert "has expired" in client.get(CALLBACK, answer).text
+
+
+def test_a_provider_that_is_down_is_explained(visit_provider, use_provider, caplog):
+    answer = visit_provider(client := Client(), {"claims": json.dumps(claims_of(new_address()))})
+    use_provider(OIDC_ISSUER=f"http://127.0.0.1:{free_port()}")
+    for page in (client.get(CALLBACK, answer), client.get(START)):
+        assert (page.status_code, "Company sign-in is unavailable" in text_of(page)) == (503, True)
+    assert "Connection refused" in caplog.text
+    assert signed_in_as(sign_in(address := new_user().email)) == address
+
+
+def test_wrong_settings_are_named_in_the_log(round_trip, use_provider, provider, caplog):
+    use_provider(OIDC_CLIENT_SECRET=f"{CLIENT_SECRET}x")
+    assert round_trip(claims_of(new_address())).status_code == 503
+    assert "invalid_client. Check FLOWPLANE_OIDC_CLIENT_ID" in caplog.text
+    use_provider(OIDC_ISSUER=provider.issuer.replace("127.0.0.1", "localhost"))
+    assert Client().get(START).status_code == 503
+    assert f"but the provider says '{provider.issuer}'" in caplog.text
+    assert CLIENT_SECRET not in caplog.text
+
+
+def test_without_a_provider_there_is_no_button_and_no_page(configure):
+    configure()
+    assert START not in Client().get("/accounts/login/").text
+    assert {Client().get(path).status_code for path in (START, CALLBACK, "/accounts/3rdparty/")} == {404}
+
+
+@pytest.fixture
+def web_url(provider):
+    """Run a real web process that admits only invited users, and only through the provider."""
+    variables = provider.variables | {"PUBLIC_URL": provider.web_url, "SIGN_UP": "invitation", "OIDC_ONLY": "on"}
+    env = os.environ | {f"FLOWPLANE_{name}": value for name, value in variables.items()}
+    server = [sys.executable, "-m", "hypercorn", "--config", "python:config.hypercorn", "config.asgi:application"]
+    bind = f"127.0.0.1:{urlsplit(provider.web_url).port}"
+    with subprocess.Popen([*server, "--bind", bind], env=env, stderr=subprocess.PIPE) as process:
+        try:
+            assert any(b"Running on" in line for line in process.stderr)
+            yield provider.web_url
+        finally:
+            process.terminate()
+
+
+@pytest.mark.browser
+def test_an_invitation_survives_the_round_trip_in_a_real_browser(web_url):
+    link = invite(address := new_address())
+    invite(address)  # without the link, the console would show this newer one
+    with screenshots.browser() as context:
+        page, errors = context.new_page(), []
+        page.on("console", lambda message: errors.append(message.text) if message.type == "error" else None)
+        page.goto(web_url + link)
+        page.get_by_role("link", name="Sign in with Corp ID").click()
+        page.get_by_label("Claims").fill(json.dumps(claims_of(address)))
+        page.get_by_role("button", name="Allow").click()
+        expect(page).to_have_url(web_url + link)
+        page.get_by_role("button", name="Accept invitation").click()
+        expect(page.get_by_text("Welcome to Organization")).to_be_visible()
+    assert errors == []
