@@ -67,6 +67,31 @@ mail:
   # Sender address of outgoing mail.
   from: ""
 
+# docs/sign-in.md explains these values.
+signIn:
+  # Who may sign up: open, closed, domain or invitation. Empty: domain if signUpDomains is set, and otherwise open.
+  signUp: ""
+  # The only domains that new addresses may have, such as [example.com]. List each subdomain.
+  signUpDomains: []
+  # Whether the operator site needs a second factor. With options.mfa: false it never does.
+  operatorMfa: true
+  # Company sign-in by OpenID Connect. The redirect URI is <addresses.public>/accounts/oidc/callback/.
+  oidc:
+    enabled: false
+    issuer: ""
+    clientId: ""
+    # The button says "Sign in with <name>".
+    name: ""
+    # Secret with client-secret. Only web gets it.
+    existingSecret: flowplane-oidc
+    # Set to true if the Secret also has ca.crt, the CA of the provider's certificate.
+    withCa: false
+    secretKeys: {clientSecret: client-secret, ca: ca.crt}
+    # Addresses at these domains count as verified if the provider sends no email_verified, like Microsoft Entra ID.
+    trustedDomains: []
+    # Whether only operators may sign in with a password or passkey.
+    only: false
+
 # Accepted but ignored.
 offering: ""
 
@@ -282,6 +307,8 @@ networkPolicy:
   # The API servers of all regions.
   kubernetesApi: {peers: [], port: 6443}
   backupStore: {peers: [], port: 443}
+  # The provider of signIn.oidc, with its token and UserInfo endpoints.
+  oidc: {peers: [], port: 443}
 
 # For evaluation only: a bundled PostgreSQL and Redis, one pod each, without backups or failover. They use the same
 # Secrets as external servers. Use the hosts trial-postgres and trial-redis, and alphanumeric passwords.

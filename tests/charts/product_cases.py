@@ -38,6 +38,7 @@ EXTERNAL = merged(
     COMMON,
     {"networkPolicy": {"database": {"peers": host("198.51.100.32")}, "broker": {"peers": host("198.51.100.63")}}},
 )
+OIDC: Values = {"enabled": True, "issuer": "https://id.corp.example", "clientId": "flowplane"}
 TRIAL = merged(COMMON, {"trial": {"postgres": {"enabled": True}, "redis": {"enabled": True}}})
 
 
@@ -84,6 +85,17 @@ VARIANTS: dict[str, tuple[Values, Values]] = {
                     "monitoring": {"serviceMonitor": {"enabled": True}},
                 }
             }
+        ),
+    ),
+    "sign-in": (
+        EXTERNAL,
+        external(
+            signIn={
+                "signUp": "invitation",
+                "signUpDomains": ["corp.example", "@eu.corp.example"],
+                "oidc": OIDC | {"name": "Corp ID", "withCa": True, "trustedDomains": ["corp.example"], "only": True},
+            },
+            networkPolicy={"oidc": {"peers": host("198.51.100.44")}},
         ),
     ),
     "open-network": (EXTERNAL, external(networkPolicy={"enabled": False}, rbac={"create": False})),

@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from tests.charts.cases import Object, Values, assert_matches_golden, find_ignored_values, get_object, run_helm
-from tests.charts.product_cases import ALL, CHART, EXTERNAL, NAMESPACE, RELEASE, external, golden_texts, render
+from tests.charts.product_cases import ALL, CHART, EXTERNAL, NAMESPACE, OIDC, RELEASE, external, golden_texts, render
 
 pytestmark = pytest.mark.kubernetes
 
@@ -160,7 +160,7 @@ FORMER_ENGINE_SETTINGS = {"JAVA_HOME", "OFFERING"}
 
 def test_settings_are_known_and_complete(objects: list[Object]) -> None:
     known = set(re.findall(r'(?:env\.\w+|_store = env\.all_or_none)\(\s*"([A-Z0-9_]+)"', SETTINGS))
-    known |= set(re.findall(r'"(BACKUP_S3_[A-Z_]+)"', SETTINGS))
+    known |= set(re.findall(r'"((?:BACKUP_S3|OIDC)_[A-Z_]+)"', SETTINGS))
     needed = set(re.findall(r'env\.(?:text|web_address|fernet_keys)\("([A-Z0-9_]+)"\)', SETTINGS))
     for _, spec in pods(objects):
         for container in containers(spec):
@@ -174,7 +174,7 @@ def test_settings_are_known_and_complete(objects: list[Object]) -> None:
                 given -= FORMER_ENGINE_SETTINGS
             plain = {name if name in known else name.removesuffix("_FILE") for name in given}
             assert plain <= known
-            assert needed - {"BACKUP_S3_ENDPOINT"} <= plain
+            assert needed - {"BACKUP_S3_ENDPOINT", "OIDC_ISSUER"} <= plain
 
 
 def test_files_referenced_by_settings_are_mounted(objects: list[Object]) -> None:
@@ -212,6 +212,12 @@ def test_each_pod_reads_only_the_secrets_it_needs(objects: list[Object]) -> None
         assert ("tls.key" in authority) is is_reconciler
         assert ("tls.crt" in authority) is (is_reconciler or component == "web")
         assert "flowplane-backup-store" not in read or is_reconciler
+        assert "flowplane-oidc" not in read or component == "web"
+
+
+def test_the_operators_second_factor_can_be_switched_off(helm: str) -> None:
+    (web,) = pod(render(helm, external(signIn={"operatorMfa": False})), "web")["containers"]
+    assert {"name": "FLOWPLANE_OPERATOR_MFA", "value": "off"} in web["env"]
 
 
 def test_migration_runs_first_and_alone_uses_the_owner_role(objects: list[Object]) -> None:
@@ -406,7 +412,8 @@ def test_network_policies_allow_only_required_traffic(rendered: dict[str, list[O
                         reach[component] |= {port["port"] for port in rule["ports"]}
         store = {443} if name == "everything" else set()
         stores, outside = {53, 5353, 5432, 6379}, {587, 6443}
-        assert reach["web"] == stores, "web is exposed, so it may reach only DNS, PostgreSQL and Redis"
+        provider = {443} if name == "sign-in" else set()
+        assert reach["web"] == stores | provider, "web is exposed, so it may reach only what it needs"
         assert reach["worker"] == reach["clock"] == stores | outside | store
         assert reach["watch"] == stores | {6443}
         assert reach["migration"] == {53, 5353, 5432}
@@ -432,6 +439,13 @@ REFUSED: list[tuple[Values, str]] = [
     ({"secrets": {"secretKey": "x"}}, "secretKey"),
     ({"secrets": {"existingSecret": ""}}, "/secrets/existingSecret"),
     ({"database": {"url": "postgresql://x"}}, "url"),
+    ({"signIn": {"signUp": "domain"}}, "signIn.signUpDomains: is required"),
+    ({"signIn": {"signUp": "open", "signUpDomains": ["corp.example"]}}, "signIn.signUp: is open, but"),
+    ({"signIn": {"signUpDomains": ["*.corp.example"]}}, "/signIn/signUpDomains/0"),
+    ({"signIn": {"oidc": {"enabled": True}}}, "signIn.oidc.issuer: is required"),
+    ({"signIn": {"oidc": {"only": True}}}, "signIn.oidc.only: needs"),
+    ({"signIn": {"oidc": {"clientSecret": "x"}}}, "clientSecret"),
+    ({"signIn": {"oidc": OIDC}}, "networkPolicy.oidc.peers: is required"),
     ({"offering": "free"}, "/offering"),
     ({"region": {"slug": ""}}, "region.slug: is required."),
     ({"region": {"slug": "North Pole"}}, "/region/slug"),
@@ -474,6 +488,7 @@ REFUSED: list[tuple[Values, str]] = [
     *(
         ({"region": {"values": {"extraVolumes": [{"name": "a", **volume}]}}}, message)
         for volume, message in (
+            ({"secret": {"secretName": "flowplane-oidc"}}, "own Secret flowplane-oidc"),
             ({"secret": {"secretName": "flowplane-authority"}}, "own Secret flowplane-authority"),
             ({"secret": {"secretName": "b", "defaultmode": 288}}, "defaultmode"),
             ({"persistentVolumeClaim": {"claimName": "b"}}, "a needs a claim"),

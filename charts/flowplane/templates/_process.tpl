@@ -50,6 +50,12 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   - {name: FLOWPLANE_UNDO_WINDOW_SECONDS, value: {{ int64 $values.options.undoWindowSeconds | quote }}}
   - {name: FLOWPLANE_TOKEN_LIFETIME_SECONDS, value: {{ int64 $values.options.tokenLifetimeSeconds | quote }}}
   - {name: FLOWPLANE_MFA, value: {{ ternary "on" "off" $values.options.mfa | quote }}}
+  {{- if eq (toString ($values.signIn).operatorMfa) "false" }}
+  - {name: FLOWPLANE_OPERATOR_MFA, value: "off"}
+  {{- end }}
+  {{- if eq .component "web" }}
+  {{- include "flowplane.signInSettings" ($values.signIn | default dict) }}
+  {{- end }}
   - {name: FLOWPLANE_LOG_FORMAT, value: {{ $values.options.logFormat }}}
   - {name: FLOWPLANE_API_READS, value: {{ int64 $values.options.apiReads | quote }}}
   - {name: FLOWPLANE_API_WRITES, value: {{ int64 $values.options.apiWrites | quote }}}
@@ -92,6 +98,31 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   {{- end }}
 {{- end }}
 
+{{/* Defaults are left out, because the earlier release that `web.image` may select rejects these settings. */}}
+{{- define "flowplane.signInSettings" -}}
+  {{- with .signUp }}
+  - {name: FLOWPLANE_SIGN_UP, value: {{ . }}}
+  {{- end }}
+  {{- with .signUpDomains }}
+  - {name: FLOWPLANE_SIGN_UP_DOMAINS, value: {{ join "," . | quote }}}
+  {{- end }}
+  {{- if (.oidc).enabled }}
+  - {name: FLOWPLANE_OIDC_ISSUER, value: {{ .oidc.issuer | quote }}}
+  - {name: FLOWPLANE_OIDC_CLIENT_ID, value: {{ .oidc.clientId | quote }}}
+  - {name: FLOWPLANE_OIDC_CLIENT_SECRET_FILE, value: /etc/flowplane/oidc-client-secret}
+  - {name: FLOWPLANE_OIDC_ONLY, value: {{ ternary "on" "off" (.oidc.only | default false) | quote }}}
+  {{- with .oidc.name }}
+  - {name: FLOWPLANE_OIDC_NAME, value: {{ . | quote }}}
+  {{- end }}
+  {{- with .oidc.trustedDomains }}
+  - {name: FLOWPLANE_OIDC_TRUSTED_DOMAINS, value: {{ join "," . | quote }}}
+  {{- end }}
+  {{- if .oidc.withCa }}
+  - {name: FLOWPLANE_OIDC_CA_FILE, value: /etc/flowplane/oidc-ca.crt}
+  {{- end }}
+  {{- end }}
+{{- end }}
+
 {{/* A volume with only the files that those settings refer to. */}}
 {{- define "flowplane.settingsVolume" -}}
 {{- $values := .root.Values -}}
@@ -116,6 +147,16 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
           name: {{ $values.broker.existingSecret | quote }}
           items:
             - {key: {{ ($values.broker.secretKeys).url | default "url" | quote }}, path: broker-url}
+      {{- $oidc := ($values.signIn).oidc | default dict }}
+      {{- if and $oidc.enabled (eq .component "web") }}
+      - secret:
+          name: {{ $oidc.existingSecret | default "flowplane-oidc" | quote }}
+          items:
+            - {key: {{ ($oidc.secretKeys).clientSecret | default "client-secret" | quote }}, path: oidc-client-secret}
+            {{- if $oidc.withCa }}
+            - {key: {{ ($oidc.secretKeys).ca | default "ca.crt" | quote }}, path: oidc-ca.crt}
+            {{- end }}
+      {{- end }}
       {{- if or $isReconciler (eq .component "web") }}
       - secret:
           name: {{ $values.authority.existingSecret | quote }}

@@ -21,6 +21,26 @@
 {{- end -}}
 {{- end -}}
 {{- end -}}
+{{- with .Values.signIn -}}
+{{- if and (eq (toString .signUp) "domain") (not .signUpDomains) -}}
+{{- fail "signIn.signUpDomains: is required when signIn.signUp is domain." -}}
+{{- end -}}
+{{- if and (eq (toString .signUp) "open") .signUpDomains -}}
+{{- fail "signIn.signUp: is open, but signIn.signUpDomains restricts it. Remove one of them." -}}
+{{- end -}}
+{{- if (.oidc).enabled -}}
+{{- range $name := list "issuer" "clientId" -}}
+{{- if not (get $.Values.signIn.oidc $name) -}}
+{{- fail (printf "signIn.oidc.%s: is required when signIn.oidc.enabled is true." $name) -}}
+{{- end -}}
+{{- end -}}
+{{- if and $.Values.networkPolicy.enabled (not ($.Values.networkPolicy.oidc).peers) -}}
+{{- fail "networkPolicy.oidc.peers: is required so that web can reach the sign-in provider." -}}
+{{- end -}}
+{{- else if (.oidc).only -}}
+{{- fail "signIn.oidc.only: needs signIn.oidc.enabled." -}}
+{{- end -}}
+{{- end -}}
 {{- if and .Values.ingress.enabled (not (and .Values.ingress.className (or .Values.ingress.tlsSecret .Values.ingress.externalTls))) -}}
 {{- fail "ingress: set className and tlsSecret. Passwords and tokens must not be sent unencrypted. If a load balancer holds the certificate, set ingress.externalTls instead of tlsSecret." -}}
 {{- end -}}

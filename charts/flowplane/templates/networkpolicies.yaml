@@ -99,6 +99,9 @@ spec:
 {{- if .Values.backupStore.enabled }}
 {{- $destinations = append $destinations (dict "name" "backup-store" "target" $policy.backupStore "from" (list "worker" "clock")) }}
 {{- end }}
+{{- if ((.Values.signIn).oidc).enabled }}
+{{- $destinations = append $destinations (dict "name" "oidc" "target" (merge (dict) $policy.oidc (dict "port" 443)) "from" (list "web")) }}
+{{- end }}
 {{- range $destinations }}
 ---
 apiVersion: networking.k8s.io/v1
