@@ -10,6 +10,7 @@ from config.connections.broker import read_broker_url
 from config.connections.database import read_database_url
 from config.connections.mail import read_mail_url
 from config.env import Environment
+from config.sign_in import read_sign_in_settings
 from provisioning.enums import (
     ConditionStatus,
     ConditionType,
@@ -88,6 +89,8 @@ INSTALLED_APPS = [
     "allauth",
     "allauth.account",
     "allauth.mfa",
+    "allauth.socialaccount",
+    "allauth.socialaccount.providers.openid_connect",
     "allauth.usersessions",
     "rest_framework",
     "drf_spectacular",
@@ -109,6 +112,7 @@ MIDDLEWARE = [
     "django.middleware.clickjacking.XFrameOptionsMiddleware",
     "allauth.account.middleware.AccountMiddleware",
     "allauth.usersessions.middleware.UserSessionsMiddleware",
+    "tenants.auth.second_factor.SecondFactorMiddleware",
     "console.csp.ContentSecurityPolicyMiddleware",
     "config.problems.ProblemMiddleware",
 ]
@@ -139,6 +143,7 @@ WHITENOISE_USE_FINDERS = True
 WHITENOISE_AUTOREFRESH = False
 
 # --- Users -----------------------------------------------------------------------------------------------------------
+SIGN_IN = read_sign_in_settings(env)
 AUTH_USER_MODEL = "tenants.User"
 AUTHENTICATION_BACKENDS = ["allauth.account.auth_backends.AuthenticationBackend"]
 AUTH_PASSWORD_VALIDATORS = [
@@ -149,7 +154,11 @@ AUTH_PASSWORD_VALIDATORS = [
 ]
 LOGIN_URL = "account_login"
 LOGIN_REDIRECT_URL = "/"
-ACCOUNT_ADAPTER = "tenants.auth.AccountAdapter"
+ACCOUNT_ADAPTER = "tenants.auth.accounts.AccountAdapter"
+ACCOUNT_FORMS = {
+    "signup": "tenants.auth.forms.RestrictedSignupForm",
+    "add_email": "tenants.auth.forms.RestrictedAddEmailForm",
+}
 ACCOUNT_LOGIN_METHODS = {"email"}
 ACCOUNT_SIGNUP_FIELDS = ["email*", "password1*"]
 ACCOUNT_USER_MODEL_USERNAME_FIELD = None
@@ -162,8 +171,11 @@ ACCOUNT_PREVENT_ENUMERATION = True
 ACCOUNT_EMAIL_NOTIFICATIONS = True
 ACCOUNT_SESSION_REMEMBER = True
 ACCOUNT_DEFAULT_HTTP_PROTOCOL = "https" if _is_https else "http"
+SOCIALACCOUNT_ADAPTER = "tenants.auth.oidc.CompanyAccountAdapter"
+SOCIALACCOUNT_PROVIDERS = {"openid_connect": {"provider_class": "tenants.auth.oidc_provider.CompanyProvider"}}
+SOCIALACCOUNT_STORE_TOKENS = False
 USERSESSIONS_TRACK_ACTIVITY = True
-MFA_SUPPORTED_TYPES = ["totp", "recovery_codes", "webauthn"] if env.flag("MFA", "on") else []
+MFA_SUPPORTED_TYPES = ["totp", "recovery_codes", "webauthn"] if SIGN_IN.has_mfa else []
 MFA_PASSKEY_LOGIN_ENABLED = bool(MFA_SUPPORTED_TYPES)
 MFA_WEBAUTHN_ALLOW_INSECURE_ORIGIN = not _is_https
 

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+from allauth.account.models import EmailAddress
+from allauth.mfa.models import Authenticator
+from allauth.socialaccount.models import SocialAccount
 from allauth.usersessions.models import UserSession
 from django.db import transaction
 
+from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
 from tenants.audit import Changes
-from tenants.models import User
+from tenants.models import MailKind, User
 from tenants.scoping import scope
+from tenants.services.mails import queue_mail
 
 
 @transaction.atomic
@@ -28,3 +33,51 @@ def end_session(*, actor: Actor, session_id: int) -> None:
     session = UserSession.objects.filter(pk=session_id, user_id=actor.principal_id).first()
     if session is not None:
         session.end()
+
+
+def end_all_sessions(*, user: User) -> None:
+    """Sign the user out of every browser."""
+    for session in UserSession.objects.filter(user=user):
+        session.end()
+
+
+def find_owner(*, address: str) -> User | None:
+    """Return the user who has confirmed this lower-case address."""
+    confirmed = EmailAddress.objects.filter(email=address, verified=True)
+    return User.objects.filter(pk__in=confirmed.values("user_id")).first()
+
+
+@transaction.atomic
+def claim_address(*, address: str) -> User:
+    """Return an account without a password for the proven owner of a lower-case address that has no `find_owner`.
+
+    Anybody can register somebody else's address and leave it unconfirmed. Such an account is reused, but loses every
+    way to sign in that its creator may have left in it.
+
+    Raises:
+        Conflict: the address is the unconfirmed primary address of an account that is in use.
+    """
+    user, _ = User.objects.select_for_update().get_or_create(email__iexact=address, defaults={"email": address})
+    addresses = EmailAddress.objects.filter(user=user)
+    if addresses.filter(verified=True, email=address).exists():
+        return user  # a concurrent request was first
+    if addresses.filter(verified=True).exists():
+        raise Conflict(f"Another account uses {address} without having confirmed it. Confirm or remove it there first.")
+    addresses.delete()
+    Authenticator.objects.filter(user=user).delete()
+    end_all_sessions(user=user)
+    user.set_unusable_password()
+    user.save(update_fields=["password"])
+    EmailAddress.objects.create(user=user, email=address, verified=True, primary=True)
+    return user
+
+
+@transaction.atomic
+def link_identity(*, actor: Actor, user: User, provider: str, uid: str) -> SocialAccount:
+    """Let an identity at the company's provider sign in to this account. An account in use is notified by mail."""
+    identity, is_new = SocialAccount.objects.get_or_create(provider=provider, uid=uid, defaults={"user": user})
+    if is_new:
+        record_account_change(actor=actor, user=user, action="account.identity_linked")
+        if user.last_login:
+            queue_mail(kind=MailKind.SECURITY_NOTICE, address=user.email, user=user, subject_id="identity_linked")
+    return identity
