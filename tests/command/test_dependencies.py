@@ -18,8 +18,8 @@ DECLARED = {requirement.name.lower(): requirement for requirement in map(Require
 LOCKED = dict(re.findall(r"^([\w.-]+)==(\S+)", (CHECKOUT / "requirements/embedded.txt").read_text(), re.MULTILINE))
 # A checkout's virtual environment comes with pip.
 ONLY_IN_THE_WHEEL = {"pip"}
-# Its major version is the year, and the newest list of authorities is the best.
-UNBOUNDED = {"certifi"}
+# Their major version is the year, and the newest list of authorities or time zones is the best.
+UNBOUNDED = {"certifi", "tzdata"}
 
 
 def read_requirements(name: str) -> list[Requirement]:
