@@ -532,3 +532,9 @@ def test_ignored_values_are_accepted(helm: str) -> None:
         "region.edgeRestPort",
     ]
     assert find_ignored_values(helm, CHART, EXTERNAL) == []
+
+
+def test_the_values_in_the_installation_guide_are_accepted(helm: str) -> None:
+    guide = (CHECKOUT / "docs" / "install-kubernetes.md").read_text()
+    values = yaml.safe_load(re.search(r"```yaml\n(.*?)```", guide, re.DOTALL)[1])
+    assert {"Deployment", "Ingress"} <= {obj["kind"] for obj in render(helm, values)}

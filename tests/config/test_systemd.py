@@ -1,4 +1,4 @@
-"""The units that docs/production.md installs."""
+"""The units that docs/install-server.md installs."""
 
 import re
 

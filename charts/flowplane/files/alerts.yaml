@@ -101,7 +101,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The region {{ $labels.region }} is {{ $value | humanizePercentage }} full.
-          runbook: docs/runbook.md#regions
+          runbook: docs/operating.md#regions
       - alert: FlowplaneReconciliationOverdue
         expr: max without (instance, pod) (flowplane_turns_overdue_seconds) > 120
         labels: {severity: critical}

@@ -28,6 +28,6 @@ if [ ! -e "$made" ]; then
   unset PGHOST PGUSER PGDATABASE
   mv "$fresh" "$made"
 fi
-# The log must not contain the data of failed statements (docs/production.md).
+# The log must not contain the data of failed statements (docs/install-server.md).
 exec postgres -D "$made" -c listen_addresses='*' -c unix_socket_directories=/run/postgresql \
   -c log_min_error_statement=panic -c log_error_verbosity=terse -c shared_buffers=32MB
