@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from provisioning.catalogue import version_order
+from provisioning.conditions import TEXTS
 from provisioning.enums import (
     BackupReason,
     BackupState,
@@ -262,18 +263,6 @@ class ConditionRow:
     since: str
 
 
-# The title, then the display text for True, False and Unknown.
-_CONDITION_TEXTS: dict[ConditionType, tuple[str, str, str, str]] = {
-    ConditionType.ACCEPTED: ("Request", "Accepted", "Rejected", "Unknown"),
-    ConditionType.APPLIED: ("Configuration", "Applied", "Pending", "Unknown"),
-    ConditionType.AVAILABLE: ("Engine", "Available", "Unavailable", "Unknown"),
-    ConditionType.UP_TO_DATE: ("Up to date", "Yes", "No", "Unknown"),
-    ConditionType.STALLED: ("Stalled", "Yes", "No", "Unknown"),
-    ConditionType.DELETING: ("Deletion", "Requested", "Not requested", "Unknown"),
-}
-_NEGATIVE = (ConditionType.STALLED, ConditionType.DELETING)
-
-
 def condition_rows(conditions: Sequence[Condition], already_shown: Collection[str] = ()) -> list[ConditionRow]:
     """Return display rows for conditions, omitting messages that are already shown."""
     rows, shown = [], set(already_shown)
@@ -284,12 +273,10 @@ def condition_rows(conditions: Sequence[Condition], already_shown: Collection[st
 
 
 def _condition_row(condition: Condition) -> ConditionRow:
-    title, yes, no, unknown = _CONDITION_TEXTS[condition.type]
-    is_ok = (condition.status is ConditionStatus.TRUE) != (condition.type in _NEGATIVE)
-    value = {ConditionStatus.TRUE: yes, ConditionStatus.FALSE: no, ConditionStatus.UNKNOWN: unknown}[condition.status]
-    hue = "good" if is_ok and condition.type not in _NEGATIVE else "calm"
+    text = TEXTS[condition.type]
+    hue = "good" if text.is_normal(condition.status) and not text.is_negative else "calm"
     if condition.status is ConditionStatus.UNKNOWN:
         hue = "slow"
     if condition.type is ConditionType.STALLED and condition.status is ConditionStatus.TRUE:
         hue = "bad"
-    return ConditionRow(title, value, hue, condition.message, condition.last_transition_at)
+    return ConditionRow(text.title, text.of(condition.status), hue, condition.message, condition.last_transition_at)

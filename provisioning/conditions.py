@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import fields, replace
+from dataclasses import dataclass, fields, replace
 from typing import Any
 
 from provisioning.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType
@@ -13,6 +13,34 @@ from provisioning.planner import Action, RepairDrift
 from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
 
 _NAMES = tuple(field.name for field in fields(Condition))
+
+
+@dataclass(frozen=True, slots=True)
+class ConditionText:
+    """How the console and the operator site show a condition. With `is_negative`, a healthy cluster has it False."""
+
+    title: str
+    if_true: str
+    if_false: str
+    is_negative: bool = False
+
+    def of(self, status: ConditionStatus) -> str:
+        """Return the word for a status."""
+        return {ConditionStatus.TRUE: self.if_true, ConditionStatus.FALSE: self.if_false}.get(status, "Unknown")
+
+    def is_normal(self, status: ConditionStatus) -> bool:
+        """Return whether a healthy cluster has this status."""
+        return status is (ConditionStatus.FALSE if self.is_negative else ConditionStatus.TRUE)
+
+
+TEXTS = {
+    ConditionType.ACCEPTED: ConditionText("Request", "Accepted", "Rejected"),
+    ConditionType.APPLIED: ConditionText("Configuration", "Applied", "Pending"),
+    ConditionType.AVAILABLE: ConditionText("Engine", "Available", "Unavailable"),
+    ConditionType.UP_TO_DATE: ConditionText("Up to date", "Yes", "No"),
+    ConditionType.STALLED: ConditionText("Stalled", "Yes", "No", is_negative=True),
+    ConditionType.DELETING: ConditionText("Deletion", "Requested", "Not requested", is_negative=True),
+}
 
 
 def derive(

@@ -24,15 +24,6 @@ _VERDICTS = {
     Verdict.NEEDS_YOU: ("Waiting for owner", "warning"),
     Verdict.NEEDS_US: ("Waiting for operator", "bad"),
 }
-# The text and tone for a True condition, then for a False one.
-_CONDITIONS = {
-    ConditionType.ACCEPTED: (("Accepted", "good"), ("Not accepted", "bad")),
-    ConditionType.APPLIED: (("Applied", "good"), ("Not applied", "warning")),
-    ConditionType.AVAILABLE: (("Available", "good"), ("Not available", "warning")),
-    ConditionType.UP_TO_DATE: (("Up to date", "good"), ("Not up to date", "warning")),
-    ConditionType.STALLED: (("Stalled", "bad"), ("Not stalled", "good")),
-    ConditionType.DELETING: (("Being deleted", "warning"), ("Not being deleted", "good")),
-}
 _NEARLY_FULL = 0.9
 
 
@@ -88,9 +79,10 @@ def region_badges(region: Region) -> SafeString:
 
 
 def _condition_badge(condition: Condition) -> SafeString:
-    if_true, if_false = _CONDITIONS[condition.type]
-    by_status = {ConditionStatus.TRUE: if_true, ConditionStatus.FALSE: if_false}
-    return badge(*by_status.get(condition.status, (f"{if_true[0]}: unknown", "warning")))
+    text = conditions.TEXTS[condition.type]
+    is_stalled = condition.type is ConditionType.STALLED and condition.status is ConditionStatus.TRUE
+    tone = "good" if text.is_normal(condition.status) else "warning"
+    return badge(f"{text.title}: {text.of(condition.status)}", "bad" if is_stalled else tone)
 
 
 def _since(condition: Condition) -> str:

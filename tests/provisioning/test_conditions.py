@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from provisioning.conditions import code_of, derive, from_json, to_json, with_transitions
+from provisioning.conditions import TEXTS, code_of, derive, from_json, to_json, with_transitions
 from provisioning.enums import Condition, ConditionStatus, ConditionType
 from provisioning.planner import next_action
 from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
@@ -87,3 +87,9 @@ def test_conditions_survive_a_json_round_trip() -> None:
         replace(condition, last_transition_at="t") for condition in conditions_by_type(desired(), HEALTHY).values()
     )
     assert from_json(to_json(conditions)) == conditions
+
+
+def test_every_condition_has_a_text_and_is_normal_on_a_healthy_cluster():
+    derived = conditions_by_type(desired(), HEALTHY)
+    assert set(TEXTS) == set(ConditionType)
+    assert all(TEXTS[kind].is_normal(derived[kind].status) for kind in ConditionType)
