@@ -114,7 +114,7 @@ class DatabaseServer:
         except errors.InsufficientPrivilege as error:
             raise InstallationBackupError(
                 f"flowplane_owner may not create a database ({error.diag.message_primary}). Ask the administrator to "
-                "run config/sql/roles.sql again."
+                "run `flowplane database roles --apply URL` again."
             ) from error
         self._execute("REVOKE ALL ON DATABASE {} FROM PUBLIC", self.new_name)
 
