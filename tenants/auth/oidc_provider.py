@@ -69,8 +69,9 @@ class CompanyProvider(OpenIDConnectProvider):
     oauth2_adapter_class = CompanyClient
 
     def extract_uid(self, data: Claims) -> str:
-        """Return a digest of issuer and subject. A subject alone may mean somebody else at the next provider."""
-        return hashlib.sha256(f"{self.app.settings['issuer']} {data['sub']}".encode()).hexdigest()
+        """Return `<issuer>:<subject>`, as digests. A subject alone may mean somebody else at the next provider."""
+        issuer = self.app.settings["issuer"]
+        return ":".join(hashlib.sha256(text.encode()).hexdigest() for text in (issuer, f"{issuer} {data['sub']}"))
 
     def extract_extra_data(self, data: Claims) -> Claims:
         """Keep no claims."""

@@ -74,7 +74,25 @@ def claim_address(*, address: str) -> User:
 
 @transaction.atomic
 def link_identity(*, actor: Actor, user: User, provider: str, uid: str) -> SocialAccount:
-    """Let an identity at the company's provider sign in to this account. An account in use is notified by mail."""
+    """Let an identity at the company's provider sign in to this account. An account in use is notified by mail.
+
+    Args:
+        uid: `<issuer>:<subject>`. An account has at most one subject of each issuer.
+
+    Raises:
+        Conflict: the account has another subject of this issuer, so its address may have a new owner.
+    """
+    User.objects.select_for_update(no_key=True).get(pk=user.pk)  # two subjects may arrive at the same moment
+    issuer = uid.partition(":")[0]
+    if (
+        SocialAccount.objects.filter(user=user, provider=provider, uid__startswith=f"{issuer}:")
+        .exclude(uid=uid)
+        .exists()
+    ):
+        raise Conflict(
+            f"The account of {user.email} is linked to another user at your company's sign-in provider. The address "
+            "may have belonged to somebody else before. Ask an operator for help."
+        )
     identity, is_new = SocialAccount.objects.get_or_create(provider=provider, uid=uid, defaults={"user": user})
     if is_new:
         record_account_change(actor=actor, user=user, action="account.identity_linked")

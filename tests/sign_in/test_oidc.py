@@ -108,6 +108,21 @@ def test_a_verified_address_links_an_existing_account(round_trip, use_provider):
     assert committed(OutgoingMail.objects.filter(address=address, subject_id="identity_linked").exists)
 
 
+def test_a_recycled_address_does_not_open_the_previous_owners_account(round_trip):
+    round_trip(claims := claims_of(address := new_address()))
+    page = round_trip(claims_of(address))
+    assert (page.status_code, signed_in_as(page.client)) == (403, None)
+    assert "linked to another user" in page.text
+    assert SocialAccount.objects.filter(user__email=address).count() == 1
+    assert signed_in_as(round_trip(claims).client) == address
+
+
+def test_an_account_is_linked_again_after_a_change_of_provider(round_trip, use_provider, provider):
+    round_trip(claims_of(address := new_address()))
+    use_provider(OIDC_ISSUER=provider.tls_issuer, OIDC_CA_FILE=str(provider.ca_file))
+    assert signed_in_as(round_trip(claims_of(address)).client) == address
+
+
 def test_whoever_registered_the_address_without_confirming_it_loses_the_password(round_trip):
     address = new_user(is_verified=False).email
     assert signed_in_as(round_trip(claims_of(address)).client) == address
