@@ -234,6 +234,7 @@ _NOTICES = {
     "email_changed": "the e-mail address of your account was changed",
     "email_deleted": "an e-mail address of your account was removed",
     "identity_linked": "company sign-in was linked to your account",
+    "identity_unlinked": "an operator unlinked company sign-in from your account",
     "password_changed": "your password was changed",
     "password_reset": "your password was reset",
     "password_set": "a password was set",

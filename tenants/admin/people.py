@@ -7,6 +7,7 @@ from typing import ClassVar
 from uuid import UUID
 
 from allauth.mfa.models import Authenticator
+from allauth.socialaccount.models import SocialAccount
 from django.contrib import admin
 from django.db.models import Count, OuterRef, QuerySet, Subquery
 from django.db.models.functions import Coalesce
@@ -108,7 +109,15 @@ class UserAdmin(OperatorAdmin):
     list_filter = ("is_active", "is_staff")
     search_fields = ("email",)
     ordering = ("email",)
-    readonly_fields = ("email", "operator", "superuser", "second_factor", "date_joined", "last_login")
+    readonly_fields = (
+        "email",
+        "operator",
+        "superuser",
+        "second_factor",
+        "company_sign_in",
+        "date_joined",
+        "last_login",
+    )
     inlines = (MembershipInline,)
     may_change = True
 
@@ -119,13 +128,15 @@ class UserAdmin(OperatorAdmin):
     def get_fields(self, request: HttpRequest, obj: User | None = None) -> tuple[str, ...]:
         """Return the fields. Any operator can deactivate an account, but only superusers can grant privileges."""
         rights = ("is_staff", "is_superuser") if request.user.is_superuser else ("operator", "superuser")
-        return ("email", "is_active", *rights, "second_factor", "date_joined", "last_login")
+        return ("email", "is_active", *rights, "second_factor", "company_sign_in", "date_joined", "last_login")
 
     def get_urls(self) -> list[URLPattern]:
-        """Add the reset URL ahead of Django's catch-all object URL."""
+        """Add the reset and unlink URLs ahead of Django's catch-all object URL."""
         view = self.admin_site.admin_view(self.reset_second_factor)
         reset = path("<uuid:object_id>/reset-second-factor/", view, name="tenants_user_reset_second_factor")
-        return [reset, *super().get_urls()]
+        view = self.admin_site.admin_view(self.unlink_identities)
+        unlink = path("<uuid:object_id>/unlink-company-sign-in/", view, name="tenants_user_unlink_identities")
+        return [reset, unlink, *super().get_urls()]
 
     @admin.display
     def second_factor(self, user: User) -> str:
@@ -155,4 +166,36 @@ class UserAdmin(OperatorAdmin):
                 "e-mail. They can then sign in with only their password."
             ),
             success="The second factor was reset.",
+        )
+
+    @admin.display(description="company sign-in")
+    def company_sign_in(self, user: User) -> str:
+        """Show when each identity was linked and last used, with a link to remove them."""
+        identities = SocialAccount.objects.filter(user=user).order_by("date_joined")
+        dates = [f"Linked on {row.date_joined:%Y-%m-%d}, last used on {row.last_login:%Y-%m-%d}." for row in identities]
+        if not dates:
+            return "Not linked"
+        url = reverse("admin:tenants_user_unlink_identities", args=[user.pk])
+        return format_html('{} <a href="{}">Unlink company sign-in</a>', " ".join(dates), url)
+
+    def unlink_identities(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Remove a wrong link, or make room for the user's new identity at the provider."""
+        user = get_object_or_404(User, pk=object_id)
+
+        def unlink() -> None:
+            if user.is_staff and not request.user.is_superuser:
+                raise NotPermitted("Only a superuser can unlink an operator’s company sign-in.")
+            support.unlink_identities(actor=operator_of(request), user=user)
+
+        return self.confirm(
+            request,
+            user,
+            unlink,
+            title="Unlink company sign-in",
+            explanation=(
+                "This ends the user’s sessions and notifies them by e-mail. The next person who signs in at the "
+                "provider with this account’s primary address gets the account. If the address has a new owner, "
+                "deactivate the account instead."
+            ),
+            success="Company sign-in was unlinked.",
         )

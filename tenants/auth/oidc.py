@@ -86,7 +86,7 @@ class CompanyAccountAdapter(DefaultSocialAccountAdapter):
         try:
             with transaction.atomic():
                 address = _verified_address(sociallogin)
-                user = accounts.find_owner(address=address) or _sign_up(request, address)
+                user = _account_of(request, address)
                 identity = accounts.link_identity(
                     actor=actor_for(request, user), user=user, provider=PROVIDER_ID, uid=sociallogin.account.uid
                 )
@@ -128,6 +128,17 @@ def _verified_address(login: SocialLogin) -> str:
             "confirms no addresses at all, an operator must set FLOWPLANE_OIDC_TRUSTED_DOMAINS."
         )
     return str(address.email)
+
+
+def _account_of(request: HttpRequest, address: str) -> User:
+    """Return the account to link. A further address is easy to add and remove unnoticed, and the link would stay."""
+    user = accounts.find_owner(address=address) or _sign_up(request, address)
+    if user.email.lower() != address:
+        raise NotPermitted(
+            f"{address} belongs to an account, but is not its primary address. Sign in to that account another way, "
+            "then make the address primary or remove it. If you cannot, ask an operator for help."
+        )
+    return user
 
 
 def _sign_up(request: HttpRequest, address: str) -> User:

@@ -65,6 +65,7 @@ def claim_address(*, address: str) -> User:
         raise Conflict(f"Another account uses {address} without having confirmed it. Confirm or remove it there first.")
     addresses.delete()
     Authenticator.objects.filter(user=user).delete()
+    remove_identities(user=user)
     end_all_sessions(user=user)
     user.set_unusable_password()
     user.save(update_fields=["password"])
@@ -99,3 +100,9 @@ def link_identity(*, actor: Actor, user: User, provider: str, uid: str) -> Socia
         if user.last_login:
             queue_mail(kind=MailKind.SECURITY_NOTICE, address=user.email, user=user, subject_id="identity_linked")
     return identity
+
+
+def remove_identities(*, user: User) -> int:
+    """Remove the account's links to company sign-in, and return their number. The caller audits the change."""
+    count, _ = SocialAccount.objects.filter(user=user).delete()
+    return count

@@ -11,7 +11,7 @@ from tenants import audit
 from tenants.actor import Actor
 from tenants.models import User
 from tenants.scoping import as_system
-from tenants.services.accounts import claim_address, end_all_sessions, find_owner
+from tenants.services.accounts import claim_address, end_all_sessions, find_owner, remove_identities
 
 
 @transaction.atomic
@@ -21,7 +21,7 @@ def appoint_operator(*, actor: Actor, address: str, password: str | None) -> Use
     Without a confirmed account, one is created and the address counts as confirmed. No mail is sent.
 
     Args:
-        password: None keeps the password of a confirmed account.
+        password: None keeps the password of a confirmed account. A new one also unlinks company sign-in.
 
     Raises:
         Conflict: the account is deactivated, or another account has the address.
@@ -40,6 +40,8 @@ def appoint_operator(*, actor: Actor, address: str, password: str | None) -> Use
     if owner is None or password is not None:
         _set_password(user, password or "")
         changes["password_set"] = (None, True)
+        if count := remove_identities(user=user):
+            changes["identities"] = (count, 0)
     if changes:
         user.is_staff = user.is_superuser = True
         user.save(update_fields=["is_staff", "is_superuser", "password"])

@@ -9,7 +9,7 @@ from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
 from tenants.models import MailKind, User
-from tenants.services.accounts import end_all_sessions
+from tenants.services.accounts import end_all_sessions, remove_identities
 from tenants.services.mails import queue_mail
 
 
@@ -29,3 +29,18 @@ def reset_second_factor(*, actor: Actor, user: User) -> None:
     end_all_sessions(user=user)
     audit.record(actor, action="operator.user.second_factor_reset", target=user, changes={"factors": (kinds, None)})
     queue_mail(kind=MailKind.SECURITY_NOTICE, address=user.email, user=user, subject_id="second_factor_reset")
+
+
+@transaction.atomic
+def unlink_identities(*, actor: Actor, user: User) -> None:
+    """Remove an account's links to company sign-in, end its sessions, and notify the user by mail.
+
+    Raises:
+        Conflict: the account has none.
+    """
+    count = remove_identities(user=user)
+    if not count:
+        raise Conflict("This account is not linked to company sign-in.")
+    end_all_sessions(user=user)
+    audit.record(actor, action="operator.user.identity_unlinked", target=user, changes={"identities": (count, 0)})
+    queue_mail(kind=MailKind.SECURITY_NOTICE, address=user.email, user=user, subject_id="identity_unlinked")

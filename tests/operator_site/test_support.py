@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 from allauth.mfa.models import Authenticator
+from allauth.socialaccount.models import SocialAccount
 from django.core.management import call_command
 from django.db.models.functions import Now
 from django.urls import reverse
@@ -76,6 +77,32 @@ def test_resetting_an_operators_second_factor_needs_a_superuser_or_the_command(s
     assert "Only a superuser" in site.post(reverse("admin:tenants_user_reset_second_factor", args=[colleague.pk])).text
     call_command("reset_second_factor", colleague.email)
     assert not factors.exists()
+
+
+def test_company_sign_in_is_shown_and_unlinked(site, operator, alice, browser):
+    SocialAccount.objects.create(user=alice.user, provider="company", uid="issuer:alice")
+    laptop = browser(alice)
+    assert laptop.get(reverse("console:clusters")).status_code == 200
+    url = reverse("admin:tenants_user_unlink_identities", args=[alice.user.pk])
+    assert url in site.get(page_of(alice.user)).text
+    assert (site.get(url).status_code, SocialAccount.objects.filter(user=alice.user).count()) == (200, 1)
+
+    assert site.post(url).status_code == 302
+
+    assert "Not linked" in site.get(page_of(alice.user)).text
+    assert laptop.get(reverse("console:clusters")).status_code == 302
+    assert AuditEvent.objects.get(action="operator.user.identity_unlinked").actor_label == operator.email
+    assert OutgoingMail.objects.get(user=alice.user).subject_id == "identity_unlinked"
+    assert "is not linked" in site.post(url).text
+
+
+def test_unlinking_an_operator_needs_a_superuser(site, operator):
+    colleague = make_user(is_staff=True)
+    SocialAccount.objects.create(user=colleague, provider="company", uid="issuer:colleague")
+    url = reverse("admin:tenants_user_unlink_identities", args=[colleague.pk])
+    assert "Only a superuser" in site.post(url).text
+    User.objects.filter(pk=operator.pk).update(is_superuser=True)
+    assert site.post(url).status_code == 302
 
 
 def test_sites_link_to_each_other_for_users_with_access_to_both(site, alice, browser):

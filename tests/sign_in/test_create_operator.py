@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from allauth.account.models import EmailAddress
 from allauth.mfa.totp.internal import auth as totp
+from allauth.socialaccount.models import SocialAccount
 from django.core.management import CommandError, call_command
 from django.test import Client
 
@@ -117,6 +118,17 @@ def test_whoever_registered_the_address_without_confirming_it_gains_nothing(crea
     assert signed_in_as(sign_in(user.email)) is None
     assert signed_in_as(sign_in(user.email, NEW_PASSWORD)) == user.email
     assert [row.email for row in EmailAddress.objects.filter(user=user)] == [user.email]
+
+
+@pytest.mark.parametrize(
+    ("is_verified", "options", "stays_linked"),
+    [(True, [], True), (True, ["--reset-password"], False), (False, [], False)],
+)
+def test_a_new_password_unlinks_company_sign_in(create, is_verified, options, stays_linked):
+    user = new_user(is_verified=is_verified)
+    SocialAccount.objects.create(user=user, provider="company", uid=f"issuer:{user.pk}")
+    create(user.email, *options)
+    assert SocialAccount.objects.filter(user=user).exists() is stays_linked
 
 
 def test_an_account_that_only_added_the_address_is_not_promoted(create):

@@ -12,6 +12,7 @@ from uuid import uuid4
 
 import pytest
 import requests
+from allauth.account.models import EmailAddress
 from allauth.mfa.totp.internal import auth as totp
 from allauth.socialaccount.models import SocialAccount, SocialToken
 from django.test import Client
@@ -121,6 +122,20 @@ def test_an_account_is_linked_again_after_a_change_of_provider(round_trip, use_p
     round_trip(claims_of(address := new_address()))
     use_provider(OIDC_ISSUER=provider.tls_issuer, OIDC_CA_FILE=str(provider.ca_file))
     assert signed_in_as(round_trip(claims_of(address)).client) == address
+
+
+def test_only_the_primary_address_links(round_trip):
+    EmailAddress.objects.create(user=(user := new_user()), email=(further := new_address()), verified=True)
+    page = round_trip(claims_of(further))
+    assert (signed_in_as(page.client), "not its primary address" in page.text) == (None, True)
+    assert not SocialAccount.objects.filter(user=user).exists()
+
+
+def test_an_unconfirmed_account_loses_its_earlier_identity(round_trip):
+    user = new_user(is_verified=False)
+    earlier = SocialAccount.objects.create(user=user, provider="company", uid=f"issuer:{user.pk}")
+    round_trip(claims_of(user.email))
+    assert SocialAccount.objects.get(user=user) != earlier
 
 
 def test_whoever_registered_the_address_without_confirming_it_loses_the_password(round_trip):

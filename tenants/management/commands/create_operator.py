@@ -34,7 +34,9 @@ class Command(BaseCommand):
         source = parser.add_mutually_exclusive_group()
         source.add_argument("--password-stdin", action="store_true", help="read the password from standard input")
         source.add_argument("--password-file", type=Path, metavar="FILE", help="read the password from this file")
-        parser.add_argument("--reset-password", action="store_true", help="replace an existing account's password")
+        parser.add_argument(
+            "--reset-password", action="store_true", help="replace an account's password and unlink company sign-in"
+        )
 
     def handle(self, *args: Any, **options: Any) -> None:
         """Appoint the operator, and say where to sign in."""
