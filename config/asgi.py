@@ -22,6 +22,8 @@ _django = AsyncioWSGIMiddleware(wsgi.application, wsgi.MAX_BODY_BYTES)
 # Account forms hash passwords and wait for each other's sign-in limits. A burst of them must leave threads for tokens
 # and probes, so it queues here. The pool has at least five threads.
 _account_forms = asyncio.Semaphore(2)
+# Company sign-in waits for the provider. It has its own queue, so that passwords work while the provider is slow.
+_company_sign_ins = asyncio.Semaphore(2)
 
 
 async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISendCallable) -> None:
@@ -30,7 +32,7 @@ async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISend
         await _django(scope, receive, send)
         return
     received_bytes = 0
-    is_account_form = scope["method"] != "GET" and scope["path"].startswith("/accounts/")
+    limit = _limit_of(scope)
     stack = AsyncExitStack()
 
     async def receive_checked() -> ASGIReceiveEvent:
@@ -41,8 +43,8 @@ async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISend
         received_bytes += len(event["body"])
         if received_bytes > wsgi.MAX_BODY_BYTES:
             raise PayloadTooLarge
-        if is_account_form and not event.get("more_body"):  # a slow upload must not block other requests
-            await stack.enter_async_context(_account_forms)
+        if limit is not None and not event.get("more_body"):  # a slow upload must not block other requests
+            await stack.enter_async_context(limit)
         return event
 
     try:
@@ -57,6 +59,13 @@ async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISend
         pass  # the client disconnected, and a partial request must not take effect
     except PayloadTooLarge as error:
         await _refuse(HttpProblem(error.status_code, error.default_code, str(error.detail)), send)
+
+
+def _limit_of(scope: HTTPScope) -> asyncio.Semaphore | None:
+    """Return the limit that this request must wait for, if any."""
+    if scope["path"].startswith("/accounts/oidc/"):
+        return _company_sign_ins
+    return _account_forms if scope["method"] != "GET" and scope["path"].startswith("/accounts/") else None
 
 
 def _check_framing(scope: HTTPScope) -> HttpProblem | None:

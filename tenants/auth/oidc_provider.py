@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import hashlib
+from dataclasses import dataclass
 from functools import cached_property
+from time import monotonic
 from typing import Any
 
+import requests
 from allauth.account.models import EmailAddress
 from allauth.socialaccount.providers.oauth2.client import OAuth2Error
 from allauth.socialaccount.providers.openid_connect.provider import OpenIDConnectProvider
@@ -23,6 +26,21 @@ Claims = dict[str, Any]
 
 # Microsoft Entra ID never sends the first one. The second is its optional claim with the same meaning.
 _VERIFICATION_CLAIMS = ("email_verified", "xms_edov")
+DISCOVERY_CACHE_SECONDS = 300
+DISCOVERY_RETRY_SECONDS = 5
+
+
+@dataclass(frozen=True, slots=True)
+class _Discovery:
+    """The provider's discovery document, or the reason why there is none."""
+
+    expires_at: float
+    document: Claims | None = None
+    failure: str = ""
+
+
+# By provider settings. Two threads may fetch at once, which is cheaper than making one wait for the other.
+_discoveries: dict[object, _Discovery] = {}
 
 
 class CompanyClient(OpenIDConnectOAuth2Adapter):
@@ -30,7 +48,21 @@ class CompanyClient(OpenIDConnectOAuth2Adapter):
 
     @cached_property
     def openid_config(self) -> Claims:
-        """The discovery document, if it belongs to the configured issuer (OpenID Connect Discovery, 4.3)."""
+        """The discovery document. The process remembers a failure too, so that a queue of sign-ins fails at once."""
+        known = _discoveries.get(settings.SIGN_IN.oidc)
+        if known is None or known.expires_at <= monotonic():
+            try:
+                document = self._discover()
+                known = _Discovery(monotonic() + DISCOVERY_CACHE_SECONDS, document)
+            except (OAuth2Error, requests.RequestException) as error:
+                known = _Discovery(monotonic() + DISCOVERY_RETRY_SECONDS, failure=str(error))
+            _discoveries[settings.SIGN_IN.oidc] = known
+        if known.document is None:
+            raise OAuth2Error(known.failure)
+        return known.document
+
+    def _discover(self) -> Claims:
+        """Fetch the document, and check that it belongs to the configured issuer (OpenID Connect Discovery, 4.3)."""
         try:
             document: Claims = super().openid_config
         except AttributeError:

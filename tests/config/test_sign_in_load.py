@@ -11,7 +11,15 @@ from django.test import Client
 from config import asgi
 
 
-def test_a_burst_of_sign_ins_leaves_threads_for_other_requests(monkeypatch):
+@pytest.mark.parametrize(
+    ("method", "login", "other"),
+    [
+        ("POST", "/accounts/login/", "/oauth/token"),
+        ("GET", "/accounts/oidc/login/", "/oauth/token"),
+        ("GET", "/accounts/oidc/callback/", "/accounts/login/"),
+    ],
+)
+def test_a_burst_of_sign_ins_leaves_threads_for_other_requests(monkeypatch, method, login, other):
     running, may_finish = [], asyncio.Event()
 
     async def django(scope, receive, _send):
@@ -19,14 +27,14 @@ def test_a_burst_of_sign_ins_leaves_threads_for_other_requests(monkeypatch):
             running.append(scope["path"])
         await may_finish.wait()
 
-    async def post(path, *, is_complete=True):
+    async def send(path, *, is_complete=True):
         async def receive():
             return {"type": "http.request", "body": b"", "more_body": not is_complete}
 
         scope = {
             "type": "http",
             "http_version": "2",
-            "method": "POST",
+            "method": method if path == login else "POST",
             "path": path,
             "headers": [],
             "query_string": b"",
@@ -34,16 +42,16 @@ def test_a_burst_of_sign_ins_leaves_threads_for_other_requests(monkeypatch):
         await asgi.application(scope, receive, None)
 
     async def burst():
-        login = "/accounts/login/"
-        requests = asyncio.gather(post(login, is_complete=False), *map(post, [login] * 8), post("/oauth/token"))
+        requests = asyncio.gather(send(login, is_complete=False), *map(send, [login] * 8), send(other))
         await asyncio.sleep(0)
-        assert running == [login, login, "/oauth/token"]
+        assert running == [login, login, other]
         may_finish.set()
         await requests
         assert running.count(login) == 8
 
     monkeypatch.setattr(asgi, "_django", django)
     monkeypatch.setattr(asgi, "_account_forms", asyncio.Semaphore(2))
+    monkeypatch.setattr(asgi, "_company_sign_ins", asyncio.Semaphore(2))
     asyncio.run(burst())
 
 

@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import sys
+from unittest import mock
 from urllib.parse import parse_qs, urlsplit
 from uuid import uuid4
 
@@ -20,6 +21,7 @@ from playwright.sync_api import expect
 
 from embedded import screenshots
 from embedded.scratch import free_port
+from tenants.auth import oidc_provider
 from tenants.models import OutgoingMail, User
 from tests.sign_in.identity_provider import CLIENT_SECRET
 from tests.sign_in.visitor import (
@@ -244,6 +246,16 @@ def test_a_provider_that_is_down_is_explained(visit_provider, use_provider, capl
         assert (page.status_code, "Company sign-in is unavailable" in text_of(page)) == (503, True)
     assert "Connection refused" in caplog.text
     assert signed_in_as(sign_in(address := new_user().email)) == address
+
+
+@pytest.mark.parametrize(("path", "status", "seconds"), [("", 302, 300), ("/missing", 503, 5)])
+def test_discovery_is_remembered_and_so_is_its_failure(use_provider, provider, monkeypatch, path, status, seconds):
+    use_provider(OIDC_ISSUER=provider.issuer + path)
+    monkeypatch.setattr(oidc_provider, "_discoveries", {})
+    with mock.patch.object(requests.Session, "send", autospec=True, side_effect=requests.Session.send) as send:
+        for now, fetches in ((0, 1), (seconds - 1, 1), (seconds, 2)):
+            monkeypatch.setattr(oidc_provider, "monotonic", lambda now=now: now)
+            assert (Client().get(START).status_code, send.call_count) == (status, fetches)
 
 
 def test_wrong_settings_are_named_in_the_log(round_trip, use_provider, provider, caplog):
