@@ -24,6 +24,12 @@ def operator_second_factor(request: HttpRequest, _actor: Actor) -> HttpResponse:
         return HttpResponseRedirect(target)
     if second_factor.can_be_shown(request):
         return redirect_to_login(target, "mfa_reauthenticate")
+    if second_factor.needs_new_sign_in(request):
+        return render(
+            request,
+            "account/operator_sign_in_again.html",
+            {"next": target, "has_provider": settings.SIGN_IN.oidc is not None},
+        )
     return render(request, "account/operator_second_factor.html")
 
 
@@ -33,7 +39,9 @@ def oidc_login(request: HttpRequest) -> HttpResponse:
     """Start company sign-in. A foreign link can at most sign visitors in as themselves."""
     _require_provider()
     target = get_next_redirect_url(request)
-    return HttpResponseRedirect(target or "/") if request.user.is_authenticated else oidc.start(request, target)
+    if request.user.is_authenticated and not second_factor.needs_new_sign_in(request):
+        return HttpResponseRedirect(target or "/")
+    return oidc.start(request, target)
 
 
 @require_GET

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import ClassVar
+from typing import Any, ClassVar
 from uuid import UUID
 
 from allauth.mfa.models import Authenticator
 from allauth.socialaccount.models import SocialAccount
 from django.contrib import admin
-from django.db.models import Count, OuterRef, QuerySet, Subquery
+from django.db.models import Count, Model, OuterRef, QuerySet, Subquery
 from django.db.models.functions import Coalesce
-from django.forms import EmailField, Form, ValidationError
+from django.forms import EmailField, Form, ModelForm, ValidationError
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404
 from django.urls import URLPattern, path, reverse
@@ -21,7 +21,7 @@ from common.errors import NotPermitted
 from tenants.admin.base import ChangeForm, OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.admin.display import yes_or_no
 from tenants.models import Membership, Organization, User
-from tenants.services import organizations, support
+from tenants.services import accounts, organizations, support
 
 
 class MembershipInline(ReadOnlyInline):
@@ -129,6 +129,12 @@ class UserAdmin(OperatorAdmin):
         """Return the fields. Any operator can deactivate an account, but only superusers can grant privileges."""
         rights = ("is_staff", "is_superuser") if request.user.is_superuser else ("operator", "superuser")
         return ("email", "is_active", *rights, "second_factor", "company_sign_in", "date_joined", "last_login")
+
+    def save_model(self, request: HttpRequest, obj: Model, form: ModelForm[Any], change: bool) -> None:
+        """Sign out a user who gains rights. A browser that was left signed in must not gain them too."""
+        super().save_model(request, obj, form, change)
+        if any(flag in form.changed_data and form.cleaned_data[flag] for flag in ("is_staff", "is_superuser")):
+            accounts.end_all_sessions(user=form.instance)
 
     def get_urls(self) -> list[URLPattern]:
         """Add the reset and unlink URLs ahead of Django's catch-all object URL."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -17,6 +18,7 @@ from django.http.response import HttpResponseBase
 from tenants.models import User
 
 ADDED_FACTOR_KEY = "added_second_factor_id"
+RECENT_SIGN_IN_SECONDS = 300
 # The account pages that a session may use before it has shown the factor.
 _OPEN_PAGES = frozenset({"account_logout", "mfa_reauthenticate", "mfa_reauthenticate_webauthn"})
 
@@ -36,6 +38,20 @@ def can_be_shown(request: HttpRequest) -> bool:
     return is_missing(request) and factors.filter(user_id=request.user.pk).exists()
 
 
+def needs_new_sign_in(request: HttpRequest) -> bool:
+    """Return whether an operator without a password must sign in at the provider before setting up a first factor.
+
+    allauth asks for the password or a factor at this point, and for nothing if the account has neither.
+    """
+    user = request.user
+    if not isinstance(user, User) or user.has_usable_password() or not is_missing(request) or can_be_shown(request):
+        return False
+    return not any(
+        record["method"] == "socialaccount" and time.time() - record["at"] < RECENT_SIGN_IN_SECONDS
+        for record in get_authentication_records(request, user)
+    )
+
+
 def ask_for_it(target: str) -> HttpResponse:
     """Redirect to the page that asks for the factor or its set-up, and from there to `target`."""
     return redirect_to_login(target, "operator_second_factor")
@@ -44,7 +60,8 @@ def ask_for_it(target: str) -> HttpResponse:
 class SecondFactorMiddleware:
     """Closes the account pages to an operator's session that began without the factor.
 
-    With the password alone, such a session could otherwise read the recovery codes or replace the factor.
+    With the password alone, such a session could otherwise read the recovery codes or replace the factor. If the
+    account has neither, the session alone could set a password or a factor, or add an address for a password reset.
     """
 
     def __init__(self, get_response: Callable[[HttpRequest], HttpResponseBase]) -> None:
@@ -57,7 +74,8 @@ class SecondFactorMiddleware:
     def process_view(self, request: HttpRequest, view: Callable[..., Any], *_: Any) -> HttpResponse | None:
         """Ask for the factor before any of allauth's pages."""
         page = request.resolver_match.url_name if request.resolver_match else None
-        if view.__module__.startswith("allauth.") and page not in _OPEN_PAGES and can_be_shown(request):
+        is_guarded = view.__module__.startswith("allauth.") and page not in _OPEN_PAGES
+        if is_guarded and (can_be_shown(request) or needs_new_sign_in(request)):
             return ask_for_it(request.get_full_path())
         return None
 

@@ -38,6 +38,15 @@ def test_last_operator_cannot_lose_permissions(site, operator, flag):
     assert AuditEvent.objects.get(action="operator.user.changed").changes == {flag: [True, False]}
 
 
+@pytest.mark.parametrize(("flag", "status"), [("is_staff", 302), ("is_superuser", 302), ("is_active", 200)])
+def test_a_user_who_gains_rights_is_signed_out(site, operator, alice, browser, flag, status):
+    User.objects.filter(pk=operator.pk).update(is_superuser=True)
+    laptop = browser(alice)
+    assert laptop.get(reverse("console:clusters")).status_code == 200
+    assert not change(site, alice.user, **NO_INLINES, **{flag: "on"})
+    assert laptop.get(reverse("console:clusters")).status_code == status
+
+
 @pytest.mark.parametrize("is_member", [True, False])
 def test_organization_without_an_active_owner_is_transferred(site, operator, alice, is_member):
     new_owner = make_person(alice.organization).user if is_member else make_user()

@@ -204,6 +204,24 @@ def test_the_provider_does_not_replace_an_operators_second_factor(round_trip, mo
     assert path_of(client.post("/accounts/2fa/authenticate/", code_of(secret), follow=True)) == "/operator/"
 
 
+def test_an_operator_without_a_password_needs_a_recent_sign_in_for_the_first_factor(
+    round_trip, visit_provider, configure, provider
+):
+    set_up = "/accounts/2fa/totp/activate/"
+    client = round_trip(claims := claims_of(new_user(is_staff=True, password=None).email)).client
+    session = client.session
+    session["account_authentication_methods"][-1]["at"] -= 301
+    session.save()
+    for path in (set_up, "/accounts/2fa/webauthn/add/", "/accounts/password/set/", "/accounts/email/"):
+        for send in (client.get, client.post):
+            assert f"{START}?next={path}" in send(path, follow=True).text
+    configure()
+    assert "Forgot your password?" in client.get(set_up, follow=True).text
+    configure(**provider.variables)
+    page = client.get(CALLBACK, visit_provider(client, {"claims": json.dumps(claims)}, set_up), follow=True)
+    assert (page.status_code, path_of(page)) == (200, set_up)
+
+
 def test_passwords_can_be_reserved_for_operators(round_trip, use_provider):
     use_provider(OIDC_ONLY="on")
     user, operator, client = new_user(), new_user(is_staff=True), Client()
