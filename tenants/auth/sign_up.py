@@ -63,7 +63,13 @@ def confirmation_refusal(request: HttpRequest, address: EmailAddress) -> str:
     with transaction.atomic():
         is_invited = EmailAddress.objects.get(pk=address.pk).set_verified() and has_invitation(request, user)
         transaction.set_rollback(True)
-    return refusal(address.email, is_invited=is_invited)
+    if reason := refusal(address.email, is_invited=is_invited):
+        return reason
+    oidc = settings.SIGN_IN.oidc
+    # The link would resume the sign-in that the sign-up began, and allauth does not call `pre_login` again.
+    if oidc and oidc.is_only and not user.is_staff:
+        return f"Only operators use a password here. Sign in with {oidc.name} instead."
+    return ""
 
 
 def has_invitation(request: HttpRequest, user: User) -> bool:

@@ -13,7 +13,7 @@ from uuid import uuid4
 
 import pytest
 import requests
-from allauth.account.models import EmailAddress
+from allauth.account.models import EmailAddress, EmailConfirmationHMAC
 from allauth.mfa.totp.internal import auth as totp
 from allauth.socialaccount.models import SocialAccount, SocialToken
 from django.test import Client
@@ -233,6 +233,17 @@ def test_passwords_can_be_reserved_for_operators(round_trip, use_provider):
     assert all("/accounts/signup/" not in client.get(path).text for path in ("/accounts/login/", link))
     client.post("/accounts/signup/", {"email": address, "password1": PASSWORD, "next": link})
     assert not has_account(address)
+
+
+@pytest.mark.parametrize("is_operator", [False, True])
+def test_an_earlier_sign_up_gives_no_way_around_the_provider(use_provider, is_operator):
+    (client := Client()).post("/accounts/signup/", {"email": (address := new_address()), "password1": PASSWORD})
+    User.objects.filter(email=address).update(is_staff=is_operator)
+    use_provider(OIDC_ONLY="on")
+    page = client.post(f"/accounts/confirm-email/{EmailConfirmationHMAC(EmailAddress.objects.get(email=address)).key}/")
+    assert signed_in_as(client) == (address if is_operator else None)
+    assert EmailAddress.objects.get(email=address).verified is is_operator
+    assert ("Sign in with Corp ID instead" in page.text) is not is_operator
 
 
 def test_an_own_ca_is_trusted_and_a_subject_belongs_to_its_issuer(round_trip, use_provider, provider, caplog):
