@@ -94,6 +94,15 @@ class CompanyClient(OpenIDConnectOAuth2Adapter):
             claims = claims | details if details.get("email") in (None, claims.get("email")) else details
         return self.get_provider().sociallogin_from_response(request, claims)  # type: ignore[no-untyped-call]
 
+    def _decode_id_token(self, app: Any, id_token: str) -> Claims:
+        """Check the expiry's presence and the authorized party too (OpenID Connect Core, 3.1.3.7)."""
+        claims: Claims = super()._decode_id_token(app, id_token)
+        if "exp" not in claims:
+            raise OAuth2Error("The ID token has no expiry.")
+        if claims.get("azp") not in (None, app.client_id):
+            raise OAuth2Error("The ID token was issued to another client.")
+        return claims
+
 
 class CompanyProvider(OpenIDConnectProvider):
     """Reduces the claims to an identity and an address."""

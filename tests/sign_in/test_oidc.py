@@ -11,11 +11,13 @@ from unittest import mock
 from urllib.parse import parse_qs, urlsplit
 from uuid import uuid4
 
+import jwt
 import pytest
 import requests
 from allauth.account.models import EmailAddress, EmailConfirmationHMAC
 from allauth.mfa.totp.internal import auth as totp
 from allauth.socialaccount.models import SocialAccount, SocialToken
+from allauth.socialaccount.providers.oauth2.client import OAuth2Client
 from django.test import Client
 from playwright.sync_api import expect
 
@@ -253,6 +255,31 @@ def test_an_own_ca_is_trusted_and_a_subject_belongs_to_its_issuer(round_trip, us
     assert "CERTIFICATE_VERIFY_FAILED" in caplog.text
     use_provider(OIDC_ISSUER=provider.tls_issuer, OIDC_CA_FILE=str(provider.ca_file))
     assert signed_in_as(round_trip(claims | {"email": (other := new_address())}).client) == other
+
+
+@pytest.mark.parametrize(
+    ("changes", "is_accepted"),
+    [
+        ({}, True),
+        ({"iss": "https://other.example"}, False),
+        ({"iss": None}, False),
+        ({"aud": "other"}, False),
+        ({"aud": None}, False),
+        ({"exp": 1}, False),
+        ({"exp": None}, False),
+        ({"aud": ["flowplane", "other"], "azp": "flowplane"}, True),
+        ({"aud": ["flowplane", "other"], "azp": "other"}, False),
+        ({"azp": "other"}, False),
+    ],
+)
+def test_an_id_token_must_be_current_and_meant_for_this_client(provider, monkeypatch, changes, is_accepted):
+    # The real provider issues no wrong token, so this replaces the token endpoint's answer.
+    claims = claims_of(address := new_address(), **{"iss": provider.issuer, "aud": "flowplane", "exp": 2**32} | changes)
+    answer = {"access_token": "unused", "id_token": jwt.encode(claims, "k" * 32)}
+    monkeypatch.setattr(OAuth2Client, "get_access_token", lambda *_, **__: answer)
+    state = parse_qs(urlsplit((client := Client()).get(START)["Location"]).query)["state"]
+    page = client.get(CALLBACK, {"state": state, "code": "unused"})
+    assert (page.status_code, signed_in_as(client)) == ((302, address) if is_accepted else (503, None))
 
 
 def test_denied_consent_is_explained_and_keeps_the_destination(visit_provider):
