@@ -158,6 +158,7 @@ ACCOUNT_ADAPTER = "tenants.auth.accounts.AccountAdapter"
 ACCOUNT_FORMS = {
     "signup": "tenants.auth.forms.RestrictedSignupForm",
     "add_email": "tenants.auth.forms.RestrictedAddEmailForm",
+    "reset_password": "tenants.auth.forms.RestrictedResetPasswordForm",
 }
 ACCOUNT_LOGIN_METHODS = {"email"}
 ACCOUNT_SIGNUP_FIELDS = ["email*", "password1*"]

@@ -1,12 +1,14 @@
-"""allauth's forms that take a new address, with the sign-up rules."""
+"""allauth's forms that take an address, with Flowplane's rules for it."""
 
 from __future__ import annotations
 
-from allauth.account.forms import AddEmailForm, SignupForm
+from allauth.account.forms import AddEmailForm, ResetPasswordForm, SignupForm
+from allauth.account.models import EmailAddress
 from allauth.core import context
 from django.core.exceptions import ValidationError
 
 from tenants.auth import sign_up
+from tenants.models import User
 
 
 class RestrictedSignupForm(SignupForm):
@@ -29,3 +31,18 @@ class RestrictedAddEmailForm(AddEmailForm):
         if refusal := sign_up.address_refusal(address):
             raise ValidationError(refusal)
         return address
+
+
+class RestrictedResetPasswordForm(ResetPasswordForm):
+    """Treats an unconfirmed address of a confirmed account as unknown. It may be mistyped, and reach a stranger."""
+
+    def clean_email(self) -> str:
+        """Keep the accounts that this address may reset. The page is the same if none remains."""
+        address = super().clean_email()
+        self.users: list[User] = [user for user in self.users if _may_reset(user, address.lower())]
+        return address
+
+
+def _may_reset(user: User, address: str) -> bool:
+    confirmed = EmailAddress.objects.filter(user=user, verified=True).values_list("email", flat=True)
+    return not confirmed or address in confirmed
