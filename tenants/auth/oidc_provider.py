@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import hashlib
+from dataclasses import dataclass
 from functools import cached_property
+from time import monotonic
 from typing import Any
 
+import requests
 from allauth.account.models import EmailAddress
 from allauth.socialaccount.providers.oauth2.client import OAuth2Error
 from allauth.socialaccount.providers.openid_connect.provider import OpenIDConnectProvider
@@ -23,6 +26,21 @@ Claims = dict[str, Any]
 
 # Microsoft Entra ID never sends the first one. The second is its optional claim with the same meaning.
 _VERIFICATION_CLAIMS = ("email_verified", "xms_edov")
+DISCOVERY_CACHE_SECONDS = 300
+DISCOVERY_RETRY_SECONDS = 5
+
+
+@dataclass(frozen=True, slots=True)
+class _Discovery:
+    """The provider's discovery document, or the reason why there is none."""
+
+    expires_at: float
+    document: Claims | None = None
+    failure: str = ""
+
+
+# By provider settings. Two threads may fetch at once, which is cheaper than making one wait for the other.
+_discoveries: dict[object, _Discovery] = {}
 
 
 class CompanyClient(OpenIDConnectOAuth2Adapter):
@@ -30,7 +48,21 @@ class CompanyClient(OpenIDConnectOAuth2Adapter):
 
     @cached_property
     def openid_config(self) -> Claims:
-        """The discovery document, if it belongs to the configured issuer (OpenID Connect Discovery, 4.3)."""
+        """The discovery document. The process remembers a failure too, so that a queue of sign-ins fails at once."""
+        known = _discoveries.get(settings.SIGN_IN.oidc)
+        if known is None or known.expires_at <= monotonic():
+            try:
+                document = self._discover()
+                known = _Discovery(monotonic() + DISCOVERY_CACHE_SECONDS, document)
+            except (OAuth2Error, requests.RequestException) as error:
+                known = _Discovery(monotonic() + DISCOVERY_RETRY_SECONDS, failure=str(error))
+            _discoveries[settings.SIGN_IN.oidc] = known
+        if known.document is None:
+            raise OAuth2Error(known.failure)
+        return known.document
+
+    def _discover(self) -> Claims:
+        """Fetch the document, and check that it belongs to the configured issuer (OpenID Connect Discovery, 4.3)."""
         try:
             document: Claims = super().openid_config
         except AttributeError:
@@ -62,6 +94,15 @@ class CompanyClient(OpenIDConnectOAuth2Adapter):
             claims = claims | details if details.get("email") in (None, claims.get("email")) else details
         return self.get_provider().sociallogin_from_response(request, claims)  # type: ignore[no-untyped-call]
 
+    def _decode_id_token(self, app: Any, id_token: str) -> Claims:
+        """Check the expiry's presence and the authorized party too (OpenID Connect Core, 3.1.3.7)."""
+        claims: Claims = super()._decode_id_token(app, id_token)
+        if "exp" not in claims:
+            raise OAuth2Error("The ID token has no expiry.")
+        if claims.get("azp") not in (None, app.client_id):
+            raise OAuth2Error("The ID token was issued to another client.")
+        return claims
+
 
 class CompanyProvider(OpenIDConnectProvider):
     """Reduces the claims to an identity and an address."""
@@ -69,8 +110,9 @@ class CompanyProvider(OpenIDConnectProvider):
     oauth2_adapter_class = CompanyClient
 
     def extract_uid(self, data: Claims) -> str:
-        """Return a digest of issuer and subject. A subject alone may mean somebody else at the next provider."""
-        return hashlib.sha256(f"{self.app.settings['issuer']} {data['sub']}".encode()).hexdigest()
+        """Return `<issuer>:<subject>`, as digests. A subject alone may mean somebody else at the next provider."""
+        issuer = self.app.settings["issuer"]
+        return ":".join(hashlib.sha256(text.encode()).hexdigest() for text in (issuer, f"{issuer} {data['sub']}"))
 
     def extract_extra_data(self, data: Claims) -> Claims:
         """Keep no claims."""

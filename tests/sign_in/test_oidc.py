@@ -7,18 +7,23 @@ import os
 import re
 import subprocess
 import sys
+from unittest import mock
 from urllib.parse import parse_qs, urlsplit
 from uuid import uuid4
 
+import jwt
 import pytest
 import requests
+from allauth.account.models import EmailAddress, EmailConfirmationHMAC
 from allauth.mfa.totp.internal import auth as totp
 from allauth.socialaccount.models import SocialAccount, SocialToken
+from allauth.socialaccount.providers.oauth2.client import OAuth2Client
 from django.test import Client
 from playwright.sync_api import expect
 
 from embedded import screenshots
 from embedded.scratch import free_port
+from tenants.auth import oidc_provider
 from tenants.models import OutgoingMail, User
 from tests.sign_in.identity_provider import CLIENT_SECRET
 from tests.sign_in.visitor import (
@@ -108,6 +113,35 @@ def test_a_verified_address_links_an_existing_account(round_trip, use_provider):
     assert committed(OutgoingMail.objects.filter(address=address, subject_id="identity_linked").exists)
 
 
+def test_a_recycled_address_does_not_open_the_previous_owners_account(round_trip):
+    round_trip(claims := claims_of(address := new_address()))
+    page = round_trip(claims_of(address))
+    assert (page.status_code, signed_in_as(page.client)) == (403, None)
+    assert "linked to another user" in page.text
+    assert SocialAccount.objects.filter(user__email=address).count() == 1
+    assert signed_in_as(round_trip(claims).client) == address
+
+
+def test_an_account_is_linked_again_after_a_change_of_provider(round_trip, use_provider, provider):
+    round_trip(claims_of(address := new_address()))
+    use_provider(OIDC_ISSUER=provider.tls_issuer, OIDC_CA_FILE=str(provider.ca_file))
+    assert signed_in_as(round_trip(claims_of(address)).client) == address
+
+
+def test_only_the_primary_address_links(round_trip):
+    EmailAddress.objects.create(user=(user := new_user()), email=(further := new_address()), verified=True)
+    page = round_trip(claims_of(further))
+    assert (signed_in_as(page.client), "not its primary address" in page.text) == (None, True)
+    assert not SocialAccount.objects.filter(user=user).exists()
+
+
+def test_an_unconfirmed_account_loses_its_earlier_identity(round_trip):
+    user = new_user(is_verified=False)
+    earlier = SocialAccount.objects.create(user=user, provider="company", uid=f"issuer:{user.pk}")
+    round_trip(claims_of(user.email))
+    assert SocialAccount.objects.get(user=user) != earlier
+
+
 def test_whoever_registered_the_address_without_confirming_it_loses_the_password(round_trip):
     address = new_user(is_verified=False).email
     assert signed_in_as(round_trip(claims_of(address)).client) == address
@@ -172,6 +206,24 @@ def test_the_provider_does_not_replace_an_operators_second_factor(round_trip, mo
     assert path_of(client.post("/accounts/2fa/authenticate/", code_of(secret), follow=True)) == "/operator/"
 
 
+def test_an_operator_without_a_password_needs_a_recent_sign_in_for_the_first_factor(
+    round_trip, visit_provider, configure, provider
+):
+    set_up = "/accounts/2fa/totp/activate/"
+    client = round_trip(claims := claims_of(new_user(is_staff=True, password=None).email)).client
+    session = client.session
+    session["account_authentication_methods"][-1]["at"] -= 301
+    session.save()
+    for path in (set_up, "/accounts/2fa/webauthn/add/", "/accounts/password/set/", "/accounts/email/"):
+        for send in (client.get, client.post):
+            assert f"{START}?next={path}" in send(path, follow=True).text
+    configure()
+    assert "Forgot your password?" in client.get(set_up, follow=True).text
+    configure(**provider.variables)
+    page = client.get(CALLBACK, visit_provider(client, {"claims": json.dumps(claims)}, set_up), follow=True)
+    assert (page.status_code, path_of(page)) == (200, set_up)
+
+
 def test_passwords_can_be_reserved_for_operators(round_trip, use_provider):
     use_provider(OIDC_ONLY="on")
     user, operator, client = new_user(), new_user(is_staff=True), Client()
@@ -185,6 +237,17 @@ def test_passwords_can_be_reserved_for_operators(round_trip, use_provider):
     assert not has_account(address)
 
 
+@pytest.mark.parametrize("is_operator", [False, True])
+def test_an_earlier_sign_up_gives_no_way_around_the_provider(use_provider, is_operator):
+    (client := Client()).post("/accounts/signup/", {"email": (address := new_address()), "password1": PASSWORD})
+    User.objects.filter(email=address).update(is_staff=is_operator)
+    use_provider(OIDC_ONLY="on")
+    page = client.post(f"/accounts/confirm-email/{EmailConfirmationHMAC(EmailAddress.objects.get(email=address)).key}/")
+    assert signed_in_as(client) == (address if is_operator else None)
+    assert EmailAddress.objects.get(email=address).verified is is_operator
+    assert ("Sign in with Corp ID instead" in page.text) is not is_operator
+
+
 def test_an_own_ca_is_trusted_and_a_subject_belongs_to_its_issuer(round_trip, use_provider, provider, caplog):
     round_trip(claims := claims_of(new_address()))
     use_provider(OIDC_ISSUER=provider.tls_issuer)
@@ -192,6 +255,31 @@ def test_an_own_ca_is_trusted_and_a_subject_belongs_to_its_issuer(round_trip, us
     assert "CERTIFICATE_VERIFY_FAILED" in caplog.text
     use_provider(OIDC_ISSUER=provider.tls_issuer, OIDC_CA_FILE=str(provider.ca_file))
     assert signed_in_as(round_trip(claims | {"email": (other := new_address())}).client) == other
+
+
+@pytest.mark.parametrize(
+    ("changes", "is_accepted"),
+    [
+        ({}, True),
+        ({"iss": "https://other.example"}, False),
+        ({"iss": None}, False),
+        ({"aud": "other"}, False),
+        ({"aud": None}, False),
+        ({"exp": 1}, False),
+        ({"exp": None}, False),
+        ({"aud": ["flowplane", "other"], "azp": "flowplane"}, True),
+        ({"aud": ["flowplane", "other"], "azp": "other"}, False),
+        ({"azp": "other"}, False),
+    ],
+)
+def test_an_id_token_must_be_current_and_meant_for_this_client(provider, monkeypatch, changes, is_accepted):
+    # The real provider issues no wrong token, so this replaces the token endpoint's answer.
+    claims = claims_of(address := new_address(), **{"iss": provider.issuer, "aud": "flowplane", "exp": 2**32} | changes)
+    answer = {"access_token": "unused", "id_token": jwt.encode(claims, "k" * 32)}
+    monkeypatch.setattr(OAuth2Client, "get_access_token", lambda *_, **__: answer)
+    state = parse_qs(urlsplit((client := Client()).get(START)["Location"]).query)["state"]
+    page = client.get(CALLBACK, {"state": state, "code": "unused"})
+    assert (page.status_code, signed_in_as(client)) == ((302, address) if is_accepted else (503, None))
 
 
 def test_denied_consent_is_explained_and_keeps_the_destination(visit_provider):
@@ -214,6 +302,16 @@ def test_a_provider_that_is_down_is_explained(visit_provider, use_provider, capl
         assert (page.status_code, "Company sign-in is unavailable" in text_of(page)) == (503, True)
     assert "Connection refused" in caplog.text
     assert signed_in_as(sign_in(address := new_user().email)) == address
+
+
+@pytest.mark.parametrize(("path", "status", "seconds"), [("", 302, 300), ("/missing", 503, 5)])
+def test_discovery_is_remembered_and_so_is_its_failure(use_provider, provider, monkeypatch, path, status, seconds):
+    use_provider(OIDC_ISSUER=provider.issuer + path)
+    monkeypatch.setattr(oidc_provider, "_discoveries", {})
+    with mock.patch.object(requests.Session, "send", autospec=True, side_effect=requests.Session.send) as send:
+        for now, fetches in ((0, 1), (seconds - 1, 1), (seconds, 2)):
+            monkeypatch.setattr(oidc_provider, "monotonic", lambda now=now: now)
+            assert (Client().get(START).status_code, send.call_count) == (status, fetches)
 
 
 def test_wrong_settings_are_named_in_the_log(round_trip, use_provider, provider, caplog):
