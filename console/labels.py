@@ -154,7 +154,9 @@ def label_for(value: Any) -> Label:
         return Label("In maintenance", "slow") if is_planned else label_for(value.phase)
     if isinstance(value, OperationDetail):
         is_planned = waits_for_maintenance(value)
-        return Label("Paused for maintenance", "slow") if is_planned else label_for(value.verdict or value.state)
+        # A failure that cannot be retried waits for nobody.
+        verdict = value.verdict if value.is_open or value.can_retry else None
+        return Label("Paused for maintenance", "slow") if is_planned else label_for(verdict or value.state)
     if isinstance(value, BackupDetail):
         return label_for(OperationState.CANCELLED if value.is_cancelled else value.row.state)
     if isinstance(value, StepState):

@@ -57,6 +57,15 @@ def test_a_cancelled_backup_is_not_shown_as_failed(
     assert text.count(">Cancelled<") == text.count(">Failed<") == 1
 
 
+def test_a_replaced_failure_no_longer_waits_for_an_operator(browser, alice, healthy):
+    failed = services.revoke_access(actor=alice.actor, cluster_id=healthy.pk)
+    Operation.objects.filter(pk=failed.pk).update(state="failed", error_code="stalled")
+    assert ">Waiting for operator<" in text_of(browser(alice), page("operations"))
+    services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
+    text = text_of(browser(alice), page("operations"))
+    assert (">Failed<" in text, ">Waiting for operator<" in text) == (True, False)
+
+
 def test_the_summary_of_backups_is_refreshed_with_the_list(browser: Browser, alice: Person, healthy: Cluster) -> None:
     make_backup(healthy)
     assert "Latest backup</dt><dd><time" in text_of(browser(alice), page("cluster_backups", healthy.pk) + "?rows=1")
