@@ -37,12 +37,11 @@ def back_up(home: Home, ports: ServerPorts, to: Path) -> str:
     """
     require_marker(home)
     machine = prepare_machine(home, ports)
-    is_new = not keyring.backup_identity_file(home).exists()
     recipient = keyring.ensure_backup_identity(home)
     with database_up(machine):
         output = machine.manage("owner", "installation_backup", "--to", str(to.absolute()), "--recipient", recipient)
-    hint = f"\nA private key for backups was created, and `{hints.PURGE}` deletes it. {keyring.KEY_STORAGE_ADVICE}"
-    return output.strip() + (hint if is_new else "")
+    key = keyring.backup_identity_file(home)
+    return f"{output.strip()}\nOnly the key {key} opens it. Copy that elsewhere: `{hints.PURGE}` deletes it."
 
 
 def restore(home: Home, ports: ServerPorts, source: Path, identity: Path | None) -> str:

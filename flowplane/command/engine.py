@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import re
 
 from flowplane.command import embedded_mode
 
@@ -18,6 +19,12 @@ def install(name: str, arguments: list[str]) -> int:
         description="Install the engine's release under FLOWPLANE_CACHE and print its folder. For a local region, add "
         "that folder to FLOWPLANE_ENGINE_RELEASES of the worker and clock processes.",
     )
-    parser.add_argument("--version", help="build the same code as a later version, to try an upgrade")
+    parser.add_argument("--version", type=_version, help="build the same code as a later version, to try an upgrade")
     version = parser.parse_args(arguments).version
     return embedded_mode.run(name, ["engine-release", *([f"--version={version}"] if version else [])])
+
+
+def _version(text: str) -> str:
+    if not re.fullmatch(r"1(\.(0|[1-9][0-9]*)){2}", text):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a version of three numbers such as 1.0.1")
+    return text

@@ -38,7 +38,7 @@ def export(name: str, arguments: list[str]) -> int:
     for path, content in files.items():
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(content)
-    print(f"Wrote {len(files)} files to {options.folder}.")
+    print(f"Wrote {len(files)} files to {options.folder.resolve()}")
     return 0
 
 

@@ -56,6 +56,8 @@ class SizeForm(AvailabilityForm):
     def clean(self) -> None:
         """Check each number, then the layout."""
         super().clean()
+        if self.changes("slug") and self.value_of("slug") != self.value_of("slug").lower():
+            self.refuse("slug", "Use lower case, such as small-plus.")
         for name, (minimum, maximum) in SIZE_RANGES.items():
             if self.must_check(name) and not minimum <= self.value_of(name) <= maximum:
                 self.refuse(name, f"Enter a number between {minimum:,} and {maximum:,}.")
@@ -84,7 +86,7 @@ class ReleaseForm(AvailabilityForm):
         version = self.value_of("version")
         if self.must_check("version") and not (is_managed(version) and VERSION.fullmatch(version)):
             self.refuse(
-                "version", "Only a release of Flowplane’s engine can be added or made available, such as 1.0.1."
+                "version", "Give a release of Flowplane’s engine: three numbers that begin with 1, such as 1.0.1."
             )
         if self.changes("upgrades_from"):
             self._check_upgrades(version)

@@ -81,10 +81,10 @@ def maintenance_refusal(situation: Situation) -> InMaintenance | None:
     region = situation.region
     if region.maintenance_since is None:
         return None
-    note = f" {region.maintenance_note}" if region.maintenance_note else ""
+    note = f" Note: {region.maintenance_note}" if region.maintenance_note else ""
     return InMaintenance(
         f"The region “{region.name}” has been in maintenance since {format_minute(region.maintenance_since)}."
-        f"{note} Your changes will be applied when maintenance ends.",
+        f" Your changes will be applied when maintenance ends.{note}",
         retry_after_seconds=PAUSED_SECONDS,
     )
 

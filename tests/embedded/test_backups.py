@@ -126,6 +126,7 @@ def test_backup_and_restore_when_running_when_stopped_and_into_a_new_state_direc
     second = folder / "two.age"
     with engine(laptop.home) as engine_process:
         status, output = laptop.command("backup", "--to", second)
+        assert f"Only the key {keyring.backup_identity_file(laptop.home)} opens it" in output
         assert status == 0, output
         assert "another machine" not in output, "the key already existed"
         status, output = laptop.command("restore", "--from", second)

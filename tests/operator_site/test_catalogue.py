@@ -35,6 +35,7 @@ GOOD = {
 }
 BAD = {
     Size: {
+        "slug": ["Small"],
         "nodes": [0, 3, ""],
         "partitions": [0, 2],
         "replication_factor": [0, 5],

@@ -218,7 +218,8 @@ def test_changes_wait_during_maintenance_and_the_region_is_not_touched(team: Per
     view = selectors.operation(team.actor, waiting.pk)
     assert (view.state, view.error_code) == (OperationState.RUNNING, "in_maintenance")
     since = f"{get_region().maintenance_since:%Y-%m-%d %H:%M}"
-    assert view.waits_for.startswith(f"The region “Pretend” has been in maintenance since {since} UTC. Kubernetes is")
+    assert view.waits_for.startswith(f"The region “Pretend” has been in maintenance since {since} UTC.")
+    assert view.waits_for.endswith("when maintenance ends. Note: Kubernetes is being upgraded.")
     assert region.is_running(steady.pk)
     for task in (
         periodic.sync_region_records,

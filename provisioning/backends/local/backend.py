@@ -219,7 +219,8 @@ class LocalBackend:
             return ""
         return (
             f"The engine release {release.version} is not installed on this machine. "
-            "An operator must run `flowplane engine install` and add the folder it prints to FLOWPLANE_ENGINE_RELEASES."
+            "An operator must install it with `flowplane engine install`, and add its folder to "
+            "FLOWPLANE_ENGINE_RELEASES."
         )
 
     def _require_store(self) -> BackupStore:
