@@ -113,7 +113,7 @@ class KubernetesBackend:
             return
         _require_not_terminating(fenced)
         workload = read_workload(self._api, desired.cluster_id)
-        if not workload.replicas and workload.pod is None:
+        if workload.is_stopped:
             # Applying the StatefulSet would start the engine without the reconciler's checks for a start.
             return
         if workload.has_unrecorded_data(desired):

@@ -56,6 +56,13 @@ class Workload:
         return None if self.pod is None or self.pod.is_finished else self.pod
 
     @property
+    def is_stopped(self) -> bool:
+        """Whether the engine is stopped or stopping. Its pod outlasts a stop, and may outlive a deleted StatefulSet."""
+        if self.stateful_set is not None:
+            return not self.replicas
+        return self.live_pod is None or self.live_pod.is_stopping
+
+    @property
     def has_claim(self) -> bool:
         return any(name_in(claim) == ENGINE_CLAIM for claim in self.claims)
 

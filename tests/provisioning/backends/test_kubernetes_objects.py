@@ -92,6 +92,22 @@ def test_the_first_successful_start_is_recorded_by_one_repair(harness: Kubernete
     assert (before.drift, after.drift, after.restarts) == (UNRECORDED_DATA_DRIFT, "", 1)
 
 
+def test_a_repair_does_not_restart_an_engine_whose_pod_outlasts_its_stop(harness: KubernetesHarness) -> None:
+    desired = harness.desired()
+    namespace = harness.namespace(desired)
+    with_retries(harness.backend.start, desired, desired.node_ids, fencing_token=harness.next_token())
+    await_observed(harness.backend, desired, is_healthy(desired))
+    finalizers = ("patch", "pod/engine-0", "--type=merge", "--patch")
+    namespace.kubectl(*finalizers, json.dumps({"metadata": {"finalizers": ["other.example/keep"]}}))
+    try:
+        with_retries(harness.backend.stop, desired, desired.node_ids, fencing_token=harness.next_token())
+        with_retries(harness.backend.repair, desired, fencing_token=harness.next_token())
+        assert namespace.get("statefulset/engine")["spec"]["replicas"] == 0
+    finally:
+        namespace.kubectl(*finalizers, json.dumps({"metadata": {"finalizers": None}}))
+        with_retries(harness.backend.delete, desired.cluster_id, fencing_token=harness.next_token())
+
+
 def test_steady_cluster_has_no_drift(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
     observed = await_observed(harness.backend, cluster, lambda observed: next_action(cluster, observed) is None)
 
