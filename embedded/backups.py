@@ -37,11 +37,13 @@ def back_up(home: Home, ports: ServerPorts, to: Path) -> str:
     """
     require_marker(home)
     machine = prepare_machine(home, ports)
+    key = keyring.backup_identity_file(home)
+    advice = "" if key.exists() else f" {keyring.KEY_STORAGE_ADVICE}"
     recipient = keyring.ensure_backup_identity(home)
     with database_up(machine):
         output = machine.manage("owner", "installation_backup", "--to", str(to.absolute()), "--recipient", recipient)
-    key = keyring.backup_identity_file(home)
-    return f"{output.strip()}\nOnly the key {key} opens it. Copy that elsewhere: `{hints.PURGE}` deletes it."
+    warning = f"Only the key {key} opens it, and `{hints.PURGE}` deletes that key."
+    return f"{output.strip()}\n{warning}{advice}"
 
 
 def restore(home: Home, ports: ServerPorts, source: Path, identity: Path | None) -> str:
