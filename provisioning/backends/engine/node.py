@@ -66,6 +66,8 @@ class NodeStatus(StrEnum):
     MEMORY_LOW = "memory_low"
     MEMORY_FULL = "memory_full"
     LOG_SERVER_FAILED = "log_server_failed"
+    LOG_UNAVAILABLE = "log_unavailable"
+    LOG_LOST_RECORDS = "log_lost_records"
     NO_RESPONSE = "no_answer"
     UNKNOWN = "unknown"
 
@@ -93,6 +95,13 @@ _STATUS_MESSAGES = {
         "larger size."
     ),
     NodeStatus.LOG_SERVER_FAILED: "The engine cannot write its log, so it rejects commands. It keeps retrying.",
+    NodeStatus.LOG_UNAVAILABLE: (
+        "A node cannot reach a majority of the cluster's log servers. No data is lost. It resumes when they are back."
+    ),
+    NodeStatus.LOG_LOST_RECORDS: (
+        "The engine's log has lost acknowledged records, so the engine has stopped the affected partitions and keeps "
+        "what it knows of them. An operator must follow the runbook: “The log has lost records”."
+    ),
     NodeStatus.NO_RESPONSE: "The engine's process is running but is not responding yet.",
     NodeStatus.UNKNOWN: "The engine reports a problem that this release of Flowplane does not know.",
 }
@@ -100,10 +109,16 @@ _STATUS_MESSAGES = {
 
 @dataclass(frozen=True, slots=True)
 class NodeReport:
-    """A node's status, and whether it keeps rollback data from a restore or an upgrade."""
+    """What a node says about itself and its cluster.
+
+    Attributes:
+        keeps_previous: it keeps rollback data from a restore or an upgrade.
+        healthy_partitions: how many partitions accept commands, as far as this node can see.
+    """
 
     status: NodeStatus
     keeps_previous: bool = False
+    healthy_partitions: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,7 +140,10 @@ class Node:
             return NodeReport(NodeStatus.NO_RESPONSE)
         try:
             body = response.content
-            return NodeReport(NodeStatus(body["reason"] or body["state"]), body.get("keeps_previous") is True)
+            status = NodeStatus(body["reason"] or body["state"])
+            # Release 1.0 has one partition, and does not count it.
+            healthy_partitions = int(body.get("healthy_partitions", status is NodeStatus.SERVING))
+            return NodeReport(status, body.get("keeps_previous") is True, healthy_partitions)
         except (ValueError, LookupError, TypeError):
             return NodeReport(NodeStatus.UNKNOWN)
 
