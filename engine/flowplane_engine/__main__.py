@@ -9,7 +9,7 @@ import os
 import signal
 import sys
 
-from flowplane_engine.log.server import LogServer
+from flowplane_engine.log.server import PrivateLogServer
 from flowplane_engine.node.folder import DataFolder
 from flowplane_engine.node.opening import open_data
 from flowplane_engine.node.problems import CannotRun, Problem
@@ -23,7 +23,7 @@ def main() -> None:
     # The engine state is a large, long-lived tree, so frequent garbage collection would only waste time on it.
     gc.set_threshold(50_000, 20, 100)
     try:
-        folder = DataFolder(settings.data)
+        folder = DataFolder(settings.data, settings.layout)
         if settings.salvage:
             _salvage(folder)
         else:
@@ -38,19 +38,24 @@ def _serve(settings: Settings, folder: DataFolder) -> None:
     # A container's first process ignores a signal that it has no handler for, and a restore may take a while.
     signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
     open_data(folder, settings)
-    server = LogServer(folder.log)
-    try:
-        server.start()
-    except OSError as error:
-        # On a full disk the node waits for space, and starts the server then.
-        if error.errno != errno.ENOSPC:
-            raise CannotRun(Problem.LOG_SERVER_FAILED, f"The log server cannot be started: {error}") from error
+    server = _start_log_server(folder) if settings.cluster is None else None
     # These imports take as long as the log server's startup, so run both in parallel.
     import uvloop  # noqa: PLC0415
 
     from flowplane_engine.node.process import serve  # noqa: PLC0415
 
     uvloop.run(serve(settings, folder, server))
+
+
+def _start_log_server(folder: DataFolder) -> PrivateLogServer:
+    server = PrivateLogServer(folder.log)
+    try:
+        server.start()
+    except OSError as error:
+        # On a full disk the node waits for space, and starts the server then.
+        if error.errno != errno.ENOSPC:
+            raise CannotRun(Problem.LOG_SERVER_FAILED, f"The log server cannot be started: {error}") from error
+    return server
 
 
 def _salvage(folder: DataFolder) -> None:

@@ -10,8 +10,6 @@ import msgspec
 if TYPE_CHECKING:
     from pathlib import Path
 
-SNAPSHOT: Final = "snapshot"
-LOG: Final = "log"
 # It is written last, so a backup without it does not exist.
 MANIFEST: Final = "manifest.json"
 
@@ -23,12 +21,25 @@ class StoredFile(msgspec.Struct, frozen=True):
     sha256: str
 
 
-class Manifest(msgspec.Struct):
+class PartitionContent(msgspec.Struct, frozen=True):
+    """A partition in a backup. `position` is its last record; its log holds those after `snapshot_position`."""
+
+    snapshot_position: int
+    position: int
+
+
+def file_names(partition: int) -> tuple[str, str]:
+    """Return the names of a partition's snapshot and log in a backup."""
+    suffix = "" if partition == 1 else f"-{partition}"
+    return f"snapshot{suffix}", f"log{suffix}"
+
+
+class Manifest(msgspec.Struct, omit_defaults=True):
     """The metadata of a backup. It contains no workflow data.
 
     Attributes:
         taken_at: when the backup started, in milliseconds since 1970.
-        position: the last record in it. The log holds those after `snapshot_position`.
+        snapshot_position, position: those of the first partition, as in `PartitionContent`.
     """
 
     format: int
@@ -37,6 +48,17 @@ class Manifest(msgspec.Struct):
     snapshot_position: int
     position: int
     files: dict[str, StoredFile] = {}
+    further_partitions: list[PartitionContent] = []
+
+    @property
+    def partitions(self) -> dict[int, PartitionContent]:
+        """All partitions, by their numbers."""
+        return dict(enumerate([PartitionContent(self.snapshot_position, self.position), *self.further_partitions], 1))
+
+    @property
+    def file_names(self) -> list[str]:
+        """The files that belong to the backup, besides the manifest."""
+        return [name for partition in self.partitions for name in file_names(partition)]
 
     @classmethod
     def read(cls, folder: Path) -> Manifest:
@@ -58,6 +80,7 @@ class Reason(StrEnum):
     BACKUP_MISSING = "backup_missing"
     BACKUP_DAMAGED = "backup_damaged"
     NEWER_FORMAT = "newer_format"
+    OTHER_PARTITIONS = "other_partitions"
     DATA_NOT_KEPT = "data_not_kept"
     DISK_FULL = "disk_full"
     TIMED_OUT = "timed_out"

@@ -8,7 +8,8 @@ from typing import Final
 
 BACKUP_PREFIX: Final = re.compile(r"[\w-][\w.-]*(?:/[\w-][\w.-]*)*", re.ASCII)
 _NAME: Final = re.compile(rf"({BACKUP_PREFIX.pattern})/(\d{{1,18}})", re.ASCII)
-_PARTITION: Final = 1
+# Part of every backup's key, whatever its partitions.
+_FOLDER: Final = 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +42,7 @@ class BackupName:
 
     def key_of(self, file: str) -> str:
         """Return the S3 object key for one of the backup's files."""
-        return f"{self.prefix}/{_PARTITION}/{self.number}/{file}"
+        return f"{self.prefix}/{_FOLDER}/{self.number}/{file}"
 
     def __str__(self) -> str:
         return f"{self.prefix}/{self.number}"

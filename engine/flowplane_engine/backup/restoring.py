@@ -7,24 +7,24 @@ import shutil
 import time
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.backup.contents import LOG, SNAPSHOT, Manifest, Reason, TransferFailed
+from flowplane_engine.backup.contents import Manifest, Reason, TransferFailed, file_names
+from flowplane_engine.backup.cut import replay_together
 from flowplane_engine.backup.location import BackupName
 from flowplane_engine.backup.transfer import Transfer
 from flowplane_engine.files import rename_durably
 from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.node.folder import DataFolder
-from flowplane_engine.node.new_log import create_log
+from flowplane_engine.node.new_log import SavedState, create_logs
 from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.records import UnknownRecord
 from flowplane_engine.node.replay import Replay
-from flowplane_engine.node.snapshots import SnapshotDamaged, SnapshotFolder, read_snapshot
+from flowplane_engine.node.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.node.versions import Origin
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from flowplane_engine.core.engine import Engine
     from flowplane_engine.node.settings import Settings
     from flowplane_engine.node.versions import DataVersions
 
@@ -43,13 +43,15 @@ _FAILURES: Final = {
     Reason.BACKUP_MISSING: (Problem.BACKUP_UNUSABLE, "the store has no such backup"),
     Reason.BACKUP_DAMAGED: (Problem.BACKUP_UNUSABLE, "it is damaged"),
     Reason.NEWER_FORMAT: (Problem.BACKUP_UNUSABLE, "a later release wrote it"),
+    Reason.OTHER_PARTITIONS: (Problem.BACKUP_UNUSABLE, "it has another number of partitions"),
     Reason.DISK_FULL: (Problem.DISK_FULL, "there is not enough disk space"),
 }
 
 
-def is_available_locally(versions: DataVersions, requested: Origin) -> bool:
+def is_available_locally(versions: DataVersions, settings: Settings, requested: Origin) -> bool:
     """Return whether the node can start on this data without the backup store."""
-    return versions.has(requested) or _is_fetched(versions, requested)
+    copies_from_peers = not settings.layout.has_log_server and not versions.is_past(requested)
+    return copies_from_peers or versions.has(requested) or _is_fetched(versions, requested)
 
 
 def _is_fetched(versions: DataVersions, requested: Origin) -> bool:
@@ -62,7 +64,7 @@ async def fetch(versions: DataVersions, settings: Settings, requested: Origin) -
     Raises:
         TransferFailed, OSError: no partial download is left on the disk.
     """
-    if is_available_locally(versions, requested):
+    if is_available_locally(versions, settings, requested):
         return
     if versions.is_past(requested):
         raise TransferFailed(Reason.DATA_NOT_KEPT)
@@ -73,6 +75,8 @@ async def fetch(versions: DataVersions, settings: Settings, requested: Origin) -
     try:
         backup = BackupName.parse(requested.backup)
         await Transfer("download", settings.store, backup, str(folder), settings.disk_reserve_bytes).run()
+        if len(Manifest.read(folder).partitions) != settings.layout.partitions:
+            raise TransferFailed(Reason.OTHER_PARTITIONS)
         requested.write(folder)
         rename_durably(folder, versions.fetched)
     finally:
@@ -85,21 +89,18 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     Raises:
         CannotRun, OSError: the current data is unchanged.
     """
-    try:
-        await fetch(versions, settings, requested)
-        engine, position = _read(versions.fetched)
-    except TransferFailed as error:
-        versions.delete(versions.fetched)
-        problem, reason = _FAILURES[error.reason]
-        raise CannotRun(
-            problem, f"The backup {requested.backup} cannot be restored: {reason}. No data was changed."
-        ) from None
-    folder = DataFolder(versions.make_scratch_folder())
+    layout = settings.layout
+    # Such a node may join long after the backup has been deleted.
+    joins = layout.is_cluster and (not layout.has_log_server or settings.requires_data)
+    states = {} if joins and not _is_fetched(versions, requested) else await _load(versions, settings, requested)
+    folder = DataFolder(versions.make_scratch_folder(), layout)
     folder.open()
-    state = engine.snapshot()
-    SnapshotFolder(folder.snapshots).save(position, state)
+    for partition, state in states.items():
+        folder.snapshots_of(partition).save(state.position, state.content)
     try:
-        await create_log(folder, position, state, engine.state.now)
+        # A cluster's nodes create its logs together, once they run.
+        if not layout.is_cluster:
+            await create_logs(folder, states)
     except LogUnavailable as error:
         raise CannotRun(
             Problem.LOG_SERVER_FAILED, f"The log for the restored data cannot be created: {error}."
@@ -107,21 +108,43 @@ async def restore(versions: DataVersions, settings: Settings, requested: Origin)
     requested.write(folder.path)
     versions.switch_to(folder.path)
     versions.delete(versions.fetched)
-    logger.info("backup_restored backup=%s epoch=%d position=%d", requested.backup, requested.timeline, position)
+    logger.info("backup_restored backup=%s epoch=%d partitions=%d", requested.backup, requested.timeline, len(states))
 
 
-def _read(folder: Path) -> tuple[Engine, int]:
-    """Return the state in a backup, and its position."""
+async def _load(versions: DataVersions, settings: Settings, requested: Origin) -> dict[int, SavedState]:
+    try:
+        await fetch(versions, settings, requested)
+        replays = _read(versions.fetched)
+    except TransferFailed as error:
+        versions.delete(versions.fetched)
+        problem, reason = _FAILURES[error.reason]
+        raise CannotRun(
+            problem, f"The backup {requested.backup} cannot be restored: {reason}. No data was changed."
+        ) from None
+    # In a cluster the position is never 0, where a node without a snapshot would take its empty state for this one.
+    lowest = int(settings.layout.is_cluster)
+    return {
+        partition: SavedState(max(replay.position, lowest), replay.engine.snapshot(), replay.engine.state.now)
+        for partition, replay in replays.items()
+    }
+
+
+def _read(folder: Path) -> dict[int, Replay]:
+    """Return the partitions in a backup."""
+    replays, records = {}, {}
     try:
         manifest = Manifest.read(folder)
-        replay = Replay(read_snapshot(folder / SNAPSHOT, manifest.snapshot_position))
-        records = frames.find_records_in(folder / LOG)
-        while replay.position < manifest.position:
-            replay.apply(records[replay.position + 1])
+        for partition, content in manifest.partitions.items():
+            snapshot_name, log_name = file_names(partition)
+            replays[partition] = Replay(read_snapshot(folder / snapshot_name, content.snapshot_position))
+            found = frames.find_records_in(folder / log_name)
+            records[partition] = [found[at + 1] for at in range(content.snapshot_position, content.position)]
+        replay_together(replays, records)
     except (SnapshotDamaged, LogDamaged, UnknownRecord, KeyError, ValueError, FileNotFoundError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
     # Clients still hold keys issued after the backup. Skip past them so that a worker cannot complete the wrong job,
-    # even if the same backup is restored twice.
+    # even if the same backup is restored twice. Nodes may skip different amounts: they follow the first key issued.
     age_ms = max(time.time_ns() // 1_000_000 - manifest.taken_at, _MIN_AGE_MS)
-    replay.engine.state.last_key += age_ms * _KEYS_PER_MILLISECOND
-    return replay.engine, replay.position
+    for replay in replays.values():
+        replay.engine.state.last_key += age_ms * _KEYS_PER_MILLISECOND
+    return replays

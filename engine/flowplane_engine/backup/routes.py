@@ -119,7 +119,8 @@ class BackupRoutes:
 
     async def _get_fetch(self, query: Query) -> HttpResponse:
         requested = _read_origin(query)
-        return _progress("done") if is_available_locally(self._versions, requested) else self._fetch.describe(requested)
+        is_done = is_available_locally(self._versions, self._settings, requested)
+        return _progress("done") if is_done else self._fetch.describe(requested)
 
     async def _delete_previous(self, _: Query) -> HttpResponse:
         # The current data is not known to be usable until the node serves.

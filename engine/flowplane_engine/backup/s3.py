@@ -17,11 +17,11 @@ import urllib3
 from minio import Minio
 from minio.error import MinioException
 
-from flowplane_engine.backup.contents import LOG, MANIFEST, SNAPSHOT, Manifest, Reason, StoredFile, TransferFailed
+from flowplane_engine.backup.contents import MANIFEST, Manifest, Reason, StoredFile, TransferFailed
 from flowplane_engine.backup.location import StoreSettings
 from flowplane_engine.backup.transfer import Transfer
 from flowplane_engine.files import sync_tree
-from flowplane_engine.node.folder import FORMAT
+from flowplane_engine.node.layout import FORMAT
 
 _TIMEOUT: Final = urllib3.Timeout(connect=5.0, read=30.0)
 _RETRY: Final = urllib3.Retry(total=3, backoff_factor=0.25, status_forcelist=(500, 502, 503, 504), redirect=False)
@@ -50,9 +50,9 @@ class _StoredBackup:
         if self._read_manifest() is not None:
             raise TransferFailed(Reason.NUMBER_TAKEN)
         manifest = Manifest.read(self._folder)
-        manifest.files = {name: _describe(self._folder / name) for name in (SNAPSHOT, LOG)}
+        manifest.files = {name: _describe(self._folder / name) for name in manifest.file_names}
         manifest.write(self._folder)
-        for name in (SNAPSHOT, LOG, MANIFEST):
+        for name in (*manifest.file_names, MANIFEST):
             key, file = self._name.key_of(name), str(self._folder / name)
             self._client.fput_object(self._bucket, key, file, num_parallel_uploads=1)
 
@@ -64,7 +64,7 @@ class _StoredBackup:
         needed_bytes = _COPIES_IN_A_RESTORE * sum(file.size for file in manifest.files.values())
         if shutil.disk_usage(self._folder).free < needed_bytes + spare_bytes:
             raise TransferFailed(Reason.DISK_FULL)
-        for name in (SNAPSHOT, LOG):
+        for name in manifest.file_names:
             self._download_file(name, manifest.files.get(name))
         manifest.write(self._folder)
         sync_tree(self._folder)

@@ -7,15 +7,17 @@ import time
 from typing import TYPE_CHECKING
 
 from flowplane_engine import __version__
-from flowplane_engine.backup.contents import LOG, SNAPSHOT, Manifest, Reason, TransferFailed
+from flowplane_engine.backup.contents import Manifest, PartitionContent, Reason, TransferFailed, file_names
 from flowplane_engine.backup.location import BackupName
 from flowplane_engine.backup.transfer import Transfer
+from flowplane_engine.log import frames
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.node.errors import Unavailable
-from flowplane_engine.node.folder import FORMAT
 from flowplane_engine.node.snapshotting import SnapshotFailed
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from flowplane_engine.backup.location import StoreSettings
     from flowplane_engine.node.node import Node
     from flowplane_engine.node.versions import DataVersions
@@ -32,10 +34,30 @@ async def take_backup(node: Node, versions: DataVersions, store: StoreSettings |
     taken_at = time.time_ns() // 1_000_000
     folder = versions.make_scratch_folder()
     try:
-        snapshot_position, position = await node.export(folder / SNAPSHOT, folder / LOG)
-        Manifest(FORMAT, __version__, taken_at, snapshot_position, position).write(folder)
+        first, *further = await _export(node, folder)
+        manifest = Manifest(node.layout.format, __version__, taken_at, first.snapshot_position, first.position)
+        manifest.further_partitions = further
+        manifest.write(folder)
         await Transfer("upload", store, BackupName(store.prefix, number), str(folder)).run()
     except (Unavailable, SnapshotFailed, LogDamaged, LogUnavailable) as error:
         raise TransferFailed(Reason.DISK_FULL if node.capacity.disk.is_low else Reason.NODE_FAILED) from error
     finally:
         shutil.rmtree(folder, ignore_errors=True)
+
+
+async def _export(node: Node, folder: Path) -> list[PartitionContent]:
+    """Write new snapshots and the records after them into a folder."""
+    # New ones come from memory, so no damage of older files gets into a backup.
+    starts = await node.take_snapshots()
+    for partition, position in starts.items():
+        node.replicas[partition].snapshots.link(position, folder / file_names(partition)[0])
+    contents = []
+    # Only after all snapshots, so that the logs have what any snapshot depends on (`backup.cut`).
+    for partition, start in starts.items():
+        log, position = node.replicas[partition].log, start
+        with (folder / file_names(partition)[1]).open("wb") as file:
+            async for record in log.read(start, await log.find_end()):
+                position += 1
+                file.write(frames.wrap(position, record))
+        contents.append(PartitionContent(start, position))
+    return contents

@@ -17,6 +17,8 @@ from flowplane_engine.core.events import (
 )
 from flowplane_engine.core.instances import NO_VARIABLES, MessageSubscription, SignalSubscription, Timer
 from flowplane_engine.core.limits import MAX_VISIBLE_BYTES, MEGABYTE, find_excess, has_room
+from flowplane_engine.core.partitioning import ALL_OTHERS
+from flowplane_engine.core.requests import DeliverSignal
 from flowplane_engine.core.timers import first_schedule, next_due
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import as_text
@@ -126,7 +128,7 @@ class EventCatcher:
                 if isinstance(wait, (Timer, MessageSubscription, SignalSubscription)) and is_event_subprocess(
                     wait.element
                 ):
-                    tokens.emit(WaitEnded(wait.key))
+                    tokens.end_wait(wait)
         assert element.start is not None
         return tokens.place(tokens.enter(owner, element), element.start)
 
@@ -141,14 +143,32 @@ class EventCatcher:
         self.trigger(timer.owner, timer.element, NO_VARIABLES)
 
     def broadcast(self, name: str, variables: bytes) -> None:
-        """Deliver a signal to all subscribers.
+        """Deliver a signal to all subscribers, on all partitions.
 
         Raises:
-            CannotContinue: the variables are too large for this many subscribers. None receives the signal.
+            CannotContinue: the variables are too large for this partition's subscribers. None receives the signal.
         """
         subscriptions = list(self._state.signal_subscriptions.get(name, {}).values())
         if excess := find_excess(variables, len(subscriptions)):
             raise CannotContinue(IncidentReason.LIMIT, f"The signal {name!r} {excess}")
+        self._tokens.written_bytes += len(variables) if self._state.outboxes else 0
+        self._tokens.send(ALL_OTHERS, DeliverSignal(name, variables))
+        self._deliver_signal(subscriptions, variables)
+
+    def take_signal(self, name: str, variables: bytes) -> None:
+        """Deliver another partition's signal. One that is too large cannot be rejected now, and raises incidents."""
+        subscriptions = list(self._state.signal_subscriptions.get(name, {}).values())
+        if not (excess := find_excess(variables, len(subscriptions))):
+            self._deliver_signal(subscriptions, variables)
+            return
+        for wait in subscriptions:
+            if wait.owner.key in self._state.processes:
+                self.receive(wait, variables)
+            else:
+                reason = f"The signal {name!r} {excess}"
+                self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, wait.key)
+
+    def _deliver_signal(self, subscriptions: list[SignalSubscription], variables: bytes) -> None:
         for subscription in subscriptions:
             if subscription.key in self._state.waits and self.check_room(subscription, variables):
                 self.receive(subscription, variables)
@@ -169,7 +189,7 @@ class EventCatcher:
         """Trigger a subscription's event."""
         if subscription.element is subscription.owner.element:
             # The owner is left only in its next step, and must not get a second one until then.
-            self._tokens.emit(WaitEnded(subscription.key))
+            self._tokens.end_wait(subscription)
         self.trigger(subscription.owner, subscription.element, variables)
 
     # Errors and escalations -----------------------------------------------------------------------------------------

@@ -6,11 +6,15 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from msgspec.structs import astuple
+
 from flowplane_engine.bpmn.graph import EventType
 from flowplane_engine.bpmn.reader import ModelError, read_resource
 from flowplane_engine.core.events import ProcessDeployed, WaitEnded
 from flowplane_engine.core.limits import MAX_DEPLOYED_BYTES, MEGABYTE
+from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.requests import AddProcess
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import Context, EvaluationError
 
@@ -90,12 +94,16 @@ class Deployments:
             for wait in state.instances[previous.key].waits:
                 self._tokens.emit(WaitEnded(wait.key))
         key, version = state.next_key(), previous.version + 1 if previous is not None else 1
-        self._tokens.emit(
-            ProcessDeployed(
-                key, version, process.id, resource_name, process.xml, process.element_ids, process.start_messages
-            )
+        request = AddProcess(
+            key, version, process.id, resource_name, process.xml, process.element_ids, process.start_messages
         )
+        self.add(request)
+        self._tokens.send(ALL_OTHERS, request)
         self._catcher.open_waits(state.instances[key], waits)
+
+    def add(self, process: AddProcess) -> None:
+        """Add a version without its timer and signal start events, which only the deploying partition runs."""
+        self._tokens.emit(ProcessDeployed(*astuple(process)))
 
     def find_process(self, process_id: str, version: int, process_key: int) -> Process:
         """Return the version with this key, or that version of a process, the latest when it is below 1.

@@ -8,8 +8,9 @@ node drops the engine and reads the log again.
 from __future__ import annotations
 
 import heapq
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, assert_never
 
+from flowplane_engine.core import requests
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.catching import EventCatcher
 from flowplane_engine.core.deployments import DeployedProcess, Deployments
@@ -19,6 +20,8 @@ from flowplane_engine.core.events import (
     JobReleased,
     JobRetriesUpdated,
     MessageExpired,
+    RequestReceived,
+    RequestsDelivered,
     SignalBroadcast,
     Step,
     TimerRepeated,
@@ -36,7 +39,7 @@ from flowplane_engine.core.state import State
 from flowplane_engine.core.tokens import CannotContinue, FinishedInstance, Tokens
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
     from flowplane_engine.core.events import Event
     from flowplane_engine.core.instances import ElementInstance
@@ -48,6 +51,7 @@ __all__ = [
     "DueItemFailed",
     "Engine",
     "FinishedInstance",
+    "ReceiptFailed",
     "RejectionCode",
 ]
 
@@ -58,6 +62,15 @@ class DueItemFailed(Exception):
     def __init__(self, key: int) -> None:
         super().__init__(f"item {key}")
         self.key = key
+
+
+class ReceiptFailed(Exception):
+    """Another partition's request failed unexpectedly."""
+
+    def __init__(self, sender: int, number: int) -> None:
+        super().__init__(f"request {number} of partition {sender}")
+        self.sender = sender
+        self.number = number
 
 
 class Engine:
@@ -81,6 +94,11 @@ class Engine:
     def events(self) -> Sequence[Event]:
         """The emitted events that have not been taken yet."""
         return self._tokens.events
+
+    @property
+    def sent_requests(self) -> int:
+        """How many requests to other partitions this engine has emitted."""
+        return self._tokens.sent_requests
 
     def take_events(self) -> list[Event]:
         """Return and clear the events emitted since the last call."""
@@ -127,17 +145,9 @@ class Engine:
         Raises:
             DueItemFailed: an item failed partway.
         """
-        state, tokens = self.state, self._tokens
-        last_event, last_byte = len(tokens.events) + MAX_DUE_EVENTS, tokens.written_bytes + MAX_WRITTEN_BYTES
-        last_effort = tokens.count_effort() + MAX_EFFORT
+        state, has_budget = self.state, self._start_budget()
         held = []
-        while state.due and state.due[0][0] <= state.now:
-            if (
-                len(tokens.events) > last_event
-                or tokens.written_bytes > last_byte
-                or tokens.count_effort() > last_effort
-            ):
-                break
+        while state.due and state.due[0][0] <= state.now and has_budget():
             due, key = heapq.heappop(state.due)
             if pauses_tokens and isinstance(state.waits.get(key), Timer | PostponedStep):
                 held.append((due, key))
@@ -149,6 +159,17 @@ class Engine:
                 raise DueItemFailed(key) from error
         for item in held:
             heapq.heappush(state.due, item)
+
+    def _start_budget(self) -> Callable[[], bool]:
+        """Return a function that tells whether a call may take on one more item."""
+        tokens = self._tokens
+        last_event, last_byte = len(tokens.events) + MAX_DUE_EVENTS, tokens.written_bytes + MAX_WRITTEN_BYTES
+        last_effort = tokens.count_effort() + MAX_EFFORT
+        return lambda: (
+            len(tokens.events) <= last_event
+            and tokens.written_bytes <= last_byte
+            and tokens.count_effort() <= last_effort
+        )
 
     def _process_item(self, key: int, due: int) -> None:
         if key in self.state.messages:
@@ -169,8 +190,13 @@ class Engine:
                 else:
                     self._tokens.steps.append((wait.owner, wait.step))
 
-    def set_aside(self, key: int) -> None:
-        """Turn a due item that always fails into an incident, so that it does not block the others."""
+    def set_aside(self, failure: DueItemFailed | ReceiptFailed) -> None:
+        """Keep an item that always fails from blocking others: a due item becomes an incident, a request is skipped."""
+        if isinstance(failure, ReceiptFailed):
+            if failure.number > self.state.received[failure.sender]:
+                self._tokens.emit(RequestReceived(failure.sender, failure.number))
+            return
+        key = failure.key
         wait = self.state.waits.get(key)
         message = "The engine failed unexpectedly at this element. Resolve the incident to retry."
         match wait:
@@ -180,6 +206,51 @@ class Engine:
             case PostponedStep():
                 self._tokens.emit(WaitEnded(key))
                 self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, wait.step)
+
+    # Other partitions -------------------------------------------------------------------------------------------------
+
+    def receive(self, sender: int, numbered: Iterable[tuple[int, requests.PartitionRequest]]) -> None:
+        """Do what another partition has asked, in its order, leaving out what is done already.
+
+        One call does a limited amount of work; `state.received` tells how far it got.
+
+        Raises:
+            ReceiptFailed: a request failed partway.
+        """
+        has_budget = self._start_budget()
+        for number, request in numbered:
+            if not has_budget():
+                return
+            if number > self.state.received[sender]:
+                try:
+                    self._tokens.emit(RequestReceived(sender, number))
+                    self._fulfil(request)
+                    self._execution.run()
+                except Exception as error:
+                    raise ReceiptFailed(sender, number) from error
+
+    def _fulfil(self, request: requests.PartitionRequest) -> None:
+        match request:
+            case requests.AddProcess():
+                self._tokens.written_bytes += len(request.xml)
+                self._deployments.add(request)
+            case requests.Subscribe():
+                self._messages.subscribe(request)
+            case requests.Unsubscribe():
+                self._messages.unsubscribe(request.key, request.name, request.correlation_key)
+            case requests.DeliverMessage():
+                self._messages.take_delivery(request)
+            case requests.ReturnMessage():
+                self._messages.take_back(request.delivery)
+            case requests.DeliverSignal():
+                self._catcher.take_signal(request.name, request.variables)
+            case _:
+                assert_never(request)
+
+    def confirm_delivery(self, receiver: int, number: int) -> None:
+        """Forget the requests that the receiver has on disk, up to this number."""
+        if number > self.state.outboxes[receiver].delivered:
+            self._tokens.emit(RequestsDelivered(receiver, number))
 
     # Processes ------------------------------------------------------------------------------------------------------
 
@@ -355,7 +426,10 @@ class Engine:
         ttl_ms: int = 0,
         message_id: str = "",
     ) -> int:
-        """Publish a message and return its key. It is buffered for `ttl_ms` for later subscribers."""
+        """Publish a message and return its key. It is buffered for `ttl_ms` for later subscribers.
+
+        The message must belong to this partition (`core.partitioning`).
+        """
         key = self._messages.publish(name, correlation_key, variables, ttl_ms, message_id)
         self._execution.run()
         return key

@@ -14,6 +14,8 @@ from enum import IntEnum
 
 import msgspec
 
+from flowplane_engine.core.requests import PartitionRequest, Subscribe
+
 
 class Step(IntEnum):
     """What an element instance does next."""
@@ -296,6 +298,51 @@ class ClockSetBack(Event, tag=29):
     """The engine's clock moved backwards. All waits keep their remaining time."""
 
     milliseconds: int
+
+
+# Only data with several partitions has the following events.
+
+
+class RequestSent(Event, tag=30):
+    """This partition asks something of another one, or of all others (`core.partitioning.ALL_OTHERS`)."""
+
+    receiver: int
+    request: PartitionRequest
+
+
+class RequestReceived(Event, tag=31):
+    """The sender's request with this number takes effect, by the events that follow."""
+
+    sender: int
+    number: int
+
+
+class RequestsDelivered(Event, tag=32):
+    """The receiver has recorded all requests up to this number."""
+
+    receiver: int
+    number: int
+
+
+class RemoteSubscribed(Event, tag=33):
+    """An instance on another partition waits for a message that belongs to this one."""
+
+    subscription: Subscribe
+
+
+class RemoteUnsubscribed(Event, tag=34):
+    """That instance gets no further messages."""
+
+    key: int
+    name: str
+    correlation_key: str
+
+
+class MessageReturned(Event, tag=35):
+    """The instance of this process did not take the message after all."""
+
+    key: int
+    process_id: str
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

@@ -264,6 +264,11 @@ class MessageSubscription(_Wait):
         self.name = name
         self.correlation_key = correlation_key
 
+    @property
+    def process_id(self) -> str:
+        """The id of the process that waits."""
+        return self.owner.element.process.id
+
 
 class SignalSubscription(_Wait):
     """Waits for a signal on behalf of `element`."""

@@ -1,17 +1,30 @@
-"""Messages: published, kept until they expire, and correlated once with each process."""
+"""Messages: published, kept until they expire, and correlated once with each process.
+
+A message belongs to the partition of its correlation key. An instance on another partition subscribes there, and gets
+the message by a request. If it has moved on meanwhile, it returns the message for another instance.
+"""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from flowplane_engine.core.events import MessageCorrelated, MessageExpired, MessagePublished
+from flowplane_engine.core.events import (
+    MessageCorrelated,
+    MessageExpired,
+    MessagePublished,
+    MessageReturned,
+    RemoteSubscribed,
+    RemoteUnsubscribed,
+)
+from flowplane_engine.core.instances import Message, MessageSubscription
 from flowplane_engine.core.limits import find_excess
+from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.requests import DeliverMessage, ReturnMessage, Subscribe
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element
     from flowplane_engine.core.catching import EventCatcher
-    from flowplane_engine.core.instances import Message, MessageSubscription
     from flowplane_engine.core.tokens import Tokens
 
 
@@ -29,37 +42,57 @@ class MessageBroker:
         Raises:
             CommandRejected: a message with this id is still kept, or too many processes would get its variables.
         """
-        earlier = self._state.message_ids.get((name, correlation_key, message_id))
-        if earlier is not None and earlier.expires_at > self._state.now:
+        state = self._state
+        earlier = state.message_ids.get((name, correlation_key, message_id))
+        if earlier is not None and earlier.expires_at > state.now:
             raise CommandRejected(
                 RejectionCode.ALREADY_EXISTS,
                 f"A message {name!r} with the id {message_id!r} and the same correlation key has been published "
                 "already and has not expired.",
             )
-        subscriptions = list(self._state.message_subscriptions.get((name, correlation_key), {}).values())
-        starts = list(self._state.message_starts.get(name, {}).values())
         # One instance of each process gets it.
-        processes = {wait.owner.element.process.id for wait in subscriptions} | {start.process.id for start in starts}
+        processes = {
+            *(wait.process_id for wait in state.message_subscriptions.get((name, correlation_key), {}).values()),
+            *(wait.process_id for wait in state.remote_subscriptions.get((name, correlation_key), {}).values()),
+            *state.message_starts.get(name, ()),
+        }
         if excess := find_excess(variables, len(processes)):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The message {name!r} {excess}")
-        key = self._state.next_key()
-        expires_at = self._state.now + max(ttl_ms, 0)
-        self._tokens.emit(MessagePublished(key, name, correlation_key, variables, expires_at, message_id))
-        message = self._state.messages[key]
-        for subscription in subscriptions:
-            if subscription.key in self._state.waits:
-                self._correlate(message, subscription)
-        for start in starts:
-            self._start_instance(message, start)
+        key = state.next_key()
+        self._tokens.emit(
+            MessagePublished(key, name, correlation_key, variables, state.now + max(ttl_ms, 0), message_id)
+        )
+        self._offer(state.messages[key], processes)
         if ttl_ms <= 0:
             self._tokens.emit(MessageExpired(key))
         return key
 
+    def _offer(self, message: Message, processes: set[str]) -> None:
+        """Give a message to a waiting instance of each of these processes, or else start one with it."""
+        state, topic = self._state, (message.name, message.correlation_key)
+        subscriptions = list(state.message_subscriptions.get(topic, {}).values())
+        for subscription in subscriptions:
+            if subscription.key in state.waits and subscription.process_id in processes:
+                self._correlate(message, subscription)
+        for remote in list(state.remote_subscriptions.get(topic, {}).values()):
+            if remote.process_id in processes:
+                self._send(message, remote)
+        for process_id, start in list(state.message_starts.get(message.name, {}).items()):
+            if process_id in processes:
+                self._start_instance(message, start)
+
+    def _mark_received(self, message: Message, process_id: str) -> None:
+        if message.key in self._state.messages:
+            self._tokens.emit(MessageCorrelated(message.key, process_id))
+        else:
+            # It was returned after its expiry, and exists only during this command.
+            message.received_by += (process_id,)
+
     def _correlate(self, message: Message, subscription: MessageSubscription) -> None:
-        process_id = subscription.owner.element.process.id
+        process_id = subscription.process_id
         if process_id in message.received_by or not self._catcher.check_room(subscription, message.variables):
             return
-        self._tokens.emit(MessageCorrelated(message.key, process_id))
+        self._mark_received(message, process_id)
         self._catcher.receive(subscription, message.variables)
 
     def _start_instance(self, message: Message, start: Element) -> None:
@@ -68,7 +101,7 @@ class MessageBroker:
         is_locked = (process.id, message.correlation_key) in self._state.locked_keys
         if process.id in message.received_by or is_locked:
             return
-        self._tokens.emit(MessageCorrelated(message.key, process.id))
+        self._mark_received(message, process.id)
         definition = self._state.instances[process.key]
         self._catcher.trigger(definition, start, message.variables, correlation_key=message.correlation_key)
 
@@ -79,6 +112,9 @@ class MessageBroker:
         tokens = self._tokens
         while tokens.new_subscriptions:
             subscription = tokens.new_subscriptions.popleft()
+            if home := self._state.find_remote_home(subscription.correlation_key):
+                self._subscribe_at(home, subscription)
+                continue
             for message in self._buffered(subscription.name, subscription.correlation_key):
                 if subscription.key not in self._state.waits:
                     break
@@ -98,3 +134,57 @@ class MessageBroker:
         if not kept:
             return []
         return [message for message in kept.values() if message.expires_at > self._state.now]
+
+    # On the partition of the instance ---------------------------------------------------------------------------------
+
+    def _subscribe_at(self, home: int, wait: MessageSubscription) -> None:
+        if wait.key in self._state.waits:
+            is_once = wait.element is wait.owner.element or wait.element.is_interrupting
+            self._tokens.send(home, Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, is_once))
+
+    def take_delivery(self, delivery: DeliverMessage) -> None:
+        """Give a message from another partition to its subscription, or return it."""
+        subscription = self._state.waits.get(delivery.subscription_key)
+        if isinstance(subscription, MessageSubscription) and self._catcher.check_room(subscription, delivery.variables):
+            self._catcher.receive(subscription, delivery.variables)
+        else:
+            self._tokens.send(partition_of_key(delivery.message_key), ReturnMessage(delivery))
+
+    # On the partition of the message ----------------------------------------------------------------------------------
+
+    def subscribe(self, subscription: Subscribe) -> None:
+        """Add the subscription of an instance on another partition, and send it the buffered messages."""
+        self._tokens.emit(RemoteSubscribed(subscription))
+        for message in self._buffered(subscription.name, subscription.correlation_key):
+            if self._send(message, subscription) and subscription.is_once:
+                break
+
+    def unsubscribe(self, key: int, name: str, correlation_key: str) -> None:
+        """Remove the subscription of an instance on another partition, if it is still here."""
+        if key in self._state.remote_subscriptions.get((name, correlation_key), ()):
+            self._tokens.emit(RemoteUnsubscribed(key, name, correlation_key))
+
+    def _send(self, message: Message, subscription: Subscribe) -> bool:
+        key, process_id = subscription.key, subscription.process_id
+        if process_id in message.received_by:
+            return False
+        self._mark_received(message, process_id)
+        self._tokens.written_bytes += len(message.variables)
+        if subscription.is_once:
+            self.unsubscribe(key, message.name, message.correlation_key)
+        self._tokens.send(
+            partition_of_key(key),
+            DeliverMessage(key, process_id, message.key, message.name, message.correlation_key, message.variables),
+        )
+        return True
+
+    def take_back(self, delivery: DeliverMessage) -> None:
+        """Offer a returned message to the other instances of its process."""
+        # A subscription that had no room subscribes again when its incident is resolved.
+        self.unsubscribe(delivery.subscription_key, delivery.name, delivery.correlation_key)
+        message = self._state.messages.get(delivery.message_key)
+        if message is None:
+            message = Message(delivery.message_key, delivery.name, delivery.correlation_key, delivery.variables, 0, "")
+        else:
+            self._tokens.emit(MessageReturned(message.key, delivery.process_id))
+        self._offer(message, {delivery.process_id})

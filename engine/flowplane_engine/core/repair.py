@@ -13,7 +13,6 @@ from flowplane_engine.core.events import (
     SignalSubscribed,
     Step,
     TimerStarted,
-    WaitEnded,
 )
 from flowplane_engine.core.instances import Incident, MessageSubscription, PostponedStep, SignalSubscription, Timer
 from flowplane_engine.core.limits import check_room
@@ -146,7 +145,7 @@ class Repair:
             subscriptions = _subscriptions(instance)
             self._tokens.emit(ElementMigrated(instance.key, process.key, target.index))
             for subscription in subscriptions:
-                self._tokens.emit(WaitEnded(subscription.key))
+                self._tokens.end_wait(subscription)
             self._catcher.open_waits(instance, waits)
 
     def _plan_move(

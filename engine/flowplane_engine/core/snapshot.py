@@ -6,13 +6,14 @@ rows never need much memory beside the state itself.
 
 from __future__ import annotations
 
+from collections import deque
 from itertools import chain, islice
 from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
 import msgspec
 
 from flowplane_engine.bpmn.reader import restore_process
-from flowplane_engine.core.events import IncidentReason, Step
+from flowplane_engine.core.events import IncidentReason, RemoteSubscribed, Step
 from flowplane_engine.core.instances import (
     NO_VARIABLES,
     ElementInstance,
@@ -25,6 +26,8 @@ from flowplane_engine.core.instances import (
     SignalSubscription,
     Timer,
 )
+from flowplane_engine.core.outbox import Outbox
+from flowplane_engine.core.requests import PartitionRequest, Subscribe
 from flowplane_engine.core.state import State
 
 if TYPE_CHECKING:
@@ -137,6 +140,15 @@ class _MessageRow(_Row):
     received_by: tuple[str, ...]
 
 
+class _PartitionRow(_Row):
+    """The requests to and from another partition."""
+
+    partition: int
+    received: int
+    sent: int
+    pending: list[PartitionRequest]
+
+
 class _Tables(_Row):
     """The state. Each table is a list of blocks."""
 
@@ -148,6 +160,8 @@ class _Tables(_Row):
     instances: list[bytes]
     waits: list[bytes]
     messages: list[bytes]
+    other_partitions: list[_PartitionRow] = []
+    remote_subscriptions: list[bytes] = []
 
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -156,6 +170,7 @@ _processes = msgspec.msgpack.Decoder(list[_ProcessRow])
 _instances = msgspec.msgpack.Decoder(list[_InstanceRow])
 _waits = msgspec.msgpack.Decoder(list[_WaitRow])
 _messages = msgspec.msgpack.Decoder(list[_MessageRow])
+_remote_subscriptions = msgspec.msgpack.Decoder(list[Subscribe])
 
 
 def _pack(rows: Iterable[object]) -> list[bytes]:
@@ -195,6 +210,11 @@ def save_state(state: State) -> bytes:
                 _MessageRow(m.key, m.name, m.correlation_key, m.variables, m.expires_at, m.message_id, m.received_by)
                 for m in state.messages.values()
             ),
+            [
+                _PartitionRow(other, state.received[other], outbox.sent, list(outbox.pending))
+                for other, outbox in state.outboxes.items()
+            ],
+            _pack(chain.from_iterable(remote.values() for _, remote in sorted(state.remote_subscriptions.items()))),
         )
     )
 
@@ -258,7 +278,12 @@ def _wait_row(wait: Wait) -> _WaitRow:
 def load_state(data: bytes) -> State:
     """Return the state that was saved."""
     tables = _decode(data)
-    state = State(tables.partition)
+    state = State(tables.partition, len(tables.other_partitions) + 1)
+    for other in tables.other_partitions:
+        state.received[other.partition] = other.received
+        state.outboxes[other.partition] = Outbox(other.sent, deque(other.pending))
+    for remote in _unpack(tables.remote_subscriptions, _remote_subscriptions):
+        state.apply(RemoteSubscribed(remote))
     for process in _unpack(tables.processes, _processes):
         state.add_process(
             restore_process(process.xml, process.process_id, process.element_ids, process.key, process.version),

@@ -25,17 +25,18 @@ from flowplane_engine.core.instances import (
     Timer,
     Wait,
 )
+from flowplane_engine.core.outbox import Outbox
+from flowplane_engine.core.partitioning import ALL_OTHERS, PARTITION_SHIFT, partition_of_key, partition_of_message
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from flowplane_engine.bpmn.graph import Element, Process
+    from flowplane_engine.core.requests import Subscribe
 
 _Name = TypeVar("_Name")
 _Entries = TypeVar("_Entries", bound=dict[int, Any])
 
-# The upper bits of a key identify its partition.
-PARTITION_SHIFT = 51
 HOUR_MS = 3_600_000
 # A little over a year. Billing reads the counts much sooner.
 HOURS_KEPT = 10_000
@@ -47,8 +48,9 @@ NEW_DUE_ENTRIES = 1000
 class State:
     """All tables of one partition."""
 
-    def __init__(self, partition: int = 1) -> None:
+    def __init__(self, partition: int = 1, partitions: int = 1) -> None:
         self.partition = partition
+        self.partitions = partitions
         self.last_key = partition << PARTITION_SHIFT
         # In ms since 1970. Set by the node before a command, and from the records when these are read again.
         self.now = 1
@@ -59,6 +61,11 @@ class State:
         self.messages: dict[int, Message] = {}
         # The number of process instances started in each hour since 1970, for billing.
         self.started_by_hour: dict[int, int] = {}
+        # For each other partition: the requests for it, and the number of its last request that took effect here.
+        self.outboxes = {other: Outbox() for other in range(1, partitions + 1) if other != partition}
+        self.received = dict.fromkeys(self.outboxes, 0)
+        # Instances on other partitions that wait for messages of this one, by name and correlation key.
+        self.remote_subscriptions: dict[tuple[str, str], dict[int, Subscribe]] = {}
 
         # Jobs that can be activated, by type. A plain dictionary gets slow when its first entries are always taken.
         self.ready_jobs: dict[str, OrderedDict[int, Job]] = {}
@@ -83,6 +90,13 @@ class State:
     def next_key(self) -> int:
         """Return the key for the next event that needs one."""
         return self.last_key + 1
+
+    def find_remote_home(self, correlation_key: str) -> int:
+        """Return the partition that messages with this correlation key belong to, or 0 if it is this one."""
+        if not self.outboxes:
+            return 0
+        home = partition_of_message(correlation_key, self.partitions)
+        return 0 if home == self.partition else home
 
     def _find_appliers(self) -> dict[type[e.Event], Callable[[Any], None]]:
         return {
@@ -115,12 +129,19 @@ class State:
             e.ClockSetBack: self._set_clock_back,
             e.ElementMigrated: self._migrate_element,
             e.SignalBroadcast: self._broadcast_signal,
+            e.RequestSent: self._send_request,
+            e.RequestReceived: self._receive_request,
+            e.RequestsDelivered: self._drop_requests,
+            e.RemoteSubscribed: self._add_remote_subscription,
+            e.RemoteUnsubscribed: self._remove_remote_subscription,
+            e.MessageReturned: self._return_message,
         }
 
     # Processes and element instances --------------------------------------------------------------------------------
 
     def _deploy_process(self, event: e.ProcessDeployed) -> None:
-        self.last_key = event.key
+        if partition_of_key(event.key) == self.partition:
+            self.last_key = event.key
         process = restore_process(event.xml, event.process_id, event.element_ids, event.key, event.version)
         self.add_process(process, event.resource_name, event.start_messages)
 
@@ -332,6 +353,10 @@ class State:
         message = self.messages[event.key]
         message.received_by = (*message.received_by, event.process_id)
 
+    def _return_message(self, event: e.MessageReturned) -> None:
+        message = self.messages[event.key]
+        message.received_by = tuple(other for other in message.received_by if other != event.process_id)
+
     def _expire_message(self, event: e.MessageExpired) -> None:
         message = self.messages.pop(event.key)
         _discard(self.buffered_messages, (message.name, message.correlation_key), event.key)
@@ -343,6 +368,25 @@ class State:
         self.buffered_messages.setdefault((message.name, message.correlation_key), {})[message.key] = message
         if message.message_id:
             self.message_ids[message.name, message.correlation_key, message.message_id] = message
+
+    # Other partitions -------------------------------------------------------------------------------------------------
+
+    def _send_request(self, event: e.RequestSent) -> None:
+        for receiver in self.outboxes if event.receiver == ALL_OTHERS else (event.receiver,):
+            self.outboxes[receiver].add(event.request)
+
+    def _receive_request(self, event: e.RequestReceived) -> None:
+        self.received[event.sender] = event.number
+
+    def _drop_requests(self, event: e.RequestsDelivered) -> None:
+        self.outboxes[event.receiver].drop_through(event.number)
+
+    def _add_remote_subscription(self, event: e.RemoteSubscribed) -> None:
+        remote = event.subscription
+        self.remote_subscriptions.setdefault((remote.name, remote.correlation_key), {})[remote.key] = remote
+
+    def _remove_remote_subscription(self, event: e.RemoteUnsubscribed) -> None:
+        _discard(self.remote_subscriptions, (event.name, event.correlation_key), event.key)
 
     # Due items --------------------------------------------------------------------------------------------------------
 

@@ -19,15 +19,19 @@ from flowplane_engine.core.events import (
     IncidentRaised,
     IncidentReason,
     InstanceStarted,
+    RequestSent,
     Step,
     VariablesSet,
+    WaitEnded,
 )
-from flowplane_engine.core.instances import NO_VARIABLES, Incident
+from flowplane_engine.core.instances import NO_VARIABLES, Incident, MessageSubscription
+from flowplane_engine.core.requests import Unsubscribe
 from flowplane_engine.feel import Context
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element, Process
-    from flowplane_engine.core.instances import ElementInstance, MessageSubscription
+    from flowplane_engine.core.instances import ElementInstance, Wait
+    from flowplane_engine.core.requests import PartitionRequest
     from flowplane_engine.core.state import State
 
 # Reading this many bytes of variables costs about as much as one step's expression budget.
@@ -66,6 +70,7 @@ class Tokens:
         self.released_keys: deque[tuple[str, str]] = deque()
         # The variables in all events so far: what a command writes is limited.
         self.written_bytes = 0
+        self.sent_requests = 0
         self._reader = documents.VariableReader()
         # The contexts created since the effort was last counted.
         self.contexts: list[Context] = []
@@ -75,6 +80,21 @@ class Tokens:
         """Emit an event and apply it."""
         self.state.appliers[type(event)](event)
         self.events.append(event)
+
+    def send(self, receiver: int, request: PartitionRequest) -> None:
+        """Ask something of another partition, or of all others if there are any."""
+        if self.state.outboxes:
+            self.sent_requests += 1
+            self.emit(RequestSent(receiver, request))
+
+    def end_wait(self, wait: Wait) -> None:
+        """End a timer or subscription whose owner stays active."""
+        self.emit(WaitEnded(wait.key))
+        self._unsubscribe(wait)
+
+    def _unsubscribe(self, wait: Wait) -> None:
+        if isinstance(wait, MessageSubscription) and (home := self.state.find_remote_home(wait.correlation_key)):
+            self.send(home, Unsubscribe(wait.key, wait.name, wait.correlation_key))
 
     def write(self, scope_key: int, variables: bytes) -> None:
         """Set variables of one scope."""
@@ -131,6 +151,9 @@ class Tokens:
     def leave(self, instance: ElementInstance, how: Exit, *, ends_scope: bool = False) -> None:
         """End an instance that has no children. `ends_scope` means that its siblings end too."""
         parent = instance.parent
+        if self.state.outboxes:
+            for wait in instance.waits:
+                self._unsubscribe(wait)
         self.emit(ElementLeft(instance.key, how))
         if instance.element.scope is None:
             if parent is None:

@@ -1,5 +1,6 @@
 """The public Zeebe gateway protocol over the engine's commands, and the check of access tokens."""
 
-from flowplane_engine.gateway.methods import methods
+from flowplane_engine.gateway.handlers import partition_handlers
+from flowplane_engine.gateway.methods import methods, node_handlers
 
-__all__ = ["methods"]
+__all__ = ["methods", "node_handlers", "partition_handlers"]

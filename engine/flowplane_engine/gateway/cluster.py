@@ -3,44 +3,51 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from flowplane_engine import __version__
 from flowplane_engine.gateway.protocol import GATEWAY_SERVICE, gateway, health
 from flowplane_engine.rpc import RpcError, RpcStatus
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable
+    from collections.abc import AsyncGenerator
 
-    from flowplane_engine.node.partition import Partition
+    from flowplane_engine.node.layout import Layout
+    from flowplane_engine.node.node import Member
 
 HEALTH_CHECK_SECONDS = 0.5
 # Health watchers need no token, so they must not crowd out authenticated clients.
 MAX_HEALTH_WATCHERS = 100
 
 
+class Topology(Protocol):
+    """What a node knows about its cluster. `node.node.Node` describes the members."""
+
+    @property
+    def layout(self) -> Layout: ...
+    @property
+    def members(self) -> list[Member]: ...
+    @property
+    def is_ready(self) -> bool: ...
+    def find_leader(self, partition: int) -> int | None: ...
+
+
 class ClusterCalls:
     """The topology and health calls."""
 
-    def __init__(self, partition: Partition, find_address: Callable[[], tuple[str, int]]) -> None:
-        self._partition = partition
-        self._find_address = find_address
+    def __init__(self, topology: Topology) -> None:
+        self._topology = topology
         self._health_watchers = 0
 
     async def describe_topology(self, _: gateway.TopologyRequest) -> gateway.TopologyResponse:
-        """Describe the only node and its partition."""
-        is_leading = self._partition.is_leading
-        host, port = self._find_address()
-        partition = gateway.Partition(
-            partitionId=1,
-            role=gateway.Partition.LEADER if is_leading else gateway.Partition.FOLLOWER,
-            health=gateway.Partition.HEALTHY if is_leading else gateway.Partition.UNHEALTHY,
-        )
+        """Describe the running nodes. Each of them follows the partitions that it does not lead."""
+        layout, members = self._topology.layout, self._topology.members
+        leaders = {partition: self._topology.find_leader(partition) for partition in layout.partition_ids}
         return gateway.TopologyResponse(
-            brokers=[gateway.BrokerInfo(nodeId=0, host=host, port=port, version=__version__, partitions=[partition])],
-            clusterSize=1,
-            partitionsCount=1,
-            replicationFactor=1,
+            brokers=[_describe(member, leaders) for member in members],
+            clusterSize=max(len(members), layout.replicas),
+            partitionsCount=layout.partitions,
+            replicationFactor=layout.replicas,
             gatewayVersion=__version__,
         )
 
@@ -72,6 +79,20 @@ class ClusterCalls:
     def _find_health(self, service: str) -> health.HealthCheckResponse.ServingStatus.ValueType:
         if service not in ("", GATEWAY_SERVICE.full_name):
             return health.HealthCheckResponse.SERVICE_UNKNOWN
-        if self._partition.is_leading:
+        if self._topology.is_ready:
             return health.HealthCheckResponse.SERVING
         return health.HealthCheckResponse.NOT_SERVING
+
+
+def _describe(member: Member, leaders: dict[int, int | None]) -> gateway.BrokerInfo:
+    partitions = [
+        gateway.Partition(
+            partitionId=partition,
+            role=gateway.Partition.LEADER if leader == member.node_id else gateway.Partition.FOLLOWER,
+            health=gateway.Partition.UNHEALTHY if leader is None else gateway.Partition.HEALTHY,
+        )
+        for partition, leader in leaders.items()
+    ]
+    return gateway.BrokerInfo(
+        nodeId=member.node_id, host=member.host, port=member.port, version=member.version, partitions=partitions
+    )

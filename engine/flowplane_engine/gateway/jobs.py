@@ -37,31 +37,33 @@ class JobCalls:
 
     async def activate(self, request: gateway.ActivateJobsRequest) -> AsyncGenerator[gateway.ActivateJobsResponse]:
         """Respond with jobs as soon as there are any, or with none when the request times out."""
-        _check_worker(request.type, request.worker, request.timeout, request.tenantIds)
-        if request.maxJobsToActivate < 0:
-            raise invalid_argument(f"maxJobsToActivate must not be below 0, but is {request.maxJobsToActivate}.")
+        response = await self.poll(request)
+        if response.jobs:
+            with self._releasing_unsent(response.jobs):
+                yield response
+
+    async def poll(self, request: gateway.ActivateJobsRequest) -> gateway.ActivateJobsResponse:
+        """Like `activate`, but return the one response."""
+        wait_ms = read_wait_ms(request)
         if request.maxJobsToActivate == 0:
             # Unusual, but clients may request this and expect an empty response.
-            return
-        wait_ms = limit_duration(request.requestTimeout or DEFAULT_POLL_MS)
+            return gateway.ActivateJobsResponse()
         jobs = await self._partition.jobs.poll(
             JobRequest(
                 type=request.type,
                 limit=request.maxJobsToActivate,
                 timeout_ms=limit_duration(request.timeout),
                 worker=request.worker,
-                wait_ms=max(wait_ms, 0),
+                wait_ms=wait_ms,
                 describe=self._describer(request.worker, request.fetchVariable),
                 size_of=gateway.ActivatedJob.ByteSize,
             )
         )
-        if jobs:
-            with self._releasing_unsent(jobs):
-                yield gateway.ActivateJobsResponse(jobs=jobs)
+        return gateway.ActivateJobsResponse(jobs=jobs)
 
     async def stream(self, request: gateway.StreamActivatedJobsRequest) -> AsyncGenerator[gateway.ActivatedJob]:
         """Stream jobs as they appear, until the worker disconnects."""
-        _check_worker(request.type, request.worker, request.timeout, request.tenantIds)
+        check_worker(request.type, request.worker, request.timeout, request.tenantIds)
         jobs = self._partition.jobs.stream(
             JobRequest(
                 type=request.type,
@@ -169,7 +171,16 @@ def _name_command(command: str, rejection: CommandRejected) -> CommandRejected:
     return CommandRejected(rejection.code, f"{command} is refused. {rejection.message}")
 
 
-def _check_worker(job_type: str, worker: str, timeout_ms: int, tenant_ids: Iterable[str]) -> None:
+def read_wait_ms(request: gateway.ActivateJobsRequest) -> int:
+    """Check a poll, and return how long it waits for a first job."""
+    check_worker(request.type, request.worker, request.timeout, request.tenantIds)
+    if request.maxJobsToActivate < 0:
+        raise invalid_argument(f"maxJobsToActivate must not be below 0, but is {request.maxJobsToActivate}.")
+    return max(limit_duration(request.requestTimeout or DEFAULT_POLL_MS), 0)
+
+
+def check_worker(job_type: str, worker: str, timeout_ms: int, tenant_ids: Iterable[str]) -> None:
+    """Check what polls and streams have in common."""
     if not job_type:
         raise invalid_argument("The job type is missing.")
     if not worker:

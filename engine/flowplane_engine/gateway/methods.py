@@ -2,84 +2,61 @@
 
 from __future__ import annotations
 
-from contextlib import aclosing
 from typing import TYPE_CHECKING, Any
 
-from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.gateway.cluster import ClusterCalls
-from flowplane_engine.gateway.deployments import DeploymentCalls
-from flowplane_engine.gateway.events import EventCalls
-from flowplane_engine.gateway.instances import InstanceCalls
-from flowplane_engine.gateway.jobs import JobCalls
+from flowplane_engine.gateway.handlers import partition_handlers
+from flowplane_engine.gateway.leaders import Leaders
 from flowplane_engine.gateway.protocol import GATEWAY_SERVICE, HEALTH_SERVICE, gateway, health, path_of
-from flowplane_engine.node.errors import CommandFailed, Overloaded, Unavailable
+from flowplane_engine.gateway.routed_jobs import RoutedJobCalls
+from flowplane_engine.gateway.routing import Router
+from flowplane_engine.gateway.statuses import with_statuses, with_statuses_in_stream
 from flowplane_engine.rpc import Method, RpcError, RpcStatus
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
+    from collections.abc import Awaitable, Callable
 
     from google.protobuf.message import Message
 
-    from flowplane_engine.node.partition import Partition
+    from flowplane_engine.gateway.cluster import Topology
+    from flowplane_engine.gateway.handlers import Handlers
+    from flowplane_engine.node.node import Node
 
-# Part of the protocol: clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, but not these.
-REJECTION_STATUSES = {
-    RejectionCode.NOT_FOUND: RpcStatus.NOT_FOUND,
-    RejectionCode.INVALID_ARGUMENT: RpcStatus.INVALID_ARGUMENT,
-    RejectionCode.INVALID_STATE: RpcStatus.FAILED_PRECONDITION,
-    RejectionCode.ALREADY_EXISTS: RpcStatus.ALREADY_EXISTS,
-}
 MISSING_FEATURES = {
     "EvaluateDecision": "This engine runs no decisions (DMN).",
     "DeleteResource": "This engine keeps every version of a process: none can be deleted.",
 }
-NODE_ERRORS = (CommandRejected, Unavailable, Overloaded, CommandFailed)
+
+
+def node_handlers(node: Node) -> Handlers:
+    """Return handlers that answer every call on this node, wherever its partition is led."""
+    if len(node.replicas) == 1 and not node.layout.is_cluster:
+        return partition_handlers(node.replicas[FIRST_PARTITION].partition)
+    leaders = Leaders(node)
+    node.serve_forwarded = leaders.serve_forwarded
+    jobs = RoutedJobCalls(node, leaders)
+    return {**Router(node, leaders).handlers, "ActivateJobs": jobs.activate, "StreamActivatedJobs": jobs.stream}
 
 
 def methods(
-    partition: Partition,
-    find_address: Callable[[], tuple[str, int]],
-    authorize: Callable[[str], None] | None = None,
+    handlers: Handlers, topology: Topology, authorize: Callable[[str], None] | None = None
 ) -> dict[str, Method]:
     """Return the methods of the gateway and of the health service, by their paths.
 
     Args:
-        partition: the partition that runs the commands.
-        find_address: returns the host and port for clients. Called each time, because the port may be assigned late.
+        handlers: those of the calls that run commands.
+        topology: describes the cluster.
         authorize: checks the authorization header of all calls but those about health; None allows all.
     """
-    cluster = ClusterCalls(partition, find_address)
-    deployments = DeploymentCalls(partition)
-    instances = InstanceCalls(partition)
-    jobs = JobCalls(partition)
-    events = EventCalls(partition)
-    handlers: Mapping[str, Callable[[Any], Any]] = {
-        "Topology": cluster.describe_topology,
-        "DeployResource": deployments.deploy_resources,
-        "DeployProcess": deployments.deploy_processes,
-        "CreateProcessInstance": instances.create,
-        "CreateProcessInstanceWithResult": instances.create_with_result,
-        "CancelProcessInstance": instances.cancel,
-        "ModifyProcessInstance": instances.modify,
-        "MigrateProcessInstance": instances.migrate,
-        "SetVariables": instances.set_variables,
-        "ResolveIncident": instances.resolve_incident,
-        "PublishMessage": events.publish_message,
-        "BroadcastSignal": events.broadcast_signal,
-        "ActivateJobs": jobs.activate,
-        "StreamActivatedJobs": jobs.stream,
-        "CompleteJob": jobs.complete,
-        "FailJob": jobs.fail,
-        "ThrowError": jobs.throw_error,
-        "UpdateJobRetries": jobs.update_retries,
-        "UpdateJobTimeout": jobs.update_timeout,
-    }
+    cluster = ClusterCalls(topology)
+    handlers = {**handlers, "Topology": cluster.describe_topology}
     by_path = {}
     for method in GATEWAY_SERVICE.methods:
         handler: Callable[[Any], Any] = handlers.get(method.name) or _refuse(method.name)
         by_path[path_of(method)] = Method(
             request_type=getattr(gateway, method.input_type.name),
-            handler=_with_statuses_in_stream(handler) if method.server_streaming else _with_statuses(handler),
+            handler=with_statuses_in_stream(handler) if method.server_streaming else with_statuses(handler),
             is_streaming=method.server_streaming,
             authorize=authorize,
         )
@@ -97,39 +74,3 @@ def _refuse(name: str) -> Callable[[Any], Awaitable[Message]]:
         raise RpcError(RpcStatus.UNIMPLEMENTED, reason)
 
     return refuse
-
-
-def _with_statuses(handler: Callable[[Any], Awaitable[Message]]) -> Callable[[Any], Awaitable[Message]]:
-    async def handle(request: Message) -> Message:
-        try:
-            return await handler(request)
-        except NODE_ERRORS as error:
-            raise _to_rpc_error(error) from None
-
-    return handle
-
-
-def _with_statuses_in_stream(
-    handler: Callable[[Any], AsyncGenerator[Message]],
-) -> Callable[[Any], AsyncGenerator[Message]]:
-    async def handle(request: Message) -> AsyncGenerator[Message]:
-        try:
-            async with aclosing(handler(request)) as responses:
-                async for response in responses:
-                    yield response
-        except NODE_ERRORS as error:
-            raise _to_rpc_error(error) from None
-
-    return handle
-
-
-def _to_rpc_error(error: Exception) -> RpcError:
-    match error:
-        case CommandRejected():
-            return RpcError(REJECTION_STATUSES[error.code], error.message)
-        case Unavailable():
-            return RpcError(RpcStatus.UNAVAILABLE, error.reason)
-        case Overloaded():
-            return RpcError(RpcStatus.RESOURCE_EXHAUSTED, error.reason)
-        case _:
-            return RpcError(RpcStatus.INTERNAL, str(error))

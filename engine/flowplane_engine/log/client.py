@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import json
+import logging
 import sys
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Self
 
 # nats-py needs aiohttp for websockets only. Not loading it saves 10 MB in every node.
 _has_aiohttp = "aiohttp" in sys.modules
@@ -20,11 +21,17 @@ finally:
         del sys.modules["aiohttp"]
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    import ssl
+    from collections.abc import Awaitable, Callable
 
     from nats.aio.msg import Msg
 
+# nats-py adds TLS to an open stream in a way that makes asyncio warn whenever that connection closes.
+logging.getLogger("asyncio").addFilter(lambda record: "returning true from eof_received" not in str(record.msg))
+
 REQUEST_TIMEOUT_SECONDS: Final = 5.0
+# The name in the certificate of a cluster's log servers.
+TLS_NAME: Final = "log"
 
 
 class RequestFailed(Exception):
@@ -38,21 +45,29 @@ class RequestFailed(Exception):
 class LogClient:
     """A connection that never reconnects, because the caller must first check the outcome of its request."""
 
-    def __init__(self) -> None:
+    def __init__(self, timeout_seconds: float = REQUEST_TIMEOUT_SECONDS) -> None:
+        self._timeout_seconds = timeout_seconds
         self._client = Client()
         # Unique per connection, so that a late response to another connection is never accepted.
         self._inbox = self._client.new_inbox()
         self._requests = 0
         self._waiting: dict[str, tuple[Callable[[Msg], bool], asyncio.Future[None]]] = {}
 
-    async def connect(self, address: str, user: str, password: str) -> None:
-        """Connect to the server.
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def connect(self, address: str, user: str, password: str, tls: ssl.SSLContext | None = None) -> None:
+        """Connect to the server. With `tls` it may be on another machine, so pings detect that it has gone silent.
 
         Raises:
             RequestFailed: the connection failed.
         """
+        remote: dict[str, Any] = {"tls": tls, "tls_hostname": TLS_NAME, "tls_handshake_first": True, "ping_interval": 1}
         try:
-            async with asyncio.timeout(REQUEST_TIMEOUT_SECONDS):
+            async with asyncio.timeout(self._timeout_seconds):
                 await self._client.connect(
                     address,
                     user=user,
@@ -63,6 +78,7 @@ class LogClient:
                     reconnect_time_wait=0,
                     error_cb=_ignore,
                     closed_cb=self._fail_all,
+                    **(remote if tls else {}),
                 )
                 await self._client.subscribe(f"{self._inbox}.*", cb=self._receive)
         except (OSError, TimeoutError, NatsError) as error:
@@ -75,8 +91,44 @@ class LogClient:
 
     async def close(self) -> None:
         """Close the connection."""
+        # The library cannot close a connection that it has never opened.
+        with suppress(OSError, TimeoutError, NatsError, AssertionError):
+            async with asyncio.timeout(self._timeout_seconds):
+                await self._client.close()
+
+    async def subscribe(self, subject: str, receive: Callable[[bytes, str], None]) -> Callable[[], Awaitable[None]]:
+        """Pass on each message's content and reply subject, and return a function that ends this.
+
+        Raises:
+            RequestFailed: the connection is lost.
+        """
+
+        async def pass_on(message: Msg) -> None:
+            receive(message.data, message.reply)
+
+        async def unsubscribe() -> None:
+            with suppress(OSError, NatsError):
+                await subscription.unsubscribe()
+
+        try:
+            subscription = await self._client.subscribe(subject, cb=pass_on)
+        except (OSError, NatsError) as error:
+            raise RequestFailed(f"cannot subscribe: {type(error).__name__}") from error
+        return unsubscribe
+
+    async def publish(self, subject: str, content: bytes) -> None:
+        """Send a message that may get lost."""
         with suppress(OSError, TimeoutError, NatsError):
-            await self._client.close()
+            await self._client.publish(subject, content)
+
+    async def exchange(self, subject: str, content: bytes, seconds: float) -> bytes | None:
+        """Send a message and return its response, or None if nobody has received it.
+
+        Raises:
+            RequestFailed: there is no response, and the outcome is unknown.
+        """
+        response = await self._exchange(subject, content, None, seconds)
+        return None if (response.headers or {}).get("Status") == "503" else response.data
 
     async def request(
         self, subject: str, body: bytes | dict[str, Any], headers: dict[str, str] | None = None
@@ -86,17 +138,9 @@ class LogClient:
         Raises:
             RequestFailed: the server returned an error or did not respond. In the latter case, the outcome is unknown.
         """
-        responses: list[bytes] = []
-
-        def receive(message: Msg) -> bool:
-            responses.append(message.data)
-            return True
-
-        await self._send_request(subject, body, headers, receive)
+        message = await self._exchange(subject, body, headers, self._timeout_seconds)
         # Empty when the subject has no responder: the server has closed the log.
-        response: dict[str, Any] = json.loads(
-            responses[0] or b'{"error": {"description": "not served", "err_code": 0}}'
-        )
+        response: dict[str, Any] = json.loads(message.data or b'{"error": {"description": "not served"}}')
         if error := response.get("error"):
             raise RequestFailed(error.get("description", "refused"), error.get("err_code", 0))
         return response
@@ -120,11 +164,23 @@ class LogClient:
             return False
 
         request = {"seq": position, "batch": limit, "max_bytes": max_bytes}
-        await self._send_request(f"$JS.API.DIRECT.GET.{stream}", request, None, receive)
+        await self._send_request(f"$JS.API.DIRECT.GET.{stream}", request, None, receive, REQUEST_TIMEOUT_SECONDS)
         # 204: these are all that fit; 404: there is nothing from that position on.
         if status not in {"204", "404"}:
             raise RequestFailed(f"cannot read, status {status}")
         return records
+
+    async def _exchange(
+        self, subject: str, body: bytes | dict[str, Any], headers: dict[str, str] | None, seconds: float
+    ) -> Msg:
+        responses: list[Msg] = []
+
+        def receive(message: Msg) -> bool:
+            responses.append(message)
+            return True
+
+        await self._send_request(subject, body, headers, receive, seconds)
+        return responses[0]
 
     async def _send_request(
         self,
@@ -132,6 +188,7 @@ class LogClient:
         body: bytes | dict[str, Any],
         headers: dict[str, str] | None,
         receive: Callable[[Msg], bool],
+        seconds: float,
     ) -> None:
         """Publish a request, and return when `receive` says that its response is complete."""
         self._requests += 1
@@ -140,7 +197,7 @@ class LogClient:
         self._waiting[reply] = receive, done
         content = body if isinstance(body, bytes) else json.dumps(body).encode()
         try:
-            async with asyncio.timeout(REQUEST_TIMEOUT_SECONDS):
+            async with asyncio.timeout(seconds):
                 await self._client.publish(subject, content, reply=reply, headers=headers)
                 await done
         except (OSError, TimeoutError, NatsError) as error:

@@ -13,3 +13,7 @@ class LogDamaged(Exception):
 
 class AnotherWriter(Exception):
     """Another writer appended to the log, so this node's in-memory state is stale."""
+
+
+class RecordsLost(Exception):
+    """A replicated log no longer has records that this node has seen in it."""

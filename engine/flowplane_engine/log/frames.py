@@ -33,11 +33,16 @@ def unwrap(content: bytes, start: int = 0) -> tuple[int, bytes] | None:
     return (position, record) if mark == _MARK and _checksum(position, record) == checksum else None
 
 
-def find_records(folder: Path) -> dict[int, bytes]:
-    """Return every whole record in the files below a folder, by its position."""
+def checksum_of(frame: bytes) -> int:
+    """Return the checksum in a frame."""
+    return int(_HEADER.unpack_from(frame)[3])
+
+
+def find_records(folder: Path, stream: str) -> dict[int, bytes]:
+    """Return every whole record in a stream's files below a folder, by its position."""
     records = {}
     for file in folder.rglob("*"):
-        if file.is_file():
+        if file.is_file() and stream in file.relative_to(folder).parts:
             records.update(find_records_in(file))
     return records
 

@@ -1,4 +1,4 @@
-"""The log server: a private nats-server that listens only locally and exits with the node."""
+"""The log server: a nats-server that is the node's child, and exits with it."""
 
 from __future__ import annotations
 
@@ -12,11 +12,14 @@ import sys
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.children import exit_with_parent
 from flowplane_engine.log.errors import LogUnavailable
 from flowplane_engine.log.safety_copy import SafetyCopy
+
+if TYPE_CHECKING:
+    from flowplane_engine.log.client import LogClient
 
 USER: Final = "node"
 # This user may query the server's configuration, but has no access to the log.
@@ -29,17 +32,14 @@ _START_SECONDS: Final = 60.0
 _STOP_SECONDS: Final = 20.0
 _POLL_SECONDS: Final = 0.003
 # Go's collector waits for the heap to double. A smaller step costs little, and keeps an idle server small.
-# It gets one append at a time, so further threads would only wake each other.
+# It gets one append at a time for each partition, so further threads would only wake each other.
 _ENVIRONMENT: Final = {"GOGC": "50", "GOMEMLIMIT": "48MiB", "GOMAXPROCS": "1"}
 
 # `sync_interval: always` makes the server write to the disk before it acknowledges. `max_file` lifts a limit that would
 # else be three quarters of the free space at start: the disk itself is the limit (`node.disk`).
 _CONFIGURATION: Final = """\
-listen: "127.0.0.1:-1"
-server_name: "log"
+server_name: "{name}"
 max_payload: {max_payload}
-max_connections: 16
-ports_file_dir: "."
 logfile: "server.log"
 logfile_size_limit: 1MB
 logfile_max_num: 2
@@ -50,30 +50,79 @@ accounts {{
 system_account: SYSTEM
 jetstream {{ store_dir: ".", sync_interval: always, max_mem: 0, max_file: 1PB }}
 """
+_PRIVATE_CONFIGURATION: Final = """\
+listen: "127.0.0.1:-1"
+max_connections: 16
+ports_file_dir: "."
+"""
 
 
 class LogServer:
-    """Starts and stops the server process.
+    """Starts and stops the server process."""
 
-    Each start has a new password, which only the two processes know.
-    """
-
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, name: str) -> None:
         """Keep the log in this folder."""
         self.folder = folder.resolve()
-        self.password = ""
-        self.safety_copy = SafetyCopy(self.folder / "jetstream")
+        self.name = name
         self._process: subprocess.Popen[bytes] | None = None
-
-    @property
-    def pid(self) -> int | None:
-        """The process, when it runs."""
-        return self._process.pid if self.is_running and self._process is not None else None
 
     @property
     def is_running(self) -> bool:
         """Whether the process is running."""
         return self._process is not None and self._process.poll() is None
+
+    def launch(self, settings: str, password: str) -> None:
+        """Start the process with further settings. The password must begin with a letter, or it is taken for a number.
+
+        Raises:
+            OSError: the folder or the program cannot be used.
+        """
+        self.folder.mkdir(mode=0o700, exist_ok=True)
+        configuration = self.folder / "server.conf"
+        common = _CONFIGURATION.format(
+            name=self.name, max_payload=MAX_PAYLOAD_BYTES, user=USER, system_user=SYSTEM_USER
+        )
+        configuration.write_text(common + settings)
+        self._process = subprocess.Popen(
+            [_find_program(), "-c", str(configuration)],
+            # The configuration names no paths: its syntax cannot hold every name of a folder.
+            cwd=self.folder,
+            env={**_ENVIRONMENT, **os.environ, "LOG_PASSWORD": password},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            # A signal for the node's process group, such as Ctrl-C, must not end the log before the node.
+            process_group=0,
+            # It holds the folder's lock, and any that the node was started under, until it has ended too.
+            close_fds=False,
+            preexec_fn=exit_with_parent(),  # noqa: PLW1509 - it only makes two system calls
+        )
+
+    def kill(self) -> None:
+        """Kill the process. Everything it acknowledged is on disk."""
+        if self._process is not None:
+            self._process.kill()
+
+    async def stop(self) -> None:
+        """Stop the process gracefully."""
+        if self._process is None:
+            return
+        self._process.terminate()
+        for _ in range(int(_STOP_SECONDS / _POLL_SECONDS)):
+            if not self.is_running:
+                return
+            await asyncio.sleep(_POLL_SECONDS)
+        self.kill()
+
+
+class PrivateLogServer(LogServer):
+    """A single node's server. It listens only locally, with a new password that only the two processes know."""
+
+    def __init__(self, folder: Path) -> None:
+        """Keep the log in this folder."""
+        super().__init__(folder, "log")
+        self.password = ""
+        self.safety_copy = SafetyCopy(self.folder / "jetstream")
 
     def start(self) -> None:
         """Start the process; `find_address` waits until it listens. Discard `safety_copy` before anything is written.
@@ -85,26 +134,8 @@ class LogServer:
         for stale in self.folder.glob("*.ports"):
             stale.unlink()
         self.safety_copy.take()
-        configuration = self.folder / "server.conf"
-        configuration.write_text(
-            _CONFIGURATION.format(max_payload=MAX_PAYLOAD_BYTES, user=USER, system_user=SYSTEM_USER)
-        )
-        # Letters first: the configuration would take digits for a number.
         self.password = "key" + secrets.token_hex(24)
-        self._process = subprocess.Popen(
-            [_find_program(), "-c", str(configuration)],
-            # The configuration names no paths: its syntax cannot hold every name of a folder.
-            cwd=self.folder,
-            env={**_ENVIRONMENT, **os.environ, "LOG_PASSWORD": self.password},
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-            # A signal for the node's process group, such as Ctrl-C, must not end the log before the node.
-            process_group=0,
-            # It holds the folder's lock, and any that the node was started under, until it has ended too.
-            close_fds=False,
-            preexec_fn=exit_with_parent(),  # noqa: PLW1509 - it only makes two system calls
-        )
+        self.launch(_PRIVATE_CONFIGURATION, self.password)
 
     async def find_address(self) -> str:
         """Return where the server listens, once it does.
@@ -125,21 +156,17 @@ class LogServer:
                 raise LogUnavailable(f"the log server exited with status {self._process.returncode}")
             await asyncio.sleep(_POLL_SECONDS)
 
-    def kill(self) -> None:
-        """Kill the process. Everything it acknowledged is on disk."""
-        if self._process is not None:
-            self._process.kill()
 
-    async def stop(self) -> None:
-        """Stop the process gracefully."""
-        if self._process is None:
-            return
-        self._process.terminate()
-        for _ in range(int(_STOP_SECONDS / _POLL_SECONDS)):
-            if not self.is_running:
-                return
-            await asyncio.sleep(_POLL_SECONDS)
-        self.kill()
+async def check_durability(observer: LogClient, name: str) -> None:
+    """Verify that the server of this name syncs to disk before it acknowledges. All durability depends on that.
+
+    Raises:
+        LogUnavailable: it does not.
+        RequestFailed: it does not respond.
+    """
+    response = await observer.request("$SYS.REQ.SERVER.PING.JSZ", {"server_name": name})
+    if response["data"].get("config", {}).get("sync_always") is not True:
+        raise LogUnavailable("the log server would acknowledge records before they are on disk")
 
 
 def _find_program() -> str:

@@ -9,29 +9,42 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from flowplane_engine.log import frames
 from flowplane_engine.log.client import LogClient, RequestFailed
 from flowplane_engine.log.errors import AnotherWriter, LogDamaged, LogUnavailable
-from flowplane_engine.log.server import SYSTEM_USER, USER
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-    from flowplane_engine.log.server import LogServer
-
 logger = logging.getLogger(__name__)
 
-WRONG_LAST_SEQUENCE: Final = 10071
+# The second code: another append is in flight.
+WRONG_LAST_SEQUENCE: Final = frozenset({10071, 10164})
 STREAM_NOT_FOUND: Final = 10059
 
 # How long an append is retried before it fails with an unknown outcome.
 TIMEOUT_SECONDS: Final = 15.0
 _PAUSE_SECONDS: Final = 0.05
 # Limits of one read request.
-_READ_RECORDS: Final = 10_000
-_READ_BYTES: Final = 4 * 1024 * 1024
+READ_RECORDS: Final = 10_000
+READ_BYTES: Final = 4 * 1024 * 1024
+
+
+class Connection(Protocol):
+    """How a log reaches its server."""
+
+    async def connect(self) -> LogClient:
+        """Return a connected client, or raise `RequestFailed`."""
+
+    async def reset(self, *, is_hopeless: bool = False) -> None:
+        """Prepare for the next request after a failed one. `is_hopeless`: retrying has not helped."""
+
+
+def stream_name(partition: int) -> str:
+    """Return the name of a partition's stream, which is also its subject."""
+    return f"partition-{partition}"
 
 
 class Log:
@@ -39,67 +52,40 @@ class Log:
 
     Attributes:
         first_position: of the oldest record that is still there, or one more than the last.
-        last_position: of the newest record; 0 when there was never one.
-        bytes: the total size of the records.
+        last_position: of the newest record that this node has; 0 when there was never one.
+        last_checksum: of that record; 0 when it is not known.
+        size: the bytes of all records.
     """
 
-    def __init__(self, server: LogServer, last_position: int, partition: int = 1) -> None:
+    def __init__(self, connection: Connection, partition: int, last_position: int) -> None:
         """Use the stream of a partition. It has had a record at `last_position`, as far as is known."""
+        self.partition = partition
         self.first_position = 1
         self.last_position = last_position
-        self.bytes = 0
-        self._server = server
-        self._name = f"partition-{partition}"
-        self._is_new = last_position == 0
-        self._is_intact = False
-        self._client: LogClient | None = None
-        self._connecting = asyncio.Lock()
+        self.last_checksum = 0
+        self.size = 0
+        self._connection = connection
+        self._name = stream_name(partition)
 
-    async def open(self) -> None:
-        """Start the server and create the stream if needed, then read the first and last positions.
+    async def find_end(self) -> int:
+        """Return a position that covers every acknowledged record. Raises `LogUnavailable`."""
+        return self.last_position
 
-        Raises:
-            LogDamaged: records are missing.
-            LogUnavailable: the server does not serve it.
-        """
-        self._is_intact = False
-        try:
-            state = await self._find_state(await self._connect())
-        except RequestFailed as error:
-            await self._disconnect()
-            self._server.kill()
-            raise LogUnavailable(f"the log server does not serve the log: {error}") from error
-        self.first_position, self.last_position, self.bytes = state["first_seq"], state["last_seq"], state["bytes"]
-
-    async def create(self) -> None:
-        """Open a new log whose records follow `last_position`, for a state that a snapshot holds. Raises as `open`."""
-        self._is_new = True
-        await self.open()
-
-    def confirm_intact(self) -> None:
-        """Confirm that the state could be read. Until then, `close` restores the safety copy."""
-        self._is_intact = True
-        self._server.safety_copy.discard()
-
-    async def read(self, after: int) -> AsyncIterator[bytes]:
-        """Yield the records after this position, up to the current last one.
+    async def read(self, after: int, through: int) -> AsyncIterator[bytes]:
+        """Yield the records in this range.
 
         Raises:
             LogDamaged: one of them is missing.
             LogUnavailable: the server went away.
         """
-        position, last_position = after, self.last_position
-        while position < last_position:
-            try:
-                records = await (await self._connect()).read(self._name, position + 1, _READ_RECORDS, _READ_BYTES)
-            except RequestFailed as error:
-                await self._disconnect()
-                raise LogUnavailable(f"the log cannot be read: {error}") from error
-            if not records:
+        position = after
+        while position < through:
+            messages = await self._read_messages(position + 1)
+            if not messages:
                 raise LogDamaged(f"record {position + 1} is missing")
-            for frame in records[: last_position - position]:
+            for message in messages[: through - position]:
                 position += 1
-                found = frames.unwrap(frame)
+                found = frames.unwrap(message)
                 if found is None or found[0] != position:
                     raise LogDamaged(f"record {position} is missing")
                 yield found[1]
@@ -112,21 +98,41 @@ class Log:
             LogDamaged: the server had to be started again, and has lost records.
             LogUnavailable: the outcome is not known.
         """
-        deadline = time.monotonic() + TIMEOUT_SECONDS
+        started_at, reason = time.monotonic(), ""
         while True:
             try:
-                await self._append_once(await self._connect(), record)
+                await self.append_once(record)
             except (RequestFailed, LogUnavailable) as error:
-                logger.warning("log_append_failed reason=%s", error)
-                await self._disconnect()
-                if time.monotonic() > deadline:
-                    self._server.kill()
+                if reason != str(error):
+                    reason = str(error)
+                    logger.warning("log_append_failed partition=%d reason=%s", self.partition, reason)
+                is_hopeless = time.monotonic() - started_at > TIMEOUT_SECONDS
+                await self._connection.reset(is_hopeless=is_hopeless)
+                if is_hopeless:
                     raise LogUnavailable(f"the log server does not write: {error}") from error
                 await asyncio.sleep(_PAUSE_SECONDS)
             else:
-                self.last_position += 1
-                self.bytes += len(record)
                 return
+
+    async def append_once(self, record: bytes) -> None:
+        """Like `append`, but raise `RequestFailed` instead of retrying. The outcome is not known then."""
+        client = await self._connection.connect()
+        position = self.last_position + 1
+        message = self._wrap(position, record)
+        try:
+            await client.request(self._name, message, {"Nats-Expected-Last-Sequence": str(self.last_position)})
+        except RequestFailed as error:
+            if error.code not in WRONG_LAST_SEQUENCE:
+                raise
+            # Either an earlier attempt succeeded and its response was lost, or there is another writer.
+            found = await client.read(self._name, position, 1, READ_BYTES)
+            if not found:
+                # The record is still in flight, or this replica lags.
+                raise
+            if found != [message]:
+                raise AnotherWriter(f"record {position} is another writer's") from None
+        self.last_position, self.last_checksum = position, frames.checksum_of(message)
+        self.size += len(record)
 
     async def delete_before(self, position: int) -> None:
         """Delete the records before this position.
@@ -135,20 +141,28 @@ class Log:
             LogUnavailable: the server does not respond. They may be deleted.
         """
         try:
-            client = await self._connect()
+            client = await self._connection.connect()
             await client.request(f"$JS.API.STREAM.PURGE.{self._name}", {"seq": position})
-            state = await self._find_state(client)
+            await self.describe(client)
         except RequestFailed as error:
             raise LogUnavailable(f"the log cannot be truncated: {error}") from error
-        self.first_position, self.bytes = state["first_seq"], state["bytes"]
 
-    async def close(self) -> None:
-        """Disconnect and stop the server. Restore the safety copy unless the log was confirmed intact."""
-        await self._disconnect()
-        await self._server.stop()
-        self._server.safety_copy.restore()
+    # The stream -------------------------------------------------------------------------------------------------------
 
-    # Internals --------------------------------------------------------------------------------------------------------
+    async def describe(self, client: LogClient) -> dict[str, Any] | None:
+        """Return the server's description of the stream, or None if there is no stream. Raises `RequestFailed`."""
+        try:
+            stream = await client.request(f"$JS.API.STREAM.INFO.{self._name}", b"")
+        except RequestFailed as error:
+            if error.code == STREAM_NOT_FOUND:
+                return None
+            raise
+        self.first_position, self.size = max(stream["state"]["first_seq"], 1), stream["state"]["bytes"]
+        return stream
+
+    async def create(self, client: LogClient) -> None:
+        """Create the stream, for records that follow `last_position`. Raises `RequestFailed`."""
+        await client.request(f"$JS.API.STREAM.CREATE.{self._name}", self._configuration())
 
     def _configuration(self) -> dict[str, Any]:
         return {
@@ -164,73 +178,12 @@ class Log:
             "allow_direct": True,
         }
 
-    async def _connect(self) -> LogClient:
-        """Return a connection to the server, which is started if it does not run."""
-        async with self._connecting:
-            if self._client is None or not self._client.is_connected:
-                if not self._server.is_running:
-                    self._server.start()
-                address = await self._server.find_address()
-                await self._check_durability(address)
-                client = LogClient()
-                await client.connect(address, USER, self._server.password)
-                try:
-                    await self._find_state(client)
-                except BaseException:
-                    await client.close()
-                    raise
-                self._client = client
-                if self._is_intact:
-                    self.confirm_intact()
-            return self._client
+    def _wrap(self, position: int, record: bytes) -> bytes:
+        return frames.wrap(position, record)
 
-    async def _find_state(self, client: LogClient) -> dict[str, int]:
-        """Return the stream's state from the server. A new log has no stream yet.
-
-        Raises:
-            LogDamaged: records are missing.
-        """
+    async def _read_messages(self, position: int, limit: int = READ_RECORDS) -> list[bytes]:
         try:
-            stream = await client.request(f"$JS.API.STREAM.INFO.{self._name}", b"")
+            return await (await self._connection.connect()).read(self._name, position, limit, READ_BYTES)
         except RequestFailed as error:
-            if error.code != STREAM_NOT_FOUND:
-                raise
-            if not self._is_new:
-                raise LogDamaged(f"the log is gone, and had record {self.last_position}") from None
-            stream = await client.request(f"$JS.API.STREAM.CREATE.{self._name}", self._configuration())
-        self._is_new = False
-        state: dict[str, int] = stream["state"]
-        state["first_seq"] = max(state["first_seq"], 1)
-        if state["last_seq"] < self.last_position:
-            raise LogDamaged(f"the log ends at record {state['last_seq']}, and had record {self.last_position}")
-        if missing := state["last_seq"] - state["first_seq"] + 1 - state["messages"]:
-            raise LogDamaged(f"{missing} records between {state['first_seq']} and {state['last_seq']} are missing")
-        return state
-
-    async def _check_durability(self, address: str) -> None:
-        """Verify that the server syncs to disk before it acknowledges. All durability depends on that."""
-        client = LogClient()
-        try:
-            await client.connect(address, SYSTEM_USER, self._server.password)
-            response = await client.request("$SYS.REQ.SERVER.PING.JSZ", {})
-        finally:
-            await client.close()
-        if response["data"]["config"].get("sync_always") is not True:
-            raise LogUnavailable("the log server would acknowledge records before they are on disk")
-
-    async def _disconnect(self) -> None:
-        client, self._client = self._client, None
-        if client is not None:
-            await client.close()
-
-    async def _append_once(self, client: LogClient, record: bytes) -> None:
-        position = self.last_position + 1
-        frame = frames.wrap(position, record)
-        try:
-            await client.request(self._name, frame, {"Nats-Expected-Last-Sequence": str(self.last_position)})
-        except RequestFailed as error:
-            if error.code != WRONG_LAST_SEQUENCE:
-                raise
-            # Either an earlier attempt succeeded and its response was lost, or there is another writer.
-            if await client.read(self._name, position, 1, _READ_BYTES) != [frame]:
-                raise AnotherWriter(f"record {position} is another writer's") from None
+            await self._connection.reset()
+            raise LogUnavailable(f"the log cannot be read: {error}") from error

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections import Counter
 from pathlib import Path
 from typing import Final
 
@@ -16,12 +17,12 @@ class DataDisk:
     """The disk that the data folder is on.
 
     Attributes:
-        snapshot_bytes: what the next snapshot will take. It allows truncating the log, so it must always fit.
+        snapshot_bytes: what each partition's next snapshot will take. It allows truncating the log, so it must fit.
     """
 
     def __init__(self, folder: Path, reserve_bytes: int = DEFAULT_RESERVE_BYTES) -> None:
         """Keep this much free."""
-        self.snapshot_bytes = 0
+        self.snapshot_bytes: Counter[int] = Counter()
         self._folder = folder
         self._reserve_bytes = reserve_bytes
 
@@ -34,7 +35,7 @@ class DataDisk:
     @property
     def is_low(self) -> bool:
         """Return whether so little space is left that the data must not grow."""
-        return self.free_bytes < self._reserve_bytes + self.snapshot_bytes
+        return self.free_bytes < self._reserve_bytes + self.snapshot_bytes.total()
 
     @property
     def is_full(self) -> bool:

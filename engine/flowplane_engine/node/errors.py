@@ -11,6 +11,10 @@ class Unavailable(Exception):
         self.reason = reason
 
 
+class NotLeader(Exception):
+    """A call has not reached its partition's leader, so nothing was done."""
+
+
 class Overloaded(Exception):
     """A limit is reached, and nothing was done. The client may try again later."""
 

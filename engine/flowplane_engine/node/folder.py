@@ -4,28 +4,26 @@ from __future__ import annotations
 
 import errno
 import fcntl
-import mmap
 import os
-import struct
 import time
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.files import sync, write_durably
+from flowplane_engine.log.last_record import LastRecord, open_last_records
+from flowplane_engine.node.layout import FORMAT, Layout
 from flowplane_engine.node.problems import CannotRun, Problem
+from flowplane_engine.node.snapshots import SnapshotFolder
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-# Incremented when an earlier release can no longer read the data.
-FORMAT: Final = 1
 UNPROVEN: Final = "unproven"
 
 # The log server of a node that was killed ends a moment later.
 _LOG_LOCK_SECONDS: Final = 10.0
 _LOCK_PAUSE_SECONDS: Final = 0.01
-_POSITION = struct.Struct("<q")
 
 
 @contextmanager
@@ -45,11 +43,26 @@ class DataFolder:
     can open the same log, even if the first has outlived its node.
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, layout: Layout = Layout()) -> None:  # noqa: B008 - immutable
         """Store the paths. `lock` creates the folder."""
+        self.layout = layout
+        self.last_records: dict[int, LastRecord] = {}
         self.path = path
         self.log = path / "log"
-        self.snapshots = path / "snapshots"
+
+    @property
+    def last_positions(self) -> dict[int, int]:
+        """The position of each partition's last record, as far as it is known."""
+        return {partition: record.position for partition, record in self.last_records.items()}
+
+    def snapshots_of(self, partition: int) -> SnapshotFolder:
+        """Return a partition's snapshots."""
+        path = self.path / "snapshots"
+        return SnapshotFolder(path if partition == 1 else path / str(partition), self.layout.format)
+
+    def kept_states_of(self, partition: int) -> SnapshotFolder:
+        """Return the states that this node has saved because a cluster's log had lost their records."""
+        return SnapshotFolder(self.path / "snapshots" / f"kept-{partition}", self.layout.format)
 
     def lock(self) -> None:
         """Create the folder if it is missing, and lock it.
@@ -62,9 +75,19 @@ class DataFolder:
         os.set_inheritable(self._lock("log.lock", wait_seconds=_LOG_LOCK_SECONDS), True)
 
     def open(self) -> None:
-        """Open the data in a locked folder. Raises the same errors as `check_format`."""
+        """Open the data in a locked folder. Raises the same errors as `check_format` and `check_layout`."""
         self.check_format()
-        self._last_position = self._open_last_position()
+        self.check_layout()
+        self.last_records = open_last_records(self.path / "position", self.layout.partitions)
+
+    def check_layout(self) -> None:
+        """Raise `CannotRun` if the folder has data of another layout."""
+        if (self.path / "format").exists() and (found := Layout.read(self.path)) != self.layout:
+            raise CannotRun(
+                Problem.INVALID_SETTING,
+                f"The data in {self.path} belongs to {found}, but the settings are those of {self.layout}. To move "
+                "data to another number of log servers, restore a backup. The number of partitions cannot change.",
+            )
 
     def _lock(self, name: str, wait_seconds: float) -> int:
         file = os.open(self.path / name, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -96,11 +119,14 @@ class DataFolder:
     def _read_format(self) -> int:
         path = self.path / "format"
         if not path.exists():
-            write_durably(path, b"%d\n" % FORMAT)
+            self.layout.write(self.path)
+            write_durably(path, b"%d\n" % self.layout.format)
         try:
             return int(path.read_text())
         except ValueError:
-            message = f"{path} is damaged. Write {FORMAT} into it, unless a later release has used the folder."
+            message = (
+                f"{path} is damaged. Write {self.layout.format} into it, unless a later release has used the folder."
+            )
             raise CannotRun(Problem.DATA_DAMAGED, message) from None
 
     @property
@@ -117,28 +143,3 @@ class DataFolder:
         if self.is_unproven:
             (self.path / UNPROVEN).unlink()
             sync(self.path)
-
-    # The last position ------------------------------------------------------------------------------------------------
-
-    def _open_last_position(self) -> mmap.mmap:
-        file = os.open(self.path / "position", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        try:
-            if os.fstat(file).st_size < _POSITION.size:
-                # Write real bytes: filling a sparse file through mmap would crash the process on a full disk.
-                os.write(file, _POSITION.pack(0))
-            return mmap.mmap(file, _POSITION.size)
-        finally:
-            os.close(file)
-
-    @property
-    def last_position(self) -> int:
-        """The log's last record that this node has written, as far as it is known.
-
-        It outlives the node, and after a power failure it may be an older one. A log that ends before it has lost
-        records.
-        """
-        return int(_POSITION.unpack_from(self._last_position)[0])
-
-    @last_position.setter
-    def last_position(self, position: int) -> None:
-        _POSITION.pack_into(self._last_position, 0, position)

@@ -75,10 +75,9 @@ class ManagementServer:
                 )
                 self._socket_file = address.socket
         except OSError as error:
-            place = address.socket or f"{address.host}:{address.port}"
             reason = error.strerror or str(error)
             raise CannotRun(
-                Problem.ADDRESS_NOT_AVAILABLE, f"The management interface cannot listen on {place}: {reason}."
+                Problem.ADDRESS_NOT_AVAILABLE, f"The management interface cannot listen on {address}: {reason}."
             ) from error
 
     def stop(self) -> None:

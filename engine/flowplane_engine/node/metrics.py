@@ -19,8 +19,9 @@ if TYPE_CHECKING:
 __all__ = ["CONTENT_TYPE", "render"]
 
 GAUGES = {
-    "position": "Last record of the log",
-    "snapshot_position": "Last record that a snapshot covers",
+    "healthy_partitions": "Partitions that have a leader",
+    "position": "Last record of the log, summed over partitions",
+    "snapshot_position": "Last record that a snapshot covers, summed over partitions",
     "log_bytes": "Size of the log",
     "disk_free_bytes": "Free space on the disk of the data",
     "memory_bytes": "Resident memory of the node",
@@ -31,7 +32,7 @@ COUNTERS = {
     "rejections": "Commands that were rejected",
     "refusals": "Commands that a limit refused",
     "failures": "Commands that failed unexpectedly",
-    "set_aside": "Due items, such as timers, that failed unexpectedly and became incidents",
+    "set_aside": "Due items and requests of other partitions that failed unexpectedly, and were set aside",
     "batches": "Batches written to the log",
     "events": "Events written to the log",
 }
@@ -43,21 +44,30 @@ class _NodeCollector(Collector):
         self._status = status
 
     def collect(self) -> Iterator[Metric]:
-        state, partition = self._node.partition.engine.state, self._node.partition
-        is_ready = self._status["state"] == "serving"
-        yield GaugeMetricFamily("flowplane_engine_ready", "Whether commands are accepted", value=is_ready)
-        incidents = sum(type(wait) is Incident for wait in state.waits.values())
-        yield GaugeMetricFamily("flowplane_engine_incidents", "Open incidents", value=incidents)
-        for name, text in GAUGES.items():
-            yield GaugeMetricFamily(f"flowplane_engine_{name}", text, value=self._status[name])
-        yield GaugeMetricFamily(
-            "flowplane_engine_element_instances", "Active element instances", value=len(state.instances)
-        )
-        yield GaugeMetricFamily(
-            "flowplane_engine_waiting_workers", "Workers that wait for jobs", value=partition.jobs.waiting_workers
-        )
+        partitions = [replica.partition for replica in self._node.replicas.values()]
+        states = [partition.engine.state for partition in partitions]
+        gauges = [
+            ("ready", "Whether commands are accepted", self._status["state"] == "serving"),
+            ("led_partitions", "Partitions that this node leads", sum(it.is_leading for it in partitions)),
+            ("incidents", "Open incidents", sum(type(wait) is Incident for it in states for wait in it.waits.values())),
+            ("element_instances", "Active element instances", sum(len(it.instances) for it in states)),
+            (
+                "waiting_workers",
+                "Workers that wait for jobs",
+                sum(it.jobs.waiting_workers for it in partitions) + self._node.ready_jobs.waiting_workers,
+            ),
+            (
+                "pending_requests",
+                "Requests between partitions that have not arrived yet",
+                self._node.carrier.count_pending() if self._node.carrier else 0,
+            ),
+            *((name, text, self._status[name]) for name, text in GAUGES.items()),
+        ]
+        for name, text, value in gauges:
+            yield GaugeMetricFamily(f"flowplane_engine_{name}", text, value=value)
         for name, text in COUNTERS.items():
-            yield CounterMetricFamily(f"flowplane_engine_{name}", text, value=getattr(partition.counts, name))
+            total = sum(getattr(partition.counts, name) for partition in partitions)
+            yield CounterMetricFamily(f"flowplane_engine_{name}", text, value=total)
 
 
 def render(node: Node, status: dict[str, Any]) -> bytes:

@@ -1,30 +1,42 @@
-"""Creates a new log for a state that exists only as a snapshot, after a restore or a salvage."""
+"""Creates new logs for states that exist only as snapshots, after a restore or a salvage."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
-from flowplane_engine.log.server import LogServer
-from flowplane_engine.log.stream import Log
+from flowplane_engine.log.private import PrivateLogs
+from flowplane_engine.log.server import PrivateLogServer
 from flowplane_engine.node.records import RecordWriter
-from flowplane_engine.node.snapshots import SnapshotFolder
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from flowplane_engine.node.folder import DataFolder
 
 
-async def create_log(folder: DataFolder, after: int, state: bytes, now: int) -> None:
-    """Create a log with one empty batch that follows this state's snapshot at `after`.
+class SavedState(NamedTuple):
+    """A partition's state, with the position of its snapshot and the engine's time."""
+
+    position: int
+    content: bytes
+    now: int
+
+
+async def create_logs(folder: DataFolder, states: Mapping[int, SavedState]) -> None:
+    """Create a single node's logs, each with one empty batch that follows its partition's snapshot.
 
     Raises:
-        LogUnavailable, OSError: it could not be made.
+        LogUnavailable, OSError: they could not be made.
     """
-    log = Log(LogServer(folder.log), after)
+    positions = {partition: state.position for partition, state in states.items()}
+    logs = PrivateLogs(PrivateLogServer(folder.log), positions)
     try:
-        await log.create()
-        await log.append(*RecordWriter(0).split(now, []))
+        await logs.create()
+        for partition, log in logs.logs.items():
+            await log.append(*RecordWriter(0).split(states[partition].now, []))
     finally:
-        await log.close()
-    folder.last_position = log.last_position
-    # The state must not depend on a single file.
-    SnapshotFolder(folder.snapshots).save(log.last_position, state)
+        await logs.close()
+    for partition, log in logs.logs.items():
+        folder.last_records[partition].advance(log.last_position)
+        # The state must not depend on a single file.
+        folder.snapshots_of(partition).save(log.last_position, states[partition].content)

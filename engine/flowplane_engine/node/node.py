@@ -1,209 +1,164 @@
-"""A node leads its partition, and replays the log whenever its in-memory state may differ from it."""
+"""What every node has: a replica of each partition. `node.single` and `cluster.node` decide who leads them."""
 
 from __future__ import annotations
 
 import asyncio
-import errno
-import gc
-import logging
-import secrets
+from abc import ABC, abstractmethod
+from contextlib import contextmanager
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.engine import Engine
-from flowplane_engine.log import frames
-from flowplane_engine.log.errors import AnotherWriter, LogDamaged, LogUnavailable
-from flowplane_engine.node.capacity import Capacity, Shortage, return_free_memory
-from flowplane_engine.node.clock import EngineClock
-from flowplane_engine.node.errors import Unavailable
-from flowplane_engine.node.partition import MemoryInvalid, Partition
+from flowplane_engine import __version__
+from flowplane_engine.log.errors import LogDamaged
+from flowplane_engine.node.capacity import Shortage
+from flowplane_engine.node.carrier import Carrier
+from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.problems import CannotRun, Problem
-from flowplane_engine.node.records import RecordWriter, UnknownRecord
-from flowplane_engine.node.replay import Replay
-from flowplane_engine.node.snapshots import SnapshotFolder
-from flowplane_engine.node.snapshotting import Snapshotting
+from flowplane_engine.node.ready_jobs import ReadyJobs
+from flowplane_engine.node.records import UnknownRecord
 
 if TYPE_CHECKING:
-    from pathlib import Path
+    from collections.abc import Awaitable, Callable, Iterator, Mapping
 
-    from flowplane_engine.log.stream import Log
+    from flowplane_engine.node.capacity import Capacity
+    from flowplane_engine.node.clock import EngineClock
     from flowplane_engine.node.folder import DataFolder
-    from flowplane_engine.node.partition import Batch
+    from flowplane_engine.node.management import Routes
+    from flowplane_engine.node.replica import Replica
 
-logger = logging.getLogger(__name__)
-
-_RETRY_SECONDS: Final = 1.0
+_SNAPSHOT_CHECK_SECONDS: Final = 1.0
 
 
-class Node:
-    """Runs the partition of this node.
+@dataclass(frozen=True, slots=True)
+class Member:
+    """A running node, and where clients reach it."""
+
+    node_id: int
+    host: str
+    port: int
+    version: str = __version__
+
+
+class Node(ABC):
+    """Runs the partitions on this node.
 
     Attributes:
-        problem: why no commands are accepted, or None.
+        address: the host and port for clients.
+        serve_forwarded: answers a call that another node has forwarded.
     """
 
-    def __init__(self, folder: DataFolder, log: Log, capacity: Capacity) -> None:
-        """Keep the partition in a folder that this node has opened."""
-        self.clock = EngineClock()
-        self.partition = Partition(self.clock, capacity)
+    def __init__(
+        self, folder: DataFolder, replicas: Mapping[int, Replica], clock: EngineClock, capacity: Capacity
+    ) -> None:
+        self.layout = folder.layout
+        self.replicas = replicas
+        self.clock = clock
         self.capacity = capacity
-        self.problem: Problem | None = None
+        self.carrier = Carrier(replicas) if len(replicas) > 1 else None
+        self.ready_jobs = ReadyJobs(replicas)
+        self.address = ("", 0)
+        self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
         self._folder = folder
-        self._log = log
-        self._snapshots = SnapshotFolder(folder.snapshots)
-        self._snapshotting = Snapshotting(self._snapshots, log, capacity.disk)
-        self._writer = RecordWriter(secrets.randbits(63))
         self._is_stopping = False
 
+    @abstractmethod
+    async def run(self) -> None:
+        """Run until `stop`.
+
+        Raises:
+            CannotRun: the data cannot be read.
+        """
+
+    @abstractmethod
+    def stop(self) -> None:
+        """Write the open batches and let `run` return."""
+
+    # For the gateway --------------------------------------------------------------------------------------------------
+
+    @property
+    @abstractmethod
+    def is_ready(self) -> bool:
+        """Whether this node has caught up with every partition, and can answer clients."""
+
+    @abstractmethod
+    def find_leader(self, partition: int) -> int | None:
+        """Return the id of the node that accepts a partition's commands, as far as this node knows."""
+
+    @property
+    def members(self) -> list[Member]:
+        """The running nodes, by id."""
+        return [Member(self.layout.node_id, *self.address)]
+
+    async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:
+        """Have a partition's leader on another node answer a call.
+
+        Raises:
+            NotLeader: no node has received the call.
+            Unavailable: its outcome is not known.
+        """
+        raise NotLeader
+
+    def end_job_waits(self) -> None:
+        """End every poll that is still waiting for jobs, because this node is about to stop."""
+        self.ready_jobs.end_waits()
+        for replica in self.replicas.values():
+            replica.partition.jobs.end_waits()
+
     # For the control plane --------------------------------------------------------------------------------------------
+
+    @property
+    @abstractmethod
+    def problem(self) -> str:
+        """The code of what keeps this node from serving, or ""."""
+
+    @property
+    def routes(self) -> Routes:
+        """The management routes that only this kind of node has."""
+        return {}
 
     @property
     def state(self) -> str:
         """The node's state, as one word."""
         if self._is_stopping:
             return "stopping"
-        if self.partition.is_leading:
+        if self.problem:
+            return "blocked"
+        if self.is_ready:
             return "blocked" if self.capacity.shortage is Shortage.DISK_FULL else "serving"
-        return "starting" if self.problem is None else "blocked"
+        return "starting"
 
-    @property
-    def position(self) -> int:
-        """The last record of the log."""
-        return self._log.last_position
-
-    @property
-    def snapshot_position(self) -> int:
-        """The position of the newest snapshot."""
-        return self._snapshotting.position
-
-    @property
-    def log_bytes(self) -> int:
-        """The size of the log on disk."""
-        return self._log.bytes
-
-    async def take_snapshot(self) -> int:
-        """Take a snapshot now, and return its position.
+    async def take_snapshots(self) -> dict[int, int]:
+        """Take a snapshot of each partition now, and return their positions.
 
         Raises:
-            Unavailable: commands are not accepted.
-            SnapshotFailed: it was not written.
+            Unavailable: the node is not serving.
+            SnapshotFailed: one was not written.
         """
-        if self.state != "serving":
-            raise Unavailable("The node is not accepting commands.")
-        requested = self._snapshotting.request()
+        # One at a time, because each fork may grow as large as the node.
+        return {replica.id: await self._take_snapshot(replica) for replica in self.replicas.values()}
+
+    async def _take_snapshot(self, replica: Replica) -> int:
+        requested = None
         # A snapshot starts with a batch, and only after the snapshot in progress has finished.
-        while not requested.done():
-            self.partition.request_commit()
-            await asyncio.wait([requested], timeout=_RETRY_SECONDS)
+        while requested is None or not requested.done():
+            if self.state != "serving":
+                raise Unavailable("The node is not accepting commands.")
+            requested = requested or replica.snapshotting.request()
+            replica.request_snapshot_check()
+            await asyncio.wait([requested], timeout=_SNAPSHOT_CHECK_SECONDS)
         return requested.result()
 
-    async def export(self, snapshot_file: Path, log_file: Path) -> tuple[int, int]:
-        """Write a new snapshot and the records after it into two files, and return the positions at which they end.
-
-        Raises:
-            Unavailable, SnapshotFailed, LogUnavailable, LogDamaged: they are not complete.
-        """
-        # A new one comes from memory, so no damage of older files gets into a backup.
-        position = snapshot_position = await self.take_snapshot()
-        self._snapshots.link(snapshot_position, snapshot_file)
-        with log_file.open("wb") as file:
-            async for record in self._log.read(snapshot_position):
-                position += 1
-                file.write(frames.wrap(position, record))
-        return snapshot_position, position
-
-    # Lifecycle --------------------------------------------------------------------------------------------------------
-
-    async def run(self) -> None:
-        """Lead the partition until `stop`.
-
-        Raises:
-            CannotRun: the data cannot be read.
-        """
+    @contextmanager
+    def _explaining_damage(self) -> Iterator[None]:
+        path = self._folder.path
         try:
-            failed_item = 0
-            while not self._is_stopping:
-                failed_item = await self._lead_once(failed_item)
+            yield
         except LogDamaged as error:
-            raise CannotRun(
-                Problem.DATA_DAMAGED,
-                f"The data in {self._folder.path} is damaged: {error}. Nothing was deleted. "
-                "Restore a copy of the folder, or use --salvage to keep what can still be read.",
-            ) from error
+            advice = "Restore a copy of the folder, or use --salvage to keep what can still be read."
+            if self.layout.is_cluster:
+                advice = "If the other nodes serve, move the folder aside, and this node copies their data."
+            message = f"The data in {path} is damaged: {error}. Nothing was deleted. {advice}"
+            raise CannotRun(Problem.DATA_DAMAGED, message) from error
         except UnknownRecord as error:
-            raise CannotRun(
-                Problem.NEWER_FORMAT,
-                f"The log in {self._folder.path} has records of a later release, or damaged ones: {error}.",
-            ) from error
-        finally:
-            await self._log.close()
-
-    async def _lead_once(self, failed_item: int) -> int:
-        """Replay the log and lead until memory may differ from it. Return the failed item's key, or 0."""
-        try:
-            engine = await self._load()
-            self.problem = None
-            if self._is_stopping:
-                return 0
-            self._folder.mark_proven()
-            await self.partition.lead(engine, self._write, failed_item)
-            await self._snapshotting.take_last(engine)
-        except MemoryInvalid as error:
-            return error.failed_item
-        except AnotherWriter:
-            logger.error("log_has_another_writer")
-        except (LogUnavailable, OSError) as error:
-            is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
-            before, self.problem = self.problem, Problem.DISK_FULL if is_full else Problem.LOG_SERVER_FAILED
-            if self.problem is not before:
-                logger.error("node_blocked problem=%s reason=%s", self.problem.code, error)
-            await asyncio.sleep(_RETRY_SECONDS)
-        finally:
-            await self._snapshotting.cancel()
-        return 0
-
-    def stop(self) -> None:
-        """Write the open batch and let `run` return."""
-        self._is_stopping = True
-        self.partition.stop()
-
-    async def _load(self) -> Engine:
-        """Return an engine rebuilt from the log."""
-        # Drop the previous engine first, or the two would take twice the memory.
-        self.partition.engine = Engine()
-        gc.unfreeze()
-        gc.collect()
-        # Replay creates no garbage, and collecting would take longer than the replay itself.
-        gc.disable()
-        try:
-            return await self._read()
-        finally:
-            gc.freeze()
-            gc.enable()
-            return_free_memory()
-
-    async def _read(self) -> Engine:
-        await self._log.open()
-        replay = Replay(self._snapshots.load_newest())
-        await replay.read(self._log)
-        self._log.confirm_intact()
-        self._snapshots.set_damaged_aside()
-        self._snapshotting.restart_count(replay.read_bytes)
-        self.clock.continue_from(replay.engine.state.now)
-        logger.info("log_read from=%d to=%d", self.snapshot_position, replay.position)
-        return replay.engine
-
-    async def _write(self, batch: Batch) -> None:
-        records = self._writer.split(batch.time, batch.events) if batch.events else []
-        position, shortage = self._log.last_position + len(records), self.capacity.shortage
-        if self.partition.is_leading and shortage is not Shortage.DISK_FULL:
-            self._snapshotting.take_if_due(self.partition.engine, position, is_disk_low=shortage is Shortage.DISK_LOW)
-        try:
-            for record in records:
-                await self._log.append(record)
-                self._snapshotting.record_written(len(record))
-        except LogDamaged:
-            # Memory is the only place that still has everything. It is ahead of the log, and so is this position.
-            if self.partition.is_leading:
-                self._snapshots.save(position + 1, self.partition.engine.snapshot())
-            raise
-        self._folder.last_position = position
+            message = f"The log in {path} has records of a later release, or damaged ones: {error}."
+            raise CannotRun(Problem.NEWER_FORMAT, message) from error

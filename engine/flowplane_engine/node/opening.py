@@ -28,7 +28,8 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
     with explaining_errors(folder.path):
         folder.lock()
         versions.recover()
-        if settings.requires_data and not versions.was_opened:
+        # In a cluster the other nodes have the data, and this node copies it.
+        if settings.requires_data and not settings.layout.is_cluster and not versions.was_opened:
             message = f"The folder {folder.path} is empty. Reattach its volume, or restore without --require-data."
             raise CannotRun(Problem.DATA_DAMAGED, message)
         if settings.origin is not None and not versions.current.is_same_data(settings.origin):
@@ -67,7 +68,9 @@ def _change_release(folder: DataFolder, versions: DataVersions, settings: Settin
             versions.switch_to(copies[0])
             logger.info("copy_from_before_taken release=%s", current.release)
         folder.check_format()
-    elif not versions.is_empty:
+    elif not versions.is_empty and not folder.layout.is_cluster:
+        # A cluster keeps no copy: a log server that went back to one would forget its votes and acknowledgements.
+        folder.check_layout()
         versions.keep_copy(settings.disk_reserve_bytes)
         folder.mark_unproven()
         logger.info("copy_kept release=%s", current.release)

@@ -12,9 +12,9 @@ import logging
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol, TypeAlias, TypeVar
 
-from flowplane_engine.core.engine import DueItemFailed, Engine, FinishedInstance
+from flowplane_engine.core.engine import DueItemFailed, Engine, FinishedInstance, ReceiptFailed
 from flowplane_engine.core.events import Event
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.node.capacity import Shortage
@@ -23,6 +23,7 @@ from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.node.jobs import Handout, JobDispatcher
 
 T = TypeVar("T")
+FailedItem: TypeAlias = DueItemFailed | ReceiptFailed
 
 logger = logging.getLogger(__name__)
 
@@ -54,13 +55,17 @@ class CapacitySource(Protocol):
 
 @dataclass(slots=True)
 class Batch:
-    """Events that are written together, and the callers that wait for them."""
+    """Events that are written together, and the callers that wait for them.
+
+    `needs_record` is false if there is nothing to write.
+    """
 
     events: list[Event] = field(default_factory=list)
     callers: list[asyncio.Future[None]] = field(default_factory=list)
     handouts: list[Handout] = field(default_factory=list)
     finished: list[FinishedInstance] = field(default_factory=list)
     time: int = 0
+    needs_record: bool = False
 
 
 @dataclass(slots=True)
@@ -81,19 +86,26 @@ class MemoryInvalid(Exception):
 
     Attributes:
         complete_events: how many events of the open batch were there before that command.
-        failed_item: the key of the due item that failed, or 0 for a client's command.
+        failed_item: the due item or other partition's request that failed; None for a client's command.
     """
 
-    def __init__(self, complete_events: int, failed_item: int) -> None:
+    def __init__(self, complete_events: int, failed_item: FailedItem | None) -> None:
         super().__init__("a command failed partway")
         self.complete_events = complete_events
         self.failed_item = failed_item
 
 
 class Partition:
-    """A partition, which this node leads while `lead` runs."""
+    """A partition, which this node leads while `lead` runs.
 
-    def __init__(self, clock: Clock, capacity: CapacitySource) -> None:
+    Attributes:
+        wait_for_delivery: waits a short time until the requests to other partitions have taken effect.
+    """
+
+    def __init__(self, clock: Clock, capacity: CapacitySource, *, has_rivals: bool = False) -> None:
+        """`has_rivals`: another node may have taken over, which this one learns only by an append."""
+        self.wait_for_delivery: Callable[[], Awaitable[object]] | None = None
+        self._has_rivals = has_rivals
         self.engine = Engine()
         self.jobs = JobDispatcher(self)
         self.counts = Counts()
@@ -118,6 +130,11 @@ class Partition:
         """Return whether commands are accepted."""
         return self._is_leading and self._failure is None
 
+    @property
+    def accepts_commands(self) -> bool:
+        """Like `is_leading`, but false once `stop` was called: further commands would delay the next leader."""
+        return self.is_leading and not self._is_stopping
+
     async def submit(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         """Run a command of `engine` now, and return its result once its events are on disk.
 
@@ -127,13 +144,18 @@ class Partition:
             Unavailable: this node does not lead; or it stopped doing so before it knew that the events are on disk.
             CommandFailed: the engine failed unexpectedly.
         """
+        sent_before = self.engine.sent_requests
         try:
             result = self.begin(command, *args, **kwargs)
         except CommandRejected:
             # The reason may be an event that is not on disk yet, such as the same command from another caller.
             await self.wait_for_disk()
             raise
+        has_sent = self.engine.sent_requests != sent_before
         await self.wait_for_disk()
+        if has_sent and self.wait_for_delivery is not None:
+            # The client's next command may depend on them, such as a message on a subscription.
+            await self.wait_for_delivery()
         return result
 
     def begin(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
@@ -195,14 +217,15 @@ class Partition:
             raise
         except Exception as error:  # noqa: BLE001 - whatever it is, half of the command may be in memory
             self.counts.failures += 1
-            self._failure = MemoryInvalid(complete_events, error.key if isinstance(error, DueItemFailed) else 0)
+            self._failure = MemoryInvalid(complete_events, _detach(error))
             self._wake.set()
             logger.error("command_failed command=%s reason=%s", command.__name__, describe_failure(error))
             raise CommandFailed from None
 
     async def wait_for_disk(self) -> None:
-        """Return once everything that is in memory now is on disk."""
-        if not self.engine.events and not self._is_writing:
+        """Return once everything that is in memory now is on disk, and no other node has written since."""
+        self.check_leading()
+        if not self.engine.events and not self._is_writing and not self._has_rivals:
             return
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._callers.append(future)
@@ -215,7 +238,9 @@ class Partition:
 
     # For the node -----------------------------------------------------------------------------------------------------
 
-    async def lead(self, engine: Engine, write: Callable[[Batch], Awaitable[None]], failed_item: int = 0) -> None:
+    async def lead(
+        self, engine: Engine, write: Callable[[Batch], Awaitable[None]], failed_item: FailedItem | None = None
+    ) -> None:
         """Accept commands for an engine that is in sync with the log, until `stop`. `failed_item` is set aside first.
 
         `write` gets every batch, also one without events. When it is called, the engine equals the log with this batch,
@@ -231,7 +256,7 @@ class Partition:
         self._is_leading = True
         batch = Batch()
         try:
-            if failed_item:
+            if failed_item is not None:
                 self.counts.set_aside += 1
                 self.execute(engine.set_aside, failed_item)
             self._process_due()
@@ -247,9 +272,12 @@ class Partition:
                 batch = Batch()
                 if self._failure is not None:
                     raise self._failure
-                if self._is_stopping and not engine.events:
+                if not self._is_stopping:
+                    self._set_timer()
+                elif engine.events or self._callers:
+                    self._wake.set()
+                else:
                     return
-                self._set_timer()
         except CommandFailed:
             assert self._failure is not None
             raise self._failure from None
@@ -291,7 +319,9 @@ class Partition:
         if self._failure is not None:
             # Some of these instances did not really finish, so their waiting callers get an error instead.
             events, finished = events[: self._failure.complete_events], []
-        batch = Batch(events, self._callers, self.jobs.take_handouts(), finished, self.engine.state.now)
+        # An answer without events, such as "not found", is only true if this node still leads.
+        needs_record = bool(events) or (self._has_rivals and bool(self._callers))
+        batch = Batch(events, self._callers, self.jobs.take_handouts(), finished, self.engine.state.now, needs_record)
         self._callers = []
         self._open_bytes = 0
         return batch
@@ -313,7 +343,7 @@ class Partition:
         """Process the items that are due now."""
         self._timer = None
         shortage = self._capacity.shortage
-        if self.is_leading and len(self.engine.events) < MAX_OPEN_EVENTS and shortage is not Shortage.DISK_FULL:
+        if self.accepts_commands and len(self.engine.events) < MAX_OPEN_EVENTS and shortage is not Shortage.DISK_FULL:
             # The failure is recorded, and its item is set aside once memory is read again.
             with suppress(CommandFailed):
                 self.execute(self.engine.process_due, pauses_tokens=shortage is Shortage.MEMORY_FULL)
@@ -353,3 +383,13 @@ class Partition:
             if not caller.done():
                 caller.set_exception(error)
         self.jobs.disconnect(error, batch.handouts)
+
+
+def _detach(error: Exception) -> FailedItem | None:
+    """Return a failed item without its traceback, which would keep the whole invalid state in memory."""
+    match error:
+        case DueItemFailed():
+            return DueItemFailed(error.key)
+        case ReceiptFailed():
+            return ReceiptFailed(error.sender, error.number)
+    return None

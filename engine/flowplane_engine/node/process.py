@@ -8,13 +8,12 @@ import signal
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.backup.routes import BackupRoutes
-from flowplane_engine.gateway import methods
-from flowplane_engine.log.stream import Log
+from flowplane_engine.gateway import methods, node_handlers
 from flowplane_engine.node.capacity import Capacity
 from flowplane_engine.node.disk import DataDisk
 from flowplane_engine.node.management import ManagementServer
-from flowplane_engine.node.node import Node
 from flowplane_engine.node.problems import CannotRun, Problem
+from flowplane_engine.node.single import SingleNode
 from flowplane_engine.node.status import NodeStatus
 from flowplane_engine.node.versions import DataVersions
 from flowplane_engine.rpc import CertificateError, CertificateFiles, RpcServer
@@ -22,59 +21,85 @@ from flowplane_engine.rpc import CertificateError, CertificateFiles, RpcServer
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from flowplane_engine.log.server import LogServer
+    from flowplane_engine.log.server import PrivateLogServer
     from flowplane_engine.node.folder import DataFolder
+    from flowplane_engine.node.node import Node
     from flowplane_engine.node.settings import Settings
 
 logger = logging.getLogger(__name__)
 
 _GRACE_SECONDS: Final = 2.0
+_READY_POLL_SECONDS: Final = 0.05
 
 
-async def serve(settings: Settings, folder: DataFolder, log_server: LogServer) -> None:
-    """Run the node until SIGTERM or SIGINT.
+async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> None:
+    """Run the node until SIGTERM or SIGINT. A single node gets its log server, which is starting already.
 
     Raises:
         CannotRun: it cannot start, or its data cannot be read.
     """
-    disk = DataDisk(folder.path, settings.disk_reserve_bytes)
-    node = Node(folder, Log(log_server, folder.last_position), Capacity(disk, settings.memory_limit_bytes))
     versions = DataVersions(folder.path)
+    node = _make_node(settings, folder, versions, log_server)
     backups = BackupRoutes(node, versions, settings)
-    management = ManagementServer({**NodeStatus(node, versions).routes, **backups.routes})
-    server = RpcServer(methods(node.partition, lambda: _find_address(settings, server), _make_token_check(settings)))
+    management = ManagementServer({**NodeStatus(node, versions).routes, **backups.routes, **node.routes})
+    server = RpcServer(methods(node_handlers(node), node, _make_token_check(settings)))
+    certificate = _read_certificate(settings)
     await management.start(settings.management)
+    if not settings.shares_port:
+        await _listen(server, node, settings, certificate)
+    running = asyncio.create_task(node.run())
+    stopped = _watch_for_end(running)
     try:
-        await server.start(settings.listen.host, settings.listen.port, _read_certificate(settings))
+        # Connections to a shared port must go to the nodes that can answer them.
+        while settings.shares_port and not server.port and not stopped.is_set():
+            if node.is_ready:
+                await _listen(server, node, settings, certificate)
+            await asyncio.sleep(_READY_POLL_SECONDS)
+        await stopped.wait()
+    finally:
+        node.end_job_waits()
+        await server.stop(_GRACE_SECONDS)
+        backups.cancel()
+        node.stop()
+        await running
+        management.stop()
+
+
+def _make_node(
+    settings: Settings, folder: DataFolder, versions: DataVersions, log_server: PrivateLogServer | None
+) -> Node:
+    capacity = Capacity(DataDisk(folder.path, settings.disk_reserve_bytes), settings.memory_limit_bytes)
+    if log_server is not None:
+        return SingleNode(folder, log_server, capacity)
+    # Import lazily to save memory on single nodes.
+    from flowplane_engine.cluster.node import ClusterNode  # noqa: PLC0415
+
+    return ClusterNode(settings, folder, versions.current, capacity)
+
+
+async def _listen(server: RpcServer, node: Node, settings: Settings, certificate: CertificateFiles | None) -> None:
+    listen, advertise = settings.listen, settings.advertise
+    try:
+        await server.start(listen.host, listen.port, certificate, shares_port=settings.shares_port)
     except OSError as error:
-        raise CannotRun(
-            Problem.ADDRESS_NOT_AVAILABLE,
-            f"Cannot listen on {settings.listen.host}:{settings.listen.port}: {error.strerror}.",
-        ) from error
+        raise CannotRun(Problem.ADDRESS_NOT_AVAILABLE, f"Cannot listen on {listen}: {error.strerror}.") from error
+    node.address = (advertise.host, advertise.port) if advertise else (listen.host, server.port)
     logger.info(
         "listening address=%s:%d tls=%s tokens=%s",
-        settings.listen.host,
+        listen.host,
         server.port,
         "on" if settings.tls_key else "off",
         "on" if settings.token_keys else "off",
     )
-    running = asyncio.create_task(node.run())
-    await _wait_for_end(running)
-    node.partition.jobs.end_waits()
-    await server.stop(_GRACE_SECONDS)
-    backups.cancel()
-    node.stop()
-    await running
-    management.stop()
 
 
-async def _wait_for_end(running: asyncio.Task[None]) -> None:
-    """Wait for a stop signal or for the node to exit."""
+def _watch_for_end(running: asyncio.Task[None]) -> asyncio.Event:
+    """Return an event that a stop signal or the node's exit sets."""
     stopped = asyncio.Event()
     running.add_done_callback(lambda _: stopped.set())
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stopped.set)
-    await stopped.wait()
+    return stopped
 
 
 def _read_certificate(settings: Settings) -> CertificateFiles | None:
@@ -99,10 +124,3 @@ def _make_token_check(settings: Settings) -> Callable[[str], None] | None:
         return TokenVerifier(settings.token_keys, settings.audience).authorize
     except InvalidKeyFile as error:
         raise CannotRun(Problem.INVALID_SETTING, str(error)) from error
-
-
-def _find_address(settings: Settings, server: RpcServer) -> tuple[str, int]:
-    """Return where clients reach this node."""
-    if settings.advertise is not None:
-        return settings.advertise.host, settings.advertise.port
-    return settings.listen.host, server.port

@@ -72,6 +72,11 @@ class RecordReader:
         self._expected = (0, 0, 0)
         self._parts: list[bytes] = []
 
+    @property
+    def has_parts(self) -> bool:
+        """Whether a batch has begun and is not complete."""
+        return bool(self._parts)
+
     def read(self, record: bytes) -> StoredBatch | None:
         """Return the batch that this record completes.
 

@@ -5,12 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.engine import Engine
+from flowplane_engine.core.state import State
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.node.failures import describe_failure
 from flowplane_engine.node.records import RecordReader
 
 if TYPE_CHECKING:
     from flowplane_engine.log.stream import Log
+    from flowplane_engine.node.records import StoredBatch
     from flowplane_engine.node.snapshots import Snapshot
 
 
@@ -26,12 +28,21 @@ class Replay:
         read_bytes: the size of the records that were read.
     """
 
-    def __init__(self, snapshot: Snapshot | None) -> None:
-        """Start with a snapshot, or with nothing."""
-        self.engine = Engine() if snapshot is None else Engine.restore(snapshot.state)
+    def __init__(self, snapshot: Snapshot | None, partition: int = 1, partitions: int = 1) -> None:
+        """Start with a snapshot, or with a partition's empty state."""
+        self.engine = Engine(State(partition, partitions)) if snapshot is None else Engine.restore(snapshot.state)
         self.position = 0 if snapshot is None else snapshot.position
         self.read_bytes = 0
         self._reader = RecordReader()
+
+    @property
+    def is_between_batches(self) -> bool:
+        """Whether the state covers every record so far. Only then can a snapshot have this position."""
+        return not self._reader.has_parts
+
+    def skip_to(self, position: int) -> None:
+        """Continue after records that the engine has written itself."""
+        self.position, self._reader = position, RecordReader()
 
     async def read(self, log: Log) -> None:
         """Apply all further records of an open log.
@@ -45,7 +56,7 @@ class Replay:
                 f"the log holds records {log.first_position} to {log.last_position}, "
                 f"and the snapshots that can be read end at {self.position}"
             )
-        async for record in log.read(self.position):
+        async for record in log.read(self.position, log.last_position):
             self.apply(record)
 
     def apply(self, record: bytes) -> None:
@@ -53,8 +64,12 @@ class Replay:
         self.position += 1
         self.read_bytes += len(record)
         if (batch := self._reader.read(record)) is not None:
-            try:
-                self.engine.apply_all(batch.events)
-            except Exception as error:  # noqa: BLE001 - whatever it is, its own message may hold workflow data
-                raise RecordNotApplied(f"record {self.position} cannot be applied, {describe_failure(error)}") from None
-            self.engine.state.now = batch.time
+            self.apply_batch(batch)
+
+    def apply_batch(self, batch: StoredBatch) -> None:
+        """Apply the batch that ends at `position`. Raises `RecordNotApplied`."""
+        try:
+            self.engine.apply_all(batch.events)
+        except Exception as error:  # noqa: BLE001 - whatever it is, its own message may hold workflow data
+            raise RecordNotApplied(f"record {self.position} cannot be applied, {describe_failure(error)}") from None
+        self.engine.state.now = batch.time

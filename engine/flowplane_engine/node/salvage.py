@@ -13,16 +13,18 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.files import rename_durably
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.log.frames import find_records
-from flowplane_engine.log.server import LogServer
-from flowplane_engine.log.stream import Log
-from flowplane_engine.node.new_log import create_log
+from flowplane_engine.log.private import PrivateLogs
+from flowplane_engine.log.server import PrivateLogServer
+from flowplane_engine.log.stream import stream_name
+from flowplane_engine.node.layout import Layout
+from flowplane_engine.node.new_log import SavedState, create_logs
 from flowplane_engine.node.problems import CannotRun, Problem
 from flowplane_engine.node.records import UnknownRecord
 from flowplane_engine.node.replay import RecordNotApplied, Replay
-from flowplane_engine.node.snapshots import SnapshotFolder
 from flowplane_engine.node.versions import DataVersions
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.state import State
     from flowplane_engine.node.folder import DataFolder
 
 MAX_KEYS_PER_RECORD: Final = 2**20
@@ -42,46 +44,57 @@ async def salvage(folder: DataFolder) -> str:
             raise CannotRun(Problem.FOLDER_NOT_WRITABLE, f"Run this as the user who owns {folder.path}.")
         folder.lock()
         DataVersions(folder.path).recover()
+        folder.layout = Layout.read(folder.path)
+        if folder.layout.is_cluster:
+            message = "--salvage is for a single node. A node of a cluster copies its data from the others."
+            raise CannotRun(Problem.INVALID_SETTING, message)
         folder.open()
         return await _salvage(folder)
     except (RecordNotApplied, UnknownRecord, LogUnavailable, OSError) as error:
         raise CannotRun(Problem.DATA_DAMAGED, f"The data in {folder.path} cannot be salvaged: {error}.") from error
 
 
+def skip_lost_keys(state: State, lost_records: int) -> None:
+    """Skip the keys that clients may hold from lost records. A worker must not complete another job by one of them."""
+    state.last_key += (lost_records + UNKNOWN_RECORDS) * MAX_KEYS_PER_RECORD
+
+
 async def _salvage(folder: DataFolder) -> str:
-    snapshots = SnapshotFolder(folder.snapshots)
-    replay = Replay(snapshots.load_newest())
-    if await _is_intact(folder, replay):
+    snapshots = {partition: folder.snapshots_of(partition) for partition in folder.layout.partition_ids}
+    replays = {partition: Replay(it.load_newest(), partition, len(snapshots)) for partition, it in snapshots.items()}
+    if await _is_intact(folder, replays):
         return "The data is not damaged. Nothing was changed."
-    records = find_records(folder.log)
-    while replay.position + 1 in records:
-        replay.apply(records[replay.position + 1])
-    last_position = max(folder.last_position, replay.position, *records)
-    lost = last_position - replay.position
-    # Clients still hold keys from the lost records. A worker must not complete another job by one of them.
-    replay.engine.state.last_key += (lost + UNKNOWN_RECORDS) * MAX_KEYS_PER_RECORD
-    snapshots.set_damaged_aside()
-    state = replay.engine.snapshot()
-    snapshots.save(last_position + 1, state)
+    states, salvaged, known = {}, 0, 0
+    for partition, replay in replays.items():
+        records = find_records(folder.log, stream_name(partition))
+        while replay.position + 1 in records:
+            replay.apply(records[replay.position + 1])
+        last_position = max(folder.last_positions[partition], replay.position, *records)
+        skip_lost_keys(replay.engine.state, last_position - replay.position)
+        state = states[partition] = SavedState(last_position + 1, replay.engine.snapshot(), replay.engine.state.now)
+        snapshots[partition].set_damaged_aside()
+        snapshots[partition].save(state.position, state.content)
+        salvaged, known = salvaged + replay.position, known + last_position
     kept = folder.path / f"log.damaged-{time.time_ns()}"
     rename_durably(folder.log, kept)
-    await create_log(folder, last_position + 1, state, replay.engine.state.now)
+    await create_logs(folder, states)
     return (
-        f"{replay.position} of {last_position} known records were salvaged, {lost} lost. The node can start again. "
+        f"{salvaged} of {known} known records were salvaged, {known - salvaged} lost. The node can start again. "
         f"The damaged log is kept in {kept}."
     )
 
 
-async def _is_intact(folder: DataFolder, replay: Replay) -> bool:
-    """Return whether a node could read the whole log, without changing its files."""
-    log = Log(LogServer(folder.log), folder.last_position)
+async def _is_intact(folder: DataFolder, replays: dict[int, Replay]) -> bool:
+    """Return whether a node could read all logs, without changing their files."""
+    logs = PrivateLogs(PrivateLogServer(folder.log), folder.last_positions)
     try:
-        await log.open()
-        await replay.read(log)
+        await logs.open()
+        for partition, replay in replays.items():
+            await replay.read(logs.logs[partition])
     except RecordNotApplied:
         raise
     except LogDamaged:
         return False
     finally:
-        await log.close()
+        await logs.close()
     return True

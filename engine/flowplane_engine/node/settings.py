@@ -6,13 +6,15 @@ import argparse
 import os
 import re
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from flowplane_engine import __version__
 from flowplane_engine.backup.location import BACKUP_PREFIX, BackupName, StoreSettings
+from flowplane_engine.core.partitioning import MAX_PARTITIONS
 from flowplane_engine.node.disk import DEFAULT_RESERVE_BYTES
+from flowplane_engine.node.layout import Layout
 from flowplane_engine.node.problems import Problem
 from flowplane_engine.node.versions import Origin
 
@@ -21,6 +23,8 @@ if TYPE_CHECKING:
 
 PREFIX: Final = "FLOWPLANE_ENGINE_"
 MEGABYTE: Final = 1024 * 1024
+MAX_NODES: Final = 100
+MIN_SECRET_LENGTH: Final = 32
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,13 +35,30 @@ class Address:
     port: int = 0
     socket: Path | None = None
 
+    def __str__(self) -> str:
+        if self.socket is not None:
+            return str(self.socket)
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterSettings:
+    """Where the nodes reach the log servers, where these reach each other, and the secret that all of them share."""
+
+    log_servers: tuple[Address, ...]
+    log_routes: tuple[Address, ...]
+    secret: str = field(repr=False)
+
 
 @dataclass(frozen=True, slots=True)
 class Settings:
     """A node's startup settings. Without an `origin`, the node uses whatever data it finds."""
 
     data: Path
+    layout: Layout
+    cluster: ClusterSettings | None
     listen: Address
+    shares_port: bool
     advertise: Address | None
     management: Address
     tls_certificate: Path | None
@@ -75,6 +96,12 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
     add("data", "FOLDER", "the node's data folder; created if missing", type=Path)
     add("listen", "HOST:PORT", "where clients connect (%(default)s)", type=_parse_host, default="127.0.0.1:26500")
     add("advertise", "HOST:PORT", "the address reported to clients, if it differs", type=_parse_host)
+    add("share-port", "yes|no", "several nodes on this machine listen on one port", type=_parse_yes, default="no")
+    add("partitions", "NUMBER", "fixed when the data is created (%(default)s)", type=_parse_partitions, default="1")
+    add("node-id", "NUMBER", "this node in its cluster; may end a name (%(default)s)", type=_parse_node_id, default="0")
+    secret = f"the nodes share {PREFIX}CLUSTER_SECRET"
+    add("log-servers", "HOST:PORT,...", f"the log servers of nodes 0, 1, 2; {secret}", type=_parse_hosts)
+    add("log-routes", "HOST:PORT,...", "where these log servers reach each other", type=_parse_hosts)
     add("management", "ADDRESS", "unix:PATH or HOST:PORT (unix:FOLDER/management.sock)", type=_parse_address)
     add("tls-certificate", "FILE", "the certificate, with its chain; read again when it is replaced", type=Path)
     add("tls-key", "FILE", "the certificate's private key", type=Path)
@@ -108,9 +135,13 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         parser.error("--tls-certificate and --tls-key must be used together")
     if (args.token_keys is None) != (not args.audience):
         parser.error("--token-keys and --audience must be used together")
+    cluster = _read_cluster(parser, args, environment)
     return Settings(
         data=args.data,
+        layout=Layout(args.partitions, len(cluster.log_servers) if cluster else 1, args.node_id),
+        cluster=cluster,
         listen=args.listen,
+        shares_port=args.share_port,
         advertise=args.advertise,
         management=args.management or Address(socket=args.data / "management.sock"),
         tls_certificate=args.tls_certificate,
@@ -124,6 +155,22 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         requires_data=args.require_data,
         salvage=args.salvage,
     )
+
+
+def _read_cluster(parser: _Parser, args: argparse.Namespace, environment: Mapping[str, str]) -> ClusterSettings | None:
+    servers, routes = args.log_servers or (), args.log_routes or ()
+    if not servers and not routes:
+        if args.node_id:
+            parser.error("a --node-id above 0 needs --log-servers")
+        return None
+    if len(servers) not in {3, 5} or len(routes) != len(servers):
+        parser.error("--log-servers and --log-routes must both name the same 3 or 5 log servers")
+    if len({*servers, *routes}) < 2 * len(servers):
+        parser.error("all addresses in --log-servers and --log-routes must differ")
+    secret = environment.get(f"{PREFIX}CLUSTER_SECRET", "").strip()
+    if len(secret) < MIN_SECRET_LENGTH:
+        parser.error(f"a cluster needs {PREFIX}CLUSTER_SECRET, with at least {MIN_SECRET_LENGTH} random characters")
+    return ClusterSettings(servers, routes, secret)
 
 
 def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[str, str]) -> StoreSettings | None:
@@ -198,6 +245,28 @@ def _parse_host(text: str) -> Address:
     if not host or not port.isascii() or not port.isdigit() or int(port) > 65535:
         raise argparse.ArgumentTypeError(f"{text!r} is not HOST:PORT")
     return Address(host.removeprefix("[").removesuffix("]"), int(port))
+
+
+def _parse_hosts(text: str) -> tuple[Address, ...]:
+    addresses = tuple(map(_parse_host, text.replace(",", " ").split()))
+    for address in addresses:
+        is_host = re.fullmatch(r"[\w.:-]+", address.host, re.ASCII) and address.host.strip("0.:")
+        if not is_host or not address.port:
+            raise argparse.ArgumentTypeError(f"other nodes cannot connect to {str(address)!r}")
+    return addresses
+
+
+def _parse_partitions(text: str) -> int:
+    if not text.isascii() or not text.isdigit() or not 1 <= int(text) <= MAX_PARTITIONS:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a number from 1 to {MAX_PARTITIONS}")
+    return int(text)
+
+
+def _parse_node_id(text: str) -> int:
+    found = re.fullmatch(r"(?:.+-)?(\d+)", text, re.ASCII)
+    if found is None or int(found[1]) >= MAX_NODES:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a number below {MAX_NODES}, or a name that ends in -NUMBER")
+    return int(found[1])
 
 
 def _parse_address(text: str) -> Address:

@@ -14,7 +14,7 @@ from typing import Final
 
 from flowplane_engine.files import rename_durably
 from flowplane_engine.node.disk import FULL_BYTES
-from flowplane_engine.node.folder import FORMAT
+from flowplane_engine.node.layout import FORMAT
 from flowplane_engine.node.problems import CannotRun, Problem
 
 logger = logging.getLogger(__name__)
@@ -44,8 +44,9 @@ class Snapshot:
 class SnapshotFolder:
     """The snapshots of one partition, a file each, named by their positions."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, written_format: int = 1) -> None:
         """Use this folder; it is created with the first snapshot."""
+        self._format = written_format
         self._path = path
         self._damaged: list[int] = []
         for left in path.glob("*.new"):
@@ -56,6 +57,12 @@ class SnapshotFolder:
         """The positions of all snapshots, the newest first."""
         names = (file.stem for file in self._path.glob("*.snapshot"))
         return sorted((int(name) for name in names if name.isdecimal()), reverse=True)
+
+    @property
+    def covered_position(self) -> int:
+        """The position up to which the log is not needed, even if the newest snapshot gets damaged."""
+        positions = self.positions
+        return positions[KEPT - 1] if len(positions) >= KEPT else 0
 
     def load_newest(self) -> Snapshot | None:
         """Return the newest intact snapshot, or None.
@@ -81,11 +88,11 @@ class SnapshotFolder:
 
     def write(self, position: int, state: bytes) -> None:
         """Write a snapshot file. It is not used until `publish` renames it."""
-        self._path.mkdir(mode=0o700, exist_ok=True)
+        self._path.mkdir(mode=0o700, parents=True, exist_ok=True)
         if shutil.disk_usage(self._path).free < len(state) + FULL_BYTES:
             # An attempt would use up the space that the log needs.
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-        header = _HEADER.pack(_MAGIC, FORMAT, position)
+        header = _HEADER.pack(_MAGIC, self._format, position)
         checksum = hashlib.sha256(header)
         checksum.update(state)
         with self._new_file(position).open("wb") as file:
@@ -93,17 +100,11 @@ class SnapshotFolder:
             file.flush()
             os.fsync(file.fileno())
 
-    def publish(self, position: int) -> int:
-        """Publish a written snapshot, and delete all but the newest two.
-
-        Returns:
-            The position up to which the log is not needed, even if this snapshot gets damaged.
-        """
+    def publish(self, position: int) -> None:
+        """Publish a written snapshot, and delete all but the newest two."""
         rename_durably(self._new_file(position), self._file(position))
-        positions = self.positions
-        for superfluous in positions[KEPT:]:
+        for superfluous in self.positions[KEPT:]:
             self._file(superfluous).unlink()
-        return positions[KEPT - 1] if len(positions) >= KEPT else 0
 
     def save(self, position: int, state: bytes) -> None:
         """Write and publish a snapshot."""
@@ -118,6 +119,11 @@ class SnapshotFolder:
         """Hard-link a snapshot, so that it survives when newer ones replace it."""
         target.hardlink_to(self._file(position))
 
+    def read_piece(self, position: int, offset: int, size: int) -> bytes:
+        """Return a piece of a snapshot's file, for `parse_snapshot` on another node."""
+        with self._file(position).open("rb") as file:
+            return os.pread(file.fileno(), size, offset)
+
     def size(self, position: int) -> int:
         """Return the bytes that a snapshot takes."""
         return self._file(position).stat().st_size
@@ -130,13 +136,17 @@ class SnapshotFolder:
 
 
 def read_snapshot(file: Path, position: int) -> Snapshot:
-    """Read the snapshot of a position.
+    """Read the snapshot of a position. Raises as `parse_snapshot`."""
+    return parse_snapshot(memoryview(file.read_bytes()), position, str(file))
+
+
+def parse_snapshot(whole: memoryview, position: int, name: str) -> Snapshot:
+    """Return the snapshot in a file's content.
 
     Raises:
-        SnapshotDamaged: the file is something else.
+        SnapshotDamaged: it is something else.
         CannotRun: a later release wrote it.
     """
-    whole = memoryview(file.read_bytes())
     content, checksum = whole[:-_CHECKSUM_BYTES], whole[-_CHECKSUM_BYTES:]
     if len(content) < _HEADER.size or hashlib.sha256(content).digest() != checksum:
         raise SnapshotDamaged("checksum differs")
@@ -144,5 +154,5 @@ def read_snapshot(file: Path, position: int) -> Snapshot:
     if magic != _MAGIC or found_position != position:
         raise SnapshotDamaged("no snapshot of this position")
     if written_format > FORMAT:
-        raise CannotRun(Problem.NEWER_FORMAT, f"A later release of the engine wrote {file}.")
+        raise CannotRun(Problem.NEWER_FORMAT, f"A later release of the engine wrote {name}.")
     return Snapshot(position, bytes(content[_HEADER.size :]))

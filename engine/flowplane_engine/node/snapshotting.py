@@ -33,11 +33,12 @@ class SnapshotFailed(Exception):
 class Snapshotting:
     """Takes the snapshots of one partition."""
 
-    def __init__(self, snapshots: SnapshotFolder, log: Log, disk: DataDisk) -> None:
-        """Keep snapshots in this folder and truncate this log. Report the next snapshot's size to the disk."""
+    def __init__(self, snapshots: SnapshotFolder, log: Log, disk: DataDisk, *, truncates: bool) -> None:
+        """Keep snapshots of this log in this folder. Report the next snapshot's size to the disk."""
         self._snapshots = snapshots
         self._log = log
         self._disk = disk
+        self._truncates = truncates
         self._written_bytes = 0
         self._not_before = self._started_at = 0.0
         self._running: asyncio.Task[None] | None = None
@@ -52,13 +53,13 @@ class Snapshotting:
         """Reset the count to the log bytes after the newest snapshot."""
         self._written_bytes = log_bytes
         position = self.position
-        self._disk.snapshot_bytes = log_bytes + (self._snapshots.size(position) if position else 0)
+        self._disk.snapshot_bytes[self._log.partition] = log_bytes + (self._snapshots.size(position) if position else 0)
 
     def record_written(self, size: int) -> None:
         """Count bytes written to the log after the newest snapshot."""
         self._written_bytes += size
         # It can hold no more than the last one and what was written since.
-        self._disk.snapshot_bytes += size
+        self._disk.snapshot_bytes[self._log.partition] += size
 
     def request(self) -> asyncio.Future[int]:
         """Request a snapshot with the next batch. The returned future gives its position or `SnapshotFailed`."""
@@ -101,7 +102,9 @@ class Snapshotting:
             self._running = None
 
     def _record_failure(self, position: int, error: Exception) -> None:
-        logger.error("snapshot_failed position=%d reason=%s", position, describe_failure(error))
+        logger.error(
+            "snapshot_failed partition=%d position=%d reason=%s", self._log.partition, position, describe_failure(error)
+        )
         self._not_before = time.monotonic() + _RETRY_SECONDS
 
     def _is_due(self, *, is_disk_low: bool) -> bool:
@@ -138,8 +141,9 @@ class Snapshotting:
             self._running = None
 
     async def _publish(self, position: int) -> None:
-        unneeded = self._snapshots.publish(position)
-        self._disk.snapshot_bytes = self._snapshots.size(position) + self._written_bytes
-        logger.info("snapshot_taken position=%d", position)
-        if unneeded >= self._log.first_position:
+        self._snapshots.publish(position)
+        unneeded = self._snapshots.covered_position
+        self._disk.snapshot_bytes[self._log.partition] = self._snapshots.size(position) + self._written_bytes
+        logger.info("snapshot_taken partition=%d position=%d", self._log.partition, position)
+        if self._truncates and unneeded >= self._log.first_position:
             await self._log.delete_before(unneeded + 1)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine import __version__
 from flowplane_engine.node.errors import Unavailable
-from flowplane_engine.node.folder import FORMAT
 from flowplane_engine.node.management import NOT_READY, HttpResponse, json_response
 from flowplane_engine.node.snapshotting import SnapshotFailed
 
@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from flowplane_engine.node.management import Query, Routes
     from flowplane_engine.node.node import Node
     from flowplane_engine.node.versions import DataVersions
+
+_SUMMED: Final = ("position", "snapshot_position", "log_bytes")
 
 
 class NodeStatus:
@@ -49,34 +51,46 @@ class NodeStatus:
     def describe(self) -> dict[str, Any]:
         """Return the node's status."""
         node = self._node
+        partitions = [
+            {
+                "id": replica.id,
+                "leader": node.find_leader(replica.id),
+                "position": replica.log.last_position,
+                "snapshot_position": replica.snapshotting.position,
+                "log_bytes": replica.log.size,
+            }
+            for replica in node.replicas.values()
+        ]
         return {
             "version": __version__,
-            "format": FORMAT,
+            "format": node.layout.format,
             "state": node.state,
-            "reason": self._find_reason(),
-            "position": node.position,
-            "snapshot_position": node.snapshot_position,
-            "log_bytes": node.log_bytes,
+            "reason": node.problem or node.capacity.shortage or "",
+            "node_id": node.layout.node_id,
+            "nodes": [member.node_id for member in node.members],
+            "partitions": partitions,
+            "healthy_partitions": sum(partition["leader"] is not None for partition in partitions),
+            **{name: sum(partition[name] or 0 for partition in partitions) for name in _SUMMED},
             "disk_free_bytes": node.capacity.disk.free_bytes,
             "memory_bytes": node.capacity.memory_bytes,
             "clock_ahead_ms": node.clock.ahead_ms,
             "keeps_previous": self._versions.keeps_previous,
         }
 
-    def _find_reason(self) -> str:
-        problem, shortage = self._node.problem, self._node.capacity.shortage
-        return problem.code if problem else shortage or ""
-
     async def _get_usage(self, _: Query) -> HttpResponse:
-        partition = self._node.partition
+        if not self._node.is_ready:
+            return NOT_READY
+        counts: Counter[int] = Counter()
+        for replica in self._node.replicas.values():
+            counts.update(replica.state.started_by_hour)
+        leading = [replica.partition for replica in self._node.replicas.values() if replica.partition.is_leading]
         try:
-            partition.check_leading()
-            counts = sorted(partition.engine.state.started_by_hour.items())
-            # Reported counts are billed, so they must survive a crash.
-            await partition.wait_for_disk()
+            # Reported counts are billed, so they must survive a crash. A follower has only what is on disk.
+            for partition in leading:
+                await partition.wait_for_disk()
         except Unavailable:
             return NOT_READY
-        return json_response({"instances_started": counts})
+        return json_response({"instances_started": sorted(counts.items())})
 
     async def _get_metrics(self, _: Query) -> HttpResponse:
         # Only nodes that are scraped pay for the library.
@@ -86,7 +100,7 @@ class NodeStatus:
 
     async def _take_snapshot(self, _: Query) -> HttpResponse:
         try:
-            return json_response({"position": await self._node.take_snapshot()})
+            return json_response({"position": sum((await self._node.take_snapshots()).values())})
         except Unavailable:
             return NOT_READY
         except SnapshotFailed:

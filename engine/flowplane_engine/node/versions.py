@@ -17,11 +17,12 @@ from typing import Final
 from flowplane_engine import __version__
 from flowplane_engine.files import rename_durably, sync, sync_tree, write_durably
 from flowplane_engine.node.folder import UNPROVEN
+from flowplane_engine.node.layout import LAYOUT_FILE
 from flowplane_engine.node.problems import CannotRun, Problem
 
 _ORIGIN: Final = "origin.json"
 # What one version consists of.
-_ENTRIES: Final = (_ORIGIN, "format", "position", "log", "snapshots", UNPROVEN)
+_ENTRIES: Final = (_ORIGIN, LAYOUT_FILE, "format", "position", "log", "snapshots", UNPROVEN)
 # Data of this release needs no `origin.json` until it is restored or upgraded.
 _FIRST_RELEASE: Final = "1.0.0"
 

@@ -39,8 +39,12 @@ class RpcServer:
         self._is_empty.set()
         self._is_full = False
 
-    async def start(self, host: str, port: int, certificate: CertificateFiles | None = None) -> None:
+    async def start(
+        self, host: str, port: int, certificate: CertificateFiles | None = None, *, shares_port: bool = False
+    ) -> None:
         """Listen on an address, with TLS if there is a certificate. Port 0 picks a free port, stored in `port`.
+
+        With `shares_port`, the system spreads connections over all servers of this user that share the port.
 
         Raises:
             OSError: the address is unavailable.
@@ -50,7 +54,7 @@ class RpcServer:
         # A name can resolve to several addresses; a server has one.
         found = await loop.getaddrinfo(host or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
         family, _, _, _, address = found[0]
-        self._listener = socket.create_server(address, family=family, backlog=_BACKLOG)
+        self._listener = socket.create_server(address, family=family, backlog=_BACKLOG, reuse_port=shares_port)
         self._listener.setblocking(False)
         # Small responses would otherwise wait for more; connections inherit this.
         self._listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -20,8 +20,8 @@ flowplane_engine.__version__ = sys.argv[1]
 
 # ruff: noqa: E402 - they read the version
 import flowplane_engine.backup.restoring
-from flowplane_engine.log.server import LogServer
-from flowplane_engine.log.stream import Log
+from flowplane_engine.log.private import PrivateLogs
+from flowplane_engine.log.server import PrivateLogServer
 from flowplane_engine.node.folder import DataFolder
 from flowplane_engine.node.opening import open_data
 from flowplane_engine.node.replay import Replay
@@ -49,12 +49,13 @@ def start(path, fatal_change):
 
 
 async def count_instances(path):
-    replay, log = Replay(SnapshotFolder(path / "snapshots").load_newest()), Log(LogServer(path / "log"), 1)
+    replay = Replay(SnapshotFolder(path / "snapshots").load_newest())
+    logs = PrivateLogs(PrivateLogServer(path / "log"), {1: 1})
     try:
-        await log.open()
-        await replay.read(log)
+        await logs.open()
+        await replay.read(logs.logs[1])
     finally:
-        await log.close()
+        await logs.close()
     return sum(replay.engine.state.started_by_hour.values())
 
 

@@ -131,7 +131,7 @@ def test_a_backup_that_cannot_be_used_is_refused_and_changes_nothing(node, prefi
     manifest["files"]["snapshot"]["size"] = 10**18
     prefix.overwrite(1, "manifest.json", json.dumps(manifest).encode())
     assert prefix.fetch(node, 1) == "disk_full"
-    prefix.overwrite(1, "manifest.json", b'{"format": 2}')
+    prefix.overwrite(1, "manifest.json", b'{"format": 3}')
     assert prefix.fetch(node, 1) == "newer_format"
 
     assert not node.status()["keeps_previous"]

@@ -9,7 +9,9 @@ from contextlib import ExitStack, contextmanager
 import grpc
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.instances import Incident
-from flowplane_engine.gateway import methods
+from flowplane_engine.gateway import methods, partition_handlers
+from flowplane_engine.node.layout import Layout
+from flowplane_engine.node.node import Member
 from flowplane_engine.node.partition import Partition
 from flowplane_engine.rpc import RpcServer
 from grpc_health.v1 import health_pb2_grpc
@@ -63,7 +65,7 @@ class Harness:
         self._can_write = asyncio.Event()
         self._can_write.set()
         self.partition = Partition(self.clock, self.capacity)
-        self._server = RpcServer(methods(self.partition, lambda: ("127.0.0.1", self._server.port), self._authorize))
+        self._server = RpcServer(methods(partition_handlers(self.partition), self, self._authorize))
         await self._server.start("127.0.0.1", 0)
         self._lead()
         await asyncio.sleep(0)
@@ -126,6 +128,21 @@ class Harness:
             await self._leading
 
         self.run(stop())
+
+    # The topology -----------------------------------------------------------------------------------------------------
+
+    layout = Layout()
+
+    @property
+    def members(self):
+        return [Member(0, "127.0.0.1", self._server.port)]
+
+    @property
+    def is_ready(self):
+        return self.partition.is_leading
+
+    def find_leader(self, _):
+        return 0 if self.partition.is_leading else None
 
     # Common calls -----------------------------------------------------------------------------------------------------
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import psutil
 from flowplane_engine.__main__ import main
 from flowplane_engine.log.client import Client, LogClient
+from flowplane_engine.log.private import PrivateLogs
 from flowplane_engine.log.stream import Log
 from flowplane_engine.node.folder import DataFolder
 from flowplane_engine.node.partition import Partition
@@ -38,7 +39,7 @@ SNAPSHOT_POINTS = {
 START_POINTS = {
     "folder-opened": (DataFolder, "open", "return"),
     "log-copied": (LogClient, "connect", "call"),
-    "log-open": (Log, "open", "return"),
+    "log-open": (PrivateLogs, "open", "return"),
 }
 
 

@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import os
 import signal
 import socket
 import subprocess
@@ -40,7 +41,7 @@ class UnixConnection(http.client.HTTPConnection):
 class NodeProcess:
     """A node on a free port, with its data in a folder that outlives it."""
 
-    def __init__(self, folder, *options, program=("-m", "flowplane_engine"), wrapper=()):
+    def __init__(self, folder, *options, program=("-m", "flowplane_engine"), wrapper=(), environment=None):
         self.folder = folder
         # Paths of sockets must be short.
         self._temporary = tempfile.TemporaryDirectory(prefix="node")
@@ -49,6 +50,7 @@ class NodeProcess:
         self.options = options
         self._program = program
         self._wrapper = wrapper
+        self.environment = environment or {}
         # Bound but not listening: the node can listen there, and the system will not reassign the port meanwhile.
         self._reserved = socket.socket()
         self._reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -74,7 +76,9 @@ class NodeProcess:
         command = [sys.executable, *(program or self._program), "--data", str(self.folder), "--listen", address]
         command += ["--management", f"unix:{self.socket}", *self.options]
         with self._errors.open("ab") as errors:
-            self.process = subprocess.Popen([*self._wrapper, *command], cwd=ROOT, stderr=errors)
+            self.process = subprocess.Popen(
+                [*self._wrapper, *command], cwd=ROOT, stderr=errors, env=os.environ | self.environment
+            )
         self.channel = self.connect()
         self.gateway = gateway_pb2_grpc.GatewayStub(self.channel)
 

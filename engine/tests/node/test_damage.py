@@ -225,13 +225,13 @@ def test_intact_data_is_not_salvaged(node):
 def test_a_folder_of_a_later_release_is_refused_untouched(node):
     node.deploy()
     node.stop()
-    (node.folder / "format").write_text("2\n")
+    (node.folder / "format").write_text("3\n")
     before = {file: file.read_bytes() for file in node.folder.rglob("*") if file.is_file()}
 
     code, line = node.fail_to_start()
 
     assert code == run_command("--data", node.folder, "--salvage").returncode == NEWER
-    assert "it has format 2, and this release reads up to 1" in line
+    assert "it has format 3, and this release reads up to 2" in line
     assert {file: file.read_bytes() for file in node.folder.rglob("*") if file.is_file()} == before
 
 

@@ -5,8 +5,8 @@ import asyncio
 import grpc
 import pytest
 from flowplane_engine.log.errors import AnotherWriter
-from flowplane_engine.log.server import LogServer
-from flowplane_engine.log.stream import Log
+from flowplane_engine.log.private import PrivateLogs
+from flowplane_engine.log.server import PrivateLogServer
 from tests.bpmn.build import catch, end, process, service_task, start, timer
 
 DEFECT = """
@@ -71,11 +71,11 @@ def test_a_record_of_an_unknown_kind_is_not_skipped(node):
     node.stop()
 
     async def write():
-        log = Log(LogServer(node.folder / "log"), 0)
-        await log.open()
-        log.confirm_intact()
-        await log.append(b"of a later release")
-        await log.close()
+        logs = PrivateLogs(PrivateLogServer(node.folder / "log"), {1: 0})
+        await logs.open()
+        logs.confirm_intact()
+        await logs.logs[1].append(b"of a later release")
+        await logs.close()
 
     asyncio.run(write())
 
@@ -84,16 +84,16 @@ def test_a_record_of_an_unknown_kind_is_not_skipped(node):
 
 def test_a_writer_that_has_missed_a_record_writes_nothing(tmp_path):
     async def write():
-        server = LogServer(tmp_path)
-        first, second = Log(server, 0), Log(server, 0)
+        server = PrivateLogServer(tmp_path)
+        first, second = PrivateLogs(server, {1: 0}), PrivateLogs(server, {1: 0})
         try:
             await first.open()
             await second.open()
-            await first.append(b"first")
+            await first.logs[1].append(b"first")
             with pytest.raises(AnotherWriter):
-                await second.append(b"second")
+                await second.logs[1].append(b"second")
             await second.open()
-            return [record async for record in second.read(0)]
+            return [record async for record in second.logs[1].read(0, second.logs[1].last_position)]
         finally:
             await second.close()
             await first.close()

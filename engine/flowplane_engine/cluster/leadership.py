@@ -1,0 +1,74 @@
+"""Who leads each partition, and who should. Every node decides this alone, from the same heartbeats.
+
+Nodes that disagree cost time, never data: the log accepts one claim for a position, and refuses the loser's appends.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from flowplane_engine.cluster.heartbeats import Heartbeat
+    from flowplane_engine.node.layout import Layout
+
+
+class Leadership:
+    """The cluster as the heartbeats of its living nodes describe it, including the observer's own.
+
+    Attributes:
+        leaders: the partitions that have a leader. Of two nodes that say so, the later one has deposed the other.
+        damaged: the partitions whose logs have lost records. Nobody may lead them.
+    """
+
+    def __init__(self, layout: Layout, nodes: Sequence[Heartbeat]) -> None:
+        self._layout = layout
+        self._nodes = nodes
+        self.leaders: dict[int, Heartbeat] = {}
+        self.damaged: set[int] = set()
+        for partition in layout.partition_ids:
+            latest = max(nodes, key=lambda node: node.replicas[partition].term)
+            if latest.replicas[partition].term:
+                self.leaders[partition] = latest
+            if any(node.replicas[partition].kept_position is not None for node in nodes):
+                self.damaged.add(partition)
+
+    def highest_position(self, partition: int) -> int:
+        """Return the last record that any node has seen. A node that has not read it must not take over."""
+        return max(node.replicas[partition].position for node in self._nodes)
+
+    def rank_successors(self) -> dict[int, list[int]]:
+        """Return for each partition without a leader the nodes that can take over, the least busy one first."""
+        load, ranks = self._count_load(), {}
+        for partition in self._layout.partition_ids:
+            if partition in self.leaders or partition in self.damaged:
+                continue
+            able = sorted(it.node_id for it in self._nodes if it.replicas[partition].is_current and not it.is_leaving)
+            ranks[partition] = sorted(able, key=load.__getitem__)
+            load.update(ranks[partition][:1])
+        return ranks
+
+    def choose_handover(self, node_id: int) -> int | None:
+        """Return a partition that this node should give up, because another node leads at least two fewer."""
+        if len(self.leaders) < self._layout.partitions:
+            return None
+        load = self._count_load()
+        ready = [it for it in self._nodes if not it.is_leaving and all(r.is_current for r in it.replicas.values())]
+        if not any(load[node.node_id] + 2 <= load[node_id] for node in ready):
+            return None
+        return max(partition for partition, leader in self.leaders.items() if leader.node_id == node_id)
+
+    def find_truncation(self, partition: int) -> int:
+        """Return the position up to which a partition's log may be deleted.
+
+        The snapshots that replace it must be on as many disks as a record, and on all that can be reached. A node that
+        was down fetches a snapshot when it returns.
+        """
+        layout = self._layout
+        covered = [it.replicas[partition].covered_position for it in self._nodes if it.node_id < layout.replicas]
+        return min(covered) if len(covered) >= layout.majority and partition not in self.damaged else 0
+
+    def _count_load(self) -> Counter[int]:
+        return Counter(leader.node_id for leader in self.leaders.values())

@@ -1,0 +1,139 @@
+"""This node's log server, as one of the cluster's: keeps it running, and tells whether it has caught up."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import logging
+import socket
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.cluster.identity import is_ip_address
+from flowplane_engine.log.client import LogClient, RequestFailed
+from flowplane_engine.log.errors import LogUnavailable
+from flowplane_engine.log.server import SYSTEM_USER, LogServer, check_durability
+from flowplane_engine.node.problems import CannotRun, Problem
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from flowplane_engine.cluster.identity import ClusterIdentity
+    from flowplane_engine.log.replicated import ReplicatedLog
+    from flowplane_engine.node.folder import DataFolder
+    from flowplane_engine.node.settings import Address, ClusterSettings
+
+logger = logging.getLogger(__name__)
+
+_POLL_SECONDS: Final = 0.25
+# After this many exits without having caught up, the node reports its log server as failed.
+_MAX_EXITS: Final = 3
+_RETRY_SECONDS: Final = 2.0
+
+# A restarted server is refused as a duplicate until the others notice that its old routes are dead, hence the pings.
+# The servers know each other by `routes` alone: an advertised address might be a pod's previous one.
+_CONFIGURATION: Final = """\
+listen: "{listen}"
+max_connections: 256
+tls {{ cert_file: "{file}", key_file: "{file}", ca_file: "{file}", verify: true, timeout: 10, handshake_first: true }}
+cluster {{
+  name: "log"
+  listen: "{route}"
+  routes: [{routes}]
+  tls {{ cert_file: "{file}", key_file: "{file}", ca_file: "{file}", timeout: 10 }}
+  no_advertise: true
+  pool_size: 1
+  ping_interval: "2s"
+  ping_max: 3
+}}
+"""
+
+
+class ClusterLogServer(LogServer):
+    """A log server of a cluster. It has no safety copy: going back to one would undo its votes.
+
+    Attributes:
+        address: where this node reaches it.
+        is_current: since its start it has caught up with every log, so another log server may stop.
+    """
+
+    def __init__(self, folder: DataFolder, settings: ClusterSettings, identity: ClusterIdentity) -> None:
+        node_id = folder.layout.node_id
+        super().__init__(folder.log, f"log-{node_id}")
+        own = settings.log_servers[node_id]
+        self.address = own if is_ip_address(own.host) else replace(own, host="127.0.0.1")
+        self.is_current = False
+        self._identity = identity
+        self._exits = 0
+        self._bound = _to_bind(own), _to_bind(settings.log_routes[node_id])
+        routes = (f'"nats://{route}"' for other, route in enumerate(settings.log_routes) if other != node_id)
+        self._settings = _CONFIGURATION.format(
+            listen=self._bound[0], route=self._bound[1], routes=", ".join(routes), file=identity.file
+        )
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether the server keeps exiting."""
+        return self._exits >= _MAX_EXITS
+
+    def start(self) -> None:
+        """Start the server for the first time.
+
+        Raises:
+            CannotRun: it cannot run.
+        """
+        for address in self._bound:
+            _check_available(address)
+        try:
+            self.launch(self._settings, self._identity.password)
+        except OSError as error:
+            problem = Problem.DISK_FULL if error.errno == errno.ENOSPC else Problem.LOG_SERVER_FAILED
+            raise CannotRun(problem, f"The log server cannot be started: {error}") from error
+
+    async def keep_running(self) -> None:
+        """Start the server again whenever it exits. Never returns."""
+        while True:
+            await asyncio.sleep(_RETRY_SECONDS if self.has_failed else _POLL_SECONDS)
+            if self.is_running:
+                continue
+            self.is_current = False
+            self._exits += 1
+            logger.error("log_server_exited details=%s", self.folder / "server.log")
+            try:
+                self.launch(self._settings, self._identity.password)
+            except OSError as error:
+                logger.error("log_server_not_started reason=%s", error.strerror)
+
+    async def check(self, logs: Iterable[ReplicatedLog]) -> None:
+        """Find out whether the server has caught up. Both it and each log's leading server must say so."""
+        if self.is_current or not self.is_running or not all(self.name in log.current_servers for log in logs):
+            return
+        try:
+            async with LogClient() as observer:
+                await observer.connect(
+                    f"tls://{self.address}", SYSTEM_USER, self._identity.password, self._identity.tls
+                )
+                await check_durability(observer, self.name)
+                health = await observer.request("$SYS.REQ.SERVER.PING.HEALTHZ", {"server_name": self.name})
+        except RequestFailed:
+            return
+        except LogUnavailable as error:
+            logger.error("log_server_unusable reason=%s", error)
+            return
+        if health["data"]["status"] == "ok":
+            self.is_current, self._exits = True, 0
+
+
+def _to_bind(address: Address) -> Address:
+    """Listen everywhere if the host is a name: it may not resolve until this node runs."""
+    return address if is_ip_address(address.host) else replace(address, host="0.0.0.0")  # noqa: S104
+
+
+def _check_available(address: Address) -> None:
+    """Raise `CannotRun` if the server could not listen there. It would only say so in its own log file."""
+    family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
+    try:
+        socket.create_server((address.host, address.port), family=family).close()
+    except OSError as error:
+        message = f"The log server cannot listen on {address}: {error.strerror}."
+        raise CannotRun(Problem.ADDRESS_NOT_AVAILABLE, message) from error

@@ -1,0 +1,86 @@
+"""The state that a node keeps when a partition's log has lost records, and the way back from there."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.engine import Engine
+from flowplane_engine.log.errors import LogUnavailable
+from flowplane_engine.node.failures import describe_failure
+from flowplane_engine.node.salvage import skip_lost_keys
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.log.replicated import ReplicatedLog
+    from flowplane_engine.node.snapshots import SnapshotFolder
+
+logger = logging.getLogger(__name__)
+
+_CHECK_SECONDS: Final = 0.5
+# A salvaged log continues this far on, so that no node, even one that is down now, takes its own state for the new one.
+_SKIPPED_POSITIONS: Final = 1_000_000
+
+
+class KeptState:
+    """What this node knows of a partition beyond its log.
+
+    The file is not among the ordinary snapshots: a leader's state may include a batch that was never acknowledged.
+
+    Attributes:
+        position: how far the kept state goes; None while the log is not known to lack anything.
+    """
+
+    def __init__(self, files: SnapshotFolder, snapshots: SnapshotFolder, log: ReplicatedLog) -> None:
+        self.position: int | None = None
+        self._files = files
+        self._snapshots = snapshots
+        self._log = log
+        self._state = b""
+        self._salvaging = asyncio.Lock()
+
+    def keep(self, engine: Engine) -> None:
+        """Save the state in memory, unless a file from before a restart goes further."""
+        position, earlier = self._log.last_position, self._files.load_newest()
+        if earlier is not None and earlier.position > position:
+            self.position, self._state = earlier.position, earlier.state
+            return
+        self.position, self._state = position, engine.snapshot()
+        try:
+            self._files.save(position, self._state)
+        except OSError as error:
+            logger.error("kept_state_not_saved partition=%d reason=%s", self._log.partition, describe_failure(error))
+
+    async def wait_until_resolved(self, is_stopping: Callable[[], bool]) -> None:
+        """Return once the log has its records back, or continues from some node's kept state."""
+        while not is_stopping():
+            await asyncio.sleep(_CHECK_SECONDS)
+            with suppress(LogUnavailable):
+                async with self._salvaging:
+                    if await self._log.has_last_record():
+                        logger.info("log_continues partition=%d", self._log.partition)
+                        self.position, self._state = None, b""
+                        return
+
+    async def salvage(self, highest_position: int) -> None:
+        """Replace the log with an empty one that follows the kept state. Safe to repeat.
+
+        Raises:
+            LogUnavailable, OSError: it was not done.
+        """
+        async with self._salvaging:
+            if self.position is None:
+                return
+            known = max(highest_position, await self._log.find_end())
+            engine = Engine.restore(self._state)
+            skip_lost_keys(engine.state, known - self.position)
+            position = known + _SKIPPED_POSITIONS
+            # First the snapshot: if the node dies now, it finds the log too short again, and keeps this state.
+            self._snapshots.save(position, engine.snapshot())
+            self.position, self._state = position, engine.snapshot()
+            self._log.continue_after(position)
+            await self._log.start(replaces=True)
+            logger.warning("log_salvaged partition=%d position=%d", self._log.partition, position)

@@ -1,0 +1,261 @@
+"""A node of a cluster: exchanges heartbeats, and tells its replicas when to take over and when to give up."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import secrets
+import time
+from contextlib import suppress
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine import __version__
+from flowplane_engine.cluster import heartbeats
+from flowplane_engine.cluster.calls import PeerCalls
+from flowplane_engine.cluster.connection import ClusterConnection
+from flowplane_engine.cluster.heartbeats import DEAD_TICKS, HEARTBEAT_SUBJECT, TICK_SECONDS, Heartbeat, Peers
+from flowplane_engine.cluster.identity import ClusterIdentity
+from flowplane_engine.cluster.leadership import Leadership
+from flowplane_engine.cluster.log_server import ClusterLogServer
+from flowplane_engine.cluster.replica import ClusterReplica
+from flowplane_engine.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
+from flowplane_engine.log.errors import LogUnavailable
+from flowplane_engine.node.clock import EngineClock
+from flowplane_engine.node.errors import NotLeader
+from flowplane_engine.node.management import NOT_READY, HttpResponse, json_response
+from flowplane_engine.node.node import Member, Node
+from flowplane_engine.node.problems import Problem
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from flowplane_engine.node.capacity import Capacity
+    from flowplane_engine.node.folder import DataFolder
+    from flowplane_engine.node.management import Query, Routes
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.node.versions import Origin
+
+logger = logging.getLogger(__name__)
+
+_CALL_TOPIC: Final = "call"
+# Each successor in line waits this much longer than the one before it.
+_SUCCESSOR_SECONDS: Final = 0.5
+_CHECK_SECONDS: Final = 2.0
+_OWN_SERVER_ATTEMPTS: Final = 30
+_LAST_RESPONSES_SECONDS: Final = 3.0
+
+
+class ClusterNode(Node):
+    """Has a replica of every partition, and leads its share of them."""
+
+    replicas: Mapping[int, ClusterReplica]
+
+    def __init__(self, settings: Settings, folder: DataFolder, origin: Origin, capacity: Capacity) -> None:
+        """Join a cluster with the data in a folder that this node has opened."""
+        cluster, layout, clock = settings.cluster, folder.layout, EngineClock()
+        assert cluster is not None
+        identity = ClusterIdentity(cluster, layout, origin)
+        self._server = ClusterLogServer(folder, cluster, identity) if layout.has_log_server else None
+        first = layout.node_id % layout.replicas
+        addresses = [*cluster.log_servers[first:], *cluster.log_servers[:first]]
+        if self._server is not None:
+            addresses[0] = self._server.address
+        self._connection = ClusterConnection(addresses, identity)
+        replicas = {it: ClusterReplica(it, self._connection, folder, clock, capacity) for it in layout.partition_ids}
+        super().__init__(folder, replicas, clock, capacity)
+        self._creates_logs = layout.has_log_server and not settings.requires_data
+        self._token = secrets.token_hex(8)
+        self._peers = Peers()
+        self._calls = PeerCalls(self._connection, self._token)
+        self._copies = SnapshotCopies(replicas, self._peers, self._calls)
+        self._leadership = Leadership(layout, [self._describe()])
+        self._vacant_since: dict[int, float] = {}
+        self._connected_ticks = 0
+        self._has_news = asyncio.Event()
+        for replica in replicas.values():
+            replica.report_change, replica.fetch_snapshot = self._has_news.set, self._copies.fetch
+
+    # See `Node` -------------------------------------------------------------------------------------------------------
+
+    @property
+    def is_ready(self) -> bool:
+        """See `Node`. Its log server must have caught up too, so that the next node of a rolling restart may stop."""
+        has_caught_up = all(replica.is_current for replica in self.replicas.values())
+        return has_caught_up and self._is_settled and (self._server is None or self._server.is_current)
+
+    @property
+    def problem(self) -> str:
+        """See `Node`."""
+        if any(replica.kept.position is not None for replica in self.replicas.values()):
+            return "log_lost_records"
+        if self._server is not None and self._server.has_failed:
+            return Problem.LOG_SERVER_FAILED.code
+        return "log_unavailable" if any(replica.watch.is_unavailable for replica in self.replicas.values()) else ""
+
+    @property
+    def members(self) -> list[Member]:
+        """See `Node`."""
+        nodes = sorted([self._describe(), *self._peers.alive.values()], key=lambda node: node.node_id)
+        return [Member(node.node_id, node.host, node.port, node.version) for node in nodes]
+
+    @property
+    def routes(self) -> Routes:
+        """See `Node`."""
+        return {("POST", "/salvage"): self._salvage}
+
+    def find_leader(self, partition: int) -> int | None:
+        """See `Node`."""
+        leader = self._leadership.leaders.get(partition)
+        return None if leader is None or self.replicas[partition].watch.is_unavailable else leader.node_id
+
+    async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:
+        """See `Node`."""
+        leader = self._leadership.leaders.get(partition)
+        if leader is None or leader.token == self._token:
+            raise NotLeader
+        return await self._calls.ask(leader.token, _CALL_TOPIC, call, seconds)
+
+    def stop(self) -> None:
+        """See `Node`. The other nodes take over at once."""
+        self._is_stopping = True
+        for replica in self.replicas.values():
+            replica.stop()
+        self._has_news.set()
+
+    async def run(self) -> None:
+        """See `Node`."""
+        assert self.serve_forwarded is not None
+        if self._server is not None:
+            self._server.start()
+        handlers = {_CALL_TOPIC: self.serve_forwarded, SNAPSHOT_TOPIC: self._copies.serve}
+        try:
+            async with self._calls.serving(handlers), self._connection.subscription(HEARTBEAT_SUBJECT, self._hear):
+                with self._explaining_damage():
+                    await self._run_tasks()
+        finally:
+            await self._connection.close()
+            if self._server is not None:
+                await self._server.stop()
+
+    async def _run_tasks(self) -> None:
+        endless = [self._tick(), self._report_news(), self._check_logs()]
+        if self._server is not None:
+            endless.append(self._server.keep_running())
+        endless.append(self._connection.stay_connected(_OWN_SERVER_ATTEMPTS if self._server else 0))
+        replicas = [asyncio.create_task(replica.run()) for replica in self.replicas.values()]
+        tasks = {*replicas, *map(asyncio.create_task, endless)}
+        try:
+            while not tasks.isdisjoint(replicas):
+                done, tasks = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+                for task in done:
+                    task.result()
+            await self._send_heartbeat()
+            await self._calls.finish(_LAST_RESPONSES_SECONDS)
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
+
+    # Heartbeats -------------------------------------------------------------------------------------------------------
+
+    @property
+    def _is_settled(self) -> bool:
+        """Whether this node has listened long enough to know every node that is alive."""
+        return self._connected_ticks >= DEAD_TICKS
+
+    def _describe(self) -> Heartbeat:
+        reports = {partition: replica.describe() for partition, replica in self.replicas.items()}
+        return Heartbeat(self.layout.node_id, self._token, reports, self._is_stopping, *self.address, __version__)
+
+    async def _tick(self) -> None:
+        while True:
+            await asyncio.sleep(TICK_SECONDS)
+            self._connected_ticks = self._connected_ticks + 1 if self._connection.client else 0
+            for peer in self._peers.tick():
+                logger.info("node_gone node=%d", peer.node_id)
+                self._calls.give_up_on(peer.token)
+            await self._send_heartbeat()
+
+    async def _report_news(self) -> None:
+        while True:
+            await self._has_news.wait()
+            self._has_news.clear()
+            await self._send_heartbeat()
+
+    async def _send_heartbeat(self) -> None:
+        self._direct_replicas()
+        await self._connection.publish(HEARTBEAT_SUBJECT, heartbeats.encode_heartbeat(self._describe()))
+
+    def _hear(self, message: bytes, _: str) -> None:
+        heartbeat = heartbeats.decode_heartbeat(message)
+        if heartbeat.node_id == self.layout.node_id:
+            return
+        previous = self._peers.hear(heartbeat)
+        if previous is None or previous.token != heartbeat.token:
+            logger.info("node_seen node=%d version=%s", heartbeat.node_id, heartbeat.version)
+            if previous is not None:
+                self._calls.give_up_on(previous.token)
+        if previous is None or _terms_of(previous) != _terms_of(heartbeat):
+            self._direct_replicas()
+
+    def _direct_replicas(self) -> None:
+        node_id, now = self.layout.node_id, time.monotonic()
+        leadership = self._leadership = Leadership(self.layout, [self._describe(), *self._peers.alive.values()])
+        successors = leadership.rank_successors() if self._is_settled else {}
+        self._vacant_since = {partition: self._vacant_since.get(partition, now) for partition in successors}
+        surplus = leadership.choose_handover(node_id) if self._is_settled else None
+        for partition, replica in self.replicas.items():
+            line = successors.get(partition, [])
+            is_next = (
+                node_id in line and now - self._vacant_since[partition] >= line.index(node_id) * _SUCCESSOR_SECONDS
+            )
+            replica.direct(leadership.highest_position(partition), should_lead=is_next)
+            is_deposed = replica.term and leadership.leaders[partition].node_id != node_id
+            if is_deposed or partition == surplus or partition in leadership.damaged or replica.watch.doubts > 1:
+                replica.step_down()
+
+    # The logs ---------------------------------------------------------------------------------------------------------
+
+    async def _check_logs(self) -> None:
+        while True:
+            await asyncio.gather(*map(self._check_log, self.replicas.values()))
+            if self._server is not None:
+                await self._server.check(replica.log for replica in self.replicas.values())
+            await asyncio.sleep(_CHECK_SECONDS if self.is_ready else TICK_SECONDS)
+
+    async def _check_log(self, replica: ClusterReplica) -> None:
+        log, leadership = replica.log, self._leadership
+        # Only where no node knows of a record, so that an empty log never takes the place of a lost one.
+        is_new = replica.is_loaded and not log.was_read and leadership.highest_position(replica.id) <= log.last_position
+        may_create = self._creates_logs and self._is_settled and is_new and replica.id not in leadership.damaged
+        await replica.watch.check(may_create=may_create)
+        replica.count_snapshots()
+        if replica.term and (unneeded := self._leadership.find_truncation(replica.id)) >= log.first_position:
+            with suppress(LogUnavailable):
+                await log.delete_before(unneeded + 1)
+
+    async def _salvage(self, _: Query) -> HttpResponse:
+        """Continue each log that has lost records from this node's kept state, unless another node's goes further."""
+        kept = {it.id: it.kept.position for it in self.replicas.values() if it.kept.position is not None}
+        if not kept:
+            return json_response({"error": "nothing_lost"}, HTTPStatus.CONFLICT)
+        salvaged, better = [], None
+        for partition, position in kept.items():
+            others = self._peers.alive.values()
+            if further := [it for it in others if (it.replicas[partition].kept_position or 0) > position]:
+                better = further[0].node_id
+                continue
+            try:
+                await self.replicas[partition].kept.salvage(self._leadership.highest_position(partition))
+            except (LogUnavailable, OSError):
+                return NOT_READY
+            salvaged.append(partition)
+        if better is not None:
+            content = {"error": "another_node_keeps_more", "node_id": better, "partitions": salvaged}
+            return json_response(content, HTTPStatus.CONFLICT)
+        return json_response({"partitions": salvaged})
+
+
+def _terms_of(node: Heartbeat) -> list[int]:
+    return [replica.term for replica in node.replicas.values()]

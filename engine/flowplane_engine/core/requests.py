@@ -1,0 +1,68 @@
+"""What one partition asks of another. Requests are stored like events, so the rules of `core.events` apply to them."""
+
+from __future__ import annotations
+
+from typing import TypeAlias
+
+import msgspec
+
+
+class _Request(msgspec.Struct, array_like=True, gc=False, tag_field="request"):
+    """Base class of all requests."""
+
+
+class AddProcess(_Request, tag=1):
+    """The first partition has deployed a process version. The fields are those of `ProcessDeployed`."""
+
+    key: int
+    version: int
+    process_id: str
+    resource_name: str
+    xml: bytes
+    element_ids: list[str]
+    start_messages: dict[str, int]
+
+
+class Subscribe(_Request, tag=2):
+    """An instance waits for a message that belongs to the receiver. `is_once`: the first message ends the wait."""
+
+    key: int
+    name: str
+    correlation_key: str
+    process_id: str
+    is_once: bool
+
+
+class Unsubscribe(_Request, tag=3):
+    """The instance no longer waits."""
+
+    key: int
+    name: str
+    correlation_key: str
+
+
+class DeliverMessage(_Request, tag=4):
+    """A message for a subscription. It is complete, because it may have expired by the time that it is returned."""
+
+    subscription_key: int
+    process_id: str
+    message_key: int
+    name: str
+    correlation_key: str
+    variables: bytes
+
+
+class ReturnMessage(_Request, tag=5):
+    """The subscription could not take the message, so another instance of its process may."""
+
+    delivery: DeliverMessage
+
+
+class DeliverSignal(_Request, tag=6):
+    """A signal was broadcast on the sender."""
+
+    name: str
+    variables: bytes
+
+
+PartitionRequest: TypeAlias = AddProcess | Subscribe | Unsubscribe | DeliverMessage | ReturnMessage | DeliverSignal

@@ -1,0 +1,44 @@
+"""The calls that one partition answers, by the names of their methods."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from flowplane_engine.gateway.deployments import DeploymentCalls
+from flowplane_engine.gateway.events import EventCalls
+from flowplane_engine.gateway.instances import InstanceCalls
+from flowplane_engine.gateway.jobs import JobCalls
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.partition import Partition
+
+Handlers: TypeAlias = dict[str, Callable[[Any], Any]]
+
+
+def partition_handlers(partition: Partition) -> Handlers:
+    """Return the handlers that run their commands on this partition."""
+    deployments = DeploymentCalls(partition)
+    instances = InstanceCalls(partition)
+    jobs = JobCalls(partition)
+    events = EventCalls(partition)
+    return {
+        "DeployResource": deployments.deploy_resources,
+        "DeployProcess": deployments.deploy_processes,
+        "CreateProcessInstance": instances.create,
+        "CreateProcessInstanceWithResult": instances.create_with_result,
+        "CancelProcessInstance": instances.cancel,
+        "ModifyProcessInstance": instances.modify,
+        "MigrateProcessInstance": instances.migrate,
+        "SetVariables": instances.set_variables,
+        "ResolveIncident": instances.resolve_incident,
+        "PublishMessage": events.publish_message,
+        "BroadcastSignal": events.broadcast_signal,
+        "ActivateJobs": jobs.activate,
+        "StreamActivatedJobs": jobs.stream,
+        "CompleteJob": jobs.complete,
+        "FailJob": jobs.fail,
+        "ThrowError": jobs.throw_error,
+        "UpdateJobRetries": jobs.update_retries,
+        "UpdateJobTimeout": jobs.update_timeout,
+    }

@@ -1,0 +1,135 @@
+"""Activates jobs from all partitions, for the workers that are connected to this node.
+
+A worker waits here, not at the leaders: this node's replicas show where jobs are ready, and only then is that leader
+asked. So a worker never gets more jobs than it asked for, and its wait outlasts a change of leader.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import contextmanager, suppress
+from functools import partial
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.gateway.jobs import PUSHED_JOBS, check_worker, read_wait_ms
+from flowplane_engine.gateway.protocol import gateway
+from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.rpc import RpcError, RpcStatus
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Iterable, Iterator
+
+    from flowplane_engine.gateway.leaders import Leaders
+    from flowplane_engine.node.node import Node
+    from flowplane_engine.node.ready_jobs import Reservation
+
+T = TypeVar("T")
+
+_NO_WAIT: Final = -1
+
+
+class RoutedJobCalls:
+    """The calls that activate jobs."""
+
+    def __init__(self, node: Node, leaders: Leaders) -> None:
+        self._node = node
+        self._leaders = leaders
+        self._background: set[asyncio.Task[object]] = set()
+
+    async def activate(self, request: gateway.ActivateJobsRequest) -> AsyncGenerator[gateway.ActivateJobsResponse]:
+        """Respond with jobs as soon as there are any, or with none when the request times out."""
+        wait_ms, room = read_wait_ms(request), request.maxJobsToActivate
+        if not wait_ms:
+            # A replica may not show the newest jobs yet, so ask each leader.
+            for partition in self._node.ready_jobs.rotate(request.type):
+                if room and (jobs := await self._take(partition, request, room)):
+                    room -= len(jobs)
+                    with self._releasing_unsent(jobs):
+                        yield gateway.ActivateJobsResponse(jobs=jobs)
+            return
+        deadline = asyncio.get_running_loop().time() + wait_ms / 1000
+        while room and (reservation := await self._node.ready_jobs.reserve(request.type, room, deadline)):
+            if jobs := await self._take_reserved(reservation, request, room):
+                with self._releasing_unsent(jobs):
+                    yield gateway.ActivateJobsResponse(jobs=jobs)
+                return
+
+    async def stream(self, request: gateway.StreamActivatedJobsRequest) -> AsyncGenerator[gateway.ActivatedJob]:
+        """Stream jobs as they appear, until the worker disconnects."""
+        check_worker(request.type, request.worker, request.timeout, request.tenantIds)
+        poll = gateway.ActivateJobsRequest(
+            type=request.type, worker=request.worker, timeout=request.timeout, fetchVariable=request.fetchVariable
+        )
+        while reservation := await self._node.ready_jobs.reserve(request.type, PUSHED_JOBS, None):
+            # A full disk only pauses a stream.
+            with suppress(RpcError):
+                jobs = await self._take_reserved(reservation, poll, reservation.count)
+                with self._releasing_unsent(jobs):
+                    while jobs:
+                        yield jobs[0]
+                        del jobs[0]
+        raise Unavailable("The node is stopping. Open the stream again.")
+
+    async def _take_reserved(
+        self, reservation: Reservation, request: gateway.ActivateJobsRequest, limit: int
+    ) -> list[gateway.ActivatedJob]:
+        jobs: list[gateway.ActivatedJob] = []
+        try:
+            jobs = await self._take(reservation.partition, request, limit)
+        finally:
+            self._node.ready_jobs.release(reservation, was_empty=not jobs)
+        return jobs
+
+    async def _take(
+        self, partition: int, request: gateway.ActivateJobsRequest, limit: int
+    ) -> list[gateway.ActivatedJob]:
+        """Activate the jobs that a partition has now. One without a leader has none."""
+        poll = gateway.ActivateJobsRequest()
+        poll.CopyFrom(request)
+        poll.maxJobsToActivate, poll.requestTimeout = limit, _NO_WAIT
+        # Once the leader is asked, its answer must be read even if the worker leaves, or the jobs would stay locked.
+        asking = self._keep(asyncio.create_task(self._ask(partition, poll)))
+        try:
+            return await asyncio.shield(asking)
+        except asyncio.CancelledError:
+            asking.add_done_callback(self._release_answer)
+            raise
+
+    async def _ask(self, partition: int, poll: gateway.ActivateJobsRequest) -> list[gateway.ActivatedJob]:
+        try:
+            return list((await self._leaders.call_once(partition, "ActivateJobs", poll)).jobs)
+        except (NotLeader, Unavailable):
+            return []
+        except RpcError as error:
+            if error.status is RpcStatus.UNAVAILABLE:
+                return []
+            raise
+
+    @contextmanager
+    def _releasing_unsent(self, jobs: Iterable[gateway.ActivatedJob]) -> Iterator[None]:
+        try:
+            yield
+        except (GeneratorExit, asyncio.CancelledError):
+            self._release(jobs)
+            raise
+
+    def _release_answer(self, asking: asyncio.Task[list[gateway.ActivatedJob]]) -> None:
+        if not asking.cancelled() and asking.exception() is None:
+            self._release(asking.result())
+
+    def _release(self, jobs: Iterable[gateway.ActivatedJob]) -> None:
+        for job in jobs:
+            self._keep(asyncio.create_task(self._expire(job)))
+
+    async def _expire(self, job: gateway.ActivatedJob) -> None:
+        """End an activation at once. If that fails, it ends at its deadline; after that, another worker may have it."""
+        if job.deadline > self._node.clock.read_ms():
+            request = gateway.UpdateJobTimeoutRequest(jobKey=job.key, timeout=1)
+            with suppress(RpcError, Unavailable):
+                await self._leaders.call(partial(partition_of_key, job.key), "UpdateJobTimeout", request)
+
+    def _keep(self, task: asyncio.Task[T]) -> asyncio.Task[T]:
+        self._background.add(task)
+        task.add_done_callback(self._background.discard)
+        return task

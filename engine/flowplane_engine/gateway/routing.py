@@ -1,0 +1,71 @@
+"""Chooses the partition for each call that has a single response."""
+
+from __future__ import annotations
+
+import secrets
+from functools import partial
+from itertools import count
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key, partition_of_message
+from flowplane_engine.gateway.arguments import limit_duration
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.gateway.handlers import Handlers
+    from flowplane_engine.gateway.leaders import Leaders
+    from flowplane_engine.node.node import Node
+
+# The calls that go to the partition of a key, with the field that holds it.
+_KEY_FIELDS: Final = {
+    "CancelProcessInstance": "processInstanceKey",
+    "ModifyProcessInstance": "processInstanceKey",
+    "MigrateProcessInstance": "processInstanceKey",
+    "SetVariables": "elementInstanceKey",
+    "ResolveIncident": "incidentKey",
+    "CompleteJob": "jobKey",
+    "FailJob": "jobKey",
+    "ThrowError": "jobKey",
+    "UpdateJobRetries": "jobKey",
+    "UpdateJobTimeout": "jobKey",
+}
+
+
+class Router:
+    """Sends calls to the leaders of their partitions."""
+
+    def __init__(self, node: Node, leaders: Leaders) -> None:
+        self._node = node
+        self._leaders = leaders
+        # Nodes that each start with the first partition would give it more than its share.
+        self._turns = count(secrets.randbelow(len(node.replicas)))
+
+    @property
+    def handlers(self) -> Handlers:
+        """The handlers, by the names of their methods."""
+        choices: dict[str, Callable[[Any], int]] = {
+            "DeployResource": lambda _: FIRST_PARTITION,
+            "DeployProcess": lambda _: FIRST_PARTITION,
+            "CreateProcessInstance": self._choose_next,
+            "CreateProcessInstanceWithResult": self._choose_next,
+            "BroadcastSignal": self._choose_next,
+            "PublishMessage": lambda request: partition_of_message(request.correlationKey, len(self._node.replicas)),
+            **{name: partial(self._choose_by_key, field) for name, field in _KEY_FIELDS.items()},
+        }
+        return {name: partial(self._route, name, choose) for name, choose in choices.items()}
+
+    async def _route(self, name: str, choose: Callable[[Any], int], request: Any) -> Any:
+        waits_ms = limit_duration(request.requestTimeout) if name == "CreateProcessInstanceWithResult" else 0
+        return await self._leaders.call(partial(choose, request), name, request, max(waits_ms, 0) / 1000)
+
+    def _choose_by_key(self, field: str, request: Any) -> int:
+        partition = partition_of_key(getattr(request, field))
+        # Any partition can say that it does not know a key.
+        return partition if partition in self._node.replicas else FIRST_PARTITION
+
+    def _choose_next(self, _: object) -> int:
+        """Take the partitions in rotation, skipping those without a leader."""
+        node = self._node
+        led = [partition for partition in node.replicas if node.find_leader(partition) is not None]
+        return led[next(self._turns) % len(led)] if led else FIRST_PARTITION

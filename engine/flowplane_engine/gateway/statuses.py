@@ -1,0 +1,64 @@
+"""The gRPC statuses for a node's errors."""
+
+from __future__ import annotations
+
+from contextlib import aclosing
+from typing import TYPE_CHECKING, Any
+
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.node.errors import CommandFailed, Overloaded, Unavailable
+from flowplane_engine.rpc import RpcError, RpcStatus
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Awaitable, Callable
+
+    from google.protobuf.message import Message
+
+# Part of the protocol: clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, but not these.
+REJECTION_STATUSES = {
+    RejectionCode.NOT_FOUND: RpcStatus.NOT_FOUND,
+    RejectionCode.INVALID_ARGUMENT: RpcStatus.INVALID_ARGUMENT,
+    RejectionCode.INVALID_STATE: RpcStatus.FAILED_PRECONDITION,
+    RejectionCode.ALREADY_EXISTS: RpcStatus.ALREADY_EXISTS,
+}
+NODE_ERRORS = (CommandRejected, Unavailable, Overloaded, CommandFailed)
+
+
+def with_statuses(handler: Callable[[Any], Awaitable[Message]]) -> Callable[[Any], Awaitable[Message]]:
+    """Return a handler that raises `RpcError` for the node's errors."""
+
+    async def handle(request: Message) -> Message:
+        try:
+            return await handler(request)
+        except NODE_ERRORS as error:
+            raise _to_rpc_error(error) from None
+
+    return handle
+
+
+def with_statuses_in_stream(
+    handler: Callable[[Any], AsyncGenerator[Message]],
+) -> Callable[[Any], AsyncGenerator[Message]]:
+    """Like `with_statuses`, for a handler that streams its responses."""
+
+    async def handle(request: Message) -> AsyncGenerator[Message]:
+        try:
+            async with aclosing(handler(request)) as responses:
+                async for response in responses:
+                    yield response
+        except NODE_ERRORS as error:
+            raise _to_rpc_error(error) from None
+
+    return handle
+
+
+def _to_rpc_error(error: Exception) -> RpcError:
+    match error:
+        case CommandRejected():
+            return RpcError(REJECTION_STATUSES[error.code], error.message)
+        case Unavailable():
+            return RpcError(RpcStatus.UNAVAILABLE, error.reason)
+        case Overloaded():
+            return RpcError(RpcStatus.RESOURCE_EXHAUSTED, error.reason)
+        case _:
+            return RpcError(RpcStatus.INTERNAL, str(error))

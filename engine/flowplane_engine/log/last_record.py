@@ -1,0 +1,53 @@
+"""What a node remembers about each log outside of it: the last record that it has written or read."""
+
+from __future__ import annotations
+
+import mmap
+import os
+import struct
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+# Position and checksum. Release 1.0 reads the first partition's position, and nothing after it.
+_ENTRY: Final = struct.Struct("<qq")
+
+
+class LastRecord:
+    """One partition's entry. It outlives the node, and after a power failure it may be an older one.
+
+    A log that does not contain this record has lost records.
+    """
+
+    def __init__(self, entries: mmap.mmap, offset: int) -> None:
+        self._entries = entries
+        self._offset = offset
+
+    @property
+    def position(self) -> int:
+        """The record's position; 0 if there is none."""
+        return int(_ENTRY.unpack_from(self._entries, self._offset)[0])
+
+    @property
+    def checksum(self) -> int:
+        """The record's checksum; 0 if it is not known."""
+        return int(_ENTRY.unpack_from(self._entries, self._offset)[1])
+
+    def advance(self, position: int, checksum: int = 0) -> None:
+        """Remember this record, unless a later one is known."""
+        if position > self.position:
+            self._entries[self._offset : self._offset + _ENTRY.size] = _ENTRY.pack(position, checksum)
+
+
+def open_last_records(path: Path, partitions: int) -> dict[int, LastRecord]:
+    """Return each partition's entry in a file, which is created if it is missing."""
+    size = partitions * _ENTRY.size
+    file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o600)
+    try:
+        # Write real bytes: filling a sparse file through mmap would crash the process on a full disk.
+        os.write(file, bytes(max(size - os.fstat(file).st_size, 0)))
+        entries = mmap.mmap(file, size)
+    finally:
+        os.close(file)
+    return {index + 1: LastRecord(entries, index * _ENTRY.size) for index in range(partitions)}

@@ -1,0 +1,140 @@
+"""One partition on this node: its state in memory, its snapshots and its log."""
+
+from __future__ import annotations
+
+import gc
+import logging
+import secrets
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.engine import Engine
+from flowplane_engine.core.state import State
+from flowplane_engine.log.errors import LogDamaged
+from flowplane_engine.node.capacity import Shortage, return_free_memory
+from flowplane_engine.node.partition import MemoryInvalid, Partition
+from flowplane_engine.node.records import RecordWriter
+from flowplane_engine.node.replay import Replay
+from flowplane_engine.node.snapshotting import Snapshotting
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from flowplane_engine.log.stream import Log
+    from flowplane_engine.node.capacity import Capacity
+    from flowplane_engine.node.clock import EngineClock
+    from flowplane_engine.node.folder import DataFolder
+    from flowplane_engine.node.partition import Batch, FailedItem
+
+logger = logging.getLogger(__name__)
+
+
+class Replica:
+    """Loads a partition, and writes its batches while this node leads it.
+
+    Attributes:
+        sent, received: for each other partition, the number of the last request to it and from it that is on disk.
+        listeners: called after each change that is on disk.
+    """
+
+    def __init__(self, log: Log, folder: DataFolder, clock: EngineClock, capacity: Capacity) -> None:
+        self.id = log.partition
+        self.log = log
+        self.partition = Partition(clock, capacity, has_rivals=folder.layout.is_cluster)
+        self.snapshots = folder.snapshots_of(self.id)
+        # In a cluster the log must stay until the other nodes have snapshots too.
+        self.snapshotting = Snapshotting(self.snapshots, log, capacity.disk, truncates=not folder.layout.is_cluster)
+        self.sent: dict[int, int] = {}
+        self.received: dict[int, int] = {}
+        self.listeners: list[Callable[[Replica], None]] = []
+        self._layout = folder.layout
+        self._last_record = folder.last_records[self.id]
+        self._clock = clock
+        self._capacity = capacity
+        self._writer = RecordWriter(secrets.randbits(63))
+        self._failed_item: FailedItem | None = None
+        self.forget()
+
+    @property
+    def state(self) -> State:
+        """The state in memory. On the leader it includes events that are not on disk yet."""
+        return self.partition.engine.state
+
+    def forget(self) -> None:
+        """Drop the state. Loading it again would otherwise take twice the memory."""
+        self.partition.engine = Engine(State(self.id, self._layout.partitions))
+
+    def start_replay(self) -> Replay:
+        """Load the newest snapshot."""
+        return Replay(self.snapshots.load_newest(), self.id, self._layout.partitions)
+
+    def adopt(self, replay: Replay) -> None:
+        """Use the state that a replay has read so far."""
+        self.snapshots.set_damaged_aside()
+        self.snapshotting.restart_count(replay.read_bytes)
+        self.partition.engine = replay.engine
+        logger.info("log_read partition=%d from=%d to=%d", self.id, self.snapshotting.position, replay.position)
+        self._notify(*self._count_requests())
+
+    async def lead(self) -> None:
+        """Accept commands until `partition.stop`. Raises as `Partition.lead`; the state must be loaded again then."""
+        self._clock.continue_from(self.state.now)
+        failed_item, self._failed_item = self._failed_item, None
+        try:
+            await self.partition.lead(self.partition.engine, self._write, failed_item)
+        except MemoryInvalid as error:
+            self._failed_item = error.failed_item
+            raise
+
+    def request_snapshot_check(self) -> None:
+        """Have a requested snapshot start soon, even if nothing else happens."""
+        self.partition.request_commit()
+
+    async def _write(self, batch: Batch) -> None:
+        records = self._writer.split(batch.time, batch.events) if batch.needs_record else []
+        position, is_valid = self.log.last_position + len(records), self.partition.is_leading
+        counts = self._count_requests() if is_valid else (self.sent, self.received)
+        if is_valid:
+            self._take_snapshot_if_due(position)
+        try:
+            for record in records:
+                await self.log.append(record)
+                self.snapshotting.record_written(len(record))
+        except LogDamaged:
+            # Memory is the only place that still has everything. It is ahead of the log, and so is this position.
+            if self.partition.is_leading:
+                self.snapshots.save(position + 1, self.partition.engine.snapshot())
+            raise
+        self._announce(*counts)
+
+    def _take_snapshot_if_due(self, position: int) -> None:
+        shortage = self._capacity.shortage
+        if shortage is not Shortage.DISK_FULL:
+            self.snapshotting.take_if_due(self.partition.engine, position, is_disk_low=shortage is Shortage.DISK_LOW)
+
+    def _count_requests(self) -> tuple[dict[int, int], dict[int, int]]:
+        return {other: outbox.sent for other, outbox in self.state.outboxes.items()}, dict(self.state.received)
+
+    def _announce(self, sent: dict[int, int], received: dict[int, int]) -> None:
+        """Record that the log is on disk up to its last position, and tell the listeners."""
+        self._last_record.advance(self.log.last_position, self.log.last_checksum)
+        self._notify(sent, received)
+
+    def _notify(self, sent: dict[int, int], received: dict[int, int]) -> None:
+        self.sent, self.received = sent, received
+        for listener in self.listeners:
+            listener(self)
+
+
+@contextmanager
+def loading() -> Iterator[None]:
+    """Pause garbage collection: replay creates no garbage, and collecting would take longer than the replay itself."""
+    gc.unfreeze()
+    gc.collect()
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        gc.enable()
+        return_free_memory()

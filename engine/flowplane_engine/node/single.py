@@ -1,0 +1,117 @@
+"""A single node leads all partitions, and replays their logs whenever a state in memory may differ from its log."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import logging
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.log.errors import AnotherWriter, LogUnavailable
+from flowplane_engine.log.private import PrivateLogs
+from flowplane_engine.node.clock import EngineClock
+from flowplane_engine.node.node import Node
+from flowplane_engine.node.partition import MemoryInvalid
+from flowplane_engine.node.problems import Problem
+from flowplane_engine.node.replica import Replica, loading
+
+if TYPE_CHECKING:
+    from flowplane_engine.log.server import PrivateLogServer
+    from flowplane_engine.node.capacity import Capacity
+    from flowplane_engine.node.folder import DataFolder
+
+logger = logging.getLogger(__name__)
+
+_RETRY_SECONDS: Final = 1.0
+
+
+class SingleNode(Node):
+    """A node without peers, with its own log server."""
+
+    def __init__(self, folder: DataFolder, server: PrivateLogServer, capacity: Capacity) -> None:
+        """Keep the partitions in a folder that this node has opened."""
+        clock = EngineClock()
+        self._logs = PrivateLogs(server, folder.last_positions)
+        replicas = {partition: Replica(log, folder, clock, capacity) for partition, log in self._logs.logs.items()}
+        super().__init__(folder, replicas, clock, capacity)
+        self._problem: Problem | None = None
+
+    @property
+    def is_ready(self) -> bool:
+        """See `Node`."""
+        return all(replica.partition.is_leading for replica in self.replicas.values())
+
+    @property
+    def problem(self) -> str:
+        """See `Node`."""
+        return self._problem.code if self._problem else ""
+
+    def find_leader(self, partition: int) -> int | None:
+        """See `Node`."""
+        return self.layout.node_id if self.replicas[partition].partition.is_leading else None
+
+    async def run(self) -> None:
+        """See `Node`."""
+        try:
+            with self._explaining_damage():
+                while not self._is_stopping:
+                    await self._lead_once()
+        finally:
+            await self._logs.close()
+
+    def stop(self) -> None:
+        """See `Node`."""
+        self._is_stopping = True
+        self._stop_partitions()
+
+    def _stop_partitions(self) -> None:
+        for replica in self.replicas.values():
+            replica.partition.stop()
+
+    async def _lead_once(self) -> None:
+        """Replay the logs, and lead until a state may differ from its log."""
+        try:
+            await self._load()
+            self._problem = None
+            if not self._is_stopping:
+                self._folder.mark_proven()
+                await self._lead_all()
+        except MemoryInvalid:
+            pass
+        except AnotherWriter:
+            logger.error("log_has_another_writer")
+        except (LogUnavailable, OSError) as error:
+            is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
+            before, self._problem = self._problem, Problem.DISK_FULL if is_full else Problem.LOG_SERVER_FAILED
+            if self._problem is not before:
+                logger.error("node_blocked problem=%s reason=%s", self._problem.code, error)
+            await asyncio.sleep(_RETRY_SECONDS)
+
+    async def _load(self) -> None:
+        for replica in self.replicas.values():
+            replica.forget()
+        with loading():
+            await self._logs.open()
+            replays = [replica.start_replay() for replica in self.replicas.values()]
+            for replica, replay in zip(self.replicas.values(), replays, strict=True):
+                await replay.read(replica.log)
+        self._logs.confirm_intact()
+        for replica, replay in zip(self.replicas.values(), replays, strict=True):
+            replica.adopt(replay)
+
+    async def _lead_all(self) -> None:
+        """Lead all partitions until one of them ends. They share the log server, so they are loaded together."""
+        outcomes = await asyncio.gather(*map(self._lead, self.replicas.values()), return_exceptions=True)
+        errors = [outcome for outcome in outcomes if outcome is not None]
+        if errors:
+            raise min(errors, key=lambda error: isinstance(error, MemoryInvalid))
+
+    async def _lead(self, replica: Replica) -> None:
+        try:
+            if not self._is_stopping:
+                await replica.lead()
+                await replica.snapshotting.take_last(replica.partition.engine)
+        finally:
+            # Not at once: a partition that has not begun to lead yet would miss it.
+            asyncio.get_running_loop().call_soon(self._stop_partitions)
+            await replica.snapshotting.cancel()
