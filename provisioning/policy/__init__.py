@@ -17,7 +17,13 @@ from provisioning.policy.actions import (
     waiting_reason,
 )
 from provisioning.policy.backups import BackupUse, backup_refusal, is_backup_use_relevant, permission_for_backup
-from provisioning.policy.changes import Change, change_refusal, is_change_relevant, permission_for_change
+from provisioning.policy.changes import (
+    Change,
+    change_refusal,
+    is_change_relevant,
+    permission_for_change,
+    second_backup_refusal,
+)
 from provisioning.policy.operations import (
     ROLLOUT_KINDS,
     Control,
@@ -49,6 +55,7 @@ __all__ = [
     "permission_for_change",
     "permission_for_control",
     "rolls_back",
+    "second_backup_refusal",
     "waiting_reason",
 ]
 

@@ -150,14 +150,19 @@ def _healthy(participle: str) -> Callable[[Situation], NotAvailable | None]:
     return rule
 
 
+def second_backup_refusal(*, is_backing_up: bool) -> OperationInProgress | None:
+    """Return why a cluster cannot start another backup, or None. It takes one at a time."""
+    if not is_backing_up:
+        return None
+    return OperationInProgress("A backup of this cluster is in progress. Wait for it to finish, or cancel it first.")
+
+
 def _idle(situation: Situation) -> OperationInProgress | None:
     """Refuse a backup while an operation is open, because a backup must not supersede another change."""
     if situation.operation is None:
         return None
-    if situation.operation is OperationKind.BACK_UP:
-        return OperationInProgress(
-            "A backup of this cluster is in progress. Wait for it to finish, or cancel it first."
-        )
+    if refusal := second_backup_refusal(is_backing_up=situation.operation is OperationKind.BACK_UP):
+        return refusal
     return OperationInProgress(
         f"Another operation ({label_of(situation.operation).lower()}) is in progress. Take the backup when it has "
         "finished."

@@ -14,7 +14,6 @@ from common.errors import NotFound
 from provisioning import policy
 from provisioning import selectors as read
 from provisioning.enums import BackupReason, BackupState, OrphanKind
-from provisioning.errors import OperationInProgress
 from provisioning.models import IS_MANAGED, IS_RESTORING, Backup, Cluster, Orphan
 from provisioning.services import orphans
 from provisioning.services.validation import next_backup_number
@@ -25,8 +24,8 @@ from tenants.actor import Actor
 
 def request_backup(row: Cluster, reason: BackupReason) -> Backup:
     """Create a pending backup for the reconciler to take. `row` must be locked."""
-    if Backup.objects.filter(cluster=row, state=BackupState.PENDING).exists():
-        raise OperationInProgress("A backup of this cluster is in progress. Wait for it to finish, or cancel it first.")
+    pending = Backup.objects.filter(cluster=row, state=BackupState.PENDING)
+    policy.enforce(policy.second_backup_refusal(is_backing_up=pending.exists()))
     release = row.previous_release or row.release
     return Backup.objects.create(
         organization_id=row.organization_id,

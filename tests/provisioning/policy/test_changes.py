@@ -105,6 +105,7 @@ def test_deleting_old_data_after_the_move(fields, code):
         (SITUATIONS["suspended"], "Resume the cluster first."),
         (SITUATIONS["unhealthy"], "conditions say what it is waiting for"),
         (healthy(is_available=False, region=MAINTENANCE), "when the region’s maintenance ends"),
+        (healthy(operation=OperationKind.BACK_UP), "A backup of this cluster is in progress."),
         (SITUATIONS["resizing"], "Another operation (resize) is in progress."),
         (SITUATIONS["upgrading"], "The upgrade from 1.0.0 to 1.0.1 is in progress."),
         (SITUATIONS["upgrade failed"], "has failed. Retry or cancel it. If it cannot be cancelled, restore a backup."),
