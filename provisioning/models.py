@@ -35,6 +35,7 @@ from provisioning.enums import (
     label_of,
 )
 from provisioning.placement import LABEL, RegionCapacity
+from provisioning.situation import is_observe_only
 from provisioning.spec import MANAGED_RELEASES, Gateway, Lifecycle, is_managed
 from tenants.models import Audience, Organization, OwnedByOrganization
 from tenants.naming import MAX_NAME_LENGTH
@@ -416,8 +417,8 @@ class Cluster(OwnedByOrganization):
 
     @property
     def is_observe_only(self) -> bool:
-        """Whether it is on a former engine for which its owner has requested nothing. Workers only observe it."""
-        return not is_managed(self.release_id) and self.former_engine_state == FormerState.UNTOUCHED
+        """Whether workers only observe it; see `situation.is_observe_only`."""
+        return is_observe_only(self.release_id, FormerState(self.former_engine_state))
 
     @property
     def requires_data(self) -> bool:

@@ -18,6 +18,11 @@ from provisioning.enums import (
 from provisioning.spec import Lifecycle, is_managed
 
 
+def is_observe_only(release: str, former_state: FormerState) -> bool:
+    """Return whether a cluster is on a former engine for which its owner has requested nothing."""
+    return not is_managed(release) and former_state is FormerState.UNTOUCHED
+
+
 class Deletion(Enum):
     """How far a cluster's deletion has come."""
 
@@ -98,8 +103,8 @@ class Situation:
 
     @property
     def is_observe_only(self) -> bool:
-        """Whether it is on a former engine for which its owner has requested nothing."""
-        return not self.is_managed and self.former_state is FormerState.UNTOUCHED
+        """Whether workers only observe the cluster."""
+        return is_observe_only(self.release, self.former_state)
 
 
 @dataclass(frozen=True, slots=True)
