@@ -40,8 +40,9 @@ def back_up(home: Home, ports: ServerPorts, to: Path) -> str:
     key = keyring.backup_identity_file(home)
     advice = "" if key.exists() else f" {keyring.KEY_STORAGE_ADVICE}"
     recipient = keyring.ensure_backup_identity(home)
+    arguments = ["--to", str(to.absolute()), "--recipient", recipient]
     with database_up(machine):
-        output = machine.manage("owner", "installation_backup", "--to", str(to.absolute()), "--recipient", recipient)
+        output = machine.manage("owner", "installation_backup", *arguments, purpose="The backup")
     warning = f"Only the key {key} opens it, and `{hints.PURGE}` deletes that key."
     return f"{output.strip()}\n{warning}{advice}"
 
@@ -64,7 +65,7 @@ def restore(home: Home, ports: ServerPorts, source: Path, identity: Path | None)
     machine = prepare_machine(home, ports)
     with database_up(machine) as supervisor, _product_stopped(machine, supervisor):
         database.provide_roles(home, machine.binaries)
-        output = machine.manage("owner", "installation_restore", *arguments)
+        output = machine.manage("owner", "installation_restore", *arguments, purpose="The restore")
     if is_fresh:
         # `bootstrap` creates a region's folder only together with its row, and the row came from the backup.
         create_region(home.region / DEFAULT_REGION.slug)

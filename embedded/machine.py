@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import http.client
 import os
+import re
 import subprocess
 import sys
 import time
@@ -13,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from embedded import binaries, broker, certificates, database, hints, keyring, store
 from embedded.environment import ServerPorts, base_environment, environment
-from embedded.errors import SetupError
+from embedded.errors import ProgramFailed, SetupError
 from embedded.files import file_lock
 from embedded.home import Home, prepare, purge, require_marker
 from embedded.processes import (
@@ -46,6 +47,8 @@ if TYPE_CHECKING:
 WEB_SECONDS = 180.0
 # The time for a demo to stop everything, engines included.
 DEMO_STOP_SECONDS = 150.0
+# How Django prints an error that a command reports on purpose.
+_COMMAND_ERROR = re.compile(r"^CommandError: (.+)", re.MULTILINE | re.DOTALL)
 
 
 @dataclass(frozen=True)
@@ -59,15 +62,24 @@ class Machine:
     def environment(self, role: str) -> dict[str, str]:
         return environment(self.home, self.binaries, role, ports=self.ports)
 
-    def manage(self, role: str, *arguments: str) -> str:
+    def manage(self, role: str, *arguments: str, purpose: str = "") -> str:
         """Run a Django command as this database role and return what it printed.
 
+        `purpose` names the work in an error, in place of the command line, which the user did not type.
+
         Raises:
-            SetupError: it failed; the end of its output is quoted.
+            SetupError: it failed; its own message is quoted, or else the end of its output.
         """
         argv = [sys.executable, "manage.py", *arguments]
-        purpose = f"`manage.py {' '.join(arguments)}`"
-        return run(argv, purpose=purpose, cwd=CHECKOUT, env=self.environment(role))
+        purpose = purpose or f"`manage.py {' '.join(arguments)}`"
+        try:
+            return run(argv, purpose=purpose, cwd=CHECKOUT, env=self.environment(role))
+        except ProgramFailed as error:
+            reported = _COMMAND_ERROR.search(error.output)
+            if reported is None:
+                raise
+            message = reported[1]
+            raise SetupError(message if message.startswith(purpose) else f"{purpose} failed: {message}") from error
 
 
 def prepare_machine(home: Home, ports: ServerPorts) -> Machine:

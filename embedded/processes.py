@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from embedded.errors import SetupError
+from embedded.errors import ProgramFailed, SetupError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -148,7 +148,8 @@ def run(
         output: str = child.communicate()[0]
     if child.returncode != 0:
         tail = "\n".join(output.splitlines()[-SHOWN_LINES:])
-        raise SetupError(f"{purpose} failed: {Path(argv[0]).name} exited with {child.returncode}. Output:\n{tail}")
+        message = f"{purpose} failed: {Path(argv[0]).name} exited with {child.returncode}. Output:\n{tail}"
+        raise ProgramFailed(message, output=tail)
     return output
 
 

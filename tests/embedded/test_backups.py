@@ -112,6 +112,16 @@ def test_backup_and_restore_when_running_when_stopped_and_into_a_new_state_direc
         assert {name: supervisor.pid_of(name) for name in before} == before, "a backup interrupts nothing"
         assert stat.S_IMODE(archive.stat().st_mode) == 0o600
 
+        status, output = laptop.command("backup", "--to", archive)
+        assert status == 1
+        assert output.startswith(f"The backup failed: {archive} "), output
+        status, output = laptop.command("restore", "--from", folder / "missing.age")
+        assert status == 1
+        assert output.startswith("The restore failed: "), output
+        assert "missing.age" in output
+        assert "CommandError" not in output
+        before = {name: supervisor.pid_of(name) for name in before}
+
         laptop.add("Lost")
         status, output = laptop.command("restore", "--from", archive)
         assert status == 0, output
