@@ -1,6 +1,6 @@
 # The Flowplane control plane: web, worker, clock, watch and the migration Job. values.schema.json rejects values that
 # are not listed here. Required: image.repository, addresses, mail.from, region and networkPolicy.
-# README.md lists the Secrets that you must create first.
+# docs/install-kubernetes.md lists the Secrets that you must create first.
 
 global:
   # Replaces the registry in the name of every image, the first region's engines included.
@@ -46,8 +46,8 @@ secrets:
   withMetricsToken: false
 
 database:
-  # Secrets with the database URL, one per role: postgresql://flowplane_owner:...@host/flowplane. Only the migration
-  # gets the owner URL, and only web gets the app URL.
+  # Secrets with the database URL, one per role: postgresql://flowplane_owner:...@host/flowplane. Only migration and
+  # backup get the owner URL, and only web gets the app URL.
   ownerSecret: flowplane-database-owner
   appSecret: flowplane-database-app
   systemSecret: flowplane-database-system
@@ -59,7 +59,7 @@ broker:
   secretKeys: {url: url}
 
 authority:
-  # Secret with tls.crt and tls.key of the CA that signs engine certificates. Only worker and clock get the key.
+  # Secret with tls.crt and tls.key of the CA that signs engine certificates. Worker, clock and backup get the key.
   existingSecret: flowplane-authority
   secretKeys: {certificate: tls.crt, key: tls.key}
 
@@ -189,6 +189,23 @@ watch:
   extraEnv: []
 
 migration:
+  memoryMiB: 384
+  cpuMillis: 100
+  resources: {}
+  annotations: {}
+  podLabels: {}
+  podAnnotations: {}
+  extraEnv: []
+
+backup:
+  # A CronJob that backs up Flowplane's own database and keys (docs/backup-of-flowplane.md). Engines use backupStore.
+  enabled: false
+  # In UTC.
+  schedule: "0 2 * * *"
+  # Public keys (age1...) to encrypt the files for.
+  recipients: []
+  # PersistentVolumeClaim for the files. Its file system needs hard links. Old files are never deleted.
+  existingClaim: ""
   memoryMiB: 384
   cpuMillis: 100
   resources: {}

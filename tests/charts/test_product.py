@@ -12,7 +12,18 @@ import pytest
 import yaml
 
 from tests.charts.cases import Object, Values, assert_matches_golden, find_ignored_values, get_object, run_helm
-from tests.charts.product_cases import ALL, CHART, EXTERNAL, NAMESPACE, OIDC, RELEASE, external, golden_texts, render
+from tests.charts.product_cases import (
+    ALL,
+    CHART,
+    EXTERNAL,
+    NAMESPACE,
+    OIDC,
+    RELEASE,
+    TRIAL,
+    external,
+    golden_texts,
+    render,
+)
 
 pytestmark = pytest.mark.kubernetes
 
@@ -532,6 +543,42 @@ def test_ignored_values_are_accepted(helm: str) -> None:
         "region.edgeRestPort",
     ]
     assert find_ignored_values(helm, CHART, EXTERNAL) == []
+
+
+BACKUP: Values = {"enabled": True, "recipients": ["age1" + "q" * 58], "existingClaim": "files"}
+
+
+@pytest.mark.parametrize(("values", "policy_count"), [(EXTERNAL, 1), (TRIAL, 2)], ids=["external", "trial"])
+def test_scheduled_backup_has_the_owner_role_the_authority_and_the_database(
+    helm: str, values: Values, policy_count: int
+) -> None:
+    objects = render(helm, values | {"backup": BACKUP})
+    template = get_object(objects, "CronJob", "backup")["spec"]["jobTemplate"]["spec"]["template"]
+    spec = template["spec"]
+    read = secrets(spec)
+    assert {name for name in read if "database" in name} == {"flowplane-database-owner"}
+    assert read["flowplane-authority"] == {"tls.crt", "tls.key"}
+    assert {"name": "backups", "persistentVolumeClaim": {"claimName": "files"}} in spec["volumes"]
+    assert spec["containers"][0]["command"][-1] == f"--recipient={BACKUP['recipients'][0]}"
+    assert spec["automountServiceAccountToken"] is False
+    component = template["metadata"]["labels"]["app.kubernetes.io/component"]
+    policies = [obj for obj in objects if obj["kind"] == "NetworkPolicy" and component in strings(obj["spec"])]
+    assert len(policies) == policy_count
+    assert all("5432" in strings(policy["spec"]) for policy in policies)
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        ({"recipients": []}, "backup.recipients: is required"),
+        ({"recipients": ["AGE-SECRET-KEY-1"]}, "/backup/recipients/0"),
+        ({"existingClaim": ""}, "backup.existingClaim: is required"),
+    ],
+)
+def test_incomplete_backup_values_are_rejected(helm: str, change: Values, message: str) -> None:
+    result = run_helm(helm, "template", RELEASE, str(CHART), values=external(backup=BACKUP | change))
+    assert result.returncode != 0
+    assert message in result.stderr
 
 
 def test_the_values_in_the_installation_guide_are_accepted(helm: str) -> None:

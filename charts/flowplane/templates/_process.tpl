@@ -157,21 +157,22 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
             - {key: {{ ($oidc.secretKeys).ca | default "ca.crt" | quote }}, path: oidc-ca.crt}
             {{- end }}
       {{- end }}
-      {{- if or $isReconciler (eq .component "web") }}
+      {{- $hasAuthorityKey := or $isReconciler (eq .component "backup") }}
+      {{- if or $hasAuthorityKey (eq .component "web") }}
       - secret:
           name: {{ $values.authority.existingSecret | quote }}
           items:
             - {key: {{ ($values.authority.secretKeys).certificate | default "tls.crt" | quote }}, path: authority.crt}
       {{- end }}
-      {{- if $isReconciler }}
+      {{- if $hasAuthorityKey }}
             - {key: {{ ($values.authority.secretKeys).key | default "tls.key" | quote }}, path: authority.key}
-      {{- if $values.backupStore.enabled }}
+      {{- end }}
+      {{- if and $isReconciler $values.backupStore.enabled }}
       - secret:
           name: {{ $values.backupStore.existingSecret | quote }}
           items:
             - {key: {{ ($values.backupStore.secretKeys).accessKey | default "access-key" | quote }}, path: store-access-key}
             - {key: {{ ($values.backupStore.secretKeys).secretKey | default "secret-key" | quote }}, path: store-secret-key}
-      {{- end }}
       {{- end }}
       {{- if or $isReconciler (eq .component "watch") }}
       - configMap:

@@ -21,6 +21,14 @@
 {{- end -}}
 {{- end -}}
 {{- end -}}
+{{- if (.Values.backup).enabled -}}
+{{- range $name := list "recipients" "existingClaim" -}}
+{{- if not (get $.Values.backup $name) -}}
+{{- fail (printf "backup.%s: is required when backup.enabled is true." $name) -}}
+{{- end -}}
+{{- end -}}
+{{- include "shared.validateExtras" (dict "values" .Values "at" "" "volumes" (list "backups") "paths" (list "/backups")) -}}
+{{- end -}}
 {{- with .Values.signIn -}}
 {{- if and (eq (toString .signUp) "domain") (not .signUpDomains) -}}
 {{- fail "signIn.signUpDomains: is required when signIn.signUp is domain." -}}
@@ -55,7 +63,7 @@
 {{- fail "networkPolicy.metricsFrom: is required so that Prometheus can reach web." -}}
 {{- end -}}
 {{- end -}}
-{{- range $name, $process := pick .Values "web" "worker" "clock" "watch" "migration" -}}
+{{- range $name, $process := pick .Values "web" "worker" "clock" "watch" "migration" "backup" -}}
 {{- $request := include "shared.millis" ((($process.resources).requests).cpu | default (print $process.cpuMillis "m")) -}}
 {{- include "shared.validateCpuLimit" (dict "at" (print $name ".") "limit" (($process.resources).limits).cpu "request" $request) -}}
 {{- end -}}

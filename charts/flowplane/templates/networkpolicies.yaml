@@ -1,7 +1,9 @@
 {{- if .Values.networkPolicy.enabled }}
 {{- $root := . -}}
 {{- $policy := .Values.networkPolicy -}}
-{{- $stores := list (dict "name" "database" "trial" "postgres" "from" (list "web" "worker" "clock" "watch" "migration")) (dict "name" "broker" "trial" "redis" "from" (list "web" "worker" "clock" "watch")) -}}
+{{- $databaseClients := list "web" "worker" "clock" "watch" "migration" -}}
+{{- if (.Values.backup).enabled }}{{ $databaseClients = append $databaseClients "backup" }}{{ end -}}
+{{- $stores := list (dict "name" "database" "trial" "postgres" "from" $databaseClients) (dict "name" "broker" "trial" "redis" "from" (list "web" "worker" "clock" "watch")) -}}
 # Deny all traffic of this release's pods that is not allowed below. Other pods in the namespace are not affected.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
