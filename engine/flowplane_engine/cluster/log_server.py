@@ -16,7 +16,7 @@ from flowplane_engine.log.server import SYSTEM_USER, LogServer, check_durability
 from flowplane_engine.node.problems import CannotRun, Problem
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Sequence
 
     from flowplane_engine.cluster.identity import ClusterIdentity
     from flowplane_engine.log.replicated import ReplicatedLog
@@ -54,7 +54,7 @@ class ClusterLogServer(LogServer):
 
     Attributes:
         address: where this node reaches it.
-        is_current: since its start it has caught up with every log, so another log server may stop.
+        is_current: it has caught up with every log and keeps up, so another log server may stop.
     """
 
     def __init__(self, folder: DataFolder, settings: ClusterSettings, identity: ClusterIdentity) -> None:
@@ -104,8 +104,10 @@ class ClusterLogServer(LogServer):
             except OSError as error:
                 logger.error("log_server_not_started reason=%s", error.strerror)
 
-    async def check(self, logs: Iterable[ReplicatedLog]) -> None:
+    async def check(self, logs: Sequence[ReplicatedLog]) -> None:
         """Find out whether the server has caught up. Both it and each log's leading server must say so."""
+        if any(self.name in log.missing_servers for log in logs):
+            self.is_current = False
         if self.is_current or not self.is_running or not all(self.name in log.current_servers for log in logs):
             return
         try:

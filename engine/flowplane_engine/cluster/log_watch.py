@@ -51,7 +51,7 @@ class LogWatch:
     async def check(self, *, may_create: bool) -> None:
         """Ask the servers. If they have no such log and `may_create` is true, create it."""
         try:
-            has_record = await self._log.has_last_record()
+            has_record = await self._log.reaches_last_record()
         except LogUnavailable:
             self._failures += 1
             return

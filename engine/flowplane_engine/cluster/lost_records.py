@@ -1,4 +1,4 @@
-"""The state that a node keeps when a partition's log has lost records, and the way back from there."""
+"""The state that a node keeps when a partition's log has lost records, and how the log continues from it."""
 
 from __future__ import annotations
 
@@ -72,7 +72,8 @@ class KeptState:
             LogUnavailable, OSError: it was not done.
         """
         async with self._salvaging:
-            if self.position is None:
+            # Another node may have salvaged the log a moment ago, from a state that goes further.
+            if self.position is None or await self._log.has_last_record():
                 return
             known = max(highest_position, await self._log.find_end())
             engine = Engine.restore(self._state)

@@ -221,7 +221,7 @@ class ClusterNode(Node):
         while True:
             await asyncio.gather(*map(self._check_log, self.replicas.values()))
             if self._server is not None:
-                await self._server.check(replica.log for replica in self.replicas.values())
+                await self._server.check([replica.log for replica in self.replicas.values()])
             await asyncio.sleep(_CHECK_SECONDS if self.is_ready else TICK_SECONDS)
 
     async def _check_log(self, replica: ClusterReplica) -> None:

@@ -8,7 +8,7 @@ from collections import deque
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.cluster.heartbeats import ReplicaReport
+from flowplane_engine.cluster.heartbeats import TICK_SECONDS, ReplicaReport
 from flowplane_engine.cluster.log_watch import LogWatch
 from flowplane_engine.cluster.lost_records import KeptState
 from flowplane_engine.log.client import RequestFailed
@@ -143,6 +143,8 @@ class ClusterReplica(Replica):
                 self.report_change()
             logger.info("stepped_down partition=%d position=%d", self.id, self.log.last_position)
             replay.skip_to(self.log.last_position)
+        # The snapshot blocks this node, so first let it tell the others that it has given up.
+        await asyncio.sleep(TICK_SECONDS)
         if replay.is_between_batches:
             await self.snapshotting.take_last(replay.engine)
 
@@ -177,7 +179,7 @@ class ClusterReplica(Replica):
                 if self._is_lagging:
                     await self._catch_up(replay)
                 if self.watch.has_lost_records:
-                    raise RecordsLost(f"the log ends at record {self.log.end or 0}, or has other records than before")
+                    raise RecordsLost(f"the log ends at record {self.log.end or 0}")
                 has_reached_end = self.log.end is not None and self.log.last_position >= self.log.end
                 if has_reached_end and self.log.last_position >= self.log.known_position and not self.watch.doubts:
                     self.is_current = True
@@ -233,6 +235,9 @@ class ClusterReplica(Replica):
         while not self._is_stopping:
             with suppress(LogUnavailable):
                 if await self.log.has_last_record():
+                    return
+                if (self.log.end or 0) >= self.log.known_position:
+                    await self._keep_state("this node's last append was replaced")
                     return
             if self.watch.has_lost_records:
                 await self._keep_state("this node's last append is missing")

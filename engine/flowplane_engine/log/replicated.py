@@ -24,6 +24,8 @@ _PREVIOUS_CHECKSUM: Final = struct.Struct("<I")
 # Any replica may answer a read, including one that lags.
 _READ_ATTEMPTS: Final = 20
 _READ_PAUSE_SECONDS: Final = 0.05
+_MAX_LAG_RECORDS: Final = 10_000
+_MAX_SILENCE_NANOSECONDS: Final = 10 * 10**9
 
 
 class ReplicatedLog(Log):
@@ -33,6 +35,7 @@ class ReplicatedLog(Log):
         committed_subject: where the log servers publish each message once a majority has it on disk.
         end: the last position that the servers have reported; None if they have no such log, or were not asked yet.
         current_servers: the names of the servers whose replicas were up to date then.
+        missing_servers: those that were silent or far behind. Under load a server is often in neither set.
     """
 
     def __init__(self, connection: Connection, partition: int, last_record: LastRecord, replicas: int) -> None:
@@ -40,6 +43,7 @@ class ReplicatedLog(Log):
         self.committed_subject = f"committed.{partition}"
         self.end: int | None = None
         self.current_servers: set[str] = set()
+        self.missing_servers: set[str] = set()
         self._last_record = last_record
         self._replicas = replicas
 
@@ -72,7 +76,9 @@ class ReplicatedLog(Log):
         if not group.get("leader"):
             raise LogUnavailable("the log servers have no leader")
         self.end = stream["state"]["last_seq"]
-        self.current_servers = {group["leader"], *(it["name"] for it in group.get("replicas", ()) if it["current"])}
+        followers = group.get("replicas", ())
+        self.current_servers = {group["leader"], *(it["name"] for it in followers if it["current"])}
+        self.missing_servers = {it["name"] for it in followers if _is_missing(it)}
 
     async def find_end(self) -> int:
         """See `Log`."""
@@ -113,15 +119,21 @@ class ReplicatedLog(Log):
         self.last_position, self.last_checksum = position, checksum
         return record
 
+    async def reaches_last_record(self) -> bool:
+        """Return whether the log is as long as this node has seen it. Raises `LogUnavailable`."""
+        # Before asking: records that arrive meanwhile are not in the answer.
+        known_position = self.known_position
+        await self.refresh()
+        return self.end is not None and self.end >= known_position
+
     async def has_last_record(self) -> bool:
         """Return whether the log still has this node's last record, or was truncated after it.
 
         Raises:
             LogUnavailable: the servers cannot tell now.
         """
-        position, checksum, known_position = self._last_record.position, self._last_record.checksum, self.known_position
-        await self.refresh()
-        if self.end is None or self.end < known_position:
+        position, checksum = self._last_record.position, self._last_record.checksum
+        if not await self.reaches_last_record():
             return False
         if position < self.first_position or not checksum:
             return True
@@ -144,6 +156,11 @@ class ReplicatedLog(Log):
                     return messages
             await asyncio.sleep(_READ_PAUSE_SECONDS)
         raise LogUnavailable(f"no log server returns record {position}")
+
+
+def _is_missing(follower: dict[str, Any]) -> bool:
+    is_silent = follower.get("offline", False) or follower.get("active", 0) > _MAX_SILENCE_NANOSECONDS
+    return bool(is_silent or follower.get("lag", 0) > _MAX_LAG_RECORDS)
 
 
 def _differ(checksum: int, other: int) -> bool:

@@ -97,6 +97,7 @@ class Cluster:
         pid = self.nodes[node_id].process.pid
         os.kill(pid, signal.SIGSTOP)
         try:
+            wait_until(lambda: node_id not in self.running)
             yield
         finally:
             os.kill(pid, signal.SIGCONT)
@@ -143,19 +144,41 @@ class Cluster:
 
         self.wait_until(are_equal)
 
+    def count_instances(self):
+        """Return how many instances were started, once all nodes agree on it."""
+
+        def agree():
+            responses = [node.request("/usage") for node in self.running.values()]
+            return responses[0][0] == 200 and len(set(responses)) == 1 and responses[0]
+
+        return sum(started for _, started in json.loads(self.wait_until(agree)[1])["instances_started"])
+
+    def take_snapshots(self):
+        self.wait_until_equal()
+        for node in self.running.values():
+            self.wait_until(lambda node=node: node.request("/snapshot", "POST")[0] == 200)
+
     # A client that retries --------------------------------------------------------------------------------------------
 
     def call(self, method, request, node_id=None):
-        """Call a node, or any running one, until the answer is not one that clients retry."""
+        """Call a node, or any running one, until the answer is not one that clients retry.
+
+        `request` may be a function that makes one for each attempt.
+        """
         deadline = time.monotonic() + 120
         while True:
             nodes = list(self.running.values()) if node_id is None else [self.nodes[node_id]]
             try:
                 if nodes:
-                    response = getattr(nodes[next(self._turns) % len(nodes)].gateway, method)(request, timeout=100)
+                    response = getattr(nodes[next(self._turns) % len(nodes)].gateway, method)(
+                        request() if callable(request) else request, timeout=100
+                    )
                     return list(response) if method == "ActivateJobs" else response
             except grpc.RpcError as error:
-                if error.code() not in RETRIED or time.monotonic() > deadline:
+                if (error.code() not in RETRIED and not _was_closed(error)) or time.monotonic() > deadline:
+                    raise
+            except ValueError as error:
+                if not _was_closed(error):
                     raise
             time.sleep(0.02)
 
@@ -164,10 +187,32 @@ class Cluster:
         return self.call("DeployResource", pb.DeployResourceRequest(resources=resources), node_id)
 
     def create(self, variables=None, process_id="process", node_id=None):
-        request = pb.CreateProcessInstanceRequest(
-            bpmnProcessId=process_id, version=-1, variables=json.dumps(variables or {})
+        def make_request():
+            content = json.dumps(variables() if callable(variables) else variables or {})
+            return pb.CreateProcessInstanceRequest(bpmnProcessId=process_id, version=-1, variables=content)
+
+        return self.call("CreateProcessInstance", make_request, node_id).processInstanceKey
+
+    def publish(self, name, key, variables=None, message_id=""):
+        content = json.dumps(variables or {})
+        request = pb.PublishMessageRequest(
+            name=name, correlationKey=key, variables=content, timeToLive=3_600_000, messageId=message_id
         )
-        return self.call("CreateProcessInstance", request, node_id).processInstanceKey
+        self._call_unless_done("PublishMessage", request, grpc.StatusCode.ALREADY_EXISTS)
+
+    def complete(self, job, node_id=None):
+        """Return whether this call has completed the job. An earlier attempt or another worker may have done so."""
+        request = pb.CompleteJobRequest(jobKey=job.key)
+        return self._call_unless_done("CompleteJob", request, grpc.StatusCode.NOT_FOUND, node_id)
+
+    def _call_unless_done(self, method, request, done, node_id=None):
+        try:
+            self.call(method, request, node_id)
+        except grpc.RpcError as error:
+            if error.code() is not done:
+                raise
+            return False
+        return True
 
     def poll(self, job_type, limit=1000, wait_ms=-1, timeout_ms=600_000, node_id=None):
         request = pb.ActivateJobsRequest(
@@ -192,3 +237,8 @@ def _is_running(process):
         return process.poll() is None and psutil.Process(process.pid).status() != psutil.STATUS_STOPPED
     except (AttributeError, psutil.NoSuchProcess):
         return False
+
+
+def _was_closed(error):
+    """Return whether the test has closed the channel to a node that ended, while a client was using it."""
+    return "Channel closed" in str(error) or "closed channel" in str(error)

@@ -240,7 +240,7 @@ def test_a_snapshot_of_a_later_release_is_not_treated_as_damaged(node):
     node.stop()
     (file,) = snapshots(node)
     content = bytearray(file.read_bytes()[:-32])
-    content[8] = 2
+    content[8] = 3
     file.write_bytes(content + hashlib.sha256(content).digest())
 
     assert node.fail_to_start()[0] == NEWER

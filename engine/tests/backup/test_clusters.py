@@ -1,0 +1,45 @@
+"""A backup covers all partitions, and moves them between a cluster and a single node."""
+
+import shutil
+
+from tests.backup.store import back_up
+from tests.cluster.load import Load
+from tests.cluster.nodes import Cluster
+from tests.node.process import NodeProcess
+
+
+def test_a_cluster_is_backed_up_under_load_and_restored_in_place_and_on_a_single_node(tmp_path, prefix):
+    with Cluster(tmp_path, *prefix.options) as cluster:
+        with (load := Load(cluster)).running():
+            load.advance(20)
+            acknowledged = dict(load.created)
+            # A change of leader on a busy machine fails a backup, and the control plane asks again.
+            cluster.wait_until(
+                lambda: (
+                    cluster.nodes[0].status()["state"] == "serving"
+                    and back_up(cluster.nodes[0]) in {"done", "number_taken"}
+                )
+            )
+            load.advance()
+        later = cluster.create({"order": "later"})
+        assert [prefix.fetch(node, 1) for node in cluster.nodes.values()] == ["done"] * 3
+        cluster.stop_all()
+        cluster.options = prefix.restoring(1)
+        cluster.start(0, 1, 2)
+
+        with NodeProcess(tmp_path / "single", "--partitions", "3", *prefix.restoring(1)) as single:
+            assert single.instances_started() == cluster.count_instances()
+        with NodeProcess(tmp_path / "other") as other:
+            other.stop()
+            other.options = prefix.restoring(1)
+            status, line = other.fail_to_start()
+            assert (status, "another number of partitions" in line) == (11, True)
+
+        # A node that is added later needs no backup.
+        shutil.rmtree(prefix.file(1, "manifest.json").parent)
+        cluster.start(3)
+        load.created = acknowledged
+        load.completions.clear()
+        with load.running():
+            load.advance(3)
+        assert later not in load.check()

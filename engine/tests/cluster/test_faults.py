@@ -1,0 +1,155 @@
+"""Nodes and log servers fail and are replaced under load: clients that retry see no error, and nothing is lost."""
+
+import os
+import random
+import shutil
+import signal
+import time
+
+import grpc
+import pytest
+from pyzeebe.proto import gateway_pb2 as pb
+from tests.backup.test_rollback import later_release
+from tests.cluster.load import Load
+from tests.cluster.nodes import Cluster
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    with Cluster(tmp_path) as cluster:
+        yield cluster
+
+
+def break_one(cluster, load, fault, node_id):
+    """Break one node's part of the cluster, wait for progress without it, and mend it."""
+    node = cluster.nodes[node_id]
+    match fault:
+        case "node":
+            node.kill()
+        case "machine":
+            cluster.kill_machine(node_id)
+        case "log server":
+            node.log_server().kill()
+        case "pause":
+            with cluster.paused(node_id):
+                cluster.wait_until(lambda: not {None, node_id} & set(cluster.leaders().values()))
+    load.advance()
+    cluster.start(*([node_id] if node.process.poll() is not None else []))
+
+
+def test_each_kind_of_failure_under_load(cluster):
+    with (load := Load(cluster)).running():
+        for node_id, fault in enumerate(["node", "machine", "log server", "pause"]):
+            load.advance()
+            break_one(cluster, load, fault, node_id % 3)
+        for node_id in range(3):
+            cluster.kill_machine(node_id)
+        cluster.start(0, 1, 2)
+        load.advance()
+
+    load.check()
+
+
+@pytest.mark.chaos
+@pytest.mark.timeout(3600)
+def test_random_failures_under_load(cluster):
+    rng = random.Random(int(os.environ.get("SEED") or 1))
+    with (load := Load(cluster, padding=5000)).running():
+        for _ in range(int(os.environ.get("FAULTS") or 40)):
+            time.sleep(rng.random())
+            break_one(cluster, load, rng.choice(["node", "machine", "log server", "pause"]), rng.randrange(3))
+
+    load.check()
+    print(f"{len(load.created)} starts and {load.completions.total()} completions acknowledged")
+
+
+def test_growing_shrinking_and_a_rolling_upgrade_and_back_under_load(cluster):
+    def replace(node_id, program=()):
+        assert cluster.nodes[node_id].stop() == 0
+        cluster.start(node_id, program=program)
+
+    with (load := Load(cluster)).running():
+        cluster.start(3)
+        for node_id in (2, 1, 0):
+            replace(node_id, later_release())
+        assert [node.status()["version"] for node in cluster.nodes.values()] == ["1.1.1"] * 3 + ["1.1.0"]
+        assert 3 in cluster.leaders().values()
+        assert cluster.nodes[3].stop() == 0
+        load.advance()
+        for node_id in (2, 1, 0):
+            replace(node_id)
+        load.advance()
+
+    load.check()
+
+
+def test_a_node_whose_log_server_hangs_is_not_ready(cluster):
+    """Otherwise a rolling restart would stop a second log server."""
+    cluster.deploy()
+    server = cluster.nodes[2].log_server()
+    server.suspend()
+    try:
+        cluster.wait_until(
+            lambda: cluster.nodes[2].status().items() >= {"state": "starting", "nodes": [0, 1, 2]}.items()
+        )
+        key = cluster.create(node_id=2)
+        assert cluster.nodes[2].request("/readyz")[0] == 503
+    finally:
+        server.resume()
+
+    cluster.wait_until_healthy()
+    assert cluster.wait_for_jobs("pay", [key])
+
+
+def test_a_deposed_leader_does_not_answer_from_its_old_state(tmp_path):
+    with Cluster(tmp_path, partitions=1) as cluster:
+        cluster.deploy()
+        old = cluster.wait_until_healthy()[1]
+        with cluster.paused(old):
+            cluster.wait_until(lambda: cluster.leaders()[1] not in {None, old})
+            key = cluster.create()
+            request = pb.CancelProcessInstanceRequest(processInstanceKey=key)
+            held = cluster.nodes[old].gateway.CancelProcessInstance.future(request, wait_for_ready=True)
+
+        assert held.code() in {grpc.StatusCode.OK, grpc.StatusCode.UNAVAILABLE}
+
+
+def test_a_minority_says_so_and_acknowledges_nothing(cluster):
+    cluster.deploy()
+    keys = [cluster.create() for _ in range(3)]
+    for node_id in (1, 2):
+        cluster.kill_machine(node_id)
+    survivor = cluster.nodes[0]
+
+    with pytest.raises(grpc.RpcError) as refused:
+        survivor.create()
+
+    assert refused.value.code() is grpc.StatusCode.UNAVAILABLE
+    cluster.wait_until(
+        lambda: survivor.status().items() >= {"reason": "log_unavailable", "healthy_partitions": 0}.items()
+    )
+    assert survivor.request("/readyz")[0] == 503
+    cluster.start(1)
+    assert cluster.wait_for_jobs("pay", keys)
+
+
+def test_every_volume_can_be_lost_in_turn_after_the_log_was_truncated(cluster):
+    cluster.deploy()
+    keys = []
+    for _ in range(2):
+        keys += [cluster.create({"padding": "x" * 500_000}) for _ in range(9)]
+        cluster.take_snapshots()
+    keys += [cluster.create() for _ in range(3)]
+    cluster.wait_until(lambda: cluster.nodes[0].status()["log_bytes"] < 6_000_000)
+
+    for node_id, node in list(cluster.nodes.items()):
+        server = node.log_server()
+        node.process.send_signal(signal.SIGKILL)
+        node.wait()
+        server.wait(60)
+        shutil.rmtree(node.folder)
+        cluster.launch(node_id, "--require-data", "yes")
+        cluster.wait_until_healthy()
+        assert "snapshot_copied" in node.errors
+
+    assert cluster.wait_for_jobs("pay", keys)

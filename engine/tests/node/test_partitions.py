@@ -1,0 +1,97 @@
+"""A single node with several partitions, and the settings that give a node its layout."""
+
+import pytest
+from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.node.settings import read_settings
+from pyzeebe.proto import gateway_pb2 as pb
+from tests.bpmn.build import end, message, process, receive_task, service_task, start
+from tests.node.process import NodeProcess, run_command
+
+RECEIVE = process(start(), receive_task("wait", message("paid", "=order")), service_task("pay"), end())
+SERVERS = ["--log-servers", "a:1, b:1, c:1", "--log-routes", "a:2,b:2,c:2"]
+
+
+@pytest.fixture
+def node(tmp_path):
+    with NodeProcess(tmp_path / "data", "--partitions", "3") as node:
+        yield node
+
+
+def test_a_message_that_is_not_kept_finds_the_instance_that_was_acknowledged_just_before(node):
+    node.deploy(RECEIVE)
+    keys = set()
+    for number in range(12):
+        keys.add(node.create({"order": f"order-{number}"}))
+        node.gateway.PublishMessage(pb.PublishMessageRequest(name="paid", correlationKey=f"order-{number}"))
+    node.kill()
+    node.start()
+
+    assert node.waiting_instances() == keys
+    assert sorted(map(partition_of_key, keys)) == [1] * 4 + [2] * 4 + [3] * 4
+    assert (node.instances_started(), node.status()["healthy_partitions"]) == (12, 3)
+
+
+def test_one_lost_log_stops_the_node_and_salvage_keeps_the_others(node):
+    node.deploy()
+    keys = {node.create() for _ in range(6)}
+    server = node.log_server()
+    node.kill()
+    server.wait(60)
+    for file in node.folder.glob("log/**/partition-2/msgs/*"):
+        file.unlink()
+    assert node.fail_to_start()[0] == 6
+
+    assert run_command("--data", node.folder, "--salvage").returncode == 0
+    node.start()
+
+    assert node.waiting_instances() == {key for key in keys if partition_of_key(key) != 2}
+
+
+def test_the_number_of_partitions_cannot_change(node):
+    node.stop()
+    node.options = ()
+
+    status, line = node.fail_to_start()
+
+    assert status == 2
+    assert "belongs to a single node, with --partitions 3" in line
+
+
+def test_nodes_can_share_a_port(tmp_path):
+    with NodeProcess(tmp_path / "first", "--share-port", "yes") as first:
+        first.wait_until(lambda: "listening" in first.errors)
+        with NodeProcess(tmp_path / "second", "--share-port", "yes", "--listen", f"127.0.0.1:{first.port}") as second:
+            second.wait_until(lambda: f"listening address=127.0.0.1:{first.port}" in second.errors)
+            first.stop()
+            first.start()
+            assert second.process.poll() is None
+
+
+def test_a_pod_takes_its_id_from_its_name():
+    environment = {"FLOWPLANE_ENGINE_NODE_ID": "engine-4", "FLOWPLANE_ENGINE_CLUSTER_SECRET": "s" * 32 + "\n"}
+
+    settings = read_settings(["--data", "here", *SERVERS], environment)
+
+    assert (settings.layout.node_id, settings.layout.replicas, settings.layout.has_log_server) == (4, 3, False)
+    assert "sss" not in repr(settings)
+
+
+@pytest.mark.parametrize(
+    ("options", "words"),
+    [
+        (["--partitions", "0"], "not a number from 1 to 32"),
+        (["--node-id", "1"], "needs --log-servers"),
+        (["--node-id", "engine"], "a name that ends in -NUMBER"),
+        (SERVERS[:2], "the same 3 or 5 log servers"),
+        (["--log-servers", "a:1,b:1", "--log-routes", "a:2,b:2"], "the same 3 or 5 log servers"),
+        ([*SERVERS[:3], "a:1,b:1,c:1"], "must differ"),
+        (["--log-servers", "0.0.0.0:1"], "other nodes cannot connect"),
+        (["--log-servers", 'a":1'], "other nodes cannot connect"),
+        (SERVERS, "FLOWPLANE_ENGINE_CLUSTER_SECRET"),
+    ],
+)
+def test_a_wrong_layout(options, words, capsys):
+    with pytest.raises(SystemExit, match="2"):
+        read_settings(["--data", "here", *options], {})
+
+    assert words in capsys.readouterr().err
