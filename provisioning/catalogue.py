@@ -44,6 +44,7 @@ class ReleaseEntry:
     version: str
     upgrades_from: tuple[str, ...] = ()
     rolls_from: tuple[str, ...] = ()
+    is_offered: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,11 +88,12 @@ class RegionEntry:
 # The machine that Flowplane itself runs on. `localhost` names resolve to loopback without any set-up (RFC 6761).
 DEFAULT_REGION = RegionEntry("local", "This machine", backend="local", domain="local.flowplane.localhost")
 
-RELEASES = (ReleaseEntry("1.0.0"),)
+# Flowplane brings only the newest release's program. The first stays known, so that its clusters can be adopted.
+RELEASES = (ReleaseEntry("1.0.0", is_offered=False), ReleaseEntry("1.1.0", upgrades_from=("1.0.0",)))
 
 CHANNELS = (
-    ChannelEntry("stable", "Stable", default_release="1.0.0", releases=("1.0.0",)),
-    ChannelEntry("next", "Next", default_release="1.0.0", releases=("1.0.0",)),
+    ChannelEntry("stable", "Stable", default_release="1.1.0", releases=("1.1.0",)),
+    ChannelEntry("next", "Next", default_release="1.1.0", releases=("1.1.0",)),
 )
 
 # A node keeps its state in memory, so memory decides how many instances can wait (docs/performance.md).

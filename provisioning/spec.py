@@ -66,7 +66,7 @@ class DesiredRelease:
     """An engine release, as a region needs it.
 
     Attributes:
-        version: such as "1.0.0"; `is_managed` holds for it.
+        version: such as "1.1.0"; `is_managed` holds for it.
         rolls_from: releases whose nodes can run next to this release's during a rolling restart.
         upgrades_from: other releases whose data this release can read.
     """

@@ -76,12 +76,12 @@ def test_restore_test_operations_have_their_own_titles() -> None:
 def test_changes_show_the_values_before_and_after() -> None:
     changes: dict[str, Any] = {
         "data_epoch": [0, 4],
-        "release": ["1.0.0", "1.0.1"],
+        "release": ["1.1.0", "1.1.1"],
         "name": [None, "orders"],
         "is_protected": [False, True],
     }
     assert changes_of(changes) == [
-        ("Name", "orders"), ("Engine release", "1.0.0 → 1.0.1"), ("Protected", "no → yes"),
+        ("Name", "orders"), ("Engine release", "1.1.0 → 1.1.1"), ("Protected", "no → yes"),
     ]  # fmt: skip
 
 

@@ -98,9 +98,13 @@ def race(changes: list[Callable[[], object]]) -> list[ControlPlaneError | None]:
     return results
 
 
-def migrate_catalogue() -> None:
-    """Run the catalogue's data migration again, with its historical models."""
-    loader, key = MigrationLoader(None), ("provisioning", "0017_catalogue_of_our_own_engine")
-    historical_apps = loader.project_state(key).apps
-    for step in import_module(f"provisioning.migrations.{key[1]}").Migration.operations:
-        step.code(historical_apps, None)
+CATALOGUE_MIGRATIONS = ("0017_catalogue_of_our_own_engine", "0021_engine_release_1_1")
+
+
+def migrate_catalogue(*names: str) -> None:
+    """Run the catalogue's data migrations again, or only the named ones, with their historical models."""
+    loader = MigrationLoader(None)
+    for name in names or CATALOGUE_MIGRATIONS:
+        historical_apps = loader.project_state(("provisioning", name)).apps
+        for step in import_module(f"provisioning.migrations.{name}").Migration.operations:
+            step.code(historical_apps, None)

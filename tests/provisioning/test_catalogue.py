@@ -66,9 +66,10 @@ def test_the_migration_keeps_what_operators_named_or_added() -> None:
     assert sizes.keys() == {"micro", "small", "single-4g", "medium", "xl"}
     assert sizes["micro"][:2] == ("Our own", 500)
     frozen = Channel.objects.get(slug="frozen")
-    assert (frozen.name, frozen.default_release_id) == ("Frozen", "1.0.0")
-    assert dict(frozen.releases.values_list("version", "is_offered")) == {"8.5.9": False, "1.0.0": True}
-    assert Channel.objects.get(slug="next").default_release_id == "1.0.1"
+    assert (frozen.name, frozen.default_release_id) == ("Frozen", "1.1.0")
+    offered = dict(frozen.releases.values_list("version", "is_offered"))
+    assert offered == {"8.5.9": False, "1.0.0": False, "1.1.0": True}
+    assert Channel.objects.get(slug="next").default_release_id == "1.1.1"
 
 
 @pytest.mark.django_db

@@ -45,8 +45,8 @@ from provisioning.spec import (
 )
 from tests.provisioning.snapshots import DIGEST, HEALTHY, HEALTHY_NODE, NOTHING, RELEASE, SIZE, STOPPED, desired
 
-NEXT = DesiredRelease("1.0.1")
-ROLLING = replace(NEXT, rolls_from=("1.0.0",))
+NEXT = DesiredRelease("1.1.1")
+ROLLING = replace(NEXT, rolls_from=("1.1.0",))
 THREE = DesiredSize(nodes=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=1024)
 FOUR = replace(THREE, nodes=4)
 BACKUP = BackupRef(UUID(int=2), 7)
@@ -73,7 +73,7 @@ def up(node_id: int, **overrides: Any) -> ObservedNode:
 
 
 def down(node_id: int, **overrides: Any) -> ObservedNode:
-    return ObservedNode(node_id, digest=DIGEST_OF_THREE, release="1.0.0", **overrides)
+    return ObservedNode(node_id, digest=DIGEST_OF_THREE, release="1.1.0", **overrides)
 
 
 def single_node(**overrides: Any) -> ObservedCluster:
@@ -159,7 +159,7 @@ def test_next_action_for_three_nodes(observed: ObservedCluster, expected: Action
 
 def test_nodes_restart_one_at_a_time_and_only_while_the_others_are_healthy() -> None:
     target = of_three(audience="a/2")
-    ahead = up(2, release="1.0.0")
+    ahead = up(2, release="1.1.0")
     assert next_action(target, observed_cluster()) == StopEngine((2,), StepKind.ROLLING_RESTART)
     stopping = observed_cluster(up(0), up(1), up(2, stopping=True, healthy=False))
     assert next_action(target, stopping) == Wait(StepKind.ROLLING_RESTART)
@@ -183,7 +183,7 @@ def test_an_incompatible_release_restarts_all_nodes_at_once() -> None:
 
 def test_a_rollback_stops_only_the_upgraded_node() -> None:
     """Stopping all nodes would cause downtime, and mix rollback data with writes acknowledged since."""
-    upgraded = replace(up(2), digest="later", release="1.0.1", healthy=False)
+    upgraded = replace(up(2), digest="later", release="1.1.1", healthy=False)
     assert next_action(of_three(), observed_cluster(up(0), up(1), upgraded)) == StopEngine(
         (2,), StepKind.ROLLING_RESTART
     )
@@ -210,13 +210,13 @@ def test_a_rollback_stops_only_the_upgraded_node() -> None:
         (up(0), down(1)),
         (up(0), replace(up(1), stopping=True)),
         (up(0), replace(up(1), digest="old")),
-        (up(0), replace(up(1), digest="later", release="1.0.1")),
+        (up(0), replace(up(1), digest="later", release="1.1.1")),
     ],
 )
 def test_all_nodes_stop_if_many_are_incompatible_or_the_others_are_unhealthy(
     others: tuple[ObservedNode, ...],
 ) -> None:
-    upgraded = replace(up(2), digest="later", release="1.0.1")
+    upgraded = replace(up(2), digest="later", release="1.1.1")
     running = tuple(node.node_id for node in (*others, upgraded) if node.running)
     assert next_action(of_three(), observed_cluster(*others, upgraded)) == StopEngine(running)
 
@@ -395,7 +395,7 @@ def test_simulation_terminates_with_an_unknown_node_digest() -> None:
 
 
 def test_simulation_terminates_while_a_replaced_node_is_stopping() -> None:
-    upgraded = replace(up(2, stopping=True), digest="later", release="1.0.1")
+    upgraded = replace(up(2, stopping=True), digest="later", release="1.1.1")
     replaced = observed_cluster(up(0), up(1), up(2, stopping=True, healthy=False))
     assert simulate(of_three(audience="a/2"), replaced) == (StepKind.ROLLING_RESTART, StepKind.AWAIT_HEALTHY)
     assert StepKind.STOP_ENGINE not in simulate(of_three(), observed_cluster(up(0), up(1), upgraded))
@@ -431,7 +431,7 @@ def worlds(draw: st.DrawFn) -> tuple[DesiredCluster, ObservedCluster]:
         stopping=st.booleans(),
         stopping_seconds=st.floats(0, 100),
         digest=st.sampled_from(["", "old", target.digest]),
-        release=st.sampled_from(["", "1.0.0", "1.0.1"]),
+        release=st.sampled_from(["", "1.1.0", "1.1.1"]),
         responds=st.booleans(),
         healthy=st.booleans(),
         has_desired_data=st.booleans(),

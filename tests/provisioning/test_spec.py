@@ -11,7 +11,7 @@ def test_the_digest_changes_with_every_setting_that_needs_a_restart() -> None:
     base = desired()
     changed = [
         replace(base, audience="a/2"),
-        replace(base, release=replace(RELEASE, version="1.0.1")),
+        replace(base, release=replace(RELEASE, version="1.1.1")),
         replace(base, size=replace(SIZE, heap_mib=192)),
         replace(base, host_name="b.example"),
         replace(base, gateway=Gateway.STANDALONE),

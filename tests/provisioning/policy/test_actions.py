@@ -26,7 +26,7 @@ DESIRED = DesiredCluster(
     uuid4(),
     1,
     Lifecycle.RUNNING,
-    DesiredRelease("1.0.1", upgrades_from=("1.0.0",)),
+    DesiredRelease("1.1.1", upgrades_from=("1.1.0",)),
     DesiredSize(1, 1, 1, 512, 0, 1024),
     "audience",
     "host",
@@ -66,9 +66,9 @@ def running(release):
         (AWAIT, "restoring", {"failed_starts": 3}, {"rollout_deadline": SOON}, "restore_failed"),
         (AWAIT, "upgrading", {}, {"rollout_deadline": PAST}, "upgrade_failed"),
         (AWAIT, "upgrading after an outage", {}, {"rollout_deadline": PAST}, None),
-        (STOP, "healthy", running("1.0.0"), {}, None),
-        (STOP, "healthy", running("1.1.0"), {}, "held_back"),
-        (STOP, "healthy", running("1.1.0") | {"keeps_previous": True}, {}, None),
+        (STOP, "healthy", running("1.1.0"), {}, None),
+        (STOP, "healthy", running("1.2.0"), {}, "held_back"),
+        (STOP, "healthy", running("1.2.0") | {"keeps_previous": True}, {}, None),
         (PrepareRelease(), "resizing", {"release": ReleaseState.FAILED}, {}, None),
         (PrepareRelease(), "healthy", {"release": ReleaseState.FAILED}, {}, "release_unavailable"),
         (PrepareRelease(), "healthy", {"release": ReleaseState.FAILED}, {"failures": 1}, None),
@@ -107,11 +107,11 @@ def test_a_stalled_cluster_is_only_maintained(action, situation, is_serving, exp
 @pytest.mark.parametrize(
     ("situation", "replicas", "serving", "expected"),
     [
-        ("resizing", 1, "1.0.1", False),
-        ("restoring", 3, "1.0.1", True),
-        ("upgrading", 1, "1.0.1", True),
-        ("upgrading", 3, "1.0.0", True),
-        ("upgrading", 3, "1.0.1", False),
+        ("resizing", 1, "1.1.1", False),
+        ("restoring", 3, "1.1.1", True),
+        ("upgrading", 1, "1.1.1", True),
+        ("upgrading", 3, "1.1.0", True),
+        ("upgrading", 3, "1.1.1", False),
     ],
 )
 def test_a_failed_rollout_is_rolled_back_unless_that_loses_writes(situation, replicas, serving, expected):
