@@ -68,7 +68,6 @@ class ConvergedBackend:
             nodes=nodes,
             available=True,
             healthy_partitions=desired.size.partitions,
-            members=tuple(desired.node_ids),
             release=ReleaseState.READY,
             endpoint=Endpoint(f"{desired.host_name}:26500"),
             age_seconds=OBSERVED_AGE_SECONDS,

@@ -136,10 +136,7 @@ def _availability(desired: DesiredCluster, observed: ObservedCluster) -> tuple[C
     if desired.lifecycle is not Lifecycle.RUNNING:
         return ConditionStatus.FALSE, _camel_case(desired.lifecycle)
     if observed.available:
-        is_reachable = observed.serves_clients
-        return (
-            (ConditionStatus.TRUE, "PartitionsHealthy") if is_reachable else (ConditionStatus.FALSE, "NoGatewayReady")
-        )
+        return ConditionStatus.TRUE, "PartitionsHealthy"
     return ConditionStatus.FALSE, "PartitionsNotHealthy" if observed.running else "EngineNotRunning"
 
 

@@ -126,9 +126,9 @@ class StepKind(OpenEnum):
     START_ENGINE = "start_engine"
     ROLLING_RESTART = "roll_brokers"
     AWAIT_HEALTHY = "await_healthy"
-    RESCALE = "rescale"
+    RESCALE = "rescale"  # only in operations of a former engine
     RETIRE_NODES = "retire_brokers"
-    REBALANCE = "rebalance"
+    REBALANCE = "rebalance"  # only in operations of a former engine
     DISCARD_PREVIOUS = "let_go"
     UNDO_WINDOW = "undo_window"
     REMOVE = "remove"
@@ -228,7 +228,7 @@ STEP_TITLES: dict[StepKind, str] = {
     StepKind.ROLLING_RESTART: "Restart nodes one at a time, while the others serve",
     StepKind.AWAIT_HEALTHY: "Wait until all partitions are healthy",
     StepKind.RESCALE: "Redistribute partitions across nodes",
-    StepKind.RETIRE_NODES: "Stop unused nodes and delete their replicas",
+    StepKind.RETIRE_NODES: "Stop unused nodes and delete their data",
     StepKind.REBALANCE: "Rebalance partition leaders",
     StepKind.DISCARD_PREVIOUS: "Delete rollback data",
     StepKind.UNDO_WINDOW: "Wait until the undo window closes",

@@ -22,10 +22,8 @@ from provisioning.planner import (
     DiscardPrevious,
     FinishDeletion,
     PrepareRelease,
-    Rebalance,
     RemoveCluster,
     RepairDrift,
-    Rescale,
     RestoreData,
     RetireNodes,
     StartEngine,
@@ -153,7 +151,7 @@ def _retire_former(
 
 
 def _start_task(
-    action: RepairDrift | Rescale | Rebalance | TakeBackup | RestoreData | DiscardPrevious,
+    action: RepairDrift | TakeBackup | RestoreData | DiscardPrevious,
     backend: ClusterBackend,
     desired: DesiredCluster,
     fencing_token: int,
@@ -161,10 +159,6 @@ def _start_task(
     match action:
         case RepairDrift():
             backend.repair(desired, fencing_token=fencing_token)
-        case Rescale():
-            backend.rescale(desired, fencing_token=fencing_token)
-        case Rebalance():
-            backend.rebalance(desired, fencing_token=fencing_token)
         case TakeBackup():
             backend.back_up(desired, fencing_token=fencing_token)
         case RestoreData():

@@ -68,25 +68,11 @@ class RepairDrift:
 
 
 @dataclass(frozen=True, slots=True)
-class Rescale:
-    """Add nodes to the engine's membership, or remove them from it."""
-
-    step: StepKind = StepKind.RESCALE
-
-
-@dataclass(frozen=True, slots=True)
 class RetireNodes:
-    """Stop nodes that are no longer members, and delete their replicas."""
+    """Stop nodes beyond the desired number, and delete their data. They hold no replica of the log."""
 
     node_ids: NodeIds
     step: StepKind = StepKind.RETIRE_NODES
-
-
-@dataclass(frozen=True, slots=True)
-class Rebalance:
-    """Spread the partition leaders across the nodes."""
-
-    step: StepKind = StepKind.REBALANCE
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,9 +124,7 @@ Action = (
     | StartEngine
     | StopEngine
     | RepairDrift
-    | Rescale
     | RetireNodes
-    | Rebalance
     | DiscardPrevious
     | Wait
     | RemoveCluster
@@ -164,16 +148,8 @@ def next_action(desired: DesiredCluster, observed: ObservedCluster) -> Action | 
 
 
 def is_steady(desired: DesiredCluster, observed: ObservedCluster) -> bool:
-    """Return whether all member nodes are healthy, so that one of them can be taken down."""
-    return observed.available and all(node.healthy for node in _member_nodes(desired, observed))
-
-
-def is_fully_serving(desired: DesiredCluster, observed: ObservedCluster) -> bool:
-    """Return whether the cluster is steady and only current gateways serve clients.
-
-    An outdated gateway still accepts revoked tokens.
-    """
-    return is_steady(desired, observed) and observed.serves_clients and observed.is_proxy_current
+    """Return whether all desired nodes are healthy, so that one of them can be taken down."""
+    return observed.available and all(node.healthy for node in _observed_nodes(desired.node_ids, observed))
 
 
 def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
@@ -182,8 +158,7 @@ def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action 
         return RepairDrift()
     if observed.data is not TaskState.DONE:
         return _plan_restore(observed)
-    node_ids = _node_ids_to_run(desired, observed)
-    nodes = _observed_nodes(node_ids, observed)
+    nodes = _observed_nodes(desired.node_ids, observed)
     running = [node for node in nodes if node.running]
     outdated = [node for node in running if node.digest != desired.digest or not node.has_desired_data]
     absent = tuple(node.node_id for node in nodes if not node.running)
@@ -193,9 +168,7 @@ def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action 
     # Outdated nodes keep serving until their replacements are ready to start.
     if observed.release is not ReleaseState.READY:
         return _plan_release(observed)
-    if incompatible := _incompatible_nodes(desired, observed):
-        return _stop_nodes(incompatible, StepKind.ROLLING_RESTART)
-    if _needs_full_restart(desired, running):
+    if _needs_full_restart(desired, observed):
         return _stop_all(observed)
     step = StepKind.ROLLING_RESTART if _is_rolling(desired, nodes) else StepKind.START_ENGINE
     if stopping:
@@ -208,22 +181,12 @@ def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action 
 
 def _plan_after_startup(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
     """Return the next action for a cluster whose nodes all run with the desired configuration."""
-    if not is_fully_serving(desired, observed) or not all(
-        observed.node(node_id).responds for node_id in desired.node_ids
-    ):
+    if not is_steady(desired, observed) or not all(observed.node(node_id).responds for node_id in desired.node_ids):
         return Wait(StepKind.AWAIT_HEALTHY)
-    if observed.is_rescaling:
-        return Wait(StepKind.RESCALE)
-    if observed.members and set(observed.members) != set(desired.node_ids):
-        return Rescale()
-    if retired := tuple(node.node_id for node in observed.nodes if node.node_id not in desired.node_ids):
-        # Without a membership report, any node may still be a member. A single-node engine never reports one.
-        have_left = bool(observed.members) or desired.size.nodes == 1
-        return RetireNodes(retired) if have_left else Wait(StepKind.AWAIT_HEALTHY)
+    if surplus := tuple(node.node_id for node in observed.nodes if node.node_id not in desired.node_ids):
+        return RetireNodes(surplus)
     if desired.backup is not None and observed.backup is not TaskState.DONE:
         return Wait(StepKind.TAKE_BACKUP) if observed.backup is TaskState.RUNNING else TakeBackup()
-    if not observed.is_balanced:
-        return Rebalance()
     return DiscardPrevious() if observed.keeps_previous else None
 
 
@@ -239,50 +202,8 @@ def _plan_restore(observed: ObservedCluster) -> Action:
     return Wait(StepKind.RESTORE_DATA) if observed.data is TaskState.RUNNING else RestoreData()
 
 
-def _node_ids_to_run(desired: DesiredCluster, observed: ObservedCluster) -> list[int]:
-    """Return the ids of the desired nodes and of all current members."""
-    return sorted({*desired.node_ids, *observed.members})
-
-
 def _observed_nodes(node_ids: Iterable[int], observed: ObservedCluster) -> list[ObservedNode]:
     return [observed.node(node_id) for node_id in node_ids]
-
-
-def _is_member(node: ObservedNode, observed: ObservedCluster) -> bool:
-    """Return whether the engine relies on this node. A node that has not joined yet is expected to be unhealthy."""
-    return not observed.members or node.node_id in observed.members
-
-
-def _member_nodes(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedNode]:
-    return [
-        node for node in _observed_nodes(_node_ids_to_run(desired, observed), observed) if _is_member(node, observed)
-    ]
-
-
-def _incompatible_nodes(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedNode]:
-    """Return the nodes on a rolled-back release, if they can stop while the others serve the desired release.
-
-    They must be too few to form a quorum. Then the other nodes hold every acknowledged write, and the restarted nodes
-    catch up from them. Once these nodes are stopping, a failed health check on another does not stop the whole cluster.
-    """
-    members = _member_nodes(desired, observed)
-    incompatible = [node for node in members if node.running and _is_incompatible(node, desired)]
-    others = [node for node in members if node not in incompatible]
-    are_minority = len(incompatible) <= (desired.size.replication_factor - 1) // 2
-    are_stopping = all(node.stopping for node in incompatible)
-    others_serve = all(_runs_as_desired(node, desired) and (node.healthy or are_stopping) for node in others)
-    return incompatible if are_minority and others_serve else []
-
-
-def _is_incompatible(node: ObservedNode, desired: DesiredCluster) -> bool:
-    """Return whether the node has the desired data, but a release that cannot run next to the desired one."""
-    compatible = {desired.release.version, *desired.release.rolls_from}
-    return node.has_desired_data and node.digest != desired.digest and node.release not in compatible
-
-
-def _runs_as_desired(node: ObservedNode, desired: DesiredCluster) -> bool:
-    is_up = node.running and not node.stopping
-    return is_up and node.digest == desired.digest and node.has_desired_data
 
 
 def _next_to_replace(
@@ -295,12 +216,14 @@ def _next_to_replace(
     """
     if is_steady(desired, observed):
         return outdated[-1]
-    unhealthy = [node for node in _member_nodes(desired, observed) if not node.healthy]
+    unhealthy = [node for node in _observed_nodes(desired.node_ids, observed) if not node.healthy]
     return unhealthy[0] if len(unhealthy) == 1 and unhealthy[0] in outdated else None
 
 
-def _needs_full_restart(desired: DesiredCluster, running: list[ObservedNode]) -> bool:
+def _needs_full_restart(desired: DesiredCluster, observed: ObservedCluster) -> bool:
     """Return whether all nodes must stop before any restarts: they have no replicas, or cannot run side by side."""
+    # Nodes that are still to be retired count too, because they take part in the cluster while they run.
+    running = [node for node in observed.nodes if node.running]
     if any(not node.has_desired_data for node in running):
         return True
     outdated = [node for node in running if node.digest != desired.digest]
@@ -389,22 +312,9 @@ def _after_step(step: StepKind, desired: DesiredCluster, observed: ObservedClust
         case StepKind.AWAIT_HEALTHY | StepKind.ROLLING_RESTART:
             nodes = [_as_stopped(node) if node.stopping else node for node in observed.nodes]
             healthy = tuple(replace(node, healthy=node.running, responds=node.running) for node in nodes)
-            members = observed.members or tuple(node.node_id for node in healthy)
-            return replace(
-                observed,
-                nodes=healthy,
-                members=members,
-                available=True,
-                serves_clients=True,
-                is_proxy_current=True,
-            )
-        case StepKind.RESCALE:
-            healthy = tuple(replace(node, healthy=True) for node in observed.nodes)
-            return replace(observed, nodes=healthy, members=tuple(desired.node_ids), is_rescaling=False)
+            return replace(observed, nodes=healthy, available=True)
         case StepKind.TAKE_BACKUP:
             return replace(observed, backup=TaskState.DONE)
-        case StepKind.REBALANCE:
-            return replace(observed, is_balanced=True)
         case StepKind.DISCARD_PREVIOUS:
             return replace(observed, keeps_previous=False)
         case _:

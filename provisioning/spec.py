@@ -145,7 +145,7 @@ class DesiredCluster:
     def digest(self) -> str:
         """A hash of the settings that require a node restart. Name and lifecycle are not among them.
 
-        The node count is left out too, because the engine adds and removes members while it runs.
+        The node count is left out too, because running nodes need no change when one joins or leaves.
         """
         size = self.size
         # This text is a stored format: any change to it restarts every engine.
@@ -182,7 +182,7 @@ class ObservedNode:
         stopping: a stop was requested `stopping_seconds` ago, and it has not exited yet.
         digest, release: the values it was last started with; "" if it never started.
         responds: its management interface responds.
-        healthy: it reports itself and its replicas healthy.
+        healthy: it serves, and it and its log server have caught up.
         has_desired_data: its data belongs to the desired timeline, or it has no data yet.
     """
 
@@ -206,13 +206,8 @@ class ObservedCluster:
         nodes: every node that has any resources, ordered by id.
         drift: a description of the first object that is missing, changed or extra; "" if none was found. Users read
             it, so it names objects and fields but never their values.
-        serves_clients: False if the cluster has standalone gateways and none is ready.
-        is_proxy_current: every gateway that still serves clients has the desired configuration.
         available: the engine reports that every partition has a leader and is healthy.
         healthy_partitions: the number of such partitions.
-        members: the node ids in the engine's own topology; () if it reported none.
-        is_rescaling: the engine is adding or removing members.
-        is_balanced: leaders are spread as evenly as the region allows.
         release: the region's progress in preparing the desired release.
         release_detail: a progress or error message for `release`.
         data: DONE if the desired data is ready in the region, otherwise the state of its restore.
@@ -234,13 +229,8 @@ class ObservedCluster:
     exists: bool = False
     nodes: tuple[ObservedNode, ...] = ()
     drift: str = ""
-    serves_clients: bool = True
-    is_proxy_current: bool = True
     available: bool = False
     healthy_partitions: int = 0
-    members: tuple[int, ...] = ()
-    is_rescaling: bool = False
-    is_balanced: bool = True
     release: ReleaseState = ReleaseState.ABSENT
     release_detail: str = ""
     data: TaskState = TaskState.DONE

@@ -76,14 +76,8 @@ class ClusterBackend(Protocol):
         Raises `Temporary` if the cluster has needed too many repairs recently.
         """
 
-    def rescale(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        """Redistribute the partitions over exactly the desired nodes, which must all be running."""
-
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
-        """Stop nodes that have left the cluster and delete their resources. Raises `Temporary` for other nodes."""
-
-    def rebalance(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        """Rebalance the partition leaders. The cluster then counts as balanced until a node restarts."""
+        """Stop nodes beyond the desired ones gracefully, and delete their resources. Called until they are gone."""
 
     def back_up(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """Start the desired backup, unless it has already been started."""

@@ -205,7 +205,7 @@ def _missed_deadline(known: Reconciliation) -> Permanent | None:
     if known.situation.region.unreachable_since is not None:
         return None  # the region responds again, but the deadline has not been extended by the outage yet
     ends_at = known.attempts.rollout_deadline
-    if ends_at is None or ends_at >= known.attempts.now or planner.is_fully_serving(known.desired, known.observed):
+    if ends_at is None or ends_at >= known.attempts.now or planner.is_steady(known.desired, known.observed):
         return None
     return _rollout_error(known, f"The engine was not healthy in time. {known.observed.waits_for}".strip())
 

@@ -12,7 +12,6 @@ from provisioning.planner import (
     DeleteFormerData,
     RemoveCluster,
     RepairDrift,
-    Rescale,
     StopFormerEngine,
     TakeBackup,
     Wait,
@@ -27,9 +26,6 @@ WAITING_SECONDS = 1.0
 # only finds out what blocks it. With frequent polling, a hundred concurrent removals would slow each other down.
 REMOVE_RETRY_SECONDS = 5.0
 REMOVE_WATCHED_RETRY_SECONDS = 30.0
-
-# Delay before repeating a rescale that the engine accepted but did not carry out.
-RESCALE_RETRY_SECONDS = 10.0
 
 # A converged cluster is observed this often even without a reported change, because a watch may miss events.
 RESYNC_SECONDS = 300.0
@@ -53,9 +49,7 @@ QUARANTINE_SECONDS = 3600.0
 
 
 def after_action(action: Action, action_result: ActionResult, inputs: read.ReconcileInput) -> float:
-    """Return the delay after an action. It is longer for slow actions, and for repeats of one that had no effect."""
-    if action.step in inputs.attempts.tried_steps and isinstance(action, Rescale):
-        return RESCALE_RETRY_SECONDS
+    """Return the delay after an action. It is longer for slow actions."""
     if isinstance(action, RemoveCluster) and action_result is ActionResult.STARTED:
         is_watched = workqueue.is_watched(inputs.row.region_id)
         return REMOVE_WATCHED_RETRY_SECONDS if is_watched else REMOVE_RETRY_SECONDS

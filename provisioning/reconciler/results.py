@@ -46,7 +46,6 @@ def waiting_message(action: Action, observed: ObservedCluster) -> str:
         StepKind.PREPARE_RELEASE: observed.release_detail,
         StepKind.RESTORE_DATA: observed.data_detail,
         StepKind.TAKE_BACKUP: observed.backup_detail,
-        StepKind.RESCALE: "The engine is moving its partitions." if observed.is_rescaling else "",
         StepKind.REPAIR_DRIFT: f"Changed objects are being repaired: {observed.drift}.",
     }
     message = details.get(action.step, "") or observed.waits_for or observed.release_detail

@@ -117,6 +117,5 @@ def last_observed(row: Cluster) -> ObservedCluster:
         exists=exists,
         nodes=tuple(replace(node, node_id=node_id) for node_id in desired.node_ids) if exists else (),
         available=available,
-        members=tuple(desired.node_ids) if available else (),
         release=ReleaseState.READY if row.was_healthy else ReleaseState.ABSENT,
     )

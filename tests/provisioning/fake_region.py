@@ -44,8 +44,6 @@ class FakeCluster:
     """One engine cluster."""
 
     nodes: dict[int, FakeNode] = field(default_factory=dict)
-    members: tuple[int, ...] = ()
-    is_balanced: bool = True
     restored: dict[int, TaskState] = field(default_factory=dict)
     backups: dict[int, TaskState] = field(default_factory=dict)
     endpoint: Endpoint | None = None
@@ -108,15 +106,12 @@ class FakeRegion:
             data = TaskState.ABSENT if desired.data.timeline else TaskState.DONE
             return replace(base, data=data)
         nodes = tuple(self._observe_node(node_id, node, desired) for node_id, node in sorted(cluster.nodes.items()))
-        members = cluster.members if any(node.running for node in nodes) else ()
-        member_nodes = [node for node in nodes if node.node_id in (members or desired.node_ids)]
+        replicas = desired.size.replication_factor
         return replace(
             base,
             exists=True,
             nodes=nodes,
-            available=bool(member_nodes) and sum(node.healthy for node in member_nodes) > len(member_nodes) // 2,
-            members=members,
-            is_balanced=cluster.is_balanced,
+            available=sum(node.healthy for node in nodes if node.node_id < replicas) > replicas // 2,
             data=self._data_of(cluster, desired),
             data_detail="The backup cannot be read." if "restore" in self.failing else "",
             backup=cluster.backups.get(desired.backup.number, TaskState.ABSENT) if desired.backup else TaskState.ABSENT,
@@ -171,7 +166,6 @@ class FakeRegion:
         cluster.endpoint = Endpoint(f"{desired.host_name}:26500")
         cluster.drift = ""
         cluster.manifest = desired.manifest
-        cluster.members = cluster.members or tuple(sorted(cluster.nodes))
         self._raise("start", self.faults_after)
 
     def _launch(self, cluster: FakeCluster, node: FakeNode, desired: DesiredCluster) -> None:
@@ -189,7 +183,6 @@ class FakeRegion:
         cluster.damage = "Files are damaged." if is_damaged else ""
         cluster.starts += 1
         cluster.last_exit = "The engine exited right after it started." if crashes else cluster.last_exit
-        cluster.is_balanced = len(cluster.nodes) == 1
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         cluster = self._enter_cluster("stop", desired.cluster_id, fencing_token)
@@ -207,23 +200,12 @@ class FakeRegion:
             cluster.drift = ""
         self._raise("repair", self.faults_after)
 
-    def rescale(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        cluster = self._enter_cluster("rescale", desired.cluster_id, fencing_token)
-        cluster.members = tuple(desired.node_ids)
-        for node in cluster.nodes.values():
-            node.healthy = node.running
-        self._raise("rescale", self.faults_after)
-
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         cluster = self._enter_cluster("retire", desired.cluster_id, fencing_token)
         for node_id in nodes:
-            assert node_id not in cluster.members, "a node was retired while it was still a member"
+            assert node_id not in desired.node_ids, "a desired node was retired"
             cluster.nodes.pop(node_id, None)
         self._raise("retire", self.faults_after)
-
-    def rebalance(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        self._enter_cluster("rebalance", desired.cluster_id, fencing_token).is_balanced = True
-        self._raise("rebalance", self.faults_after)
 
     def back_up(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         cluster = self._enter_cluster("back_up", desired.cluster_id, fencing_token)

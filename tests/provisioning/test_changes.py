@@ -54,26 +54,24 @@ def healthy(alice: Person, region: FakeRegion) -> Cluster:
 # --- size -------------------------------------------------------------------------------------------------------------
 
 
-def test_scaling_up_starts_and_joins_the_new_node(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
+def test_scaling_up_only_starts_the_new_node(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
     region.calls.clear()
     services.resize_cluster(actor=alice.actor, cluster_id=three_nodes.pk, size="resilient-4")
     reconcile_until_idle(three_nodes)
-    assert region.verbs() == ["start", "rescale", "rebalance"]
-    assert region.clusters[three_nodes.pk].members == (0, 1, 2, 3)
+    assert region.verbs() == ["start"]
+    assert sorted(region.clusters[three_nodes.pk].nodes) == [0, 1, 2, 3]
     operation = latest_operation(three_nodes, alice)
     assert operation.state is OperationState.SUCCEEDED
     assert {step.state for step in operation.steps} == {StepState.DONE}
 
 
-def test_scaling_down_rescales_before_removing_the_node(
-    alice: Person, three_nodes: Cluster, region: FakeRegion
-) -> None:
+def test_scaling_down_only_retires_the_highest_node(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
     services.resize_cluster(actor=alice.actor, cluster_id=three_nodes.pk, size="resilient-4")
     reconcile_until_idle(three_nodes)
     region.calls.clear()
     services.resize_cluster(actor=alice.actor, cluster_id=three_nodes.pk, size="resilient")
     reconcile_until_idle(three_nodes)
-    assert region.verbs() == ["rescale", "retire"]
+    assert region.verbs() == ["retire"]
     assert sorted(region.clusters[three_nodes.pk].nodes) == [0, 1, 2]
 
 
@@ -171,7 +169,7 @@ def test_revoking_access_restarts_nodes_one_at_a_time(alice: Person, three_nodes
         nodes = region.clusters[three_nodes.pk].nodes.values()
         assert sum(node.running for node in nodes) >= 2
         assert selectors.cluster(alice.actor, three_nodes.pk).is_available
-    assert region.verbs() == ["stop", "start"] * 3 + ["rebalance"]
+    assert region.verbs() == ["stop", "start"] * 3
     operation.refresh_from_db()
     assert operation.state == OperationState.SUCCEEDED
 
@@ -520,7 +518,7 @@ def test_restore_replaces_the_clusters_data(alice: Person, three_nodes: Cluster,
     region.calls.clear()
     services.restore_backup(actor=alice.actor, cluster_id=three_nodes.pk, backup_id=backup.pk)
     reconcile_until_idle(three_nodes)
-    assert region.verbs()[:4] == ["restore", "stop", "start", "rebalance"]
+    assert region.verbs()[:3] == ["restore", "stop", "start"]
     row = reloaded(three_nodes)
     assert row.data_source_id == backup.pk
     assert {node.timeline for node in region.clusters[three_nodes.pk].nodes.values()} == {row.timeline}

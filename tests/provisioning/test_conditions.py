@@ -27,13 +27,6 @@ def test_a_healthy_engine_is_available_and_up_to_date() -> None:
     assert conditions[ConditionType.STALLED].status is ConditionStatus.FALSE
 
 
-def test_an_engine_without_a_ready_gateway_is_unavailable() -> None:
-    conditions = conditions_by_type(desired(), replace(HEALTHY, serves_clients=False, is_proxy_current=False))
-    assert conditions[ConditionType.AVAILABLE].status is ConditionStatus.FALSE
-    assert conditions[ConditionType.AVAILABLE].reason == "NoGatewayReady"
-    assert conditions[ConditionType.UP_TO_DATE].status is ConditionStatus.FALSE
-
-
 def test_an_engine_about_to_be_replaced_serves_and_is_not_up_to_date() -> None:
     conditions = conditions_by_type(desired(audience="a/2"), HEALTHY)
     assert conditions[ConditionType.AVAILABLE].status is ConditionStatus.TRUE

@@ -315,9 +315,7 @@ VERBS = {
     planner.StartEngine: "start",
     planner.StopEngine: "stop",
     planner.RepairDrift: "repair",
-    planner.Rescale: "rescale",
     planner.RetireNodes: "retire",
-    planner.Rebalance: "rebalance",
     planner.DiscardPrevious: "discard_previous",
     planner.RemoveCluster: "delete",
     planner.StopFormerEngine: "stop_former",
@@ -331,7 +329,7 @@ ROLLED_BACK = {
     "upgrade three nodes": {"back_up", "stop", "start"},
     "rolled-back upgrade": {"back_up", "stop", "start"},
     "restore a backup": {"stop", "restore", "start", "discard_previous"},
-    "restore a backup of three nodes": {"stop", "restore", "start", "rebalance", "discard_previous"},
+    "restore a backup of three nodes": {"stop", "restore", "start", "discard_previous"},
     "drill": {"restore", "start"},
 }
 

@@ -16,10 +16,8 @@ from provisioning.planner import (
     DiscardPrevious,
     FinishDeletion,
     PrepareRelease,
-    Rebalance,
     RemoveCluster,
     RepairDrift,
-    Rescale,
     RestoreData,
     RetireNodes,
     StartEngine,
@@ -43,7 +41,7 @@ from provisioning.spec import (
     ReleaseState,
     TaskState,
 )
-from tests.provisioning.snapshots import DIGEST, HEALTHY, HEALTHY_NODE, NOTHING, RELEASE, SIZE, STOPPED, desired
+from tests.provisioning.snapshots import HEALTHY, HEALTHY_NODE, NOTHING, RELEASE, SIZE, STOPPED, desired
 
 NEXT = DesiredRelease("1.1.1")
 ROLLING = replace(NEXT, rolls_from=("1.1.0",))
@@ -59,12 +57,13 @@ def of_three(**overrides: Any) -> DesiredCluster:
 
 DIGEST_OF_THREE = of_three().digest
 NODES = (0, 1, 2)
+ROLLED_BACK = of_three(release=replace(RELEASE, rolls_from=("1.1.1",)))
 
 
 def observed_cluster(*observed_nodes: ObservedNode, **overrides: Any) -> ObservedCluster:
     """Return an available cluster with the given nodes, or with three healthy ones."""
     all_nodes = observed_nodes or tuple(up(node_id) for node_id in NODES)
-    fields = {"exists": True, "available": True, "members": NODES, "release": ReleaseState.READY, **overrides}
+    fields = {"exists": True, "available": True, "release": ReleaseState.READY, **overrides}
     return ObservedCluster(nodes=all_nodes, **fields)
 
 
@@ -150,7 +149,6 @@ def test_a_healthy_engine_is_left_alone_when_its_release_folder_is_gone() -> Non
         (observed_cluster(up(0), down(1), up(2)), StartEngine((1,))),
         (observed_cluster(up(0), up(1, healthy=False), up(2)), Wait(StepKind.AWAIT_HEALTHY)),
         (observed_cluster(available=False), Wait(StepKind.AWAIT_HEALTHY)),
-        (observed_cluster(is_balanced=False), Rebalance()),
     ],
 )
 def test_next_action_for_three_nodes(observed: ObservedCluster, expected: Action | None) -> None:
@@ -181,44 +179,14 @@ def test_an_incompatible_release_restarts_all_nodes_at_once() -> None:
     )
 
 
-def test_a_rollback_stops_only_the_upgraded_node() -> None:
-    """Stopping all nodes would cause downtime, and mix rollback data with writes acknowledged since."""
-    upgraded = replace(up(2), digest="later", release="1.1.1", healthy=False)
-    assert next_action(of_three(), observed_cluster(up(0), up(1), upgraded)) == StopEngine(
-        (2,), StepKind.ROLLING_RESTART
-    )
-    stopping = replace(upgraded, stopping=True)
-    assert next_action(of_three(), observed_cluster(up(0), up(1), stopping)) == Wait(StepKind.ROLLING_RESTART)
-    flapping = observed_cluster(up(0), up(1, healthy=False), stopping)
-    assert next_action(of_three(), flapping) == Wait(StepKind.ROLLING_RESTART), (
-        "one failed health check stopped all nodes"
-    )
-    stopped = replace(upgraded, running=False, responds=False)
-    assert next_action(of_three(), observed_cluster(up(0), up(1), stopped)) == StartEngine(
-        (2,), StepKind.ROLLING_RESTART
-    )
-    joining = up(3, healthy=False)
-    assert next_action(of_three(size=FOUR), observed_cluster(up(0), up(1), upgraded, joining)) == StopEngine(
-        (2,), StepKind.ROLLING_RESTART
-    )
-
-
-@pytest.mark.parametrize(
-    "others",
-    [
-        (up(0), up(1, healthy=False)),
-        (up(0), down(1)),
-        (up(0), replace(up(1), stopping=True)),
-        (up(0), replace(up(1), digest="old")),
-        (up(0), replace(up(1), digest="later", release="1.1.1")),
-    ],
-)
-def test_all_nodes_stop_if_many_are_incompatible_or_the_others_are_unhealthy(
-    others: tuple[ObservedNode, ...],
-) -> None:
-    upgraded = replace(up(2), digest="later", release="1.1.1")
-    running = tuple(node.node_id for node in (*others, upgraded) if node.running)
-    assert next_action(of_three(), observed_cluster(*others, upgraded)) == StopEngine(running)
+def test_a_rolling_upgrade_is_rolled_back_one_node_at_a_time() -> None:
+    first, second = (replace(up(node_id), digest="later", release="1.1.1") for node_id in (2, 1))
+    rolling = StepKind.ROLLING_RESTART
+    assert next_action(ROLLED_BACK, observed_cluster(up(0), second, first)) == StopEngine((2,), rolling)
+    unhealthy = replace(second, healthy=False)
+    assert next_action(ROLLED_BACK, observed_cluster(up(0), unhealthy, first)) == StopEngine((1,), rolling)
+    crashed = replace(unhealthy, running=False, responds=False)
+    assert next_action(ROLLED_BACK, observed_cluster(up(0), crashed, first)) == StartEngine((1,), rolling)
 
 
 def test_an_unhealthy_node_is_replaced_first_and_alone() -> None:
@@ -270,38 +238,20 @@ def test_drift_is_not_repaired_while_all_nodes_are_stopping() -> None:
     assert next_action(of_three(release=NEXT), stopping) == Wait(StepKind.STOP_ENGINE)
 
 
-def test_a_new_node_starts_before_it_joins() -> None:
+def test_a_new_node_only_has_to_start() -> None:
     target = of_three(size=FOUR)
     assert next_action(target, observed_cluster()) == StartEngine((3,))
-    joined = [up(node_id) for node_id in NODES]
-    assert next_action(target, observed_cluster(*joined, up(3, responds=False, healthy=False))) == Wait(
-        StepKind.AWAIT_HEALTHY
-    )
-    assert next_action(target, observed_cluster(*joined, up(3, healthy=False))) == Rescale()
-    assert next_action(target, observed_cluster(*joined, up(3, healthy=False), is_rescaling=True)) == Wait(
-        StepKind.RESCALE
-    )
-    assert next_action(target, observed_cluster(*joined, up(3), members=(0, 1, 2, 3))) is None
+    others = [up(node_id) for node_id in NODES]
+    assert next_action(target, observed_cluster(*others, up(3, healthy=False))) == Wait(StepKind.AWAIT_HEALTHY)
+    assert next_action(target, observed_cluster(*others, up(3))) is None
 
 
-def test_a_node_is_retired_only_after_it_has_left_the_membership() -> None:
-    all_nodes = [up(node_id) for node_id in range(4)]
-    assert next_action(of_three(), observed_cluster(*all_nodes, members=(0, 1, 2, 3))) == Rescale()
-    dead = observed_cluster(*all_nodes[:3], down(3), members=(0, 1, 2, 3))
-    assert next_action(of_three(), dead) == StartEngine((3,)), "its partitions must be handed over"
-    assert next_action(of_three(), observed_cluster(*all_nodes)) == RetireNodes((3,))
-    assert next_action(of_three(), observed_cluster(*all_nodes[:3], down(3))) == RetireNodes((3,))
-
-
-def test_no_node_is_retired_without_a_membership_report() -> None:
-    all_nodes = [up(node_id) for node_id in range(4)]
-    assert next_action(of_three(), observed_cluster(*all_nodes, members=())) == Wait(StepKind.AWAIT_HEALTHY)
-    assert next_action(of_three(), observed_cluster(*all_nodes[:3], down(3), members=())) == Wait(
-        StepKind.AWAIT_HEALTHY
-    )
-    # A single node's membership is not observed. The backend checks it before deleting anything.
-    left = replace(HEALTHY, nodes=(HEALTHY_NODE, ObservedNode(1)))
-    assert next_action(desired(), left) == RetireNodes((1,))
+@pytest.mark.parametrize("surplus", [up(3), up(3, healthy=False), up(3, stopping=True), down(3)])
+def test_a_node_is_retired_only_while_the_desired_nodes_are_healthy(surplus: ObservedNode) -> None:
+    assert next_action(of_three(), observed_cluster(up(0), up(1), up(2), surplus)) == RetireNodes((3,))
+    unhealthy = observed_cluster(up(0), up(1, healthy=False), up(2), surplus)
+    assert next_action(of_three(), unhealthy) == Wait(StepKind.AWAIT_HEALTHY)
+    assert next_action(of_three(), observed_cluster(up(0), down(1), up(2), surplus)) == StartEngine((1,))
 
 
 # --- data -------------------------------------------------------------------------------------------------------------
@@ -329,6 +279,8 @@ def test_nodes_on_different_timelines_never_run_together() -> None:
     action = next_action(RESTORED, mixed)
     assert isinstance(action, StopEngine)
     assert 1 in action.node_ids
+    surplus = observed_cluster(down(0), down(1), down(2), up(3, has_desired_data=False))
+    assert next_action(RESTORED, surplus) == StopEngine((3,))
 
 
 def test_rollback_data_is_discarded_once_the_cluster_is_healthy() -> None:
@@ -366,11 +318,11 @@ REPLACED = (StepKind.STOP_ENGINE, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
         (desired(Lifecycle.DELETED), HEALTHY, (StepKind.REMOVE, StepKind.FINISH_DELETION)),
         (desired(), HEALTHY, ()),
         (desired(), replace(HEALTHY, drift=DRIFT), (StepKind.REPAIR_DRIFT,)),
-        (of_three(size=FOUR), observed_cluster(), (StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY, StepKind.RESCALE)),
+        (of_three(size=FOUR), observed_cluster(), (StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)),
         (
             of_three(),
-            observed_cluster(*(up(node) for node in range(4)), members=(0, 1, 2, 3)),
-            (StepKind.RESCALE, StepKind.RETIRE_NODES),
+            observed_cluster(*(up(node) for node in range(4))),
+            (StepKind.RETIRE_NODES,),
         ),
         (desired(release=NEXT), HEALTHY, (*REPLACED, StepKind.DISCARD_PREVIOUS)),
         (of_three(release=NEXT), observed_cluster(), (*REPLACED, StepKind.DISCARD_PREVIOUS)),
@@ -398,12 +350,12 @@ def test_simulation_terminates_while_a_replaced_node_is_stopping() -> None:
     upgraded = replace(up(2, stopping=True), digest="later", release="1.1.1")
     replaced = observed_cluster(up(0), up(1), up(2, stopping=True, healthy=False))
     assert simulate(of_three(audience="a/2"), replaced) == (StepKind.ROLLING_RESTART, StepKind.AWAIT_HEALTHY)
-    assert StepKind.STOP_ENGINE not in simulate(of_three(), observed_cluster(up(0), up(1), upgraded))
+    assert StepKind.STOP_ENGINE not in simulate(ROLLED_BACK, observed_cluster(up(0), up(1), upgraded))
 
 
 def test_the_digest_matches_that_of_running_engines() -> None:
     """Otherwise a Flowplane upgrade alone would restart every engine."""
-    assert DIGEST == "620a5261c365140f"
+    assert desired(release=DesiredRelease("1.0.0")).digest == "620a5261c365140f"
     assert of_three(size=FOUR).digest == DIGEST_OF_THREE
 
 
@@ -444,9 +396,6 @@ def worlds(draw: st.DrawFn) -> tuple[DesiredCluster, ObservedCluster]:
         nodes=st.just(nodes),
         drift=st.sampled_from(["", DRIFT]),
         available=st.booleans(),
-        members=st.sampled_from([(), *{tuple(sorted(node_ids)), tuple(target.node_ids)}]),
-        is_rescaling=st.booleans(),
-        is_balanced=st.booleans(),
         release=st.sampled_from(ReleaseState),
         data=st.sampled_from(TaskState),
         backup=st.sampled_from(TaskState),
@@ -472,8 +421,6 @@ def world_after(action: Action, target: DesiredCluster, observed: ObservedCluste
             return replace(observed, drift="")
         case RetireNodes(node_ids):
             return with_nodes(observed, {node_id: node for node_id, node in nodes.items() if node_id not in node_ids})
-        case Rescale() | Wait(StepKind.RESCALE):
-            return replace(observed, members=tuple(target.node_ids), is_rescaling=False)
         case RemoveCluster():
             return ObservedCluster(release=observed.release)
         case _:
@@ -488,8 +435,6 @@ def world_after_waiting(step: StepKind, observed: ObservedCluster, by_id: dict[i
             return replace(observed, data=TaskState.DONE)
         case StepKind.TAKE_BACKUP:
             return replace(observed, backup=TaskState.DONE)
-        case StepKind.REBALANCE:
-            return replace(observed, is_balanced=True)
         case StepKind.DISCARD_PREVIOUS:
             return replace(observed, keeps_previous=False)
         case _:
@@ -500,7 +445,7 @@ def world_after_waiting(step: StepKind, observed: ObservedCluster, by_id: dict[i
                 for node_id, node in by_id.items()
             }
             running = tuple(node_id for node_id, node in settled.items() if node.running)
-            return with_nodes(observed, settled, available=bool(running), members=observed.members or running)
+            return with_nodes(observed, settled, available=bool(running))
 
 
 def with_nodes(observed: ObservedCluster, by_id: dict[int, ObservedNode], **overrides: Any) -> ObservedCluster:
@@ -571,21 +516,11 @@ def test_a_rolling_restart_stops_one_node_at_a_time(world: tuple[DesiredCluster,
         fresh = [node_id for node_id in action.node_ids if not observed.node(node_id).stopping]
         assert len(fresh) <= 1
         if fresh:
-            members = set(observed.members or target.node_ids)
-            others = [observed.node(node_id) for node_id in members - {*action.node_ids}]
+            node_ids = set(target.node_ids)
+            others = [observed.node(node_id) for node_id in node_ids - {*action.node_ids}]
             assert all(node.running and node.healthy and not node.stopping for node in others)
-            assert (
-                is_steady(target, observed)
-                or not observed.node(fresh[0]).healthy
-                or is_incompatible(target, observed, fresh)
-            )
+            assert is_steady(target, observed) or not observed.node(fresh[0]).healthy
             assert target.size.replication_factor > 1
-
-
-def is_incompatible(target: DesiredCluster, observed: ObservedCluster, node_ids: list[int]) -> bool:
-    """Return whether these nodes run a release that cannot run next to the desired one."""
-    compatible = {target.release.version, *target.release.rolls_from}
-    return all(observed.node(node_id).release not in compatible for node_id in node_ids)
 
 
 @given(worlds())
@@ -595,7 +530,7 @@ def test_data_is_deleted_only_when_the_desired_state_requires_it(world: tuple[De
     if isinstance(action, RemoveCluster):
         assert target.lifecycle is Lifecycle.DELETED
     if isinstance(action, RetireNodes):
-        assert not set(action.node_ids) & {*target.node_ids, *observed.members}
-        assert observed.members or target.size.nodes == 1
+        assert not set(action.node_ids) & set(target.node_ids)
+        assert is_steady(target, observed)
     if isinstance(action, DiscardPrevious):
         assert is_steady(target, observed)

@@ -146,15 +146,7 @@ class KubernetesBackend:
             # The StatefulSet was deleted manually, so nothing else would stop the pod.
             self._delete_pod(fenced, workload.pod.uid)
 
-    def rescale(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        """See `ClusterBackend`."""
-        _refuse_multi_node()
-
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
-        """See `ClusterBackend`."""
-        _refuse_multi_node()
-
-    def rebalance(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         _refuse_multi_node()
 

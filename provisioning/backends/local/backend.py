@@ -103,15 +103,7 @@ class LocalBackend:
         with fence.acquire(self._region.cluster(desired.cluster_id), fencing_token):
             pass
 
-    def rescale(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        """See `ClusterBackend`."""
-        _reject_multi_node()
-
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
-        """See `ClusterBackend`."""
-        _reject_multi_node()
-
-    def rebalance(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         _reject_multi_node()
 

@@ -239,9 +239,6 @@ def test_multi_node_requests_are_rejected(harness, cluster):
     three = replace(cluster, size=THREE_NODES)
     with pytest.raises(Permanent, match="one node and one partition each"):
         harness.backend.start(three, three.node_ids, fencing_token=1)
-    for call in (harness.backend.rescale, harness.backend.rebalance):
-        with pytest.raises(Permanent, match="one node"):
-            call(cluster, fencing_token=1)
 
 
 def test_an_engine_that_ignores_sigterm_is_killed_after_the_grace_period(harness, cluster, folder):
