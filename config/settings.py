@@ -226,9 +226,7 @@ SPECTACULAR_SETTINGS = {
     "TITLE": "Flowplane",
     "DESCRIPTION": (
         "Workflow engines as a service: organizations, clusters, credentials and operations.\n\n"
-        "Not available yet: sizes with several nodes or partitions. Such a request gets 409 with the code "
-        "`not_available_yet`. A change to the engine of a cluster whose `is_managed` is false gets 409 with the code "
-        "`unmanaged`."
+        "A change to the engine of a cluster whose `is_managed` is false gets 409 with the code `unmanaged`."
     ),
     "VERSION": "1",
     "SERVE_INCLUDE_SCHEMA": False,

@@ -69,8 +69,6 @@ class ClusterForm(forms.Form):
             options = [option for option, _ in getattr(self.fields[name], "choices", ())]
             if value in options or not options:
                 self.initial[name] = value
-        if future_sizes := "; ".join(row.name for row in catalogue.future_sizes):
-            self.fields["plan_type"].help_text = f"These sizes are not available yet: {future_sizes}."
 
     def to_request(self) -> ClusterRequest:
         """Build the cluster request from validated data."""

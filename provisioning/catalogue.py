@@ -9,7 +9,8 @@ import re
 from dataclasses import dataclass
 
 # The ranges that the engine's chart accepts (charts/engine-cluster/values.schema.json). The chart has no maximum for
-# memory or disk. The limits here, 4 and 32 TiB, catch a value that was meant in bytes.
+# memory or disk. The limits here, 4 and 32 TiB, catch a value that was meant in bytes. `layouts` has the
+# engine's own rules.
 SIZE_RANGES = {
     "nodes": (1, 99),
     "partitions": (1, 1000),
@@ -103,6 +104,9 @@ SIZES = (
     SizeEntry("small", "Small", 1, 1, 1, memory_mib=640, disk_mib=1024, heap_mib=160),
     SizeEntry("small-plus", "Small plus", 1, 1, 1, memory_mib=1024, disk_mib=2048, heap_mib=480),
     SizeEntry("single-4g", "Single node, 4 GiB", 1, 1, 1, memory_mib=4096, disk_mib=8192),
+    # These two differ only in their nodes, so a resize between them restarts none.
+    SizeEntry("resilient", "Resilient", 3, 3, 3, memory_mib=640, disk_mib=1024),
+    SizeEntry("resilient-plus", "Resilient plus", 5, 3, 3, memory_mib=640, disk_mib=1024),
 )
 
 # Only the former engine used these. The columns may still be written, and the REST fields are still sent.

@@ -107,7 +107,7 @@ class FormerEngineRunning(Conflict):
 
 
 class NotAvailableYet(Conflict):
-    """The engine or the region's backend does not support this yet. The `feature` detail names what is missing."""
+    """No request gets this at present. The code stays defined, because programs may match on it."""
 
     code = "not_available_yet"
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from provisioning import features
+from provisioning import layouts
 from provisioning.catalogue import DNS_LABEL, INVALID_DOMAIN_MESSAGE, SIZE_RANGES, VERSION, is_domain, version_order
-from provisioning.models import BACKEND_NAMES, Channel, Release
+from provisioning.models import Channel, Release
 from provisioning.spec import is_managed
 from tenants.admin.base import ChangeForm
 
@@ -54,21 +54,17 @@ class SizeForm(AvailabilityForm):
         )
 
     def clean(self) -> None:
-        """Check each number, then the layout."""
+        """Check the layout, then each number."""
         super().clean()
         if self.changes("slug") and self.value_of("slug") != self.value_of("slug").lower():
             self.refuse("slug", "Use lower case, such as small-plus.")
+        numbers = ("nodes", "partitions", "replication_factor")
+        if self.must_check(*numbers) and all(self.value_of(name) > 0 for name in numbers):
+            for name, rule in layouts.broken_rules(**{name: self.value_of(name) for name in numbers}).items():
+                self.refuse(name, rule)
         for name, (minimum, maximum) in SIZE_RANGES.items():
             if self.must_check(name) and not minimum <= self.value_of(name) <= maximum:
                 self.refuse(name, f"Enter a number between {minimum:,} and {maximum:,}.")
-        factor = "replication_factor"
-        if self.must_check("nodes", factor) and self.value_of(factor) > self.value_of("nodes"):
-            self.refuse(factor, "The replication factor cannot exceed the number of nodes: each holds one replica.")
-        if any(map(features.runs_several_nodes, BACKEND_NAMES)):
-            return
-        for name in ("nodes", "partitions"):
-            if self.must_check(name) and self.value_of(name) > 1:
-                self.refuse(name, f"The engine does not run several {name} yet. A size needs exactly 1.")
 
 
 class ReleaseForm(AvailabilityForm):

@@ -178,7 +178,7 @@ def catalogue(options: Catalogue) -> dict[str, Any]:
                 "gateway": Gateway.EMBEDDED,
                 "is_available": size in options.sizes,
             }
-            for size in (*options.sizes, *options.future_sizes)
+            for size in (*options.sizes, *options.unsupported_sizes)
         ],
         "channels": [
             {

@@ -116,7 +116,7 @@ class NewEngineStart(StrictSerializer):
         source="size",
         max_length=_MAX_TEXT,
         required=False,
-        help_text="Default: the current size. Required if the cluster has several nodes or partitions.",
+        help_text="Default: the current size. Required if the new engine cannot run its layout.",
     )
 
 
@@ -410,7 +410,7 @@ class PlanTypeSchema(serializers.Serializer[Any]):
         choices=[item.value for item in Gateway],
         help_text="Always embedded: every node serves clients.",
     )
-    is_available = serializers.BooleanField(help_text="False if no region supports this size yet.")
+    is_available = serializers.BooleanField(help_text="False if the engine cannot run this size’s layout.")
 
 
 @extend_schema_serializer(deprecate_fields=["serves_rest"])

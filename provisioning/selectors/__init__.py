@@ -24,7 +24,7 @@ from provisioning.selectors.operations import (
     operations_of,
     paces_of,
 )
-from provisioning.selectors.options import Catalogue, catalogue, regions, sizes_for, sizes_on_new_engine, supports_size
+from provisioning.selectors.options import Catalogue, catalogue, regions, sizes_for, sizes_on_new_engine
 from provisioning.selectors.reconcile_input import (
     ReconcileInput,
     build_reconcile_input,
@@ -72,7 +72,6 @@ __all__ = [
     "regions",
     "sizes_for",
     "sizes_on_new_engine",
-    "supports_size",
     "unrequested_deletions",
     "with_operation",
 ]

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from django.db.models import Prefetch, Q
 
-from provisioning import features, placement
+from provisioning import layouts, placement
 from provisioning.models import Channel, Cluster, Region, Release, Size
 from provisioning.spec import (
     MANAGED_RELEASES,
@@ -16,26 +16,25 @@ from provisioning.spec import (
 
 @dataclass(frozen=True, slots=True)
 class Catalogue:
-    """The options for a new cluster. `future_sizes` are not supported by any region yet."""
+    """The options for a new cluster. The engine cannot run the layouts of `unsupported_sizes`."""
 
     regions: Sequence[Region]
     sizes: Sequence[Size]
-    future_sizes: Sequence[Size]
+    unsupported_sizes: Sequence[Size]
     channels: Sequence[Channel]
 
 
 def catalogue() -> Catalogue:
     """Return the available options, which are the same for every organization. Four queries."""
-    all_regions = regions()
-    open_regions = [region for region in all_regions if not placement.refusal_reason(region.capacity)]
-    sizes = Size.objects.filter(is_offered=True).order_by("memory_mib")
-    supported = [size for size in sizes if any(supports_size(region, size) for region in open_regions or all_regions)]
+    open_regions = [region for region in regions() if not placement.refusal_reason(region.capacity)]
+    sizes = Size.objects.filter(is_offered=True).order_by("nodes", "memory_mib", "slug")
+    supported = [size for size in sizes if not layouts.refusal_reason(size)]
     releases = Release.objects.filter(is_offered=True, version__startswith=MANAGED_RELEASES)
     channels = Channel.objects.filter(default_release__in=releases).prefetch_related(Prefetch("releases", releases))
     return Catalogue(
         regions=open_regions,
         sizes=supported,
-        future_sizes=[size for size in sizes if size not in supported],
+        unsupported_sizes=[size for size in sizes if size not in supported],
         channels=list(channels.order_by("-slug")),
     )
 
@@ -45,20 +44,15 @@ def regions() -> list[Region]:
     return list(Region.objects.order_by("slug"))
 
 
-def supports_size(region: Region, size: Size) -> bool:
-    """Return whether the region can run this size. Not all backends support several nodes or partitions yet."""
-    is_large = size.nodes > 1 or size.partitions > 1
-    return not is_large or features.runs_several_nodes(region.backend)
-
-
 def sizes_for(row: Cluster) -> list[Size]:
     """Return the sizes that a cluster can change to, keeping its partitions and replication factor. One query."""
     same = Size.objects.filter(partitions=row.partitions, replication_factor=row.size.replication_factor)
     others = same.filter(is_offered=True).exclude(pk=row.size_id).order_by("memory_mib", "nodes")
-    return [size for size in others if supports_size(row.region, size)]
+    return [size for size in others if not layouts.refusal_reason(size, row.release_id)]
 
 
 def sizes_on_new_engine(row: Cluster) -> list[Size]:
-    """Return the sizes with which a cluster can move to the new engine, its current size first. One query."""
-    sizes = Size.objects.filter(Q(is_offered=True) | Q(pk=row.size_id)).order_by("memory_mib", "slug")
-    return sorted((size for size in sizes if supports_size(row.region, size)), key=lambda size: size.pk != row.size_id)
+    """Return the sizes with which a cluster can move to the new engine, its current size first."""
+    sizes = Size.objects.filter(Q(is_offered=True) | Q(pk=row.size_id)).order_by("nodes", "memory_mib", "slug")
+    supported = [size for size in sizes if not layouts.refusal_reason(size, row.channel.default_release_id)]
+    return sorted(supported, key=lambda size: size.pk != row.size_id)

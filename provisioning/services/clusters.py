@@ -134,7 +134,6 @@ def create_cluster(*, actor: Actor, request: ClusterRequest) -> Operation:
         InvalidName, NameTaken, InvalidSpec: the name cannot be used, or a requested option is not available.
         LimitReached: the plan's cluster limit is reached.
         NoRegionAvailable: the region is full, or no region matches.
-        NotAvailableYet: the size has several nodes or partitions.
     """
     row = validate_creation(actor, request)
     row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)

@@ -13,7 +13,7 @@ from django.db.models import Count, Max, Model, Q
 
 from billing import entitlements
 from common.errors import NotFound
-from provisioning import planner, policy
+from provisioning import layouts, planner, policy
 from provisioning import selectors as read
 from provisioning.enums import (
     BackupReason,
@@ -25,7 +25,6 @@ from provisioning.enums import (
 from provisioning.errors import (
     BackupNotUsable,
     InvalidSpec,
-    NotAvailableYet,
     UnsupportedChange,
 )
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Operation, Region, Release, Size
@@ -92,20 +91,21 @@ def validate_creation(actor: Actor, request: ClusterRequest) -> Cluster:
         channel=channel or _get_catalogue_row(Channel, request.channel, "channel"),
     )
     row.partitions = row.size.partitions
-    _require_size(row.size, region)
     if request.from_backup is None:
         row.release = release or _get_release(row.channel, request.release)
     else:
         backup = _lock_usable_backup(actor.organization, request.from_backup, policy.BackupUse.COPY)
         _set_source_backup(row, backup, request.release)
     require_managed_release(row.release, row.channel)
+    _require_runnable_size(row.size, row.release)
     _require_quota_and_name(row)
     return row
 
 
-def _require_size(size: Size, region: Region) -> None:
-    if not read.supports_size(region, size):
-        raise NotAvailableYet("Sizes with several nodes or partitions are not available yet.", feature="several_nodes")
+def _require_runnable_size(size: Size, release: Release) -> None:
+    """Reject a size whose numbers of nodes, partitions or replicas this release cannot run."""
+    if reason := layouts.refusal_reason(size, release.pk):
+        raise InvalidSpec(f"The size “{size.slug}” cannot be used. {reason} Choose another size.", field="plan_type")
 
 
 def require_managed_release(release: Release, channel: Channel) -> None:
@@ -303,7 +303,7 @@ def validate_resize(size_slug: str) -> ChangeValidator:
         before = read.last_observed(row)
         previous = row.size
         if size.pk != previous.pk:
-            _require_size(size, row.region)
+            _require_runnable_size(size, row.release)
             _require_same_partitions(row, size)
         row.size = size
         steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)

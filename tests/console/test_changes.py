@@ -56,6 +56,18 @@ def test_a_cluster_being_deleted_has_no_resize_or_upgrade_button(
     assert page("cluster_upgrade", healthy.pk) not in text
 
 
+def test_three_nodes_are_resized_to_five_without_downtime(browser: Browser, alice: Person) -> None:
+    request = ClusterRequest("orders", "dev", REGION, "resilient", "stable")
+    cluster = make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster)
+    session, url = browser(alice), page("cluster_resize", cluster.pk)
+    text = text_of(session, url)
+    assert "Resilient plus: 5 nodes" in text
+    assert "Downtime:" not in text
+    assert session.post(url, {"generation": 1, "plan_type": "resilient-plus", "accept": "yes"}).status_code == 302
+    cluster.refresh_from_db()
+    assert cluster.size_id == "resilient-plus"
+
+
 def test_an_upgrade_shows_a_preview_first(browser: Browser, alice: Person, healthy: Cluster) -> None:
     session, url = browser(alice), page("cluster_upgrade", healthy.pk)
     text = text_of(session, url)

@@ -93,7 +93,12 @@ def test_a_deletion_has_one_button_that_undoes_it(browser: Browser, alice: Perso
 
 def test_sizes_are_ascending_and_one_release_is_the_default(browser: Browser, alice: Person) -> None:
     fields = browser(alice).get(page("cluster_new")).context["form"].fields
-    assert [slug for slug, _ in fields["plan_type"].choices][-3:] == ["resilient", "resilient-4", "large"]
+    assert [slug for slug, _ in fields["plan_type"].choices][-4:] == [
+        "resilient",
+        "resilient-4",
+        "resilient-plus",
+        "large",
+    ]
     assert [label for _, label in fields["release"].choices] == [
         "Stable: 1.1.0 (default)",
         "Next: 1.1.1",

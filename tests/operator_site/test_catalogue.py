@@ -37,8 +37,8 @@ BAD = {
     Size: {
         "slug": ["Small"],
         "nodes": [0, 3, ""],
-        "partitions": [0, 2],
-        "replication_factor": [0, 5],
+        "partitions": [0, 33],
+        "replication_factor": [0, 2, 5],
         "memory_mib": [255, 2**30],
         "disk_mib": [127],
     },
@@ -77,6 +77,13 @@ def test_only_valid_rows_are_saved_and_unused_rows_can_be_deleted(site, model):
     assert AuditEvent.objects.filter(action=f"operator.{kind}.removed").exists()
 
 
+def test_a_size_can_have_several_nodes_and_partitions(site):
+    five = GOOD[Size] | {"nodes": 5, "partitions": 32}
+    assert "must be 1, 3 or 5" in str(add(site, Size, **five | {"replication_factor": 4}))
+    assert "needs a replication factor of 3 or 5" in str(add(site, Size, **five))
+    assert not add(site, Size, **five | {"replication_factor": 5})
+
+
 def test_audit_events_use_the_names_of_table_and_columns(site):
     assert not add(site, Size, **GOOD[Size])
 
@@ -113,7 +120,7 @@ def test_a_row_in_use_keeps_its_layout_and_cannot_be_deleted(site, cluster):
     assert "domain" not in initial_form_data(site, page_of(cluster.region))
     assert "partitions" not in initial_form_data(site, page_of(cluster.size))
     assert "memory_mib" in change(site, cluster.size, memory_mib=1)
-    for row in (cluster.region, cluster.size, cluster.channel, *Release.objects.all(), *Plan.objects.all()):
+    for row in (cluster.region, cluster.size, cluster.channel, cluster.release, *Plan.objects.all()):
         assert delete(site, row) == 403, row
 
 

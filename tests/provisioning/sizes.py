@@ -1,4 +1,4 @@
-"""Sizes with several nodes or partitions. So far, only the in-memory regions can run them."""
+"""Sizes with several nodes or partitions that only an installation from Flowplane 0.1.0 has."""
 
 from __future__ import annotations
 
@@ -7,11 +7,10 @@ from dataclasses import asdict
 from provisioning.catalogue import SizeEntry
 from provisioning.models import Size
 
-# The names must match those that migration 0017 looks for.
+# The names must match those that migrations 0017 and 0022 look for.
 LARGER_SIZES = (
     SizeEntry("medium", "Medium", 1, 3, 1, memory_mib=1024, disk_mib=2048),
-    SizeEntry("resilient", "Resilient", 3, 3, 3, memory_mib=768, disk_mib=2048),
-    SizeEntry("resilient-4", "Resilient, four brokers", 4, 3, 3, memory_mib=768, disk_mib=2048),
+    SizeEntry("resilient-4", "Resilient, four brokers", 4, 3, 3, memory_mib=640, disk_mib=1024),
     SizeEntry("large", "Large", 3, 6, 3, memory_mib=1536, disk_mib=8192),
 )
 

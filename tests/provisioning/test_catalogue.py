@@ -3,10 +3,13 @@ from __future__ import annotations
 import pytest
 from django.core.management import call_command
 
+from provisioning import services
 from provisioning.catalogue import CHANNELS, RELEASES, SIZES
 from provisioning.models import Channel, Release, Size
 from provisioning.spec import is_managed
-from tests.provisioning.helpers import migrate_catalogue
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.helpers import create_healthy, migrate_catalogue, reconcile_until_idle, reloaded
+from tests.provisioning.sizes import LARGER_SIZES
 
 VERSIONS = {release.version: release for release in RELEASES}
 
@@ -46,9 +49,43 @@ def offered_sizes() -> dict[str, tuple[str, int, int]]:
 
 @pytest.mark.django_db
 def test_a_migrated_catalogue_offers_the_sizes_of_a_new_installation() -> None:
-    Size.objects.filter(slug__in=("micro", "single-4g")).delete()
+    Size.objects.exclude(slug__in=("small", "small-plus")).delete()
     migrate_catalogue()
     assert offered_sizes() == {size.slug: (size.name, size.memory_mib, size.disk_mib) for size in SIZES}
+
+
+@pytest.mark.django_db
+def test_the_former_engines_sizes_come_back_unchanged() -> None:
+    Size.objects.filter(slug="resilient-plus").delete()
+    Size.objects.filter(slug="resilient").update(memory_mib=768, heap_mib=192, disk_mib=2048)
+    Size.objects.filter(slug="large").update(name="Gold", is_offered=False)
+
+    migrate_catalogue()
+
+    assert {"medium", "resilient", "resilient-4", "large"} - offered_sizes().keys() == {"large"}
+    rows = Size.objects.filter(slug__in=("resilient", "resilient-plus")).order_by("nodes")
+    assert list(rows.values_list("nodes", "memory_mib", "heap_mib", "disk_mib")) == [
+        (3, 768, 192, 2048),
+        (5, 768, 192, 2048),
+    ]
+
+
+@pytest.mark.django_db
+def test_a_cluster_on_the_first_release_stays_on_it_and_can_upgrade(alice, region) -> None:
+    Release.objects.filter(pk="1.0.0").update(is_offered=True)
+    for channel in Channel.objects.all():
+        channel.releases.set(["1.0.0"])
+    Channel.objects.update(default_release="1.0.0")
+    Release.objects.filter(pk="1.1.0").delete()
+    cluster = create_healthy(alice, cluster_request())
+
+    migrate_catalogue("0021_engine_release_1_1")
+
+    assert set(Channel.objects.values_list("default_release", flat=True)) == {"1.1.0"}
+    assert (reloaded(cluster).release_id, reloaded(cluster).release.is_offered) == ("1.0.0", True)
+    services.upgrade_cluster(actor=alice.actor, cluster_id=cluster.pk, release="1.1.0")
+    reconcile_until_idle(cluster)
+    assert region.clusters[cluster.pk].nodes[0].release == "1.1.0"
 
 
 @pytest.mark.django_db
@@ -63,7 +100,7 @@ def test_the_migration_keeps_what_operators_named_or_added() -> None:
     migrate_catalogue()
 
     sizes = offered_sizes()
-    assert sizes.keys() == {"micro", "small", "single-4g", "medium", "xl"}
+    assert sizes.keys() == {size.slug for size in (*SIZES, *LARGER_SIZES)} - {"small-plus"} | {"xl"}
     assert sizes["micro"][:2] == ("Our own", 500)
     frozen = Channel.objects.get(slug="frozen")
     assert (frozen.name, frozen.default_release_id) == ("Frozen", "1.1.0")

@@ -16,7 +16,7 @@ from provisioning.backends.base import FoundCluster
 from provisioning.backends.former import FormerEngine
 from provisioning.enums import BackupReason
 from provisioning.errors import BackupNotUsable, InvalidSpec, Unmanaged
-from provisioning.models import Backup, Cluster, Operation, Orphan
+from provisioning.models import Backup, Cluster, Operation, Orphan, Size
 from provisioning.services import orphans, schedules, stale_database
 from tenants.errors import NameTaken
 from tenants.paging import parse_page
@@ -261,9 +261,11 @@ def test_cluster_that_was_being_restored_starts_empty(old: Cluster, owner: dict[
     assert not {"restore", "discard_previous"} & set(region.verbs())
 
 
-def test_multi_node_cluster_must_choose_a_single_node_size(old: Cluster, owner: dict[str, Any]) -> None:
+def test_multi_node_cluster_keeps_its_size_if_the_new_engine_runs_it(old: Cluster, owner: dict[str, Any]) -> None:
     put_on_former_engine(old, region="local", size="resilient", partitions=3)
-    with pytest.raises(InvalidSpec, match="Available: micro, small, small-plus, single-4g"):
+    assert "plan_type" not in services.preview(services.start_on_new_engine, **owner).changes
+    Size.objects.filter(slug="resilient").update(replication_factor=2)
+    with pytest.raises(InvalidSpec, match="Available: micro, small, "):
         services.start_on_new_engine(**owner)
     assert services.start_on_new_engine(**owner, size="small").changes["partitions"] == [3, 1]
 

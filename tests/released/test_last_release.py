@@ -106,7 +106,8 @@ def test_backup_restores_all_rows_and_gets_the_current_catalogue(
     assert [table for table in expected if restored_rows[table] < expected[table]] == []
 
     catalogue = ada.api("GET", "/catalogue")
-    assert [size["slug"] for size in catalogue["plan_types"]] == [size.slug for size in SIZES]
+    offered = {size["slug"] for size in catalogue["plan_types"] if size["is_available"]}
+    assert offered == {size.slug for size in SIZES} | {"medium", "resilient-4", "large"}
     releases = {
         channel["slug"]: [release["version"] for release in channel["releases"]] for channel in catalogue["channels"]
     }
@@ -141,7 +142,7 @@ def test_existing_env_file_works_on_the_new_engine(stack: Stack, ada: Customer, 
     wait_for(lambda: ada.api("GET", address)["former_engine"]["is_running"], seconds=120, what="A worker's check")
     env_file, before = ada.create_credential(ORDERS), ada.api("GET", address)
     history = ada.api("GET", f"{address}/operations")["items"]
-    assert ada.request("POST", f"{address}/start-on-new-engine").json()["code"] == "invalid_spec"
+    assert "plan_type" not in ada.api("POST", f"{address}/start-on-new-engine?dry_run=true")["changes"]
     assert old.is_untouched()
 
     move = ada.api("POST", f"{address}/start-on-new-engine", {"plan_type": "small"})

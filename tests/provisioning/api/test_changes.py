@@ -11,7 +11,7 @@ from rest_framework.test import APIClient
 
 from provisioning import services
 from provisioning.enums import OperationState, OrphanState
-from provisioning.models import Channel, Cluster, Operation, Region, Release, Size
+from provisioning.models import Channel, Cluster, Operation, Release, Size
 from tenants.models import AuditEvent
 from tests.factories import Person
 from tests.provisioning.api.conftest import CLUSTERS
@@ -36,11 +36,13 @@ def post_for_error(client: APIClient, url: str, body: Any = None) -> tuple[int, 
     return response.status_code, response.json()["code"], response.json().get("field", "")
 
 
-@pytest.mark.parametrize("backend", ["local", "kubernetes"])
-def test_a_size_of_several_partitions_is_refused(api: Api, alice: Person, healthy: Cluster, backend: str) -> None:
-    Region.objects.filter(pk=healthy.region_id).update(backend=backend)
-    error = post_for_error(api(alice), f"{CLUSTERS}/{healthy.pk}/resize", {"plan_type": "medium"})
-    assert error[:2] == (409, "not_available_yet")
+@pytest.mark.usefixtures("region")
+def test_three_nodes_are_resized_to_five_without_interruption(api: Api, alice: Person) -> None:
+    request = cluster_request(size="resilient")
+    url = f"{CLUSTERS}/{make_healthy(services.create_cluster(actor=alice.actor, request=request).cluster).pk}/resize"
+    body = {"plan_type": "resilient-plus"}
+    assert api(alice).post(f"{url}?dry_run=true", body, format="json").json()["interrupts_engine"] is False
+    assert api(alice).post(url, body, format="json").json()["changes"] == {"plan_type": ["resilient", "resilient-plus"]}
 
 
 def test_resize_is_accepted(api: Api, alice: Person, healthy: Cluster) -> None:
@@ -178,7 +180,7 @@ def test_catalogue_lists_upgrade_paths(api: Api, alice: Person, region: FakeRegi
     catalogue = api(alice).get("/api/v1/catalogue").json()
     next_channel = next(channel for channel in catalogue["channels"] if channel["slug"] == "next")
     assert {release["version"]: release["upgrades_from"] for release in next_channel["releases"]} == {
-        "1.1.0": [],
+        "1.1.0": ["1.0.0"],
         "1.1.1": ["1.1.0"],
     }
 

@@ -9,7 +9,7 @@ import pytest
 from rest_framework.test import APIClient
 
 from provisioning import services
-from provisioning.models import Cluster, Operation, Region
+from provisioning.models import Cluster, Operation, Region, Size
 from tenants.models import AuditEvent
 from tenants.roles import Role
 from tests.factories import Person, make_person
@@ -255,12 +255,13 @@ def test_catalogue_lists_the_available_options(api: Api, alice: Person, region: 
 
 
 @pytest.mark.usefixtures("region")
-def test_size_unsupported_by_the_local_region_is_marked_unavailable_and_rejected(api: Api, alice: Person) -> None:
+def test_a_size_that_the_engine_cannot_run_is_marked_unavailable_and_rejected(api: Api, alice: Person) -> None:
     client = api(alice)
-    Region.objects.exclude(slug="local").delete()
+    Size.objects.filter(slug="large").update(replication_factor=2)
     sizes = {size["slug"]: size["is_available"] for size in client.get("/api/v1/catalogue").json()["plan_types"]}
-    assert (sizes["small"], sizes["resilient"]) == (True, False)
-    body = {"name": "orders", "stage": "dev", "region": "local", "plan_type": "resilient", "channel": "stable"}
+    assert (sizes["resilient"], sizes["large"]) == (True, False)
+    body = {"name": "orders", "stage": "dev", "region": "local", "plan_type": "large", "channel": "stable"}
     response = client.post("/api/v1/clusters", body, format="json")
-    assert (response.status_code, response.json()["code"]) == (409, "not_available_yet")
-    assert response.json()["detail"] == "Sizes with several nodes or partitions are not available yet."
+    assert (response.status_code, response.json()["code"]) == (400, "invalid_spec")
+    assert "The replication factor must be 1, 3 or 5." in response.json()["detail"]
+    assert client.post("/api/v1/clusters", body | {"plan_type": "resilient"}, format="json").status_code == 202
