@@ -288,14 +288,17 @@ def _after_start(node_ids: NodeIds, desired: DesiredCluster, observed: ObservedC
         ObservedNode(node_id, running=True, digest=desired.digest, release=desired.release.version)
         for node_id in node_ids
     ]
-    has_changed = any(node.release not in ("", desired.release.version) or not node.has_desired_data for node in before)
+    is_upgraded = any(node.release not in ("", desired.release.version) for node in before)
+    is_restored = any(not node.has_desired_data for node in before)
+    # With replicas, an upgrade keeps no copy: each node's would lack what the cluster has acknowledged since.
+    keeps_copy = is_restored or (is_upgraded and desired.size.replication_factor == 1)
     return replace(
         observed,
         exists=True,
         nodes=tuple(sorted([*others, *started], key=lambda node: node.node_id)),
         drift="",
         available=observed.available and bool(others),
-        keeps_previous=observed.keeps_previous or has_changed,
+        keeps_previous=observed.keeps_previous or keeps_copy,
     )
 
 

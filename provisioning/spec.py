@@ -67,7 +67,7 @@ class DesiredRelease:
 
     Attributes:
         version: such as "1.1.0"; `is_managed` holds for it.
-        rolls_from: releases whose nodes can run next to this release's during a rolling restart.
+        rolls_from: earlier and later releases whose nodes can run next to this release's during a rolling restart.
         upgrades_from: other releases whose data this release can read.
     """
 

@@ -61,7 +61,7 @@ class Reconciliation:
 
     @property
     def is_rollout(self) -> bool:
-        """Whether the open operation is an upgrade or restore that still has its rollback data."""
+        """Whether the open operation is an upgrade or restore that can still be rolled back."""
         rollout = self.situation.rollout
         return rollout is not None and not rollout.is_committed and self.situation.operation in ROLLOUT_KINDS
 
@@ -106,7 +106,7 @@ def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
 
 def rolls_back(known: Reconciliation) -> bool:
     """Return whether a permanent failure now would roll the open operation back."""
-    return known.is_rollout and _has_rollback_data(known)
+    return known.is_rollout
 
 
 def _maintenance_or_pause(situation: Situation) -> ControlPlaneError | None:
@@ -141,7 +141,9 @@ def _refusal_by_action(action: Action, known: Reconciliation) -> ControlPlaneErr
             return _missing_data(known) or _start_refusal(known)
         case Wait(StepKind.AWAIT_HEALTHY) if observed.damage:
             return _damage_error(known)
-        case Wait(StepKind.AWAIT_HEALTHY) if attempts.rollout_deadline and observed.failed_starts >= MAX_ROLLOUT_STARTS:
+        case Wait(StepKind.AWAIT_HEALTHY | StepKind.ROLLING_RESTART) if (
+            attempts.rollout_deadline and observed.failed_starts >= MAX_ROLLOUT_STARTS
+        ):
             return _rollout_error(known, observed.last_exit)
         case _:
             return None
@@ -210,29 +212,10 @@ def _missed_deadline(known: Reconciliation) -> Permanent | None:
     return _rollout_error(known, f"The engine was not healthy in time. {known.observed.waits_for}".strip())
 
 
-def _has_rollback_data(known: Reconciliation) -> bool:
-    """Return whether the rollback data still holds every acknowledged write.
-
-    Once a node has served on the new release next to others, its acknowledged writes exist nowhere else. From then on
-    the upgrade can only be completed, while the other nodes keep serving.
-    """
-    situation, desired = known.situation, known.desired
-    # While an upgrade waits for its backup, the previous release is still the desired one.
-    is_upgrading = bool(situation.rollout and situation.rollout.previous_release)
-    if not is_upgrading or desired.release.version != situation.release or desired.size.replication_factor == 1:
-        return True
-    return not any(node.healthy and node.release == situation.release for node in known.observed.nodes)
-
-
 def _rollout_error(known: Reconciliation, reason: str) -> UpgradeFailed | RestoreFailed:
     rollout = known.situation.rollout
     if known.situation.operation is not OperationKind.UPGRADE or rollout is None:
         return RestoreFailed(f"{reason} The cluster is rolled back to its previous data.")
-    if _has_rollback_data(known):
-        return UpgradeFailed(
-            f"{reason} The cluster is rolled back to {rollout.previous_release}, with its previous data."
-        )
-    return UpgradeFailed(
-        f"{reason} Other nodes already run the new release, so only the pre-upgrade backup can undo this. The "
-        "cluster keeps serving with its remaining nodes."
-    )
+    # A cluster with replicas keeps no copy: the previous release continues on the same data.
+    data = "with its previous data" if known.desired.size.replication_factor == 1 else "and keeps its data"
+    return UpgradeFailed(f"{reason} The cluster is rolled back to {rollout.previous_release}, {data}.")

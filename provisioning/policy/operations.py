@@ -38,8 +38,7 @@ _OPPOSITES: dict[OperationKind, Change | None] = {
 # The steps after whose start an operation can no longer be undone.
 _POINTS_OF_NO_RETURN: dict[OperationKind, frozenset[StepKind]] = {
     OperationKind.DELETE: frozenset({StepKind.REMOVE, StepKind.FINISH_DELETION}),
-    # A node that has served on the new release next to others has acknowledged writes that the rollback data lacks.
-    OperationKind.UPGRADE: frozenset({StepKind.ROLLING_RESTART, StepKind.DISCARD_PREVIOUS}),
+    OperationKind.UPGRADE: frozenset({StepKind.DISCARD_PREVIOUS}),
     OperationKind.RESTORE_BACKUP: frozenset({StepKind.DISCARD_PREVIOUS}),
 }
 

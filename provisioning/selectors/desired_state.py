@@ -36,7 +36,9 @@ def lifecycle_at(row: Cluster, now: datetime) -> Lifecycle:
 def desired_of(
     row: Cluster, *, lifecycle: Lifecycle, backup: int | None = None, is_before_upgrade: bool = False
 ) -> DesiredCluster:
-    """Return the desired state with the given lifecycle. No query if the row's relations are loaded.
+    """Return the desired state with the given lifecycle.
+
+    With the row's relations loaded, only a cluster with replicas needs a query.
 
     Args:
         backup: the number of a pending backup.
@@ -49,7 +51,7 @@ def desired_of(
         cluster_id=row.pk,
         spec_generation=row.spec_generation,
         lifecycle=lifecycle,
-        release=_desired_release(release),
+        release=_desired_release(release, has_replicas=row.size.replication_factor > 1),
         size=DesiredSize(
             nodes=row.size.nodes,
             partitions=row.partitions,
@@ -68,10 +70,12 @@ def desired_of(
     )
 
 
-def _desired_release(release: Release) -> DesiredRelease:
+def _desired_release(release: Release, *, has_replicas: bool) -> DesiredRelease:
+    # Only the later of two releases says that they can run side by side. A rollback needs the other direction.
+    later = Release.objects.filter(rolls_from__contains=[release.pk]).order_by("pk") if has_replicas else ()
     return DesiredRelease(
         version=release.version,
-        rolls_from=tuple(release.rolls_from),
+        rolls_from=(*release.rolls_from, *(row.pk for row in later)),
         upgrades_from=tuple(release.upgrades_from),
     )
 

@@ -372,7 +372,7 @@ def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     if had_deadline:
         Cluster.objects.filter(pk=row.pk).update(rollout_deadline=Now() + ROLLOUT_TIMEOUT)
     retried_steps = operation.steps.filter(state__in=(StepState.FAILED, StepState.RUNNING))
-    # A rolling restart keeps its attempts: the number of replaced nodes decides whether it can be rolled back.
+    # A rolling restart keeps its attempts: they say whether cancelling has a node to put back.
     retried_steps.exclude(kind=StepKind.ROLLING_RESTART).update(attempts=0)
     retried_steps.update(state=StepState.PENDING)
     operation.state = OperationState.RUNNING

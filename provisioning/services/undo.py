@@ -58,12 +58,12 @@ _UNDO_TEXTS: dict[OperationKind, str] = {
 }
 _UPGRADE_UNDO_TEXT = (
     "You can cancel the upgrade until the engine is healthy on the new release. If it is not healthy in time, the "
-    "cluster rolls back automatically to the previous release and data. A completed upgrade cannot be undone, "
+    "cluster rolls back automatically to the previous release. A completed upgrade cannot be undone, "
     "because engine data cannot be downgraded."
 )
 _ROLLING_UPGRADE_UNDO_TEXT = (
-    "You can cancel the upgrade until the first node has been replaced. After that it cannot be rolled back. If a "
-    "node is not healthy on the new release, the other nodes keep serving and you can retry."
+    "You can cancel the upgrade until all nodes are healthy on the new release. If one is not healthy in time, the "
+    "cluster rolls back automatically, one node at a time, and keeps its data. A completed upgrade cannot be undone."
 )
 _UPGRADE_BACKUP_TEXT = " You can create a new cluster on the previous release from the backup taken before the upgrade."
 
@@ -71,9 +71,7 @@ DRILL_UNDO_TEXT = (
     "Cancel the restore test. The temporary copy is always deleted automatically, and nothing else is affected."
 )
 
-_ENGINE_CHANGING_STEPS = frozenset(
-    {StepKind.STOP_ENGINE, StepKind.START_ENGINE, StepKind.ROLLING_RESTART, StepKind.RESCALE}
-)
+_ENGINE_CHANGING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.START_ENGINE, StepKind.ROLLING_RESTART})
 
 
 def validate_rollback(operation: Operation, started: Collection[StepKind]) -> ChangeValidator:

@@ -171,9 +171,10 @@ class FakeRegion:
     def _launch(self, cluster: FakeCluster, node: FakeNode, desired: DesiredCluster) -> None:
         previous = (node.release, node.timeline)
         current = (desired.release.version, desired.data.timeline)
+        keeps_copy = desired.size.replication_factor == 1 or node.timeline != desired.data.timeline
         if node.previous == current:
             node.previous = None
-        elif node.release and previous != current:
+        elif node.release and previous != current and keeps_copy:
             node.previous = previous
         crashes = self.crash_on_start or self.crashing_release == desired.release.version
         node.release, node.timeline = current

@@ -31,6 +31,7 @@ from tests.provisioning.helpers import (
     expect_error,
     latest_operation,
     make_due,
+    reconcile_now,
     reconcile_until_idle,
     reloaded,
 )
@@ -236,33 +237,38 @@ def test_upgrade_rolls_back_when_the_new_release_crashes(
     assert not any(node.previous for node in nodes)
 
 
-def test_rolling_upgrade_that_fails_midway_keeps_serving_and_can_be_retried(
-    alice: Person, three_nodes: Cluster, region: FakeRegion
+@pytest.mark.parametrize("ending", ["crash", "cancel"])
+def test_rolling_upgrade_that_ends_midway_rolls_back_while_the_cluster_serves(
+    alice: Person, three_nodes: Cluster, region: FakeRegion, ending: str
 ) -> None:
     operation = services.upgrade_cluster(actor=alice.actor, cluster_id=three_nodes.pk, release="1.1.1")
-    while region.clusters[three_nodes.pk].nodes[2].release != "1.1.1":
-        make_due(three_nodes)
-        reconciler.reconcile_once(three_nodes.pk)
-    make_due(three_nodes)
-    reconciler.reconcile_once(three_nodes.pk)
-    region.crashing_release = "1.1.1"
-    for _ in range(12):
-        make_due(three_nodes)
-        reconciler.reconcile_once(three_nodes.pk)
+    nodes = region.clusters[three_nodes.pk].nodes
+    while nodes[2].release != "1.1.1":
+        reconcile_now(three_nodes)
+    reconcile_now(three_nodes)
+    if ending == "crash":
+        region.crashing_release = "1.1.1"
+    else:
+        services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
+    for _ in range(16):
+        reconcile_now(three_nodes)
+        assert sum(node.healthy for node in nodes.values()) >= 2
+    assert {(node.release, node.healthy) for node in nodes.values()} == {("1.1.0", True)}
+    row = reloaded(three_nodes)
+    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.1.0", None, False)
     operation.refresh_from_db()
-    assert (operation.state, operation.error_code) == (OperationState.FAILED, "upgrade_failed")
-    assert "only the pre-upgrade backup can undo this" in operation.error_message
-    view = selectors.cluster(alice.actor, three_nodes.pk)
-    assert view.is_available
-    assert view.row.previous_release_id == "1.1.0"
-    assert not selectors.operation(alice.actor, operation.pk).can_cancel
-    region.crashing_release = ""
-    services.retry_operation(actor=alice.actor, operation_id=operation.pk)
+    assert ("is rolled back to 1.1.0, and keeps its data" in operation.error_message) == (ending == "crash")
+
+
+def test_rolling_upgrade_completes_without_rollback_data(
+    alice: Person, three_nodes: Cluster, region: FakeRegion
+) -> None:
+    region.calls.clear()
+    services.upgrade_cluster(actor=alice.actor, cluster_id=three_nodes.pk, release="1.1.1")
     reconcile_until_idle(three_nodes)
-    operation.refresh_from_db()
-    assert operation.state == OperationState.SUCCEEDED
-    assert {node.release for node in region.clusters[three_nodes.pk].nodes.values()} == {"1.1.1"}
-    assert reloaded(three_nodes).previous_release_id is None
+    assert region.verbs() == ["back_up", *["stop", "start"] * 3]
+    row = reloaded(three_nodes)
+    assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.1.1", None, False)
 
 
 def test_failed_backup_aborts_the_upgrade(alice: Person, healthy: Cluster, region: FakeRegion) -> None:

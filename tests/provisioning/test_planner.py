@@ -325,11 +325,11 @@ REPLACED = (StepKind.STOP_ENGINE, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
             (StepKind.RETIRE_NODES,),
         ),
         (desired(release=NEXT), HEALTHY, (*REPLACED, StepKind.DISCARD_PREVIOUS)),
-        (of_three(release=NEXT), observed_cluster(), (*REPLACED, StepKind.DISCARD_PREVIOUS)),
+        (of_three(release=NEXT), observed_cluster(), REPLACED),
         (
             of_three(release=ROLLING),
             observed_cluster(),
-            (StepKind.ROLLING_RESTART, StepKind.AWAIT_HEALTHY, StepKind.DISCARD_PREVIOUS),
+            (StepKind.ROLLING_RESTART, StepKind.AWAIT_HEALTHY),
         ),
         (of_three(backup=BACKUP), observed_cluster(), (StepKind.TAKE_BACKUP,)),
         (RESTORED, stale(data=TaskState.ABSENT), (StepKind.RESTORE_DATA, *REPLACED, StepKind.DISCARD_PREVIOUS)),

@@ -14,6 +14,7 @@ from django.test.utils import CaptureQueriesContext
 from common.errors import Permanent, Temporary
 from provisioning import planner, reconciler, selectors, services
 from provisioning.enums import BackupState, OperationState, PauseReason, Phase, StepKind
+from provisioning.errors import ReleaseUnavailable
 from provisioning.models import Backup, Cluster, Operation, Region
 from provisioning.services import schedules, stale_database
 from provisioning.spec import ReleaseState
@@ -145,24 +146,29 @@ def test_failed_backup_does_not_stop_repairs(alice: Person, healthy: Cluster, re
     assert region.is_running(healthy.pk)
 
 
-def fail_upgrade_midway(person: Person, three: Cluster, region: FakeRegion) -> Operation:
-    """Fail a rolling upgrade after one of three nodes is replaced, so that it can neither finish nor roll back."""
-    operation = services.upgrade_cluster(actor=person.actor, cluster_id=three.pk, release="1.1.1")
-    while region.clusters[three.pk].nodes[2].release != "1.1.1":
-        reconcile_now(three)
-    reconcile_now(three)
-    region.crashing_release = "1.1.1"
-    reconcile_now(three, 12)
+def fail_rolling_restart(person: Person, three: Cluster, region: FakeRegion) -> None:
+    """Stall a cluster of three nodes, with a change that is not rolled back."""
+    operation = services.revoke_access(actor=person.actor, cluster_id=three.pk)
+    region.faults["stop"] = [ReleaseUnavailable("The image is gone.")]
+    reconcile_now(three, 2)
     operation.refresh_from_db()
-    assert (operation.state, operation.error_code) == (OperationState.FAILED, "upgrade_failed")
+    assert operation.state == OperationState.FAILED
+
+
+def fail_committed_upgrade(person: Person, cluster: Cluster, region: FakeRegion) -> Operation:
+    """Fail an upgrade after its point of no return, so that it can neither finish nor roll back."""
+    operation = services.upgrade_cluster(actor=person.actor, cluster_id=cluster.pk, release="1.1.1")
+    region.faults["discard_previous"] = [Temporary("Not now."), Permanent("Never.")]
+    reconcile_until_idle(cluster)
+    operation.refresh_from_db()
+    assert (operation.state, reloaded(cluster).release_id) == (OperationState.FAILED, "1.1.1")
     return operation
 
 
-def test_exited_nodes_are_restarted_after_a_failed_upgrade(
+def test_exited_nodes_are_restarted_after_a_failed_change(
     alice: Person, three_nodes: Cluster, region: FakeRegion
 ) -> None:
-    fail_upgrade_midway(alice, three_nodes, region)
-    region.crashing_release = ""
+    fail_rolling_restart(alice, three_nodes, region)
     nodes = region.clusters[three_nodes.pk].nodes
     for node in nodes.values():
         node.running = node.running and node is not nodes[1]
@@ -175,11 +181,11 @@ def test_exited_nodes_are_restarted_after_a_failed_upgrade(
     )
 
 
-def test_supporting_resources_are_repaired_after_a_failed_upgrade(
+def test_supporting_resources_are_repaired_after_a_failed_change(
     alice: Person, three_nodes: Cluster, region: FakeRegion
 ) -> None:
     """This matters most for network rules. The repair restarts no node."""
-    fail_upgrade_midway(alice, three_nodes, region)
+    fail_rolling_restart(alice, three_nodes, region)
     resources = region.clusters[three_nodes.pk]
     for node in resources.nodes.values():
         node.healthy = False
@@ -188,8 +194,8 @@ def test_supporting_resources_are_repaired_after_a_failed_upgrade(
     assert (resources.drift, resources.starts) == ("", starts)
 
 
-def test_a_failed_upgrade_adds_no_queries_to_lists(alice, three_nodes, region, django_assert_num_queries):
-    fail_upgrade_midway(alice, three_nodes, region)
+def test_a_failed_upgrade_adds_no_queries_to_lists(alice, healthy, region, django_assert_num_queries):
+    fail_committed_upgrade(alice, healthy, region)
     with django_assert_num_queries(3):
         assert len(selectors.operations_of(alice.actor, parse_page("", "")).items) > 1
         assert selectors.clusters_of(alice.actor, parse_page("", "")).items
@@ -197,13 +203,13 @@ def test_a_failed_upgrade_adds_no_queries_to_lists(alice, three_nodes, region, d
 
 @pytest.mark.parametrize("error", [Temporary("Not now."), Permanent("Never.")])
 def test_a_failed_repair_leaves_the_cluster_stalled(alice, three_nodes, region, error):
-    fail_upgrade_midway(alice, three_nodes, region)
+    fail_rolling_restart(alice, three_nodes, region)
     region.clusters[three_nodes.pk].drift = "Service gateway is missing"
     region.faults["repair"] = [error]
     reconcile_now(three_nodes)
     assert not region.faults["repair"]
     stalled = next(condition for condition in reloaded(three_nodes).conditions if condition["type"] == "Stalled")
-    assert (stalled["status"], stalled["reason"]) == ("True", "UpgradeFailed")
+    assert (stalled["status"], stalled["reason"]) == ("True", "ReleaseUnavailable")
 
 
 @pytest.mark.parametrize("is_stalled", [False, True])
@@ -212,7 +218,7 @@ def test_drift_is_not_repaired_while_paused_or_in_maintenance(
     alice: Person, three_nodes: Cluster, region: FakeRegion, obstacle: str, is_stalled: bool
 ) -> None:
     if is_stalled:
-        fail_upgrade_midway(alice, three_nodes, region)
+        fail_rolling_restart(alice, three_nodes, region)
     if obstacle == "pause":
         Cluster.objects.filter(pk=three_nodes.pk).update(pause_reason=PauseReason.STALE_DATABASE)
     else:
@@ -235,21 +241,17 @@ def test_a_repair_does_not_count_as_an_engine_start(alice: Person, three_nodes: 
     assert (row.start_attempts, row.start_after, row.rollout_deadline) == (0, None, None)
 
 
-def test_failed_upgrade_can_be_retried_with_a_new_deadline_or_replaced_by_a_restore(
-    alice: Person, three_nodes: Cluster, region: FakeRegion
+def test_an_upgrade_that_cannot_be_rolled_back_can_be_replaced_by_a_restore(
+    alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
-    operation = fail_upgrade_midway(alice, three_nodes, region)
-    assert error_code_of(services.suspend_cluster, actor=alice.actor, cluster_id=three_nodes.pk) == "change_under_way"
-    services.retry_operation(actor=alice.actor, operation_id=operation.pk)
-    assert reloaded(three_nodes).rollout_deadline is not None
-    reconcile_now(three_nodes, 12)
-    region.crashing_release = ""
-    backup = Backup.objects.get(cluster=three_nodes, state=BackupState.COMPLETED)
-    services.restore_backup(actor=alice.actor, cluster_id=three_nodes.pk, backup_id=backup.pk)
-    reconcile_until_idle(three_nodes)
-    row = reloaded(three_nodes)
+    fail_committed_upgrade(alice, healthy, region)
+    assert error_code_of(services.suspend_cluster, actor=alice.actor, cluster_id=healthy.pk) == "change_under_way"
+    backup = Backup.objects.get(cluster=healthy, state=BackupState.COMPLETED)
+    services.restore_backup(actor=alice.actor, cluster_id=healthy.pk, backup_id=backup.pk)
+    reconcile_until_idle(healthy)
+    row = reloaded(healthy)
     assert (row.release_id, row.previous_release_id, row.is_rolling_out) == ("1.1.1", None, False)
-    assert {node.timeline for node in region.clusters[three_nodes.pk].nodes.values()} == {row.timeline}
+    assert region.clusters[healthy.pk].nodes[0].timeline == row.timeline
 
 
 def test_rolling_upgrade_waiting_for_an_unhealthy_node_can_be_cancelled(

@@ -88,7 +88,7 @@ def test_upgrade_preview_shows_the_backup_and_how_to_undo(api: Api, alice: Perso
     assert client.get(url).json()["release"] == "1.1.0"
 
 
-def test_rolling_upgrade_preview_warns_that_it_cannot_be_rolled_back(
+def test_rolling_upgrade_preview_promises_no_interruption_and_a_rollback(
     api: Api, alice: Person, region: FakeRegion
 ) -> None:
     Release.objects.filter(pk="1.1.1").update(rolls_from=["1.1.0"])
@@ -98,7 +98,7 @@ def test_rolling_upgrade_preview_warns_that_it_cannot_be_rolled_back(
     preview = api(alice).post(url, {"release": "1.1.1"}, format="json").json()
     assert "roll_brokers" in [step["kind"] for step in preview["steps"]]
     assert preview["interrupts_engine"] is False
-    assert "it cannot be rolled back" in preview["way_back"]
+    assert "rolls back automatically, one node at a time" in preview["way_back"]
 
 
 def test_purge_cannot_be_cancelled(api: Api, alice: Person, healthy: Cluster) -> None:

@@ -64,6 +64,13 @@ def running(release):
         (START, "upgrading", {}, {"starts": 3, "rollout_deadline": SOON}, "upgrade_failed"),
         (AWAIT, "restoring", {"damage": "Unreadable."}, {}, "restore_failed"),
         (AWAIT, "restoring", {"failed_starts": 3}, {"rollout_deadline": SOON}, "restore_failed"),
+        (
+            Wait(StepKind.ROLLING_RESTART),
+            "upgrading",
+            {"failed_starts": 3},
+            {"rollout_deadline": SOON},
+            "upgrade_failed",
+        ),
         (AWAIT, "upgrading", {}, {"rollout_deadline": PAST}, "upgrade_failed"),
         (AWAIT, "upgrading after an outage", {}, {"rollout_deadline": PAST}, None),
         (STOP, "healthy", running("1.1.0"), {}, None),
@@ -111,10 +118,10 @@ def test_a_stalled_cluster_is_only_maintained(action, situation, is_serving, exp
         ("restoring", 3, "1.1.1", True),
         ("upgrading", 1, "1.1.1", True),
         ("upgrading", 3, "1.1.0", True),
-        ("upgrading", 3, "1.1.1", False),
+        ("upgrading", 3, "1.1.1", True),
     ],
 )
-def test_a_failed_rollout_is_rolled_back_unless_that_loses_writes(situation, replicas, serving, expected):
+def test_a_failed_rollout_is_rolled_back_whichever_release_serves(situation, replicas, serving, expected):
     desired = replace(DESIRED, size=replace(DESIRED.size, nodes=replicas, replication_factor=replicas))
     assert rolls_back(known(situation, running(serving), desired=desired)) is expected
 

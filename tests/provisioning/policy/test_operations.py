@@ -37,7 +37,7 @@ SITUATIONS = SITUATIONS | {
         (Kind.REVOKE_ACCESS, {}, "healthy", NO_RETRY, NO_CANCEL, NO_FORCE),
         (Kind("from_a_newer_release"), {}, "healthy", NO_RETRY, NO_CANCEL, NO_FORCE),
         (Kind.UPGRADE, {"started_steps": {StepKind.START_ENGINE}}, "upgrading", NO_RETRY, None, NO_FORCE),
-        (Kind.UPGRADE, {"started_steps": {StepKind.ROLLING_RESTART}}, "upgrading", NO_RETRY, NO_CANCEL, NO_FORCE),
+        (Kind.UPGRADE, {"started_steps": {StepKind.ROLLING_RESTART}}, "upgrading", NO_RETRY, None, NO_FORCE),
         (Kind.UPGRADE, {}, "committed", NO_RETRY, NO_CANCEL, NO_FORCE),
         (Kind.UPGRADE, {}, "healthy", NO_RETRY, NO_CANCEL, NO_FORCE),
         (Kind.RESTORE_BACKUP, FAILED, "restoring", None, None, NO_FORCE),
