@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, fields, replace
 from typing import Any
 
-from provisioning.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType
+from provisioning.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType, StepKind
 from provisioning.planner import Action, RepairDrift
 from provisioning.spec import DesiredCluster, Lifecycle, ObservedCluster
 
@@ -75,7 +75,7 @@ def derive(
             ConditionType.UP_TO_DATE,
             _status(observed is not None and action is None and not stalled_reason),
             "Converged" if action is None else _camel_case(action.step),
-            "" if action is None else _describe_action(action, observed),
+            "" if action is None else _describe_action(action, observed, message),
         ),
         (
             ConditionType.STALLED,
@@ -146,9 +146,15 @@ def _applied(desired: DesiredCluster, observed: ObservedCluster) -> tuple[Condit
     return ConditionStatus.FALSE, "DigestDiffers" if observed.exists else "NothingThere", ""
 
 
-def _describe_action(action: Action, observed: ObservedCluster | None) -> str:
+def _describe_action(action: Action, observed: ObservedCluster | None, message: str) -> str:
     title = STEP_TITLES[action.step]
-    return f"{title}: {observed.drift}" if isinstance(action, RepairDrift) and observed is not None else title
+    if observed is None:
+        return title
+    if isinstance(action, RepairDrift):
+        return f"{title}: {observed.drift}"
+    # `Available` has no message while the cluster serves, so this is the only place that explains an unhealthy node.
+    is_degraded = observed.available and action.step in (StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
+    return f"{title}: {message}" if is_degraded and message else title
 
 
 def _status(value: bool) -> ConditionStatus:

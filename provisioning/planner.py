@@ -174,7 +174,7 @@ def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action 
     if stopping:
         return _stop_nodes(stopping, StepKind.STOP_ENGINE if desired.size.nodes == 1 else step)
     if absent:
-        return StartEngine(absent, step)
+        return StartEngine(_next_to_start(absent, observed), step)
     next_node = _next_to_replace(desired, observed, outdated)
     return Wait(step) if next_node is None else StopEngine((next_node.node_id,), step)
 
@@ -206,14 +206,27 @@ def _observed_nodes(node_ids: Iterable[int], observed: ObservedCluster) -> list[
     return [observed.node(node_id) for node_id in node_ids]
 
 
+def _next_to_start(absent: NodeIds, observed: ObservedCluster) -> NodeIds:
+    """Return the nodes to start now.
+
+    A region starts all of them or none. In a running cluster, nodes that have exited therefore go before new ones, for
+    which there may be no capacity.
+    """
+    exited = tuple(node.node_id for node in observed.nodes if node.node_id in absent)
+    return exited if exited and observed.running else absent
+
+
 def _next_to_replace(
     desired: DesiredCluster, observed: ObservedCluster, outdated: list[ObservedNode]
 ) -> ObservedNode | None:
     """Return the next node of a rolling restart, or None to wait.
 
     Nodes restart from the highest id down, and only while all are healthy, so the others keep every partition
-    available. A single unhealthy node goes first: it is not serving anyway, and the change may fix it.
+    available. A single unhealthy node goes first: it is not serving anyway, and the change may fix it. That needs
+    the others to serve every partition. Otherwise the node may hold records that the log has lost.
     """
+    if not observed.available:
+        return None
     if is_steady(desired, observed):
         return outdated[-1]
     unhealthy = [node for node in _observed_nodes(desired.node_ids, observed) if not node.healthy]

@@ -36,11 +36,25 @@ class Concern:
     explain: Callable[[Any], str]
 
 
-def _unhealthy(rows: ClusterQuerySet) -> ClusterQuerySet:
-    """Select running clusters that are no longer available. Those with an open operation are reported through it."""
+_AVAILABLE = [{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}]
+_AWAITS_NODE = Q(conditions__contains=[{"type": ConditionType.UP_TO_DATE, "reason": "AwaitHealthy"}]) | Q(
+    conditions__contains=[{"type": ConditionType.UP_TO_DATE, "reason": "StartEngine"}]
+)
+
+
+def _expected_to_serve(rows: ClusterQuerySet) -> ClusterQuerySet:
+    """Select running clusters that have been healthy. Those with an open operation are reported through it."""
     changing = Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
-    serving = rows.managed().filter(~Exists(changing), lifecycle=Lifecycle.RUNNING, was_healthy=True)
-    return serving.exclude(conditions__contains=[{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}])
+    return rows.managed().filter(~Exists(changing), lifecycle=Lifecycle.RUNNING, was_healthy=True)
+
+
+def _unhealthy(rows: ClusterQuerySet) -> ClusterQuerySet:
+    return _expected_to_serve(rows).exclude(conditions__contains=_AVAILABLE)
+
+
+def _degraded(rows: ClusterQuerySet) -> ClusterQuerySet:
+    """Select clusters that serve without one of their nodes. The next failure may stop them."""
+    return _expected_to_serve(rows).filter(_AWAITS_NODE, conditions__contains=_AVAILABLE)
 
 
 def _behind_channel(rows: ClusterQuerySet) -> ClusterQuerySet:
@@ -54,6 +68,7 @@ def _behind_channel(rows: ClusterQuerySet) -> ClusterQuerySet:
 
 CONCERNS = {
     "unhealthy": Concern("Unhealthy", _unhealthy, status.problem_of),
+    "degraded": Concern("Serving with an unhealthy node", _degraded, status.pending_action_of),
     "held": Concern(
         "Paused",
         lambda rows: rows.managed().exclude(pause_reason=""),

@@ -46,6 +46,12 @@ def problem_of(row: Cluster) -> str:
     return messages.get(ConditionType.STALLED) or messages.get(ConditionType.AVAILABLE, "")
 
 
+def pending_action_of(row: Cluster) -> str:
+    """Return what the reconciler does or waits for, or "" if the cluster is up to date."""
+    stored = conditions.from_json(row.conditions)
+    return next((condition.message for condition in stored if condition.type is ConditionType.UP_TO_DATE), "")
+
+
 def condition_table(row: Cluster) -> SafeString:
     """Return all conditions, each with its message and the time of its last change."""
     lines = format_html_join(

@@ -100,7 +100,9 @@ def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
     A node that exits is restarted while the others are serving. Drift is repaired even if the engine is unavailable,
     because network rules also protect one that fails to start.
     """
-    is_upkeep = isinstance(action, RepairDrift) or (isinstance(action, StartEngine) and known.observed.available)
+    existing = {node.node_id for node in known.observed.nodes}
+    is_restart = isinstance(action, StartEngine) and existing.issuperset(action.node_ids)
+    is_upkeep = isinstance(action, RepairDrift) or (is_restart and known.observed.available)
     return is_upkeep and _maintenance_or_pause(known.situation) is None
 
 

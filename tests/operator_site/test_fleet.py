@@ -11,7 +11,9 @@ from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 from django.urls import reverse
 
+from embedded.setup import CHECKOUT
 from provisioning import selectors, services
+from provisioning.backends.engine.node import NodeStatus
 from provisioning.enums import PauseReason
 from provisioning.models import Cluster, Region, Release
 from tenants.admin.display import page_of
@@ -70,6 +72,25 @@ def test_each_concern_counts_its_clusters_and_links_to_them(site, acorn, region)
         assert "Region in maintenance" in listed.text
     assert "Backup overdue (1)" in site.get("/operator/provisioning/cluster/?_facets=1").text
     assert {"Maintenance", "Unreachable", "Full", "6 of 6"} <= set(re.findall(r">([^<]+)<", page(site, "index")))
+
+
+@pytest.mark.parametrize(
+    ("blocked", "title", "heading"),
+    [
+        ({1: NodeStatus.LOG_LOST_RECORDS}, "Unhealthy", "The log has lost records"),
+        (dict.fromkeys(range(3), NodeStatus.LOG_UNAVAILABLE), "Unhealthy", "The log is unavailable"),
+        ({1: NodeStatus.LOG_UNAVAILABLE}, "Serving with an unhealthy node", "The log is unavailable"),
+    ],
+)
+def test_a_fault_of_the_log_is_shown_with_its_section_of_the_runbook(site, alice, region, blocked, title, heading):
+    cluster = create_healthy(alice, cluster_request(size="resilient"))
+    region.clusters[cluster.pk].blocked = blocked
+    reconcile_now(cluster)
+
+    assert list(sections(site)) == [title]
+    for text in (page(site, "index"), site.get(page_of(cluster)).text):
+        assert f"runbook: “{heading}”" in text
+    assert f"\n## {heading}\n" in (CHECKOUT / "docs" / "runbook.md").read_text()
 
 
 def test_operation_verdict_matches_the_console_and_uses_the_organizations_history(site, alice, cluster):

@@ -11,6 +11,7 @@ from typing import Any
 from uuid import UUID
 
 from provisioning.backends.base import FoundCluster
+from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.former import FormerEngine
 from provisioning.errors import Fenced
 from provisioning.spec import (
@@ -52,6 +53,8 @@ class FakeCluster:
     manifest: Mapping[str, str] = field(default_factory=dict)
     drift: str = ""
     damage: str = ""
+    # Node id -> the fault of the log that it reports.
+    blocked: dict[int, NodeStatus] = field(default_factory=dict)
 
 
 @dataclass
@@ -106,12 +109,15 @@ class FakeRegion:
             data = TaskState.ABSENT if desired.data.timeline else TaskState.DONE
             return replace(base, data=data)
         nodes = tuple(self._observe_node(node_id, node, desired) for node_id, node in sorted(cluster.nodes.items()))
+        nodes = tuple(replace(node, healthy=False) if node.node_id in cluster.blocked else node for node in nodes)
         replicas = desired.size.replication_factor
+        has_majority = sum(node.healthy for node in nodes if node.node_id < replicas) > replicas // 2
         return replace(
             base,
             exists=True,
             nodes=nodes,
-            available=sum(node.healthy for node in nodes if node.node_id < replicas) > replicas // 2,
+            available=has_majority and NodeStatus.LOG_LOST_RECORDS not in cluster.blocked.values(),
+            waits_for=next((status.message for status in cluster.blocked.values()), ""),
             data=self._data_of(cluster, desired),
             data_detail="The backup cannot be read." if "restore" in self.failing else "",
             backup=cluster.backups.get(desired.backup.number, TaskState.ABSENT) if desired.backup else TaskState.ABSENT,
@@ -177,6 +183,8 @@ class FakeRegion:
         elif node.release and previous != current and keeps_copy:
             node.previous = previous
         crashes = self.crash_on_start or self.crashing_release == desired.release.version
+        if node.timeline != desired.data.timeline:
+            cluster.blocked = {}
         node.release, node.timeline = current
         node.digest, node.running, node.stopping = desired.digest, not crashes, False
         is_damaged = node.timeline == self.damaged

@@ -195,9 +195,9 @@ def test_an_unhealthy_node_is_replaced_first_and_alone() -> None:
     updated = replace(up(2), digest=target.digest)
     unhealthy = up(0, healthy=False)
     assert next_action(target, observed_cluster(unhealthy, up(1), up(2))) == StopEngine((0,), StepKind.ROLLING_RESTART)
-    assert next_action(target, observed_cluster(unhealthy, up(1), up(2), available=False)) == StopEngine(
-        (0,), StepKind.ROLLING_RESTART
-    )
+    assert next_action(target, observed_cluster(unhealthy, up(1), up(2), available=False)) == Wait(
+        StepKind.ROLLING_RESTART
+    ), "it may hold records that the log has lost"
     assert next_action(target, observed_cluster(unhealthy, up(1), updated)) == StopEngine(
         (0,), StepKind.ROLLING_RESTART
     )
@@ -236,6 +236,12 @@ def test_drift_is_repaired_before_any_other_action(target: DesiredCluster, obser
 def test_drift_is_not_repaired_while_all_nodes_are_stopping() -> None:
     stopping = observed_cluster(*(up(node_id, stopping=True) for node_id in NODES), drift=DRIFT)
     assert next_action(of_three(release=NEXT), stopping) == Wait(StepKind.STOP_ENGINE)
+
+
+def test_a_node_that_has_exited_starts_before_a_new_one() -> None:
+    assert next_action(of_three(size=FOUR), observed_cluster(up(0), down(1), up(2))) == StartEngine((1,))
+    stopped = observed_cluster(down(0), down(1), down(2), available=False)
+    assert next_action(of_three(size=FOUR), stopped) == StartEngine((0, 1, 2, 3))
 
 
 def test_a_new_node_only_has_to_start() -> None:
@@ -521,6 +527,7 @@ def test_a_rolling_restart_stops_one_node_at_a_time(world: tuple[DesiredCluster,
             assert all(node.running and node.healthy and not node.stopping for node in others)
             assert is_steady(target, observed) or not observed.node(fresh[0]).healthy
             assert target.size.replication_factor > 1
+            assert observed.available
 
 
 @given(worlds())

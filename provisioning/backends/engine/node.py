@@ -96,7 +96,8 @@ _STATUS_MESSAGES = {
     ),
     NodeStatus.LOG_SERVER_FAILED: "The engine cannot write its log, so it rejects commands. It keeps retrying.",
     NodeStatus.LOG_UNAVAILABLE: (
-        "A node cannot reach a majority of the cluster's log servers. No data is lost. It resumes when they are back."
+        "A node cannot reach a majority of the cluster's log servers. No data is lost. It resumes when they are back. "
+        "If that lasts, an operator must follow the runbook: “The log is unavailable”."
     ),
     NodeStatus.LOG_LOST_RECORDS: (
         "The engine's log has lost acknowledged records, so the engine has stopped the affected partitions and keeps "

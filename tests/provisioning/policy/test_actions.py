@@ -100,6 +100,7 @@ def test_refusals(action, situation, observed, attempts, code):
     [
         (START, "healthy", True, True),
         (START, "healthy", False, False),
+        (StartEngine((3, 4)), "healthy", True, False),
         (START, "paused", True, False),
         (START, "maintenance", True, False),
         (STOP, "healthy", True, False),
