@@ -7,6 +7,7 @@ It needs neither this checkout nor its virtual environment, so running nodes are
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import shutil
 import stat
@@ -46,7 +47,7 @@ exec {python} -B -S -P -m flowplane_engine "$@"
 def provide_engine(cache: Path, *, version: str | None = None) -> Path:
     """Return the folder of the engine's release, building it if needed. Its program is `flowplane-engine`.
 
-    `version` builds the same code as another version, for tests of upgrades.
+    `version` builds the same code as another version, for tests of upgrades or in place of a lost release.
 
     Raises:
         SetupError: it cannot be built or installed.
@@ -67,6 +68,24 @@ def provide_engine(cache: Path, *, version: str | None = None) -> Path:
                 _install_release(wheel, releases / f".runtime-{runtime}", Path(folder) / "release").rename(release)
         write_atomically(built, release.name)
     return release
+
+
+def find_earlier_releases(current: Path) -> list[Path]:
+    """Return the folders of earlier versions that are installed next to this release, the newest build of each.
+
+    Clusters stay on their release when Flowplane is upgraded, and its sources can no longer build that release.
+    """
+    version = _version_of(current)
+    if version is None:
+        return []
+    builds = sorted(current.parent.glob("[0-9]*/flowplane-engine"), key=lambda program: program.parent.stat().st_mtime)
+    newest = {_version_of(program.parent): program.parent for program in builds}
+    return [folder for other, folder in newest.items() if other is not None and other < version]
+
+
+def _version_of(release: Path) -> tuple[int, ...] | None:
+    match = re.match(r"([0-9]+)\.([0-9]+)\.([0-9]+)-", release.name)
+    return tuple(map(int, match.groups())) if match else None
 
 
 def _source_files() -> list[Path]:

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from embedded import certificates, store
+from embedded.engine import find_earlier_releases
 from embedded.errors import SetupError
 from embedded.keyring import SECRETS, secret_file
 from embedded.setup import CHECKOUT
@@ -147,6 +148,7 @@ def environment(
     """
     environ = os.environ if environ is None else environ
     ports = ports or chosen_ports(environ)
+    releases = (*find_earlier_releases(binaries.engine), environ.get("FLOWPLANE_ENGINE_RELEASES"), binaries.engine)
     return {
         **base_environment(environ),
         **_common(ports),
@@ -159,7 +161,7 @@ def environment(
         "FLOWPLANE_HOME": str(home.region),
         "FLOWPLANE_CACHE": str(home.cache),
         # If two folders have the same version, the last one wins: this checkout's.
-        "FLOWPLANE_ENGINE_RELEASES": f"{environ.get('FLOWPLANE_ENGINE_RELEASES', '')},{binaries.engine}".lstrip(","),
+        "FLOWPLANE_ENGINE_RELEASES": ",".join(str(release) for release in releases if release),
         "FLOWPLANE_CA_CERT_FILE": str(home.certificate),
         "FLOWPLANE_CA_KEY_FILE": str(certificates.authority_key_file(home)),
         **({"FLOWPLANE_ENGINE_USER": home.account.name} if home.account else {}),

@@ -19,7 +19,7 @@ def install(name: str, arguments: list[str]) -> int:
         description="Install the engine's release under FLOWPLANE_CACHE and print its folder. For a local region, add "
         "that folder to FLOWPLANE_ENGINE_RELEASES of the worker and clock processes.",
     )
-    parser.add_argument("--version", type=_version, help="build the same code as a later version, to try an upgrade")
+    parser.add_argument("--version", type=_version, help="build the same code as another version, to try an upgrade")
     version = parser.parse_args(arguments).version
     return embedded_mode.run(name, ["engine-release", *([f"--version={version}"] if version else [])])
 

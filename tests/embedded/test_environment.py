@@ -1,7 +1,9 @@
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -93,6 +95,21 @@ def test_invalid_port_is_refused(given: str) -> None:
 def test_duplicate_port_is_refused() -> None:
     with pytest.raises(SetupError, match="are 8443, 8443 and 8333; they must differ"):
         chosen_ports({"FLOWPLANE_WEB_PORT": "8443"})
+
+
+def test_clusters_keep_the_earlier_releases_that_are_installed(home: Home) -> None:
+    releases = home.cache / "engine"
+    for age, name in enumerate(("1.10.0-current", "1.10.0-stale", "1.11.0-later", "1.9.0-new", "1.9.0-old")):
+        (releases / name).mkdir(parents=True)
+        (releases / name / "flowplane-engine").touch()
+        os.utime(releases / name, (0, 1000 - age))
+    (releases / "1.8.0-emptied").mkdir()
+    binaries = Binaries(home.cache, home.cache, home.cache, releases / "1.10.0-current")
+
+    found = environment(home, binaries, "system", environ={"FLOWPLANE_ENGINE_RELEASES": "1.9.0-chosen"})
+
+    names = [Path(folder).name for folder in found["FLOWPLANE_ENGINE_RELEASES"].split(",")]
+    assert names == ["1.9.0-new", "1.9.0-chosen", "1.10.0-current"]
 
 
 def test_the_engine_user_is_named_only_when_there_is_one(home: Home) -> None:
