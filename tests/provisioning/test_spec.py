@@ -31,7 +31,7 @@ def test_running_nodes_keep_their_digest() -> None:
         size.slug: replace(SIZE, memory_mib=size.memory_mib, heap_mib=size.heap_mib, disk_mib=size.disk_mib)
         for size in SIZES
     }
-    base = replace(desired(), audience="a/1", host_name="a.example")
+    base = desired(release=replace(RELEASE, version="1.0.0"), audience="a/1", host_name="a.example")
     assert replace(base, size=sizes["small"]).digest == "620a5261c365140f"
     assert replace(base, size=sizes["small-plus"]).digest == "6d86832acc911e33"
     replicated = replace(base, size=DesiredSize(5, 6, 3, 1024, 256, 4096), gateway=Gateway.STANDALONE)
