@@ -9,7 +9,8 @@ import re
 from dataclasses import dataclass
 
 # The ranges that the engine's chart accepts (charts/engine-cluster/values.schema.json). The chart has no maximum for
-# memory or disk. The limits here, 4 and 32 TiB, catch a value that was meant in bytes.
+# memory or disk. The limits here, 4 and 32 TiB, catch a value that was meant in bytes. `layouts` has the
+# engine's own rules.
 SIZE_RANGES = {
     "nodes": (1, 99),
     "partitions": (1, 1000),
@@ -44,6 +45,7 @@ class ReleaseEntry:
     version: str
     upgrades_from: tuple[str, ...] = ()
     rolls_from: tuple[str, ...] = ()
+    is_offered: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,11 +89,12 @@ class RegionEntry:
 # The machine that Flowplane itself runs on. `localhost` names resolve to loopback without any set-up (RFC 6761).
 DEFAULT_REGION = RegionEntry("local", "This machine", backend="local", domain="local.flowplane.localhost")
 
-RELEASES = (ReleaseEntry("1.0.0"),)
+# Flowplane brings only the newest release's program. The first stays known, so that its clusters can be adopted.
+RELEASES = (ReleaseEntry("1.0.0", is_offered=False), ReleaseEntry("1.1.0", upgrades_from=("1.0.0",)))
 
 CHANNELS = (
-    ChannelEntry("stable", "Stable", default_release="1.0.0", releases=("1.0.0",)),
-    ChannelEntry("next", "Next", default_release="1.0.0", releases=("1.0.0",)),
+    ChannelEntry("stable", "Stable", default_release="1.1.0", releases=("1.1.0",)),
+    ChannelEntry("next", "Next", default_release="1.1.0", releases=("1.1.0",)),
 )
 
 # A node keeps its state in memory, so memory decides how many instances can wait (docs/performance.md).
@@ -101,6 +104,9 @@ SIZES = (
     SizeEntry("small", "Small", 1, 1, 1, memory_mib=640, disk_mib=1024, heap_mib=160),
     SizeEntry("small-plus", "Small plus", 1, 1, 1, memory_mib=1024, disk_mib=2048, heap_mib=480),
     SizeEntry("single-4g", "Single node, 4 GiB", 1, 1, 1, memory_mib=4096, disk_mib=8192),
+    # These two differ only in their nodes, so a resize between them restarts none.
+    SizeEntry("resilient", "Resilient", 3, 3, 3, memory_mib=640, disk_mib=1024),
+    SizeEntry("resilient-plus", "Resilient plus", 5, 3, 3, memory_mib=640, disk_mib=1024),
 )
 
 # Only the former engine used these. The columns may still be written, and the REST fields are still sent.

@@ -16,7 +16,7 @@ from provisioning.backends.base import FoundCluster
 from provisioning.backends.former import FormerEngine
 from provisioning.enums import BackupReason
 from provisioning.errors import BackupNotUsable, InvalidSpec, Unmanaged
-from provisioning.models import Backup, Cluster, Operation, Orphan
+from provisioning.models import Backup, Cluster, Operation, Orphan, Size
 from provisioning.services import orphans, schedules, stale_database
 from tenants.errors import NameTaken
 from tenants.paging import parse_page
@@ -113,7 +113,7 @@ def test_unreachable_region_keeps_the_last_observation(old: Cluster, region: Fak
         (services.revoke_access, {}),
         (services.back_up_cluster, {}),
         (services.resize_cluster, {"size": "small-plus"}),
-        (services.upgrade_cluster, {"release": "1.0.0"}),
+        (services.upgrade_cluster, {"release": "1.1.0"}),
     ],
 )
 def test_engine_changes_are_rejected(
@@ -147,7 +147,7 @@ def test_cluster_counts_toward_the_plan_limit_only_on_the_new_engine(alice: Pers
         (services.revoke_access, {}, {}),
         (services.back_up_cluster, {}, {}),
         (services.resize_cluster, {"size": "small-plus"}, {}),
-        (services.upgrade_cluster, {"release": "1.0.1"}, {"rollout_deadline": PAST}),
+        (services.upgrade_cluster, {"release": "1.1.1"}, {"rollout_deadline": PAST}),
         (services.request_deletion, {}, {"delete_after": PAST}),
         (services.request_deletion, {"purge": True}, {}),
     ],
@@ -241,7 +241,7 @@ def test_move_supports_dry_run_preconditions_and_idempotency(
 ) -> None:
     client, url = api(alice), f"/api/v1/clusters/{old.pk}/start-on-new-engine"
     preview = client.post(f"{url}?dry_run=true").json()
-    assert preview["changes"] == {"release": ["8.5.8", "1.0.0"]}
+    assert preview["changes"] == {"release": ["8.5.8", "1.1.0"]}
     assert (preview["reversible"], preview["interrupts_engine"]) == (False, True)
     assert client.post(url, headers={"If-Match": '"99"'}).status_code == 412
     reconcile_fully(old)
@@ -261,9 +261,11 @@ def test_cluster_that_was_being_restored_starts_empty(old: Cluster, owner: dict[
     assert not {"restore", "discard_previous"} & set(region.verbs())
 
 
-def test_multi_node_cluster_must_choose_a_single_node_size(old: Cluster, owner: dict[str, Any]) -> None:
+def test_multi_node_cluster_keeps_its_size_if_the_new_engine_runs_it(old: Cluster, owner: dict[str, Any]) -> None:
     put_on_former_engine(old, region="local", size="resilient", partitions=3)
-    with pytest.raises(InvalidSpec, match="Available: micro, small, small-plus, single-4g"):
+    assert "plan_type" not in services.preview(services.start_on_new_engine, **owner).changes
+    Size.objects.filter(slug="resilient").update(replication_factor=2)
+    with pytest.raises(InvalidSpec, match="Available: micro, small, "):
         services.start_on_new_engine(**owner)
     assert services.start_on_new_engine(**owner, size="small").changes["partitions"] == [3, 1]
 

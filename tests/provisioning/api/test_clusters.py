@@ -9,7 +9,7 @@ import pytest
 from rest_framework.test import APIClient
 
 from provisioning import services
-from provisioning.models import Cluster, Operation, Region
+from provisioning.models import Cluster, Operation, Region, Size
 from tenants.models import AuditEvent
 from tenants.roles import Role
 from tests.factories import Person, make_person
@@ -27,7 +27,7 @@ def test_create_returns_the_operation_and_its_location(api: Api, alice: Person, 
     assert response.status_code == 202, response.content
     cluster, operation = response.json()["cluster"], response.json()["operation"]
     assert cluster["phase"] == "creating"
-    assert cluster["release"] == "1.0.0"
+    assert cluster["release"] == "1.1.0"
     assert cluster["current_operation"] == operation["id"]
     assert [step["kind"] for step in operation["steps"]] == ["prepare_release", "start_engine", "await_healthy"]
     assert response["Location"] == f"/api/v1/operations/{operation['id']}"
@@ -248,19 +248,20 @@ def test_catalogue_lists_the_available_options(api: Api, alice: Person, region: 
         "slug": "pretend", "name": "Pretend", "labels": [], "maintenance_since": None, "silent_since": None,
     }  # fmt: skip
     stable = next(channel for channel in catalogue["channels"] if channel["slug"] == "stable")
-    assert stable["default_release"] == "1.0.0"
+    assert stable["default_release"] == "1.1.0"
     assert stable["releases"][0]["licence"] == "apache-2.0"
     assert all(size["is_available"] for size in catalogue["plan_types"])
     assert catalogue["stages"] == ["dev", "test", "stage", "prod"]
 
 
 @pytest.mark.usefixtures("region")
-def test_size_unsupported_by_the_local_region_is_marked_unavailable_and_rejected(api: Api, alice: Person) -> None:
+def test_a_size_that_the_engine_cannot_run_is_marked_unavailable_and_rejected(api: Api, alice: Person) -> None:
     client = api(alice)
-    Region.objects.exclude(slug="local").delete()
+    Size.objects.filter(slug="large").update(replication_factor=2)
     sizes = {size["slug"]: size["is_available"] for size in client.get("/api/v1/catalogue").json()["plan_types"]}
-    assert (sizes["small"], sizes["resilient"]) == (True, False)
-    body = {"name": "orders", "stage": "dev", "region": "local", "plan_type": "resilient", "channel": "stable"}
+    assert (sizes["resilient"], sizes["large"]) == (True, False)
+    body = {"name": "orders", "stage": "dev", "region": "local", "plan_type": "large", "channel": "stable"}
     response = client.post("/api/v1/clusters", body, format="json")
-    assert (response.status_code, response.json()["code"]) == (409, "not_available_yet")
-    assert response.json()["detail"] == "Sizes with several nodes or partitions are not available yet."
+    assert (response.status_code, response.json()["code"]) == (400, "invalid_spec")
+    assert "The replication factor must be 1, 3 or 5." in response.json()["detail"]
+    assert client.post("/api/v1/clusters", body | {"plan_type": "resilient"}, format="json").status_code == 202

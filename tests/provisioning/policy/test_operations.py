@@ -14,7 +14,7 @@ from tests.provisioning.policy.situations import SITUATIONS, code_of, healthy
 FAILED = {"state": OperationState.FAILED, "error_code": "stalled"}
 NO_RETRY, NO_CANCEL, NO_FORCE = "not_retryable", "not_cancellable", "not_forceable"
 SITUATIONS = SITUATIONS | {
-    "committed": healthy(rollout=Rollout("1.0.0", is_committed=True)),
+    "committed": healthy(rollout=Rollout("1.1.0", is_committed=True)),
     "deleting, paused": replace(SITUATIONS["deleting"], pause_reason=PauseReason.DELETION_LIMIT),
 }
 
@@ -37,7 +37,7 @@ SITUATIONS = SITUATIONS | {
         (Kind.REVOKE_ACCESS, {}, "healthy", NO_RETRY, NO_CANCEL, NO_FORCE),
         (Kind("from_a_newer_release"), {}, "healthy", NO_RETRY, NO_CANCEL, NO_FORCE),
         (Kind.UPGRADE, {"started_steps": {StepKind.START_ENGINE}}, "upgrading", NO_RETRY, None, NO_FORCE),
-        (Kind.UPGRADE, {"started_steps": {StepKind.ROLLING_RESTART}}, "upgrading", NO_RETRY, NO_CANCEL, NO_FORCE),
+        (Kind.UPGRADE, {"started_steps": {StepKind.ROLLING_RESTART}}, "upgrading", NO_RETRY, None, NO_FORCE),
         (Kind.UPGRADE, {}, "committed", NO_RETRY, NO_CANCEL, NO_FORCE),
         (Kind.UPGRADE, {}, "healthy", NO_RETRY, NO_CANCEL, NO_FORCE),
         (Kind.RESTORE_BACKUP, FAILED, "restoring", None, None, NO_FORCE),
