@@ -139,7 +139,7 @@ testbed-down: setup-development ## Stop the testbed and delete its state
 testbed-status: setup-development ## Show the testbed's running components, their addresses and memory use
 	@exec $(TESTBED) status
 
-chaos-engine: setup-development ## Kill the node or log server 100 times at random under load (SEED=1)
+chaos-engine: setup-development ## Kill nodes and log servers at random under load, alone and in a cluster (SEED=1)
 	cd engine && ../$(BIN)/python -m pytest -m chaos -rP
 
 chaos: setup-development ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; under an hour)

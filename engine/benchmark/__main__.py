@@ -1,6 +1,6 @@
 """Measure a node, and print each result with its goal.
 
-    python -m benchmark [--seconds 5] [--only rates,memory,waiting,operaton]
+    python -m benchmark [--seconds 5] [--only rates,memory,waiting,cluster,operaton]
 
 The load generators run on the same machine and share its cores with the node. Run nothing else at the same time.
 """
@@ -17,6 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from benchmark.cluster import measure_cluster
 from benchmark.figures import Figure, table
 from benchmark.measuring import PAIRS, ROUNDS, compare_cpu, run_callers, start_instances, workers
 from benchmark.models import ONE_TASK, ORDER, model
@@ -117,6 +118,7 @@ PARTS: dict[str, Callable[[RunningNode, float], list[Figure]]] = {
     "rates": measure_rates,
     "memory": measure_memory,
     "waiting": measure_waiting,
+    "cluster": measure_cluster,
     "operaton": measure_operaton,
 }
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import signal
 import subprocess
 import time
 from typing import TYPE_CHECKING, Any
@@ -43,27 +45,49 @@ class RunningNode:
     def start(self) -> float:
         """Start the node, and return after how many seconds it has answered a client."""
         start_time = time.perf_counter()
+        self.launch()
+        self.wait_until_ready()
+        return time.perf_counter() - start_time
+
+    def launch(self) -> None:
+        """Start the node without waiting for it."""
         command: list[str | Path] = [*self.program, "--data", self.folder / "data", "--listen", self.address]
         command += ["--tls-certificate", self.folder / "tls.crt", "--tls-key", self.folder / "tls.key"]
         command += ["--token-keys", self.folder / "keys.json", "--audience", AUDIENCE]
         with (self.folder / "node.log").open("ab") as log:
             self._process = subprocess.Popen(command, stdout=log, stderr=log)
+
+    def wait_until_ready(self) -> None:
+        """Wait until the node knows a leader."""
+        start_time = time.perf_counter()
         while not self._is_ready():
             if self._process.poll() is not None or time.perf_counter() > start_time + START_SECONDS:
                 self._process.kill()
                 raise RuntimeError(f"The node did not start:\n{(self.folder / 'node.log').read_text()}")
             time.sleep(0.01)
-        return time.perf_counter() - start_time
 
     def kill(self) -> None:
         """Kill the node."""
         self._process.kill()
         self._process.wait(STOP_SECONDS)
 
+    def kill_with_log_server(self) -> None:
+        """Kill both at once, so that the log server cannot hand over."""
+        self._process.send_signal(signal.SIGSTOP)
+        for pid in process_tree(self._process.pid):
+            if pid != self._process.pid:
+                os.kill(pid, signal.SIGKILL)
+        self.kill()
+
+    def find_leader(self) -> int:
+        """Return the id of the node that leads the first partition."""
+        topology = self.call("Topology", messages.TopologyRequest(), timeout=10)
+        return int(next(it.nodeId for it in topology.brokers if it.partitions[0].role == messages.Partition.LEADER))
+
     def deploy(self, *models: bytes) -> None:
         """Deploy BPMN files."""
         resources = [messages.Resource(name=f"{index}.bpmn", content=model) for index, model in enumerate(models)]
-        self._call("DeployResource", messages.DeployResourceRequest(resources=resources), timeout=10)
+        self.call("DeployResource", messages.DeployResourceRequest(resources=resources), timeout=10)
 
     def cpu_seconds(self) -> float:
         """Return the CPU time of node and log server so far."""
@@ -75,13 +99,14 @@ class RunningNode:
 
     def _is_ready(self) -> bool:
         try:
-            topology = self._call("Topology", messages.TopologyRequest(), timeout=1)
+            topology = self.call("Topology", messages.TopologyRequest(), timeout=1)
         except grpc.RpcError:
             return False
         partitions = [partition for broker in topology.brokers for partition in broker.partitions]
         return any(partition.role == messages.Partition.LEADER for partition in partitions)
 
-    def _call(self, method: str, request: Any, timeout: float) -> Any:
+    def call(self, method: str, request: Any, timeout: float) -> Any:
+        """Make one call with a new connection."""
         certificate = (self.folder / "tls.crt").read_bytes()
         metadata = (("authorization", f"Bearer {(self.folder / 'token').read_text()}"),)
         # A channel that was refused once waits for a second before it tries again, so each call has its own.

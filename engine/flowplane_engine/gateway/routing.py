@@ -39,7 +39,7 @@ class Router:
         self._node = node
         self._leaders = leaders
         # Nodes that each start with the first partition would give it more than its share.
-        self._turns = count(secrets.randbelow(len(node.replicas)))
+        self._rotation = count(secrets.randbelow(len(node.replicas)))
 
     @property
     def handlers(self) -> Handlers:
@@ -68,4 +68,4 @@ class Router:
         """Take the partitions in rotation, skipping those without a leader."""
         node = self._node
         led = [partition for partition in node.replicas if node.find_leader(partition) is not None]
-        return led[next(self._turns) % len(led)] if led else FIRST_PARTITION
+        return led[next(self._rotation) % len(led)] if led else FIRST_PARTITION

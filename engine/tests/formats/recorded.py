@@ -1,0 +1,91 @@
+"""Data as earlier commits wrote it: `python -m tests.formats.recorded FORMAT` records a new format, once.
+
+A recording is never made again, because it stands for what users have on their disks.
+"""
+
+import subprocess
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+
+from pyzeebe.proto import gateway_pb2 as pb
+from tests.bpmn.build import catch, end, message, process, receive_task, service_task, signal, start, timer
+from tests.cluster.nodes import Cluster
+from tests.node.process import ROOT, NodeProcess
+
+# The commit that first wrote each data format. docs/engine.md has the same list.
+FIRST_COMMITS = {1: "eb17792", 2: "c808938"}
+CENTURY_MS = 100 * 365 * 24 * 3_600_000
+ORDERS = range(12)
+# An order passes every kind of wait. Its buffered message and its timer outlast this test.
+MODELS = (
+    process(
+        start(),
+        service_task("pay"),
+        receive_task("confirm", message("confirmed", "=order")),
+        receive_task("insure", message("insured", "=order")),
+        catch("release", signal("go")),
+        service_task("ship"),
+        end(),
+    ),
+    process(start(), catch("sleep", timer("P36500D")), end(), process_id="sleeper"),
+)
+
+
+def archive_of(version):
+    return Path(__file__).with_name(f"format-{version}.tar.xz")
+
+
+def check_out(commit, folder):
+    """Return the program that runs the engine of a commit."""
+    archive = subprocess.run(["git", "archive", commit, "flowplane_engine"], cwd=ROOT, capture_output=True, check=True)
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    return "-c", f"import sys; sys.path.insert(0, {str(folder)!r}); from flowplane_engine.__main__ import main; main()"
+
+
+def publish(node, name, number):
+    variables = f'{{"{name}": {number}}}'
+    request = pb.PublishMessageRequest(
+        name=name, correlationKey=f"order-{number}", variables=variables, timeToLive=CENTURY_MS
+    )
+    node.gateway.PublishMessage(request)
+
+
+def leave_orders(node):
+    """Leave orders at a job and at a message, half of them in a snapshot and half only in the log."""
+    node.deploy(*MODELS)
+    for half in (ORDERS[:6], ORDERS[6:]):
+        assert node.request("/snapshot", "POST")[0] == 200
+        node.create(process_id="sleeper")
+        for number in half:
+            node.create({"order": f"order-{number}"})
+            publish(node, "insured", number)
+        for index, job in enumerate(node.take_jobs(timeout_ms=1000)):
+            if index % 2:
+                node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
+
+
+def record(version, folder):
+    (data := folder / "data").mkdir()
+    program = check_out(FIRST_COMMITS[version], folder)
+    if version == 1:
+        with NodeProcess(data / "node-0", program=program) as node:
+            leave_orders(node)
+            servers = [node.log_server()]
+    else:
+        with Cluster(data, program=program) as cluster:
+            leave_orders(cluster.nodes[0])
+            cluster.wait_until_equal()
+            servers = [node.log_server() for node in cluster.nodes.values()]
+    for server in servers:
+        server.wait(60)
+    with tarfile.open(archive_of(version), "x:xz") as archive:
+        for path in sorted(data.rglob("*")):
+            if path.is_file() and not path.name.startswith("server.") and path.suffix not in {".ports", ".lock"}:
+                archive.add(path, path.relative_to(data))
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary:
+        record(int(sys.argv[1]), Path(temporary))
