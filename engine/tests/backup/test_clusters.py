@@ -2,12 +2,14 @@
 
 import shutil
 
+import pytest
 from tests.backup.store import back_up
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
 from tests.node.process import NodeProcess
 
 
+@pytest.mark.timeout(900)
 def test_a_cluster_is_backed_up_under_load_and_restored_in_place_and_on_a_single_node(tmp_path, prefix):
     with Cluster(tmp_path, *prefix.options) as cluster:
         with (load := Load(cluster)).running():

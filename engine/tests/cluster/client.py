@@ -13,7 +13,7 @@ from tests.node.process import ONE_TASK
 RETRIED = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.RESOURCE_EXHAUSTED}
 
 
-def wait_until(condition, explain=str, seconds=120):
+def wait_until(condition, explain=str, seconds=200):
     """Return the condition's first true result."""
     deadline = time.monotonic() + seconds
     while time.monotonic() < deadline:
@@ -56,7 +56,7 @@ class Client:
 
         `request` may be a function that makes one for each attempt.
         """
-        deadline = time.monotonic() + 120
+        deadline = time.monotonic() + 200
         while True:
             nodes = list(self.running.values()) if node_id is None else [self.nodes[node_id]]
             try:

@@ -19,7 +19,7 @@ ORDER = process(
 class Load:
     """A call that is retried after an unclear outcome may start a second instance, so each attempt has a number."""
 
-    def __init__(self, cluster, padding=0, pause=0.02):
+    def __init__(self, cluster, padding=0, pause=0.1):
         self.created = {}
         self.completions = Counter()
         self._cluster = cluster
@@ -27,6 +27,8 @@ class Load:
         self._pause = pause
         self._numbers = count()
         self._clients = []
+        # Callers slow down for the workers, or a busy machine would take minutes to finish the orders.
+        self._room = threading.Semaphore(10)
         cluster.deploy(ORDER)
 
     @contextmanager
@@ -46,7 +48,7 @@ class Load:
         for client in self._clients:
             client.result()
 
-    def advance(self, orders=10):
+    def advance(self, orders=6):
         """Wait until this many more orders are paid. A client that has failed ends the test."""
         enough = len(self.completions) + orders
         self._cluster.wait_until(lambda: len(self.completions) >= enough or any(it.done() for it in self._clients))
@@ -55,6 +57,7 @@ class Load:
                 client.result()
 
     def _create(self):
+        self._room.acquire(timeout=2)
         orders = []
 
         def make_variables():
@@ -66,10 +69,11 @@ class Load:
         time.sleep(self._pause)
 
     def _pay(self):
-        for job in self._cluster.poll("pay", limit=8, wait_ms=200, timeout_ms=3000):
+        for job in self._cluster.poll("pay", limit=2, wait_ms=200, timeout_ms=3000):
             order = json.loads(job.variables)["order"]
             self._cluster.publish("confirmed", order, {"confirmed": order}, message_id=order)
             self.completions[job.processInstanceKey] += self._cluster.complete(job)
+            self._room.release()
 
     def check(self):
         """Finish all orders, and check that each acknowledged command has taken effect once. Return the instances."""

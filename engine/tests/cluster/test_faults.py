@@ -13,6 +13,8 @@ from tests.backup.test_rollback import later_release
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
 
+pytestmark = pytest.mark.timeout(900)
+
 
 @pytest.fixture
 def cluster(tmp_path):
@@ -54,7 +56,7 @@ def test_each_kind_of_failure_under_load(cluster):
 @pytest.mark.timeout(3600)
 def test_random_failures_under_load(cluster):
     rng = random.Random(int(os.environ.get("SEED") or 1))
-    with (load := Load(cluster, padding=5000)).running():
+    with (load := Load(cluster, padding=5000, pause=0)).running():
         for _ in range(int(os.environ.get("FAULTS") or 40)):
             time.sleep(rng.random())
             break_one(cluster, load, rng.choice(["node", "machine", "log server", "pause"]), rng.randrange(3))

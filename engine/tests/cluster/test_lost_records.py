@@ -10,6 +10,8 @@ from flowplane_engine.log.last_record import open_last_records
 from flowplane_engine.log.replicated import ReplicatedLog
 from tests.cluster.nodes import Cluster
 
+pytestmark = pytest.mark.timeout(900)
+
 
 @contextmanager
 def log_servers_down(cluster):
