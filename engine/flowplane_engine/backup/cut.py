@@ -1,8 +1,8 @@
 """Replays a backup's logs up to positions that fit together.
 
-The logs are read one after the other while the cluster works, so one may record a request that its sender's log
-lacks. Such a batch is left out, with all that follows it. Everything that was acknowledged before the first log was
-read stays: its causes were on disk before it.
+A backup holds all logs as of one moment, unless a deposed log server has reported an outdated end. One log may then
+record a request that its sender's log lacks, which would take effect twice or never. Such a batch is left out, with all
+that follows it.
 """
 
 from __future__ import annotations

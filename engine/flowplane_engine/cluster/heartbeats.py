@@ -39,7 +39,13 @@ class ReplicaReport(msgspec.Struct, frozen=True):
 
 
 class Heartbeat(msgspec.Struct, frozen=True):
-    """One node. `token` names its process, so that a call never reaches a successor or a second node of that id."""
+    """One node.
+
+    Attributes:
+        token: names its process, so that a call never reaches a successor or a second node of that id.
+        pauses_appends: it asks all leaders to wait with their appends, until it has found the ends of all logs.
+        is_short_of_disk: it would reject commands as a leader. Memory is no reason, because all nodes need the same.
+    """
 
     node_id: int
     token: str
@@ -48,6 +54,8 @@ class Heartbeat(msgspec.Struct, frozen=True):
     host: str = ""
     port: int = 0
     version: str = ""
+    pauses_appends: bool = False
+    is_short_of_disk: bool = False
 
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode

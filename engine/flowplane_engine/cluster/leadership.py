@@ -45,20 +45,20 @@ class Leadership:
         for partition in self._layout.partition_ids:
             if partition in self.leaders or partition in self.damaged:
                 continue
-            able = sorted(it.node_id for it in self._nodes if it.replicas[partition].is_current and not it.is_leaving)
-            ranks[partition] = sorted(able, key=load.__getitem__)
+            able = [it for it in self._nodes if it.replicas[partition].is_current and not it.is_leaving]
+            able.sort(key=lambda node: (node.is_short_of_disk, load[node.node_id], node.node_id))
+            ranks[partition] = [node.node_id for node in able]
             load.update(ranks[partition][:1])
         return ranks
 
     def choose_handover(self, node_id: int) -> int | None:
-        """Return a partition that this node should give up, because another node leads at least two fewer."""
-        if len(self.leaders) < self._layout.partitions:
+        """Return a partition that this node should give up: another node has disk space, or leads two fewer."""
+        led = [partition for partition, leader in self.leaders.items() if leader.node_id == node_id]
+        if not led or len(self.leaders) < self._layout.partitions:
             return None
-        load = self._count_load()
-        ready = [it for it in self._nodes if not it.is_leaving and all(r.is_current for r in it.replicas.values())]
-        if not any(load[node.node_id] + 2 <= load[node_id] for node in ready):
-            return None
-        return max(partition for partition, leader in self.leaders.items() if leader.node_id == node_id)
+        load, is_short = self._count_load(), self.leaders[led[0]].is_short_of_disk
+        ready = filter(_is_ready_for_more, self._nodes)
+        return led[-1] if any(is_short or load[node.node_id] + 2 <= len(led) for node in ready) else None
 
     def find_truncation(self, partition: int) -> int:
         """Return the position up to which a partition's log may be deleted.
@@ -72,3 +72,7 @@ class Leadership:
 
     def _count_load(self) -> Counter[int]:
         return Counter(leader.node_id for leader in self.leaders.values())
+
+
+def _is_ready_for_more(node: Heartbeat) -> bool:
+    return not node.is_leaving and not node.is_short_of_disk and all(it.is_current for it in node.replicas.values())

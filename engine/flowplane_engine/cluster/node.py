@@ -21,6 +21,7 @@ from flowplane_engine.cluster.log_server import ClusterLogServer
 from flowplane_engine.cluster.replica import ClusterReplica
 from flowplane_engine.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
 from flowplane_engine.log.errors import LogUnavailable
+from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.clock import EngineClock
 from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.management import NOT_READY, HttpResponse, json_response
@@ -42,6 +43,7 @@ _CALL_TOPIC: Final = "call"
 # Each successor in line waits this much longer than the one before it.
 _SUCCESSOR_SECONDS: Final = 0.5
 _CHECK_SECONDS: Final = 2.0
+_MAX_PAUSE_SECONDS: Final = 2.0
 _OWN_SERVER_ATTEMPTS: Final = 30
 _LAST_RESPONSES_SECONDS: Final = 3.0
 
@@ -65,6 +67,7 @@ class ClusterNode(Node):
         replicas = {it: ClusterReplica(it, self._connection, folder, clock, capacity) for it in layout.partition_ids}
         super().__init__(folder, replicas, clock, capacity)
         self._creates_logs = layout.has_log_server and not settings.requires_data
+        self._pauses_appends = False
         self._token = secrets.token_hex(8)
         self._peers = Peers()
         self._calls = PeerCalls(self._connection, self._token)
@@ -116,6 +119,28 @@ class ClusterNode(Node):
             raise NotLeader
         return await self._calls.ask(leader.token, _CALL_TOPIC, call, seconds)
 
+    async def find_ends(self) -> dict[int, int]:
+        """See `Node`. If two rounds of asking give the same ends, all logs had them between the rounds.
+
+        Ends from different moments could hold a client's later command without its earlier one. The pause only makes
+        two equal rounds likely.
+        """
+        self._pauses_appends = len(self.replicas) > 1
+        self._has_news.set()
+        try:
+            async with asyncio.timeout(_MAX_PAUSE_SECONDS):
+                previous = None
+                while True:
+                    ends = await asyncio.gather(*(replica.log.find_end() for replica in self.replicas.values()))
+                    if ends == previous or len(ends) == 1:
+                        return dict(zip(self.replicas, ends, strict=True))
+                    previous = ends
+        except TimeoutError:
+            raise LogUnavailable("the logs have not stood still") from None
+        finally:
+            self._pauses_appends = False
+            self._has_news.set()
+
     def stop(self) -> None:
         """See `Node`. The other nodes take over at once."""
         self._is_stopping = True
@@ -166,7 +191,18 @@ class ClusterNode(Node):
 
     def _describe(self) -> Heartbeat:
         reports = {partition: replica.describe() for partition, replica in self.replicas.items()}
-        return Heartbeat(self.layout.node_id, self._token, reports, self._is_stopping, *self.address, __version__)
+        host, port = self.address
+        return Heartbeat(
+            node_id=self.layout.node_id,
+            token=self._token,
+            replicas=reports,
+            is_leaving=self._is_stopping,
+            host=host,
+            port=port,
+            version=__version__,
+            pauses_appends=self._pauses_appends,
+            is_short_of_disk=self.capacity.shortage in {Shortage.DISK_LOW, Shortage.DISK_FULL},
+        )
 
     async def _tick(self) -> None:
         while True:
@@ -196,7 +232,7 @@ class ClusterNode(Node):
             logger.info("node_seen node=%d version=%s", heartbeat.node_id, heartbeat.version)
             if previous is not None:
                 self._calls.give_up_on(previous.token)
-        if previous is None or _terms_of(previous) != _terms_of(heartbeat):
+        if previous is None or _news_in(previous) != _news_in(heartbeat):
             self._direct_replicas()
 
     def _direct_replicas(self) -> None:
@@ -205,7 +241,12 @@ class ClusterNode(Node):
         successors = leadership.rank_successors() if self._is_settled else {}
         self._vacant_since = {partition: self._vacant_since.get(partition, now) for partition in successors}
         surplus = leadership.choose_handover(node_id) if self._is_settled else None
+        is_paused = self._pauses_appends or any(peer.pauses_appends for peer in self._peers.alive.values())
         for partition, replica in self.replicas.items():
+            if is_paused:
+                replica.log.may_append.clear()
+            else:
+                replica.log.may_append.set()
             line = successors.get(partition, [])
             is_next = (
                 node_id in line and now - self._vacant_since[partition] >= line.index(node_id) * _SUCCESSOR_SECONDS
@@ -257,5 +298,6 @@ class ClusterNode(Node):
         return json_response({"partitions": salvaged})
 
 
-def _terms_of(node: Heartbeat) -> list[int]:
-    return [replica.term for replica in node.replicas.values()]
+def _news_in(node: Heartbeat) -> list[int]:
+    """Return what this node must act on before its next tick."""
+    return [node.pauses_appends, *(replica.term for replica in node.replicas.values())]

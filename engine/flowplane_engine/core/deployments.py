@@ -103,7 +103,8 @@ class Deployments:
 
     def add(self, process: AddProcess) -> None:
         """Add a version without its timer and signal start events, which only the deploying partition runs."""
-        self._tokens.emit(ProcessDeployed(*astuple(process)))
+        if process.key not in self._state.processes:
+            self._tokens.emit(ProcessDeployed(*astuple(process)))
 
     def find_process(self, process_id: str, version: int, process_key: int) -> Process:
         """Return the version with this key, or that version of a process, the latest when it is below 1.

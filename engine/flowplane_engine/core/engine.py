@@ -87,6 +87,7 @@ class Engine:
         self._jobs = Jobs(self._tokens, self._catcher)
         self._repair = Repair(self._tokens, self._catcher)
         self._sizes = InstanceSizes(self.state.instances)
+        self._failed_request: tuple[int, int] | None = None
 
     # Node interface ---------------------------------------------------------------------------------------------------
 
@@ -193,8 +194,7 @@ class Engine:
     def set_aside(self, failure: DueItemFailed | ReceiptFailed) -> None:
         """Keep an item that always fails from blocking others: a due item becomes an incident, a request is skipped."""
         if isinstance(failure, ReceiptFailed):
-            if failure.number > self.state.received[failure.sender]:
-                self._tokens.emit(RequestReceived(failure.sender, failure.number))
+            self._failed_request = failure.sender, failure.number
             return
         key = failure.key
         wait = self.state.waits.get(key)
@@ -222,12 +222,22 @@ class Engine:
             if not has_budget():
                 return
             if number > self.state.received[sender]:
+                if (sender, number) == self._failed_request:
+                    # The call ends here, so that a further failure cannot undo this.
+                    self._tokens.emit(RequestReceived(sender, number))
+                    return
                 try:
                     self._tokens.emit(RequestReceived(sender, number))
                     self._fulfil(request)
                     self._execution.run()
                 except Exception as error:
                     raise ReceiptFailed(sender, number) from error
+
+    def recover(self, sender: int, number: int, repeated: Iterable[requests.PartitionRequest]) -> None:
+        """Do these requests in place of the lost ones up to a number (`core.recovery`)."""
+        self._tokens.emit(RequestReceived(sender, number))
+        for request in repeated:
+            self._fulfil(request)
 
     def _fulfil(self, request: requests.PartitionRequest) -> None:
         match request:

@@ -269,6 +269,11 @@ class MessageSubscription(_Wait):
         """The id of the process that waits."""
         return self.owner.element.process.id
 
+    @property
+    def is_once(self) -> bool:
+        """Whether the first message ends the wait."""
+        return self.element is self.owner.element or self.element.is_interrupting
+
 
 class SignalSubscription(_Wait):
     """Waits for a signal on behalf of `element`."""

@@ -139,8 +139,7 @@ class MessageBroker:
 
     def _subscribe_at(self, home: int, wait: MessageSubscription) -> None:
         if wait.key in self._state.waits:
-            is_once = wait.element is wait.owner.element or wait.element.is_interrupting
-            self._tokens.send(home, Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, is_once))
+            self._tokens.send(home, Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once))
 
     def take_delivery(self, delivery: DeliverMessage) -> None:
         """Give a message from another partition to its subscription, or return it."""

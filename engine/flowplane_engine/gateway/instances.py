@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
-from flowplane_engine.core.engine import Activation
+from flowplane_engine.core.engine import Activation, CommandRejected
 from flowplane_engine.core.instances import ElementInstance, Incident
 from flowplane_engine.core.variables import select
 from flowplane_engine.gateway.arguments import (
@@ -55,7 +55,12 @@ class InstanceCalls:
         """Start an instance, and respond with its variables once it has completed."""
         arguments = _read_creation(request.request)
         timeout_ms = limit_duration(request.requestTimeout) if request.requestTimeout > 0 else DEFAULT_RESULT_TIMEOUT_MS
-        instance = self._partition.begin(self._partition.engine.create_instance, **arguments)
+        try:
+            instance = self._partition.begin(self._partition.engine.create_instance, **arguments)
+        except CommandRejected:
+            # A deposed leader would not know the latest deployments.
+            await self._partition.wait_for_disk()
+            raise
         try:
             async with asyncio.timeout(timeout_ms / 1000):
                 end = await self._partition.wait_for_end(instance.key)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import contextmanager, suppress
-from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from flowplane_engine.core.partitioning import partition_of_key
@@ -27,6 +26,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _NO_WAIT: Final = -1
+_DEADLINE_MARGIN_MS: Final = 5000
 
 
 class RoutedJobCalls:
@@ -123,11 +123,11 @@ class RoutedJobCalls:
             self._keep(asyncio.create_task(self._expire(job)))
 
     async def _expire(self, job: gateway.ActivatedJob) -> None:
-        """End an activation at once. If that fails, it ends at its deadline; after that, another worker may have it."""
-        if job.deadline > self._node.clock.read_ms():
+        """End an activation now or leave it to its deadline. Near that, a late call might end another worker's."""
+        if job.deadline > self._node.clock.read_ms() + _DEADLINE_MARGIN_MS:
             request = gateway.UpdateJobTimeoutRequest(jobKey=job.key, timeout=1)
-            with suppress(RpcError, Unavailable):
-                await self._leaders.call(partial(partition_of_key, job.key), "UpdateJobTimeout", request)
+            with suppress(RpcError, Unavailable, NotLeader):
+                await self._leaders.call_once(partition_of_key(job.key), "UpdateJobTimeout", request)
 
     def _keep(self, task: asyncio.Task[T]) -> asyncio.Task[T]:
         self._background.add(task)

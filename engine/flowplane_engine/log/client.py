@@ -76,6 +76,8 @@ class LogClient:
                     # These two count for the first connection as well.
                     max_reconnect_attempts=1,
                     reconnect_time_wait=0,
+                    # With a limit, a publish to a stalled server waits forever and ignores its cancellation.
+                    pending_size=0,
                     error_cb=_ignore,
                     closed_cb=self._fail_all,
                     **(remote if tls else {}),
@@ -91,6 +93,8 @@ class LogClient:
 
     async def close(self) -> None:
         """Close the connection."""
+        # First, because closing waits for a stalled server.
+        await self._fail_all()
         # The library cannot close a connection that it has never opened.
         with suppress(OSError, TimeoutError, NatsError, AssertionError):
             async with asyncio.timeout(self._timeout_seconds):

@@ -36,6 +36,7 @@ class ReplicatedLog(Log):
         end: the last position that the servers have reported; None if they have no such log, or were not asked yet.
         current_servers: the names of the servers whose replicas were up to date then.
         missing_servers: those that were silent or far behind. Under load a server is often in neither set.
+        may_append: cleared while a backup looks for the ends of all logs.
     """
 
     def __init__(self, connection: Connection, partition: int, last_record: LastRecord, replicas: int) -> None:
@@ -44,6 +45,7 @@ class ReplicatedLog(Log):
         self.end: int | None = None
         self.current_servers: set[str] = set()
         self.missing_servers: set[str] = set()
+        self.may_append = asyncio.Event()
         self._last_record = last_record
         self._replicas = replicas
 
@@ -81,9 +83,14 @@ class ReplicatedLog(Log):
         self.missing_servers = {it["name"] for it in followers if _is_missing(it)}
 
     async def find_end(self) -> int:
-        """See `Log`."""
+        """Return a position that covers every acknowledged record. Raises `LogUnavailable`."""
         await self.refresh()
         return max(self.end or 0, self.last_position)
+
+    async def append(self, record: bytes) -> None:
+        """See `Log`."""
+        await self.may_append.wait()
+        await super().append(record)
 
     async def start(self, *, replaces: bool = False) -> None:
         """Create the log, for records that follow `last_position`. Raises `LogUnavailable`."""

@@ -67,10 +67,6 @@ class Log:
         self._connection = connection
         self._name = stream_name(partition)
 
-    async def find_end(self) -> int:
-        """Return a position that covers every acknowledged record. Raises `LogUnavailable`."""
-        return self.last_position
-
     async def read(self, after: int, through: int) -> AsyncIterator[bytes]:
         """Yield the records in this range.
 

@@ -11,6 +11,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.recovery import repeat_requests
 from flowplane_engine.node.errors import CommandFailed, Overloaded
 
 if TYPE_CHECKING:
@@ -66,7 +67,7 @@ def _carry(source: Replica, target: Replica) -> None:
     if not partition.accepts_commands:
         return
     engine, sent, arrived = partition.engine, source.sent.get(target.id, 0), source.received.get(target.id, 0)
-    received = engine.state.received[source.id]
+    received, outbox = engine.state.received[source.id], source.state.outboxes[target.id]
     # A full disk is checked again with every batch, and a failed request is set aside once the state is loaded again.
     with suppress(Overloaded, CommandFailed):
         if arrived > engine.state.outboxes[source.id].delivered:
@@ -75,7 +76,11 @@ def _carry(source: Replica, target: Replica) -> None:
             partition.execute(engine.confirm_delivery, source.id, arrived)
         if sent > received:
             partition.check_room()
-            partition.execute(engine.receive, source.id, source.state.outboxes[target.id].read(received, sent))
+            if received >= outbox.delivered:
+                partition.execute(engine.receive, source.id, outbox.read(received, sent))
+            elif outbox.sent == sent:
+                # The target was salvaged. The source's state implies no request that is not on disk yet.
+                partition.execute(engine.recover, source.id, outbox.delivered, repeat_requests(source.state, target.id))
             # The source has no requests in memory while it loads its state.
             if engine.state.received[source.id] > received:
                 partition.request_commit()

@@ -137,6 +137,14 @@ class Node(ABC):
         # One at a time, because each fork may grow as large as the node.
         return {replica.id: await self._take_snapshot(replica) for replica in self.replicas.values()}
 
+    async def find_ends(self) -> dict[int, int]:
+        """Return the positions at which all logs ended at one moment during this call.
+
+        Raises:
+            LogUnavailable: no such moment was found.
+        """
+        return {partition: replica.log.last_position for partition, replica in self.replicas.items()}
+
     async def _take_snapshot(self, replica: Replica) -> int:
         requested = None
         # A snapshot starts with a batch, and only after the snapshot in progress has finished.

@@ -284,10 +284,10 @@ class Partition:
         finally:
             self._stop_leading(batch)
 
-    def stop(self) -> None:
+    def stop(self, reason: str = "The node is stopping. Try again after it restarts.") -> None:
         """Make `lead` return once all pending events are written. Commands are accepted until then."""
         self._is_stopping = True
-        self._unavailable_reason = "The node is stopping. Try again after it restarts."
+        self._unavailable_reason = reason
         self._wake.set()
 
     # Internals --------------------------------------------------------------------------------------------------------

@@ -62,11 +62,13 @@ class SingleNode(Node):
     def stop(self) -> None:
         """See `Node`."""
         self._is_stopping = True
-        self._stop_partitions()
-
-    def _stop_partitions(self) -> None:
         for replica in self.replicas.values():
             replica.partition.stop()
+
+    def _pause_for_reload(self) -> None:
+        for replica in self.replicas.values():
+            if replica.partition.accepts_commands:
+                replica.partition.stop("The node is replaying its logs. Try again soon.")
 
     async def _lead_once(self) -> None:
         """Replay the logs, and lead until a state may differ from its log."""
@@ -113,5 +115,5 @@ class SingleNode(Node):
                 await replica.snapshotting.take_last(replica.partition.engine)
         finally:
             # Not at once: a partition that has not begun to lead yet would miss it.
-            asyncio.get_running_loop().call_soon(self._stop_partitions)
+            asyncio.get_running_loop().call_soon(self._pause_for_reload)
             await replica.snapshotting.cancel()

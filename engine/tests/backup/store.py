@@ -79,8 +79,8 @@ def progress(node, path):
 
 def finish(node, path):
     """Start a task and return "done" or the reason why it failed."""
-    assert node.request(path, "POST")[0] == 200
-    node.wait_until(lambda: progress(node, path) != "running")
+    node.wait_until(lambda: node.request(path, "POST")[0] == 200)
+    node.wait_until(lambda: progress(node, path) != "running", 200)
     return progress(node, path)
 
 

@@ -1,6 +1,9 @@
 """A backup covers all partitions, and moves them between a cluster and a single node."""
 
+import json
 import shutil
+from concurrent.futures import ThreadPoolExecutor
+from itertools import count
 
 import pytest
 from tests.backup.store import back_up
@@ -15,13 +18,7 @@ def test_a_cluster_is_backed_up_under_load_and_restored_in_place_and_on_a_single
         with (load := Load(cluster)).running():
             load.advance(20)
             acknowledged = dict(load.created)
-            # A change of leader on a busy machine fails a backup, and the control plane asks again.
-            cluster.wait_until(
-                lambda: (
-                    cluster.nodes[0].status()["state"] == "serving"
-                    and back_up(cluster.nodes[0]) in {"done", "number_taken"}
-                )
-            )
+            assert back_up(cluster.nodes[0]) == "done"
             load.advance()
         later = cluster.create({"order": "later"})
         assert [prefix.fetch(node, 1) for node in cluster.nodes.values()] == ["done"] * 3
@@ -45,3 +42,21 @@ def test_a_cluster_is_backed_up_under_load_and_restored_in_place_and_on_a_single
         with load.running():
             load.advance(3)
         assert later not in load.check()
+
+
+@pytest.mark.timeout(900)
+def test_a_backup_never_has_a_clients_later_command_without_its_earlier_ones(tmp_path, prefix):
+    with Cluster(tmp_path, *prefix.options) as cluster, ThreadPoolExecutor(1) as pool:
+        cluster.deploy()
+        cluster.create({"number": 0})
+        numbers = count(1)
+        backups = pool.submit(lambda: [back_up(cluster.nodes[0], number) for number in (1, 2)])
+        while not backups.done():
+            number = next(numbers)
+            cluster.create({"number": number})
+        assert backups.result() == ["done"] * 2
+
+    for backup in (1, 2):
+        with NodeProcess(tmp_path / f"copy-{backup}", "--partitions", "3", *prefix.restoring(backup)) as copy:
+            restored = {json.loads(job.variables)["number"] for job in copy.take_jobs()}
+        assert restored == set(range(len(restored))) != set()

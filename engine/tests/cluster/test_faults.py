@@ -1,5 +1,6 @@
 """Nodes and log servers fail and are replaced under load: clients that retry see no error, and nothing is lost."""
 
+import json
 import os
 import random
 import shutil
@@ -8,6 +9,7 @@ import time
 
 import grpc
 import pytest
+from flowplane_engine.core.partitioning import partition_of_key
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.backup.test_rollback import later_release
 from tests.cluster.load import Load
@@ -85,12 +87,16 @@ def test_growing_shrinking_and_a_rolling_upgrade_and_back_under_load(cluster):
     load.check()
 
 
-def test_a_node_whose_log_server_hangs_is_not_ready(cluster):
+def test_a_node_whose_log_server_hangs_answers_but_is_not_ready(cluster):
     """Otherwise a rolling restart would stop a second log server."""
     cluster.deploy()
     server = cluster.nodes[2].log_server()
+    # More than fits into the connection to that server.
+    large = pb.CreateProcessInstanceRequest(bpmnProcessId="process", variables=json.dumps({"a": "x" * 3_000_000}))
     server.suspend()
     try:
+        for call in [cluster.nodes[2].gateway.CreateProcessInstance.future(large, timeout=200) for _ in range(6)]:
+            assert call.code() in {grpc.StatusCode.OK, grpc.StatusCode.UNAVAILABLE}
         cluster.wait_until(
             lambda: cluster.nodes[2].status().items() >= {"state": "starting", "nodes": [0, 1, 2]}.items()
         )
@@ -100,7 +106,22 @@ def test_a_node_whose_log_server_hangs_is_not_ready(cluster):
         server.resume()
 
     cluster.wait_until_healthy()
-    assert cluster.wait_for_jobs("pay", [key])
+    cluster.call("SetVariables", pb.SetVariablesRequest(elementInstanceKey=key, variables="{}"))
+    assert cluster.nodes[2].stop() == 0
+
+
+def test_a_node_that_is_short_of_disk_leads_nothing(cluster):
+    cluster.deploy()
+    cluster.nodes[0].stop()
+    cluster.launch(0, "--disk-reserve", str(2**40))
+
+    cluster.wait_until(lambda: cluster.nodes[0].status()["state"] == "serving")
+
+    assert cluster.nodes[0].status()["reason"] == "disk_low"
+    keys = set()
+    while len({partition_of_key(key) for key in keys}) < 3:
+        keys.add(cluster.create(node_id=0))
+    cluster.wait_until(lambda: set(cluster.leaders().values()) == {1, 2})
 
 
 def test_a_deposed_leader_does_not_answer_from_its_old_state(tmp_path):

@@ -8,12 +8,12 @@ from flowplane_engine.node.layout import Layout
 LAYOUT = Layout(partitions=4, replicas=3)
 
 
-def node(node_id, leads=(), *, is_current=True, is_leaving=False, term=1, **report):
+def node(node_id, leads=(), *, is_current=True, is_leaving=False, is_short=False, term=1, **report):
     replicas = {
         partition: ReplicaReport(is_current=is_current, term=term if partition in leads else 0, **report)
         for partition in LAYOUT.partition_ids
     }
-    return Heartbeat(node_id, f"token-{node_id}", replicas, is_leaving)
+    return Heartbeat(node_id, f"token-{node_id}", replicas, is_leaving, is_short_of_disk=is_short)
 
 
 def test_of_two_leaders_the_later_one_counts():
@@ -32,6 +32,15 @@ def test_a_node_that_lags_or_leaves_does_not_take_over():
     leadership = Leadership(LAYOUT, [node(0, is_current=False), node(1, is_leaving=True), node(2, [2, 3, 4])])
 
     assert leadership.rank_successors() == {1: [2]}
+
+
+def test_a_node_that_is_short_of_disk_leads_only_if_no_other_can():
+    short = node(0, [1], is_short=True)
+
+    assert Leadership(LAYOUT, [short, node(1, [2, 3])]).rank_successors() == {4: [1, 0]}
+    assert Leadership(LAYOUT, [short, node(1, [2, 3, 4])]).choose_handover(0) == 1
+    assert Leadership(LAYOUT, [short, node(1, [2, 3, 4])]).choose_handover(1) is None
+    assert Leadership(LAYOUT, [short, node(1, [2, 3, 4], is_short=True)]).choose_handover(0) is None
 
 
 def test_nobody_takes_over_a_log_that_has_lost_records():

@@ -4,8 +4,9 @@ from random import Random
 
 import pytest
 from flowplane_engine.backup.cut import replay_together
-from flowplane_engine.core.engine import Engine, ReceiptFailed
+from flowplane_engine.core.engine import ReceiptFailed
 from flowplane_engine.core.instances import Incident
+from flowplane_engine.core.messages import MessageBroker
 from flowplane_engine.core.partitioning import partition_of_key, partition_of_message
 from flowplane_engine.node.replay import Replay
 from tests.bpmn.build import (
@@ -191,21 +192,27 @@ def test_a_timer_start_event_fires_on_one_partition():
     assert len(cluster.jobs("send")) == 2
 
 
-def test_a_request_that_always_fails_can_be_skipped(monkeypatch):
-    cluster = Partitions(WAIT_FOR_SIGNAL)
-    cluster.do(1, "broadcast_signal", "go")
-    with monkeypatch.context() as patch, pytest.raises(ReceiptFailed) as failed:  # noqa: PT012
-        patch.setattr(Engine, "_fulfil", None)
-        cluster.carry(1, 2)
-    cluster.crash(2)
-    cluster.do(2, "set_aside", failed.value)
+def test_only_the_requests_that_always_fail_are_skipped(monkeypatch):
+    cluster, orders = Partitions(RECEIVE), [key_at(1, skip=skip) for skip in range(5)]
+    keys = [cluster.start(2, {"order": order}) for order in orders]
+    cluster.settle()
+    for order in orders:
+        cluster.publish("paid", order)
+    take_delivery = MessageBroker.take_delivery
 
-    key = cluster.start(2)
-    cluster.settle()
-    assert not cluster.jobs("send")
-    cluster.do(1, "broadcast_signal", "go")
-    cluster.settle()
-    assert [found for found, _ in cluster.jobs("send")] == [key]
+    def fail(broker, delivery):
+        assert delivery.correlation_key not in orders[1::2]
+        take_delivery(broker, delivery)
+
+    monkeypatch.setattr(MessageBroker, "take_delivery", fail)
+    for _ in range(5):
+        try:
+            cluster.carry(1, 2)
+        except ReceiptFailed as failure:
+            cluster.crash(2)
+            cluster.do(2, "set_aside", failure)
+
+    assert [key for key, _ in cluster.jobs("send")] == keys[::2]
 
 
 def play(cluster, random, steps):

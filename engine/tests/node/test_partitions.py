@@ -5,6 +5,7 @@ from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.node.settings import read_settings
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import end, message, process, receive_task, service_task, start
+from tests.core.partitions import key_at
 from tests.node.process import NodeProcess, run_command
 
 RECEIVE = process(start(), receive_task("wait", message("paid", "=order")), service_task("pay"), end())
@@ -31,9 +32,9 @@ def test_a_message_that_is_not_kept_finds_the_instance_that_was_acknowledged_jus
     assert (node.instances_started(), node.status()["healthy_partitions"]) == (12, 3)
 
 
-def test_one_lost_log_stops_the_node_and_salvage_keeps_the_others(node):
-    node.deploy()
-    keys = {node.create() for _ in range(6)}
+def test_a_salvaged_partition_gets_the_processes_and_subscriptions_of_the_others_again(node):
+    node.deploy(RECEIVE)
+    orders = {node.create({"order": key_at(2, skip=skip)}): key_at(2, skip=skip) for skip in range(9)}
     server = node.log_server()
     node.kill()
     server.wait(60)
@@ -44,7 +45,11 @@ def test_one_lost_log_stops_the_node_and_salvage_keeps_the_others(node):
     assert run_command("--data", node.folder, "--salvage").returncode == 0
     node.start()
 
-    assert node.waiting_instances() == {key for key in keys if partition_of_key(key) != 2}
+    node.deploy(RECEIVE)
+    assert {partition_of_key(node.create({"order": "another"})) for _ in range(3)} == {1, 2, 3}
+    for order in orders.values():
+        node.gateway.PublishMessage(pb.PublishMessageRequest(name="paid", correlationKey=order))
+    assert node.waiting_instances() == {key for key in orders if partition_of_key(key) != 2}
 
 
 def test_the_number_of_partitions_cannot_change(node):
