@@ -116,6 +116,15 @@ class DataFolder:
         """Return whether a later release has written what this one cannot read."""
         return self._read_format() > FORMAT
 
+    @property
+    def has_damaged_format(self) -> bool:
+        """Return whether the file with the format's number cannot be read."""
+        try:
+            self._read_format()
+        except CannotRun:
+            return True
+        return False
+
     def _read_format(self) -> int:
         path = self.path / "format"
         if not path.exists():

@@ -32,11 +32,25 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
         if settings.requires_data and not settings.layout.is_cluster and not versions.was_opened:
             message = f"The folder {folder.path} is empty. Reattach its volume, or restore without --require-data."
             raise CannotRun(Problem.DATA_DAMAGED, message)
+        if settings.origin is not None and settings.origin.timeline and not settings.requires_data:
+            _forget_unreadable_origin(folder, versions)
         if settings.origin is not None and not versions.current.is_same_data(settings.origin):
             _change_data(versions, settings, settings.origin)
         if versions.current.release != __version__:
             _change_release(folder, versions, settings)
         folder.open()
+
+
+def _forget_unreadable_origin(folder: DataFolder, versions: DataVersions) -> None:
+    """Treat data without a readable origin and format as timeline 0, so that a restore moves it to `previous/`.
+
+    With only one of them damaged the rest may be fine, and restore options that were left set must not replace it.
+    """
+    try:
+        _ = versions.current
+    except CannotRun:
+        if folder.has_damaged_format:
+            Origin().write(folder.path)
 
 
 def _change_data(versions: DataVersions, settings: Settings, requested: Origin) -> None:

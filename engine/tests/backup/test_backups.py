@@ -109,6 +109,15 @@ def test_a_restore_replaces_damaged_data_and_keeps_its_files(node, prefix):
     assert (node.folder / "previous" / "1" / "format").read_bytes() == b"damaged"
 
 
+def test_a_damaged_origin_does_not_repeat_a_restore(node, prefix):
+    back_up(node)
+    restart(node, *prefix.restoring(1))
+    node.stop()
+    (node.folder / "origin.json").write_bytes(b"damaged")
+
+    assert node.fail_to_start()[0] == 6
+
+
 def test_require_data_does_not_restore_an_old_backup_onto_a_lost_volume(node, prefix):
     back_up(node)
     restart(node, *prefix.restoring(1), "--require-data", "yes")

@@ -65,7 +65,8 @@ def test_without_room_for_the_copy_the_later_release_leaves_the_data_alone(node)
     node.launch(*later_release())
 
     assert node.wait() == 9
-    assert not {"previous", "origin.json"} & {path.name for path in node.folder.iterdir()}
+    assert not (node.folder / "previous").exists()
+    assert "1.1.0" in (node.folder / "origin.json").read_text()
 
 
 def outcomes_of_kills(node, release, *options):
