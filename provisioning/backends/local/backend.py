@@ -1,14 +1,14 @@
-"""The local backend: a region that runs one engine process per cluster on this machine."""
+"""The local backend: a region that runs each node of a cluster as a process on this machine."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, NoReturn
+from typing import Any
 from uuid import UUID
 
-from common.errors import Permanent
+from common.errors import Permanent, Temporary
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, BackupStore, StoreClient
 from provisioning.backends.local import capacity, fence, stopping
@@ -17,13 +17,13 @@ from provisioning.backends.local.files import read_json, translate_os_errors, wr
 from provisioning.backends.local.former import LocalFormerEngines
 from provisioning.backends.local.inventory import describe_resources, take_inventory
 from provisioning.backends.local.layout import RegionFolder
-from provisioning.backends.local.observing import observe_node
+from provisioning.backends.local.observing import BACKUP_NODE, observe_cluster
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.settings import LocalSettings
-from provisioning.backends.local.starting import EngineStarter, write_manifest
+from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest
 from provisioning.backends.local.watch import LocalWatch
 from provisioning.errors import RegionUnreachable, ReleaseUnavailable
-from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ReleaseState
+from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ReleaseState, TaskState
 
 
 class LocalBackend:
@@ -36,7 +36,7 @@ class LocalBackend:
 
     @translate_os_errors()
     def observe(self, desired: DesiredCluster) -> ObservedCluster:
-        """See `ClusterBackend`. Reads three small files, and queries the node only if no watch process runs.
+        """See `ClusterBackend`. Reads three small files per node, and queries nodes only if no watch process runs.
 
         Raises:
             RegionUnreachable: the region's folder is missing or cannot be read.
@@ -45,7 +45,7 @@ class LocalBackend:
         cluster = self._region.cluster(desired.cluster_id)
         missing = self._explain_missing(desired.release)
         return replace(
-            observe_node(desired, cluster, self._settings.address),
+            observe_cluster(desired, cluster, self._settings.address),
             exists=cluster.path.exists() or bool(self._region.trash_of(desired.cluster_id)),
             release=ReleaseState.FAILED if missing else ReleaseState.READY,
             release_detail=missing,
@@ -62,14 +62,15 @@ class LocalBackend:
 
     @translate_os_errors()
     def check_move(self, desired: DesiredCluster) -> None:
-        """See `ClusterBackend`. Raises `ReleaseUnavailable` or `NoCapacity`."""
+        """See `ClusterBackend`. Raises `ReleaseUnavailable`, `NoCapacity` or `Permanent`."""
         self._require_region()
         self.prepare(desired.release)
+        require_supported_layout(desired)
         capacity.check_capacity_for_move(desired, self._region, self._settings)
 
     @translate_os_errors()
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
-        """See `ClusterBackend`. A running engine is not touched, whatever its configuration.
+        """See `ClusterBackend`. A running node is not touched, whatever its configuration.
 
         Raises:
             NoCapacity, PortTaken: nothing was started, and a first start left nothing behind.
@@ -78,12 +79,10 @@ class LocalBackend:
         """
         self._require_region()
         self.prepare(desired.release)
-        if desired.size.nodes > 1 or desired.size.partitions > 1:
-            _reject_multi_node()
+        require_supported_layout(desired)
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
-            if nodes and find_running(cluster) is None:
-                EngineStarter(desired, cluster, self._region, self._settings, fencing_token).run()
+            EngineStarter(desired, cluster, self._region, self._settings, fencing_token).run(nodes)
 
     @translate_os_errors()
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
@@ -93,8 +92,8 @@ class LocalBackend:
         with fence.acquire(cluster, fencing_token):
             if cluster.path.exists():
                 write_manifest(desired, cluster)
-            if nodes:
-                stopping.request_stop(cluster)
+            for node_id in nodes:
+                stopping.request_stop(cluster.node(node_id))
 
     @translate_os_errors()
     def repair(self, desired: DesiredCluster, *, fencing_token: int) -> None:
@@ -103,9 +102,17 @@ class LocalBackend:
         with fence.acquire(self._region.cluster(desired.cluster_id), fencing_token):
             pass
 
+    @translate_os_errors()
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
-        """See `ClusterBackend`."""
-        _reject_multi_node()
+        """See `ClusterBackend`. One call stops a node, and a call after its exit deletes its folder."""
+        self._require_region()
+        cluster = self._region.cluster(desired.cluster_id)
+        folders = [cluster.node(node_id) for node_id in nodes]
+        if any(folder.node_id < max(desired.size.nodes, desired.size.replication_factor) for folder in folders):
+            raise Temporary("A node that the cluster still needs cannot be retired.")
+        with fence.acquire(cluster, fencing_token):
+            for folder in folders:
+                stopping.retire_node(folder)
 
     @translate_os_errors()
     def back_up(self, desired: DesiredCluster, *, fencing_token: int) -> None:
@@ -120,18 +127,29 @@ class LocalBackend:
         StoreClient(self._require_store(), RECONCILE_TIMEOUT).ensure_bucket()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
-            node_of(cluster).back_up(desired.backup)
+            node_of(cluster.node(BACKUP_NODE)).back_up(desired.backup)
 
     @translate_os_errors()
     def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        """See `ClusterBackend`. A stopped node is started and fetches the data first. Raises like `start`."""
+        """See `ClusterBackend`. Raises like `start`.
+
+        Running nodes fetch the data while they serve. If none runs on other data, the stopped ones are started, and
+        fetch it first.
+        """
         self._require_region()
         self._require_store()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
-            if (record := find_running(cluster)) is not None and not record.has_data(desired.data):
-                node_of(cluster).restore(desired.data)
-        if record is None:
+            outdated = [
+                node_of(folder)
+                for folder in cluster.nodes()
+                if (record := find_running(folder)) is not None and not record.has_data(desired.data)
+            ]
+            for node in outdated:
+                # A node that does not respond must not hold up the others. It fetches the data when it restarts.
+                if node.restore_state(desired.data)[0] in {TaskState.ABSENT, TaskState.FAILED}:
+                    node.restore(desired.data)
+        if not outdated:
             self.start(desired, desired.node_ids, fencing_token=fencing_token)
 
     @translate_os_errors()
@@ -140,14 +158,15 @@ class LocalBackend:
         self._require_region()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
-            node_of(cluster).delete_previous()
+            for folder in cluster.nodes():
+                node_of(folder).delete_previous()
 
     @translate_os_errors()
     def delete(self, cluster_id: UUID, *, fencing_token: int) -> bool:
-        """See `ClusterBackend`. Kills the process, since its data is deleted anyway.
+        """See `ClusterBackend`. Kills the processes, since their data is deleted anyway.
 
         Raises:
-            RegionUnreachable: the process did not exit, and nothing was deleted.
+            RegionUnreachable: a process did not exit, and nothing was deleted.
         """
         self._require_region()
         cluster = self._region.cluster(cluster_id)
@@ -226,7 +245,3 @@ class LocalBackend:
                 "The region's folder is missing. Mount its disk again, or create the region.",
                 internal=str(self._region.engines),
             )
-
-
-def _reject_multi_node() -> NoReturn:
-    raise Permanent("Engines on this machine have one node and one partition each.")

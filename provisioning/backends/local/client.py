@@ -11,14 +11,14 @@ from pathlib import Path
 
 from provisioning.backends.engine.client import NodeResponse, RequestTimeouts
 from provisioning.backends.engine.node import Node
-from provisioning.backends.local.layout import ClusterFolder
+from provisioning.backends.local.layout import NodeFolder
 
 MAX_RESPONSE_BYTES = 64 * 1024
 
 
-def node_of(cluster: ClusterFolder) -> Node:
-    """Return a cluster's node, whether it runs or not."""
-    return Node(_SocketClient(cluster.management_socket))
+def node_of(folder: NodeFolder) -> Node:
+    """Return a folder's node, whether it runs or not."""
+    return Node(_SocketClient(folder.management_socket))
 
 
 @dataclass(frozen=True, slots=True)

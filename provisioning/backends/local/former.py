@@ -20,9 +20,9 @@ from uuid import UUID
 
 from provisioning.backends.former import FormerEngine
 from provisioning.backends.local import fence, stopping
-from provisioning.backends.local.capacity import read_ports
 from provisioning.backends.local.files import read_json, translate_os_errors, write_json
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
+from provisioning.backends.local.ports import read_ports
 from provisioning.backends.local.process import ProcessId, find_all_holders
 from provisioning.backends.local.record import is_unmanaged
 from provisioning.errors import RegionUnreachable
@@ -41,7 +41,7 @@ class LocalFormerEngines:
         """See `FormerEngines`. Reads a few small files."""
         self.require_region()
         folder = self.region.original(cluster_id)
-        has_successor = self.region.successor(cluster_id).data_marker.exists()
+        has_successor = any(node.has_data for node in self.region.successor(cluster_id).nodes())
         if not is_unmanaged(folder):
             return FormerEngine(has_successor=has_successor)
         processes, is_complete = _read_processes(folder)
@@ -82,7 +82,7 @@ class LocalFormerEngines:
         """Kill additional nodes, the proxy and the restore program. The caller holds the fence for a deletion."""
         folder = self.region.original(cluster_id)
         for lock in self._locks(cluster_id):
-            if lock != folder.lock:
+            if lock != folder.node(0).lock:
                 stopping.kill_lock_holders(lock)
                 lock.unlink()
         _stopping_file(folder).unlink(missing_ok=True)
@@ -90,13 +90,13 @@ class LocalFormerEngines:
     def _hand_over_port(self, folder: ClusterFolder) -> None:
         """Create the new engine's folder and reserve the existing client port for it."""
         successor = self.region.successor(folder.cluster_id)
-        if successor.lock.exists() or read_ports(successor.ports) is not None:
+        if successor.was_launched or read_ports(successor.ports) is not None:
             return
         successor.path.mkdir(mode=0o750, exist_ok=True)
         # A cluster that was resized to one node no longer used its proxy.
         proxy = read_ports(folder.path / "entrance" / folder.ports.name) if any(folder.path.glob("broker-*")) else None
         if (ports := proxy or read_ports(folder.ports)) is not None:
-            write_json(successor.ports, {"first": ports.first}, is_durable=True)
+            write_json(successor.ports, {"first": ports.grpc}, is_durable=True)
 
     def _find_processes(self, folder: ClusterFolder) -> set[ProcessId]:
         return _read_processes(folder)[0] | self._find_lock_holders(folder.cluster_id)
@@ -106,7 +106,10 @@ class LocalFormerEngines:
         return {holder for holders in find_all_holders(self._locks(cluster_id)).values() for holder in holders}
 
     def _locks(self, cluster_id: UUID) -> set[Path]:
-        return set(self.region.locks.glob(f"{cluster_id}*.lock")) - {self.region.successor(cluster_id).lock}
+        """Return the locks that a former engine may hold. Only the first node's has the same name in both engines."""
+        original, successor = self.region.folders(cluster_id)
+        managed = {node.lock for node in (*original.known_nodes()[1:], *successor.known_nodes())}
+        return set(self.region.locks.glob(f"{cluster_id}*.lock")) - managed
 
 
 def _has_managed_engine(folder: ClusterFolder) -> bool:
@@ -119,7 +122,7 @@ def _read_processes(folder: ClusterFolder) -> tuple[set[ProcessId], bool]:
     processes, is_complete = set(), True
     for directory in directories:
         try:
-            process = ProcessId.from_record(read_json(directory / folder.record.name))
+            process = ProcessId.from_record(read_json(directory / folder.node(0).record.name))
         except RegionUnreachable:
             is_complete = False
             continue

@@ -18,8 +18,9 @@ from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.names import parse_id
 from provisioning.backends.engine.store import StoreClient
 from provisioning.backends.local import fence
-from provisioning.backends.local.capacity import MAX_COUNTED_FILES, read_ports, used_mib
+from provisioning.backends.local.capacity import MAX_COUNTED_FILES, used_mib
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
+from provisioning.backends.local.ports import read_ports
 from provisioning.backends.local.process import find_all_holders
 from provisioning.backends.local.record import read_manifest
 from provisioning.errors import RegionUnreachable
@@ -59,16 +60,16 @@ def describe_resources(region: RegionFolder, cluster_id: UUID) -> Iterator[str]:
     for folder in region.folders(cluster_id):
         if folder.path.is_dir():
             yield f"Folder {folder.path.relative_to(region.path)}, {used_mib(folder.path)} MiB"
-    if (ports := _ports_of(cluster)) is not None:
+    for ports in _ports_of(cluster):
         yield f"Ports {ports.start} to {ports.stop - 1}"
     yield from sorted(f"Process {pid}, {_name_of(pid)}" for pid in _pids(region)[cluster_id])
 
 
-def _ports_of(cluster: ClusterFolder) -> range | None:
+def _ports_of(cluster: ClusterFolder) -> list[range]:
     with suppress(RegionUnreachable):
         if (ports := read_ports(cluster.ports)) is not None:
-            return ports.all
-    return None
+            return [block.all for block in ports.blocks]
+    return []
 
 
 def _find_folders(region: RegionFolder, found: defaultdict[UUID, _FoundResources]) -> None:
@@ -76,7 +77,7 @@ def _find_folders(region: RegionFolder, found: defaultdict[UUID, _FoundResources
         for folder in region.folders(cluster.cluster_id):
             if os.path.lexists(folder.path):
                 _describe_folder(folder.path, "The folder", found[cluster.cluster_id])
-        if (ports := _ports_of(cluster)) is not None:
+        for ports in _ports_of(cluster):
             found[cluster.cluster_id].add(f"The ports {ports.start} to {ports.stop - 1}.")
     for path in region.trash.iterdir():
         cluster_id = parse_id(path.name.split(".")[0])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import uuid
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -9,15 +10,17 @@ from pathlib import Path
 
 from provisioning.backends.engine.names import parse_id
 
-# A node needs one port, but former engines hold blocks of this size in the same range.
-PORTS_PER_ENGINE = 5
+# A single node needs one port, but former engines hold blocks of this size in the same range.
+PORTS_PER_BLOCK = 5
 # Appended to a cluster's folder name if its former engine occupies the folder without the suffix.
 SUCCESSOR_SUFFIX = ".v1"
+# Names the folder and the lock of each node but the first. Former engines use other names for theirs.
+NODE_PREFIX = "node-"
 
 
 @dataclass(frozen=True, slots=True)
 class PortBlock:
-    """A cluster's consecutive ports. Clients use the first; the others are reserved."""
+    """Consecutive ports that belong to one cluster. Clients use the first port of its first block."""
 
     first: int
 
@@ -27,16 +30,19 @@ class PortBlock:
 
     @property
     def all(self) -> range:
-        return range(self.first, self.first + PORTS_PER_ENGINE)
+        return range(self.first, self.first + PORTS_PER_BLOCK)
 
 
 @dataclass(frozen=True, slots=True)
-class ClusterFolder:
-    """The files of one cluster. `data` and `log` belong to the engine user."""
+class NodeFolder:
+    """The files of one node. `data` and `log` belong to the engine user.
 
-    cluster_id: uuid.UUID
+    The running node holds `lock`. Like the fence file, it outlives the cluster.
+    """
+
+    node_id: int
     path: Path
-    locks: Path
+    lock: Path
 
     @property
     def data(self) -> Path:
@@ -46,6 +52,15 @@ class ClusterFolder:
     def data_marker(self) -> Path:
         """Written before the first launch, to distinguish the data folder from an empty one such as a mount point."""
         return self.data / "cluster.json"
+
+    @property
+    def has_data(self) -> bool:
+        return self.data_marker.exists()
+
+    @property
+    def retired_data(self) -> Path:
+        """The data of a retired node, while it is being deleted."""
+        return self.path / "retired"
 
     @property
     def management_socket(self) -> Path:
@@ -70,6 +85,24 @@ class ClusterFolder:
         return self.log / "console.log"
 
     @property
+    def record(self) -> Path:
+        """The process that was launched last."""
+        return self.path / "engine.json"
+
+    @property
+    def stopping(self) -> Path:
+        return self.path / "stopping.json"
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterFolder:
+    """The files of one cluster."""
+
+    cluster_id: uuid.UUID
+    path: Path
+    locks: Path
+
+    @property
     def tls(self) -> Path:
         return self.path / "tls"
 
@@ -79,26 +112,54 @@ class ClusterFolder:
         return self.path / "card.json"
 
     @property
-    def record(self) -> Path:
-        """The process that was launched last."""
-        return self.path / "engine.json"
-
-    @property
     def ports(self) -> Path:
         return self.path / "ports.json"
 
     @property
-    def stopping(self) -> Path:
-        return self.path / "stopping.json"
-
-    @property
-    def lock(self) -> Path:
-        """Held by the running engine. Like the fence file, it outlives the cluster."""
-        return self.locks / f"{self.path.name}.lock"
+    def secret(self) -> Path:
+        return self.path / "secret.json"
 
     @property
     def fence(self) -> Path:
         return self.locks / f"{self.cluster_id}.fence"
+
+    @property
+    def was_launched(self) -> bool:
+        """Whether the cluster has ever run. The first node is launched first, and its lock outlives the folder."""
+        return self.node(0).lock.exists()
+
+    def node(self, node_id: int) -> NodeFolder:
+        """Return a node's files. The first node's are in the cluster's folder itself, whatever the cluster's size."""
+        if node_id == 0:
+            return NodeFolder(0, self.path, self.locks / f"{self.path.name}.lock")
+        name = f"{NODE_PREFIX}{node_id}"
+        return NodeFolder(node_id, self.path / name, self.locks / f"{self.path.name}.{name}.lock")
+
+    def nodes(self) -> list[NodeFolder]:
+        """Return the first node, and every other one that has a folder."""
+        return [self.node(node_id) for node_id in (0, *_node_ids(self.path, "", ""))]
+
+    def known_nodes(self) -> list[NodeFolder]:
+        """Return `nodes`, and those that have only a lock left. Reads the names of all locks in the region."""
+        locked = map(self.node, _node_ids(self.locks, f"{self.path.name}.", ".lock"))
+        return sorted({*self.nodes(), *locked}, key=lambda node: node.node_id)
+
+    def has_data(self, replicas: int) -> bool:
+        """Return whether a majority of the nodes with a log server have their data.
+
+        A majority stores each acknowledged record, so any other node can then be refilled from them.
+        """
+        return sum(self.node(node_id).has_data for node_id in range(replicas)) > replicas // 2
+
+
+def _node_ids(folder: Path, prefix: str, suffix: str) -> list[int]:
+    """Return the ids in the names of a folder's entries, in order. A missing folder has none."""
+    try:
+        names = [path.name for path in folder.iterdir()]
+    except (FileNotFoundError, NotADirectoryError):
+        return []
+    parts = (name.removeprefix(prefix).removesuffix(suffix) for name in names if name.startswith(prefix))
+    return sorted(int(match[1]) for part in parts if (match := re.fullmatch(rf"{NODE_PREFIX}([1-9][0-9]*)", part)))
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,7 +205,7 @@ class RegionFolder:
         The successor's lock outlives its folder, so a cluster never falls back to its former engine's folder.
         """
         successor = self.successor(cluster_id)
-        return successor if successor.path.exists() or successor.lock.exists() else self.original(cluster_id)
+        return successor if successor.path.exists() or successor.was_launched else self.original(cluster_id)
 
     def original(self, cluster_id: uuid.UUID) -> ClusterFolder:
         """Return the folder that a cluster was created in."""
@@ -164,7 +225,7 @@ class RegionFolder:
         return map(self.cluster, sorted(cluster_id for cluster_id in ids if cluster_id is not None))
 
     def state_files(self, name: str) -> Iterator[Path]:
-        """Yield every state file with this name. Former engines have one per process, in subfolders."""
+        """Yield every state file with this name. Those of further nodes are in subfolders."""
         for pattern in (f"*/{name}", f"*/*/{name}"):
             yield from sorted(self.engines.glob(pattern))
 

@@ -1,14 +1,21 @@
-"""The observed state of a cluster's node: from its record, its process and its status."""
+"""The observed state of a cluster: from the record, the process and the status of each node."""
 
 from __future__ import annotations
 
-from dataclasses import replace
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
 
-from provisioning.backends.engine.node import DAMAGE_MESSAGE, DAMAGED_EXIT, NodeStatus, explain_failed_restore
+from provisioning.backends.engine.node import (
+    DAMAGE_MESSAGE,
+    DAMAGED_EXIT,
+    NodeReport,
+    NodeStatus,
+    explain_failed_restore,
+)
 from provisioning.backends.local.client import node_of
-from provisioning.backends.local.layout import ClusterFolder
+from provisioning.backends.local.layout import ClusterFolder, NodeFolder
 from provisioning.backends.local.record import EngineRecord, read_exit_status
-from provisioning.backends.local.status import find_status
+from provisioning.backends.local.status import find_report
 from provisioning.spec import DesiredCluster, Endpoint, ObservedCluster, ObservedNode, TaskState
 
 DATA_MISSING = (
@@ -16,79 +23,136 @@ DATA_MISSING = (
     "operator can mount its disk again or put the folder back. Otherwise restore a backup into this cluster, or "
     "delete it."
 )
+NODE_DATA_MISSING = "Its data is missing. It is restarted, and copies the data from the other nodes."
+# Only the node that was asked for a backup knows its progress, so it is always the same one.
+BACKUP_NODE = 0
+# A restore is in the first of these states that one of the nodes is in.
+_RESTORE_ORDER = (TaskState.FAILED, TaskState.ABSENT, TaskState.RUNNING, TaskState.DONE)
 
 
-def observe_node(desired: DesiredCluster, cluster: ClusterFolder, address: str) -> ObservedCluster:
+@dataclass(frozen=True, slots=True)
+class _NodeState:
+    """A node's observed state, and its part of the cluster's. The fields are those of `ObservedCluster`."""
+
+    node: ObservedNode
+    healthy_partitions: int = 0
+    data: TaskState = TaskState.DONE
+    data_detail: str = ""
+    waits_for: str = ""
+    last_exit: str = ""
+    age_seconds: float = 0.0
+    is_damaged: bool = False
+
+
+def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: str) -> ObservedCluster:
     """Return the cluster's observed state. Clients reach this machine at `address`.
 
     Raises:
-        RegionUnreachable: the node's record is damaged.
+        RegionUnreachable: a node's record is damaged.
     """
-    record = EngineRecord.read(cluster)
-    if record is None:
+    folders = cluster.nodes()
+    records = {folder: record for folder in folders if (record := EngineRecord.read(folder)) is not None}
+    if not records:
         return ObservedCluster()
-    node = ObservedNode(0, digest=record.digest, release=record.release, has_desired_data=record.has_data(desired.data))
+    states = [
+        _observe_node(desired, cluster, folder, records[folder])
+        if folder in records
+        else _NodeState(ObservedNode(folder.node_id))
+        for folder in folders
+    ]
+    healthy_partitions = max(state.healthy_partitions for state in states)
+    restore = min(states, key=lambda state: _RESTORE_ORDER.index(state.data))
+    # A node that is down now matters more than an earlier exit of one that runs again.
+    down_first = sorted(states, key=lambda state: state.node.running)
     observed = ObservedCluster(
-        nodes=(node,),
-        endpoint=Endpoint(f"{address}:{record.ports.grpc}"),
-        restarts=record.starts,
-        keeps_previous=cluster.keeps_previous,
+        nodes=tuple(state.node for state in states),
+        available=healthy_partitions >= desired.size.partitions,
+        healthy_partitions=healthy_partitions,
+        data=restore.data,
+        data_detail=restore.data_detail,
+        keeps_previous=any(folder.keeps_previous for folder in folders),
+        damage=DAMAGE_MESSAGE if _is_majority_damaged(desired, states) else "",
+        waits_for=_first_message(desired, ((state.node, state.waits_for) for state in states)),
+        last_exit=_first_message(desired, ((state.node, state.last_exit) for state in down_first)),
+        endpoint=Endpoint(f"{address}:{next(iter(records.values())).ports.grpc}"),
+        restarts=max(record.starts for record in records.values()),
+        age_seconds=max(state.age_seconds for state in states),
+    )
+    return _add_backup(observed, desired, cluster)
+
+
+def _first_message(desired: DesiredCluster, messages: Iterable[tuple[ObservedNode, str]]) -> str:
+    """Return the first message that is not empty, with its node's id if the cluster has several nodes."""
+    for node, message in messages:
+        if message:
+            is_named = desired.size.nodes > 1 and message != DATA_MISSING
+            return f"Node {node.node_id}: {message}" if is_named else message
+    return ""
+
+
+def _is_majority_damaged(desired: DesiredCluster, states: list[_NodeState]) -> bool:
+    """Return whether damage keeps the cluster from serving. Reported damage stops the restarts of all its nodes."""
+    replicas = desired.size.replication_factor
+    return sum(state.is_damaged for state in states if state.node.node_id < replicas) > replicas // 2
+
+
+def _add_backup(observed: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder) -> ObservedCluster:
+    node = observed.node(BACKUP_NODE)
+    if desired.backup is None or not node.running or node.stopping or not node.has_desired_data:
+        return observed
+    state, detail = node_of(cluster.node(BACKUP_NODE)).backup_state(desired.backup)
+    return replace(observed, backup=state, backup_detail=detail)
+
+
+def _observe_node(
+    desired: DesiredCluster, cluster: ClusterFolder, folder: NodeFolder, record: EngineRecord
+) -> _NodeState:
+    node = ObservedNode(
+        folder.node_id, digest=record.digest, release=record.release, has_desired_data=record.has_data(desired.data)
     )
     if not record.is_running():
-        return _add_exit(observed, desired, cluster, record)
-    return _add_transfers(_add_status(observed, cluster, record), desired, cluster)
+        return _observe_exited(node, desired, folder, record)
+    if (stopping_seconds := record.stopping_seconds(folder)) is not None:
+        node = replace(node, running=True, stopping=True, stopping_seconds=stopping_seconds)
+        return _NodeState(node, waits_for=NodeStatus.STOPPING.message, last_exit=record.last_exit)
+    state = _observe_running(node, *find_report(folder, record.process), last_exit=record.last_exit)
+    # A node keeps writing to its open files after they have been deleted.
+    if not folder.has_data:
+        state = _as_lost(state, can_rejoin=cluster.has_data(desired.size.replication_factor))
+    if not node.has_desired_data:
+        data, detail = node_of(folder).restore_state(desired.data, is_serving=state.node.responds)
+        return replace(state, data=data, data_detail=detail)
+    return state
 
 
-def _add_exit(
-    observed: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder, record: EngineRecord
-) -> ObservedCluster:
+def _observe_exited(
+    node: ObservedNode, desired: DesiredCluster, folder: NodeFolder, record: EngineRecord
+) -> _NodeState:
     # A failure with other data or another release does not predict the next start.
-    is_current = record.has_data(desired.data) and record.release == desired.release.version
-    status = read_exit_status(cluster) if is_current else 0
+    is_current = node.has_desired_data and record.release == desired.release.version
+    status = read_exit_status(folder) if is_current else 0
     failure = explain_failed_restore(status)
-    return replace(
-        observed,
-        last_exit=record.describe_exit(cluster),
-        damage=DAMAGE_MESSAGE if status == DAMAGED_EXIT else "",
+    return _NodeState(
+        node,
+        last_exit=record.describe_exit(folder),
+        is_damaged=status == DAMAGED_EXIT,
         data=TaskState.FAILED if failure else TaskState.DONE,
         data_detail=failure,
     )
 
 
-def _add_transfers(observed: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder) -> ObservedCluster:
-    """Add the progress of the desired restore or backup, if there is one."""
-    if observed.node(0).stopping:
-        return observed
-    if not observed.node(0).has_desired_data:
-        state, detail = node_of(cluster).restore_state(desired.data, is_serving=observed.node(0).responds)
-        return replace(observed, data=state, data_detail=detail)
-    if desired.backup is not None:
-        state, detail = node_of(cluster).backup_state(desired.backup)
-        return replace(observed, backup=state, backup_detail=detail)
-    return observed
-
-
-def _add_status(observed: ObservedCluster, cluster: ClusterFolder, record: EngineRecord) -> ObservedCluster:
-    stopping_seconds = record.stopping_seconds(cluster)
-    is_stopping = stopping_seconds is not None
-    status, age_seconds = (NodeStatus.STOPPING, 0.0) if is_stopping else find_status(cluster, record.process)
-    # A node keeps writing to its open files after they have been deleted.
-    is_lost = not is_stopping and not cluster.data_marker.exists()
-    is_healthy = status is NodeStatus.SERVING and not is_lost
-    node = replace(
-        observed.node(0),
-        running=True,
-        stopping=is_stopping,
-        stopping_seconds=stopping_seconds or 0.0,
-        responds=status not in {NodeStatus.NO_RESPONSE, NodeStatus.STOPPING},
-        healthy=is_healthy,
-    )
-    return replace(
-        observed,
-        nodes=(node,),
-        available=is_healthy,
-        healthy_partitions=int(is_healthy),
-        waits_for=DATA_MISSING if is_lost else status.message,
+def _observe_running(node: ObservedNode, report: NodeReport, age_seconds: float, *, last_exit: str) -> _NodeState:
+    responds = report.status not in {NodeStatus.NO_RESPONSE, NodeStatus.STOPPING}
+    return _NodeState(
+        replace(node, running=True, responds=responds, healthy=report.status is NodeStatus.SERVING),
+        healthy_partitions=report.healthy_partitions if responds else 0,
+        waits_for=report.status.message,
+        last_exit=last_exit,
         age_seconds=age_seconds,
-        last_exit=record.last_exit,
     )
+
+
+def _as_lost(state: _NodeState, *, can_rejoin: bool) -> _NodeState:
+    """Mark a running node whose data is gone. Without its digest it counts as outdated, so the planner replaces it."""
+    node = replace(state.node, healthy=False, digest="" if can_rejoin else state.node.digest)
+    return replace(state, node=node, healthy_partitions=0, waits_for=NODE_DATA_MISSING if can_rejoin else DATA_MISSING)

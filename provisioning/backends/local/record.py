@@ -1,15 +1,16 @@
-"""The launcher's record of a cluster's engine process, and the reason for its last exit."""
+"""The launcher's record of a node's process, and the reason for its last exit."""
 
 from __future__ import annotations
 
 import time
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
 from provisioning.backends.engine.node import EXITS, explain_exit, restore_from
 from provisioning.backends.local.files import read_json, tail, write_json
-from provisioning.backends.local.layout import ClusterFolder, PortBlock
+from provisioning.backends.local.layout import ClusterFolder, NodeFolder, PortBlock
 from provisioning.backends.local.process import ProcessId, read_boot_id
 from provisioning.errors import RegionUnreachable
 from provisioning.spec import DesiredData, is_managed
@@ -17,7 +18,7 @@ from provisioning.spec import DesiredData, is_managed
 
 @dataclass(frozen=True, slots=True)
 class EngineRecord:
-    """The id and configuration of the process that was last launched for a cluster."""
+    """The id and configuration of the process that was last launched for a node."""
 
     process: ProcessId
     digest: str
@@ -29,13 +30,13 @@ class EngineRecord:
     restore_from: str
 
     @classmethod
-    def read(cls, cluster: ClusterFolder) -> EngineRecord | None:
+    def read(cls, node: NodeFolder) -> EngineRecord | None:
         """Return the record, or None before the first start.
 
         Raises:
             RegionUnreachable: the record is damaged, so it is unknown whether an engine is running.
         """
-        record = read_json(cluster.record)
+        record = read_json(node.record)
         process = ProcessId.from_record(record)
         if process is None:
             return None
@@ -52,53 +53,53 @@ class EngineRecord:
             )
         except (KeyError, TypeError, ValueError) as error:
             raise RegionUnreachable(
-                f"The record of this cluster's engine is damaged: {cluster.record.name}. Restore it, or remove it once "
-                "no engine of this cluster runs.",
+                f"The record of this cluster's node {node.node_id} is damaged: {node.record.name}. Restore it, or "
+                "remove it once that node no longer runs.",
                 internal=repr(error),
             ) from error
 
     def is_running(self) -> bool:
         return self.process.is_alive()
 
-    def stopping_seconds(self, cluster: ClusterFolder) -> float | None:
+    def stopping_seconds(self, node: NodeFolder) -> float | None:
         """Return the seconds since a stop was requested for this process, or None if none was."""
-        state = read_json(cluster.stopping)
+        state = read_json(node.stopping)
         if ProcessId.from_record(state) != self.process:
             return None
         return max(0.0, time.monotonic() - float(state["at"]))
 
-    def mark_stopping(self, cluster: ClusterFolder) -> None:
-        write_json(cluster.stopping, {**self.process.to_record(), "at": time.monotonic()})
+    def mark_stopping(self, node: NodeFolder) -> None:
+        write_json(node.stopping, {**self.process.to_record(), "at": time.monotonic()})
 
-    def describe_exit(self, cluster: ClusterFolder) -> str:
+    def describe_exit(self, node: NodeFolder) -> str:
         """Return why this process exited. After a requested stop, return the previous exit reason."""
-        if self.stopping_seconds(cluster) is not None:
+        if self.stopping_seconds(node) is not None:
             return self.last_exit
         if self.process.boot_id != read_boot_id():
             return "The engine exited because the machine was restarted."
         fallback = (
-            "it ran out of memory" if b"MemoryError" in tail(cluster.console) else "its process was killed or crashed"
+            "it ran out of memory" if b"MemoryError" in tail(node.console) else "its process was killed or crashed"
         )
-        return f"The engine exited unexpectedly: {explain_exit(read_exit_status(cluster)) or fallback}."
+        return f"The engine exited unexpectedly: {explain_exit(read_exit_status(node)) or fallback}."
 
     def has_data(self, data: DesiredData) -> bool:
         """Return whether the process was started on this data."""
         return (self.timeline, self.restore_from) == (data.timeline, restore_from(data))
 
 
-def read_exit_status(cluster: ClusterFolder) -> int:
+def read_exit_status(node: NodeFolder) -> int:
     """Return the exit status of a node that could not run, or 0 if its log names none.
 
     The node is not a child process, so the status is derived from the error code in its last log line. No other output
     is passed on, because it may contain workflow data.
     """
-    output = tail(cluster.console)
+    output = tail(node.console)
     return next((status for status, (code, _) in EXITS.items() if f"[{code}]".encode() in output), 0)
 
 
-def find_running(cluster: ClusterFolder) -> EngineRecord | None:
-    """Return the record of the cluster's running engine, or None. Raises like `EngineRecord.read`."""
-    record = EngineRecord.read(cluster)
+def find_running(node: NodeFolder) -> EngineRecord | None:
+    """Return the record of the node's running process, or None. Raises like `EngineRecord.read`."""
+    record = EngineRecord.read(node)
     return record if record is not None and record.is_running() else None
 
 
@@ -115,7 +116,11 @@ def is_unmanaged(cluster: ClusterFolder) -> bool:
 
     A folder that names no release also counts as unmanaged.
     """
-    states = [read_manifest(cluster)]
-    with suppress(RegionUnreachable):
-        states.append(read_json(cluster.record))
-    return cluster.path.exists() and not any(is_managed(str(state.get("release", ""))) for state in states)
+    return cluster.path.exists() and not any(is_managed(str(state.get("release", ""))) for state in _states(cluster))
+
+
+def _states(cluster: ClusterFolder) -> Iterator[dict[str, Any]]:
+    yield read_manifest(cluster)
+    for node in cluster.nodes():
+        with suppress(RegionUnreachable):
+            yield read_json(node.record)

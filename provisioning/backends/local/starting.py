@@ -1,4 +1,4 @@
-"""Prepare an engine's files and start it with the launcher."""
+"""Prepare a cluster's files and start its nodes with the launcher."""
 
 from __future__ import annotations
 
@@ -7,21 +7,25 @@ import os
 import pwd
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from common.errors import Permanent
+from common.errors import Permanent, Temporary
 from provisioning.backends.engine.node import restore_from
 from provisioning.backends.engine.tls import load_authority
 from provisioning.backends.local import capacity
-from provisioning.backends.local.files import DISK_ERRORS, exclusive_lock, read_json, write_json
-from provisioning.backends.local.layout import ClusterFolder, PortBlock, RegionFolder
+from provisioning.backends.local.environment import build_environment
+from provisioning.backends.local.files import DISK_ERRORS, exclusive_lock, read_json, remove, write_json
+from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.observing import DATA_MISSING
-from provisioning.backends.local.record import EngineRecord
+from provisioning.backends.local.ports import ClusterPorts, read_ports
+from provisioning.backends.local.record import EngineRecord, find_running
+from provisioning.backends.local.secret import ensure_secret, read_secret
 from provisioning.backends.local.settings import LocalSettings
+from provisioning.backends.local.stopping import kill_node
 from provisioning.backends.local.tls import KeyPairFiles, ensure_certificate
 from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.spec import DesiredCluster
@@ -29,11 +33,13 @@ from provisioning.spec import DesiredCluster
 LAUNCHER = Path(__file__).with_name("launch.py")
 # An exiting process releases its locks a few milliseconds later.
 LOCK_RELEASE_SECONDS = 1.0
+# These releases ignore the settings for partitions and nodes.
+SINGLE_NODE_RELEASES = "1.0."
 
 
 @dataclass(frozen=True, slots=True)
 class EngineStarter:
-    """Starts a cluster's engine once. The caller must hold the cluster's fence."""
+    """Starts nodes of a cluster once. The caller must hold the cluster's fence."""
 
     desired: DesiredCluster
     cluster: ClusterFolder
@@ -41,52 +47,67 @@ class EngineStarter:
     settings: LocalSettings
     fencing_token: int
 
-    def run(self) -> None:
-        """Start the engine, or raise before anything was started.
+    def run(self, node_ids: Iterable[int]) -> None:
+        """Start those of these nodes that are not running. Every check is made for all before the first launch.
 
         Raises:
-            NoCapacity, PortTaken: the engine does not fit. A first start leaves nothing behind.
+            NoCapacity, PortTaken: the nodes do not fit. A first start leaves nothing behind.
             Permanent: the problem needs a manual fix.
-            RegionUnreachable: the data is missing, or an unrecorded engine is running.
+            RegionUnreachable: the data is missing, or an unrecorded node is running.
         """
+        nodes = [node for node in map(self.cluster.node, sorted(set(node_ids))) if find_running(node) is None]
+        if not nodes:
+            return
         _require_account(self.settings.engine_user)
-        self._refuse_lost_data()
-        # The engine must be running before the next capacity check, or two engines could get the same resources.
+        self._refuse_lost_data(nodes)
+        self._refuse_to_split()
+        self._kill_lost_nodes(nodes)
+        # The nodes must be running before the next capacity check, or two engines could get the same resources.
         with exclusive_lock(self.region.capacity_lock):
-            with self._holding_engine_lock():
-                ports = capacity.check_capacity(self.desired, self.cluster, self.region, self.settings)
-                self._prepare_files(ports)
-            self._launch(ports)
+            with ExitStack() as locks:
+                for node in nodes:
+                    locks.enter_context(_holding_lock(node))
+                ports = capacity.check_capacity(self.desired, self.cluster, nodes, self.region, self.settings)
+                self._prepare_files(nodes, ports)
+            for node in nodes:
+                self._launch(node, ports)
 
-    def _refuse_lost_data(self) -> None:
-        """Refuse to start an empty engine if data is missing. The lock file shows that one was launched before."""
-        if self.cluster.lock.exists() and not self.cluster.data_marker.exists() and not self._is_restore():
-            raise RegionUnreachable(DATA_MISSING, internal=str(self.cluster.data))
+    @property
+    def _has_data(self) -> bool:
+        return self.cluster.has_data(self.desired.size.replication_factor)
 
-    def _is_restore(self) -> bool:
+    def _refuse_lost_data(self, nodes: Sequence[NodeFolder]) -> None:
+        """Refuse to start on empty folders if the cluster has run before, and too few nodes still have its data."""
+        if self.cluster.was_launched and not self._has_data and not all(map(self._is_restore, nodes)):
+            raise RegionUnreachable(DATA_MISSING, internal=str(self.cluster.path))
+
+    def _is_restore(self, node: NodeFolder) -> bool:
         """Return whether this start loads a newly chosen backup and therefore needs no existing data."""
         if self.desired.requires_data or self.desired.data.source is None:
             return False
-        record = EngineRecord.read(self.cluster)
+        record = EngineRecord.read(node)
         return record is None or not record.has_data(self.desired.data)
 
-    @contextmanager
-    def _holding_engine_lock(self) -> Iterator[None]:
-        """Ensure that no engine, recorded or not, uses the data during the block.
+    def _refuse_to_split(self) -> None:
+        """Refuse to start a node that would share the client port with running nodes, but not their log."""
+        running = [record for node in self.cluster.nodes() if (record := find_running(node)) is not None]
+        if not all(record.has_data(self.desired.data) for record in running):
+            raise Temporary("Nodes still run on the previous data. The others start once these have stopped.")
+        if running and not (read_secret(self.cluster) and read_ports(self.cluster.ports)):
+            raise RegionUnreachable(
+                "The file with this cluster's secret or ports is missing, so no node can join the running ones. An "
+                "operator can put it back. Otherwise suspend the cluster and resume it.",
+                internal=f"{self.cluster.secret} or {self.cluster.ports}",
+            )
 
-        The lock file is not created here, because its existence shows that an engine was launched.
-        """
-        if not self.cluster.lock.exists():
-            yield
-            return
-        try:
-            with exclusive_lock(self.cluster.lock, wait_seconds=LOCK_RELEASE_SECONDS):
-                yield
-        except RegionUnreachable as error:
-            raise _unrecorded_engine_error() from error
+    def _kill_lost_nodes(self, nodes: Sequence[NodeFolder]) -> None:
+        """Kill the processes that have outlived their node's folder and record, if the other nodes have the data."""
+        for node in nodes:
+            if not node.has_data and self._has_data:
+                kill_node(node)
 
-    def _prepare_files(self, ports: PortBlock) -> None:
-        """Create the folders, manifest and certificate. Idempotent.
+    def _prepare_files(self, nodes: Sequence[NodeFolder], ports: ClusterPorts) -> None:
+        """Create the folders, manifest, certificate and secret. Idempotent.
 
         Raises:
             Permanent: the installation's certificate authority cannot be read.
@@ -100,72 +121,74 @@ class EngineStarter:
         _make_folder(self.cluster.tls, 0o750, shared_owner)
         names = list(dict.fromkeys(["localhost", self.settings.address, self.desired.host_name]))
         ensure_certificate(KeyPairFiles(self.cluster.tls), authority, names, owner=engine_owner)
-        reservation = {"first": ports.first, "disk_mib": self.desired.size.disk_mib}
+        reservation = {**ports.to_record(), "disk_mib": self.desired.size.disk_mib}
         if read_json(self.cluster.ports) != reservation:
             write_json(self.cluster.ports, reservation, is_durable=True)
-        for folder in (self.cluster.data, self.cluster.log):
-            _make_folder(folder, 0o700, engine_owner)
-        if not self.cluster.data_marker.exists():
-            write_json(self.cluster.data_marker, {"id": str(self.cluster.cluster_id)}, is_durable=True)
+        if self.desired.size.replication_factor > 1:
+            ensure_secret(self.cluster)
+        for node in nodes:
+            _make_folder(node.path, 0o750, shared_owner)
+            remove(node.retired_data)
+            for folder in (node.data, node.log):
+                _make_folder(folder, 0o700, engine_owner)
+            if not node.has_data:
+                write_json(node.data_marker, {"id": str(self.cluster.cluster_id)}, is_durable=True)
 
-    def _launch(self, ports: PortBlock) -> None:
+    def _launch(self, node: NodeFolder, ports: ClusterPorts) -> None:
         run_launcher(
             {
-                "lock": str(self.cluster.lock),
+                "lock": str(node.lock),
                 "fence": str(self.cluster.fence),
-                "record_file": str(self.cluster.record),
-                "record": self._record(ports),
-                "console": str(self.cluster.console),
+                "record_file": str(node.record),
+                "record": self._record(node, ports),
+                "console": str(node.console),
                 "user": self.settings.engine_user if os.geteuid() == 0 else None,
-                "folder": str(self.cluster.data),
+                "folder": str(node.data),
                 "argv": [str(self.settings.releases[self.desired.release.version])],
-                "env": self._environment(ports),
+                "env": build_environment(self.desired, self.cluster, node.node_id, ports, self.settings),
             }
         )
 
-    def _environment(self, ports: PortBlock) -> dict[str, str]:
-        """Return the node's whole environment. Nothing is inherited, so its only secret is the store's key."""
-        files = KeyPairFiles(self.cluster.tls)
-        settings = {
-            "DATA": self.cluster.data,
-            "LISTEN": f"{capacity.LOOPBACK}:{ports.grpc}",
-            "ADVERTISE": f"{self.settings.address}:{ports.grpc}",
-            "MANAGEMENT": f"unix:{self.cluster.management_socket}",
-            "TLS_CERTIFICATE": files.chain,
-            "TLS_KEY": files.key,
-            "TOKEN_KEYS": self.region.keys,
-            "MEMORY_LIMIT": self.desired.size.memory_mib,
-            "AUDIENCE": self.desired.audience,
-            "DATA_EPOCH": self.desired.data.timeline,
-            "RESTORE_FROM": restore_from(self.desired.data),
-            "REQUIRE_DATA": "yes" if self.desired.requires_data else "no",
-        }
-        if (store := self.settings.store) is not None:
-            settings |= {
-                "BACKUP_ENDPOINT": store.endpoint,
-                "BACKUP_REGION": store.region,
-                "BACKUP_BUCKET": store.bucket,
-                "BACKUP_ADDRESSING": "path" if store.path_style else "host",
-                "BACKUP_PREFIX": self.desired.cluster_id,
-                "BACKUP_ACCESS_KEY": store.access_key,
-                "BACKUP_SECRET_KEY": store.secret_key,
-            }
-        return {"LANG": "C.UTF-8", **{f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in settings.items()}}
-
-    def _record(self, ports: PortBlock) -> dict[str, Any]:
+    def _record(self, node: NodeFolder, ports: ClusterPorts) -> dict[str, Any]:
         """Return the fields of the `EngineRecord`. The launcher adds the process id."""
-        previous = EngineRecord.read(self.cluster)
+        previous = EngineRecord.read(node)
         return {
             "digest": self.desired.digest,
             "release": self.desired.release.version,
             "data_epoch": self.desired.data.timeline,
             "restore_from": restore_from(self.desired.data),
             "epoch": self.fencing_token,
-            "ports": ports.first,
+            "ports": ports.grpc,
             "memory_mib": self.desired.size.memory_mib,
             "starts": previous.starts + 1 if previous else 1,
-            "last_exit": previous.describe_exit(self.cluster) if previous else "",
+            "last_exit": previous.describe_exit(node) if previous else "",
         }
+
+
+@contextmanager
+def _holding_lock(node: NodeFolder) -> Iterator[None]:
+    """Ensure that no process, recorded or not, uses the node's data during the block.
+
+    The lock file is not created here, because its existence shows that the node was launched.
+    """
+    with ExitStack() as held:
+        if node.lock.exists():
+            try:
+                held.enter_context(exclusive_lock(node.lock, wait_seconds=LOCK_RELEASE_SECONDS))
+            except RegionUnreachable as error:
+                raise _unrecorded_engine_error() from error
+        yield
+
+
+def require_supported_layout(desired: DesiredCluster) -> None:
+    """Raise `Permanent` if the nodes would each run an engine of their own instead of the desired one."""
+    size = desired.size
+    if size.nodes > 1 and size.replication_factor == 1:
+        raise Permanent("A cluster without replicas has exactly one node. An operator must correct its size.")
+    if desired.release.version.startswith(SINGLE_NODE_RELEASES) and (size.nodes > 1 or size.partitions > 1):
+        raise Permanent(
+            f"The engine release {desired.release.version} runs only one node with one partition. Choose a later one."
+        )
 
 
 def write_manifest(desired: DesiredCluster, cluster: ClusterFolder) -> None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import time
 from contextlib import suppress
 
-from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.engine.node import NodeReport, NodeStatus
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.files import read_json, write_json
-from provisioning.backends.local.layout import ClusterFolder
+from provisioning.backends.local.layout import NodeFolder
 from provisioning.backends.local.process import ProcessId
 from provisioning.errors import RegionUnreachable
 
@@ -16,21 +16,23 @@ from provisioning.errors import RegionUnreachable
 FRESH_SECONDS = 5.0
 
 
-def save_status(cluster: ClusterFolder, process: ProcessId, status: NodeStatus) -> None:
+def save_report(node: NodeFolder, process: ProcessId, report: NodeReport) -> None:
     """Save the status that a process has just reported."""
+    content = {"status": report.status, "healthy_partitions": report.healthy_partitions, "at": time.monotonic()}
     # The cluster may be deleted, or its disk full. Observers then query the node themselves.
     try:
-        write_json(cluster.status, {**process.to_record(), "status": status, "at": time.monotonic()})
+        write_json(node.status, {**process.to_record(), **content})
     except OSError:
         with suppress(OSError):
-            cluster.status.unlink()
+            node.status.unlink()
 
 
-def find_status(cluster: ClusterFolder, process: ProcessId) -> tuple[NodeStatus, float]:
+def find_report(node: NodeFolder, process: ProcessId) -> tuple[NodeReport, float]:
     """Return a running node's status with its age in seconds: the saved one if it is fresh, or else a new one."""
     with suppress(RegionUnreachable, LookupError, ValueError, TypeError):
-        saved = read_json(cluster.status)
+        saved = read_json(node.status)
         age_seconds = time.monotonic() - saved["at"]
         if ProcessId.from_record(saved) == process and age_seconds < FRESH_SECONDS:
-            return NodeStatus(saved["status"]), age_seconds
-    return node_of(cluster).status(), 0.0
+            report = NodeReport(NodeStatus(saved["status"]), healthy_partitions=int(saved["healthy_partitions"]))
+            return report, age_seconds
+    return node_of(node).report(), 0.0

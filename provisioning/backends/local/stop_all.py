@@ -11,9 +11,10 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 
-from provisioning.backends.local.layout import RegionFolder
+from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.process import ProcessId
 from provisioning.backends.local.record import find_running, is_unmanaged
 from provisioning.errors import RegionUnreachable
@@ -30,23 +31,22 @@ def stop_all(region_home: Path, *, grace_seconds: float = STOP_GRACE_SECONDS) ->
     region = RegionFolder(region_home)
     if not region.engines.is_dir():
         return 0
-    processes = list(_request_stops(region))
+    engines = [list(_request_stops(cluster)) for cluster in region.clusters() if not is_unmanaged(cluster)]
     deadline = time.monotonic() + grace_seconds
-    for process in processes:
+    for process in chain.from_iterable(engines):
         if not process.wait(max(0.0, deadline - time.monotonic())):
             process.signal(signal.SIGKILL)
             process.wait(KILL_WAIT_SECONDS)
-    return len(processes)
+    return sum(bool(processes) for processes in engines)
 
 
-def _request_stops(region: RegionFolder) -> Iterator[ProcessId]:
-    for cluster in region.clusters():
+def _request_stops(cluster: ClusterFolder) -> Iterator[ProcessId]:
+    for node in cluster.nodes():
         # One damaged record must not keep the others running.
         with suppress(RegionUnreachable):
-            record = None if is_unmanaged(cluster) else find_running(cluster)
-            if record is not None:
+            if (record := find_running(node)) is not None:
                 # Otherwise the exit would later be reported as a crash.
-                record.mark_stopping(cluster)
+                record.mark_stopping(node)
                 record.process.signal(signal.SIGTERM)
                 yield record.process
 

@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from provisioning.backends.local.files import open_lock, remove
-from provisioning.backends.local.layout import ClusterFolder, RegionFolder
+from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.process import ProcessId, find_holders
 from provisioning.backends.local.record import EngineRecord, find_running
 from provisioning.errors import RegionUnreachable
@@ -21,14 +21,14 @@ KILL_WAIT_SECONDS = 5.0
 MAX_KILLS = 5
 
 
-def request_stop(cluster: ClusterFolder) -> None:
-    """Send SIGTERM to a cluster's engine, or SIGKILL once `STOP_GRACE_SECONDS` have passed since the first call."""
-    record = find_running(cluster)
+def request_stop(node: NodeFolder) -> None:
+    """Send SIGTERM to a node, or SIGKILL once `STOP_GRACE_SECONDS` have passed since the first call."""
+    record = find_running(node)
     if record is None:
         return
-    seconds = record.stopping_seconds(cluster)
+    seconds = record.stopping_seconds(node)
     if seconds is None:
-        record.mark_stopping(cluster)
+        record.mark_stopping(node)
         record.process.signal(signal.SIGTERM)
     elif seconds >= STOP_GRACE_SECONDS:
         record.process.signal(signal.SIGKILL)
@@ -40,12 +40,34 @@ def kill_cluster(cluster: ClusterFolder) -> None:
     Raises:
         RegionUnreachable: a process did not exit.
     """
+    for node in cluster.known_nodes():
+        kill_node(node)
+
+
+def kill_node(node: NodeFolder) -> None:
+    """Kill a node and its log server, with or without a record. Raises like `kill_cluster`."""
     with suppress(RegionUnreachable):
-        record = EngineRecord.read(cluster)
+        record = EngineRecord.read(node)
         if record is not None:
             _kill(record.process)
-    if cluster.lock.exists():
-        kill_lock_holders(cluster.lock)
+    if node.lock.exists():
+        kill_lock_holders(node.lock)
+
+
+def retire_node(node: NodeFolder) -> None:
+    """Request a stop of a node other than the first, or delete its folder once it has exited.
+
+    The node is observed until its folder is gone, so the next call finishes an interrupted deletion.
+    """
+    if find_running(node) is not None:
+        request_stop(node)
+        return
+    kill_node(node)
+    remove(node.retired_data)
+    # A node that is wanted again must not find half of its data.
+    with suppress(FileNotFoundError):
+        node.data.rename(node.retired_data)
+    remove(node.path)
 
 
 def kill_lock_holders(lock: Path) -> None:

@@ -10,12 +10,12 @@ from dataclasses import dataclass, field
 from select import POLLIN, poll
 from uuid import UUID
 
-from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.engine.node import NodeReport, NodeStatus
 from provisioning.backends.local.client import node_of
-from provisioning.backends.local.layout import ClusterFolder, RegionFolder
+from provisioning.backends.local.layout import NodeFolder, RegionFolder
 from provisioning.backends.local.process import ProcessId
 from provisioning.backends.local.record import EngineRecord, is_unmanaged
-from provisioning.backends.local.status import save_status
+from provisioning.backends.local.status import save_report
 from provisioning.errors import RegionUnreachable
 
 SCAN_SECONDS = 1.0
@@ -30,21 +30,22 @@ NEW_FOR_SECONDS = 10.0
 class _WatchedNode:
     """A running node. Its `descriptor` becomes readable when it exits."""
 
-    cluster: ClusterFolder
+    cluster_id: UUID
+    folder: NodeFolder
     process: ProcessId
     descriptor: int
     found_at: float = field(default_factory=time.monotonic)
-    status: NodeStatus | None = None
+    report: NodeReport | None = None
     poll_at: float = 0.0
 
     def refresh_status(self) -> bool:
         """Poll the node and return whether its status has changed."""
-        previous, self.status = self.status, node_of(self.cluster).status()
-        save_status(self.cluster, self.process, self.status)
+        previous, self.report = self.report, node_of(self.folder).report()
+        save_report(self.folder, self.process, self.report)
         now = time.monotonic()
-        is_starting = self.status is not NodeStatus.SERVING and now - self.found_at < NEW_FOR_SECONDS
+        is_starting = self.report.status is not NodeStatus.SERVING and now - self.found_at < NEW_FOR_SECONDS
         self.poll_at = now + (POLL_NEW_SECONDS if is_starting else POLL_SECONDS)
-        return self.status is not previous
+        return self.report != previous
 
 
 @dataclass(slots=True)
@@ -53,7 +54,7 @@ class LocalWatch:
 
     region: RegionFolder
     report_age: Callable[[float], None]
-    _nodes: dict[UUID, _WatchedNode] = field(default_factory=dict)
+    _nodes: dict[NodeFolder, _WatchedNode] = field(default_factory=dict)
     _scan_at: float = 0.0
 
     def run(self) -> Generator[UUID, None, None]:
@@ -67,9 +68,9 @@ class LocalWatch:
                 if time.monotonic() >= self._scan_at:
                     self.report_age(0.0)
                     self._find_new_nodes()
-                for cluster_id, node in self._nodes.items():
+                for node in self._nodes.values():
                     if node.poll_at <= time.monotonic() and node.refresh_status():
-                        yield cluster_id
+                        yield node.cluster_id
                 yield from self._await_exits()
         finally:
             for node in self._nodes.values():
@@ -77,14 +78,19 @@ class LocalWatch:
 
     def _find_new_nodes(self) -> None:
         for cluster in self.region.clusters():
-            if cluster.cluster_id in self._nodes or is_unmanaged(cluster):
-                continue
-            # One damaged record must not hide the other clusters.
-            with suppress(RegionUnreachable):
-                record = EngineRecord.read(cluster)
-                if record is not None and (descriptor := record.process.open()) is not None:
-                    self._nodes[cluster.cluster_id] = _WatchedNode(cluster, record.process, descriptor)
+            # One unreadable folder or damaged record must not hide the other nodes.
+            with suppress(OSError):
+                unwatched = [folder for folder in cluster.nodes() if folder not in self._nodes]
+                if unwatched and not is_unmanaged(cluster):
+                    for folder in unwatched:
+                        with suppress(RegionUnreachable):
+                            self._watch(cluster.cluster_id, folder)
         self._scan_at = time.monotonic() + SCAN_SECONDS
+
+    def _watch(self, cluster_id: UUID, folder: NodeFolder) -> None:
+        record = EngineRecord.read(folder)
+        if record is not None and (descriptor := record.process.open()) is not None:
+            self._nodes[folder] = _WatchedNode(cluster_id, folder, record.process, descriptor)
 
     def _await_exits(self) -> Iterator[UUID]:
         """Sleep until a poll or scan is due or a node exits. Yield the clusters whose nodes have exited."""
@@ -93,6 +99,6 @@ class LocalWatch:
             poller.register(node.descriptor, POLLIN)
         due_at = min([self._scan_at, *(node.poll_at for node in self._nodes.values())])
         exited = {descriptor for descriptor, _ in poller.poll(max(0.0, due_at - time.monotonic()) * 1000)}
-        for cluster_id in [key for key, node in self._nodes.items() if node.descriptor in exited]:
-            os.close(self._nodes.pop(cluster_id).descriptor)
-            yield cluster_id
+        for node in [node for node in self._nodes.values() if node.descriptor in exited]:
+            os.close(self._nodes.pop(node.folder).descriptor)
+            yield node.cluster_id

@@ -27,7 +27,7 @@ from cryptography.x509.oid import NameOID
 from embedded.scratch import free_port, reserve_ports, temporary_folder
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.local import LocalBackend, LocalSettings, create_region
-from provisioning.backends.local.layout import ClusterFolder, RegionFolder
+from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.process import ProcessId
 from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.stop_all import stop_all
@@ -75,17 +75,20 @@ class LocalHarness:
         return next(self._tokens)
 
     def start(self, desired: DesiredCluster) -> EngineRecord:
-        """Start a cluster and return its engine record."""
+        """Start a cluster and return its first node's record."""
         self.backend.start(desired, desired.node_ids, fencing_token=self.next_token())
         return self.record(desired)
 
-    def record(self, desired: DesiredCluster) -> EngineRecord:
-        record = EngineRecord.read(self.folder(desired))
+    def record(self, desired: DesiredCluster, node_id: int = 0) -> EngineRecord:
+        record = EngineRecord.read(self.node(desired, node_id))
         assert record is not None
         return record
 
     def folder(self, desired: DesiredCluster) -> ClusterFolder:
         return self.region.cluster(desired.cluster_id)
+
+    def node(self, desired: DesiredCluster, node_id: int = 0) -> NodeFolder:
+        return self.folder(desired).node(node_id)
 
 
 def make_authority(folder: Path) -> None:

@@ -37,7 +37,7 @@ class LocalEngineHarness(LocalHarness):
         return LocalBackend(self.settings)
 
     def data_folder(self, desired: DesiredCluster) -> Path:
-        return self.folder(desired).data
+        return self.node(desired).data
 
 
 Harness = LocalEngineHarness | KubernetesHarness

@@ -20,7 +20,6 @@ from unittest.mock import patch
 import pytest
 from cryptography import x509
 
-from common.errors import Permanent
 from provisioning.backends.local import starting
 from provisioning.backends.local.capacity import DISK_WATERMARK_MIB
 from provisioning.backends.local.files import translate_os_errors
@@ -30,7 +29,7 @@ from provisioning.backends.local.stop_all import stop_all
 from provisioning.backends.local.tls import KeyPairFiles
 from provisioning.errors import Fenced, NoCapacity, PortTaken, RegionUnreachable, ReleaseUnavailable
 from provisioning.spec import ReleaseState
-from tests.provisioning.backends.conftest import SMALL, THREE_NODES, ignores_termination, wait_until
+from tests.provisioning.backends.conftest import SMALL, ignores_termination, wait_until
 from tests.provisioning.backends.contract import await_change, await_observed, follow
 
 STARTER = """
@@ -46,12 +45,12 @@ def launch_spec(folder, argv, *, fencing_token=5):
     """Return a launch spec that runs a program instead of an engine."""
     record = {"digest": "d", "release": "1.1.0", "epoch": fencing_token, "ports": 1, "memory_mib": 1, "starts": 1}
     return {
-        "lock": str(folder.lock),
+        "lock": str(folder.node(0).lock),
         "fence": str(folder.fence),
-        "record_file": str(folder.record),
+        "record_file": str(folder.node(0).record),
         "record": {**record, "last_exit": ""},
         "user": None,
-        "console": str(folder.console),
+        "console": str(folder.node(0).console),
         "folder": str(folder.path),
         "argv": argv,
         "env": {},
@@ -78,9 +77,9 @@ def cluster(harness):
 def folder(harness, cluster):
     """A prepared cluster folder whose fencing token is 5."""
     folder = harness.folder(cluster)
-    folder.log.mkdir(parents=True)
-    folder.data.mkdir()
-    folder.data_marker.touch()
+    folder.node(0).log.mkdir(parents=True)
+    folder.node(0).data.mkdir()
+    folder.node(0).data_marker.touch()
     starting.write_manifest(cluster, folder)
     folder.fence.write_text(f"{5:020d}")
     return folder
@@ -90,7 +89,7 @@ def folder(harness, cluster):
 def sleeper(folder):
     """A sleeping process that was launched in place of an engine."""
     assert launch(launch_spec(folder, ["/bin/sleep", "60"])) == {"outcome": "started"}
-    record = EngineRecord.read(folder)
+    record = EngineRecord.read(folder.node(0))
     yield record
     record.process.signal(signal.SIGKILL)
     record.process.wait(5)
@@ -111,7 +110,7 @@ def test_the_launched_process_is_recorded_and_detached(folder, sleeper):
 
 def test_a_second_launch_is_blocked_by_the_engine_lock(folder, sleeper):
     assert launch(launch_spec(folder, ["/bin/sleep", "60"])) == {"outcome": "locked"}
-    assert EngineRecord.read(folder) == sleeper
+    assert EngineRecord.read(folder.node(0)) == sleeper
 
 
 def test_concurrent_launches_start_one_process(folder):
@@ -128,12 +127,12 @@ def test_concurrent_launches_start_one_process(folder):
 
 def test_a_stale_launch_is_fenced(folder):
     assert launch(launch_spec(folder, ["/bin/sleep", "60"], fencing_token=4)) == {"outcome": "fenced"}
-    assert not folder.record.exists()
+    assert not folder.node(0).record.exists()
 
 
 def test_a_launcher_that_fails_between_lock_and_exec_leaves_the_lock_free(folder):
     failed = launch(launch_spec(folder, ["/nowhere/engine"]))
-    record = EngineRecord.read(folder)
+    record = EngineRecord.read(folder.node(0))
 
     assert failed["outcome"] == "failed"
     assert "No such file" in failed["reason"]
@@ -143,14 +142,14 @@ def test_a_launcher_that_fails_between_lock_and_exec_leaves_the_lock_free(folder
 
 def test_a_killed_launcher_releases_the_lock(harness, cluster, folder):
     # The console is a pipe without a reader, so the launcher blocks after writing the record and before exec.
-    os.mkfifo(folder.console)
+    os.mkfifo(folder.node(0).console)
     stuck = threading.Thread(target=launch, args=[launch_spec(folder, ["/bin/sleep", "60"])])
     stuck.start()
-    wait_until(lambda: EngineRecord.read(folder) is not None)
+    wait_until(lambda: EngineRecord.read(folder.node(0)) is not None)
     observed = harness.backend.observe(cluster)
     harness.record(cluster).process.signal(signal.SIGKILL)
     stuck.join(10)
-    folder.console.unlink()
+    folder.node(0).console.unlink()
 
     assert observed.running
     assert launch(launch_spec(folder, ["/bin/true"])) == {"outcome": "started"}
@@ -235,12 +234,6 @@ def test_a_missing_release_is_reported_and_nothing_starts(harness, cluster):
     assert not harness.folder(cluster).path.exists()
 
 
-def test_multi_node_requests_are_rejected(harness, cluster):
-    three = replace(cluster, size=THREE_NODES)
-    with pytest.raises(Permanent, match="one node and one partition each"):
-        harness.backend.start(three, three.node_ids, fencing_token=1)
-
-
 def test_an_engine_that_ignores_sigterm_is_killed_after_the_grace_period(harness, cluster, folder):
     launch(launch_spec(folder, ["/bin/sh", "-c", "trap '' TERM; while :; do /bin/sleep 1; done"]))
     wait_until(lambda: ignores_termination(harness.record(cluster).process))
@@ -249,8 +242,8 @@ def test_an_engine_that_ignores_sigterm_is_killed_after_the_grace_period(harness
     after_first = harness.backend.observe(cluster)
     harness.backend.stop(cluster, cluster.node_ids, fencing_token=7)
     after_second = harness.backend.observe(cluster)
-    state = json.loads(folder.stopping.read_text())
-    folder.stopping.write_text(json.dumps({**state, "at": state["at"] - 31}))
+    state = json.loads(folder.node(0).stopping.read_text())
+    folder.node(0).stopping.write_text(json.dumps({**state, "at": state["at"] - 31}))
     harness.backend.stop(cluster, cluster.node_ids, fencing_token=8)
     killed = await_observed(harness.backend, cluster, lambda observed: not observed.running)
 
@@ -278,17 +271,17 @@ def test_exit_reasons_never_quote_engine_output(harness, cluster, folder, output
 
 def test_an_unrecorded_engine_is_not_duplicated_and_can_be_deleted(harness, cluster):
     record = harness.start(cluster)
-    harness.folder(cluster).record.unlink()
+    harness.node(cluster).record.unlink()
 
     with pytest.raises(RegionUnreachable, match="already running"):
         harness.start(cluster)
-    assert len(find_holders(harness.folder(cluster).lock)) == 1
+    assert len(find_holders(harness.node(cluster).lock)) == 1
     harness.backend.delete(cluster.cluster_id, fencing_token=harness.next_token())
     assert not record.is_running()
 
 
 def test_an_engine_does_not_start_if_its_folder_is_missing(harness, cluster):
-    harness.folder(cluster).lock.touch()
+    harness.node(cluster).lock.touch()
     with pytest.raises(RegionUnreachable, match="put the folder back"):
         harness.start(cluster)
     assert not harness.folder(cluster).path.exists()
@@ -297,8 +290,8 @@ def test_an_engine_does_not_start_if_its_folder_is_missing(harness, cluster):
 def test_an_engine_does_not_start_if_its_folder_was_emptied(harness, cluster):
     harness.start(cluster)
     stop_all(harness.region.path)
-    shutil.rmtree(harness.folder(cluster).data)
-    harness.folder(cluster).data.mkdir()
+    shutil.rmtree(harness.node(cluster).data)
+    harness.node(cluster).data.mkdir()
 
     with pytest.raises(RegionUnreachable, match="put the folder back"):
         harness.start(cluster)
@@ -316,7 +309,7 @@ def test_the_watch_reports_exits_and_starts(harness, cluster):
 
 
 def test_deletion_works_with_a_damaged_record_and_a_running_engine(harness, cluster, folder, sleeper):
-    folder.record.write_text("{damaged")
+    folder.node(0).record.write_text("{damaged")
 
     with pytest.raises(RegionUnreachable):
         harness.backend.observe(cluster)
@@ -327,9 +320,9 @@ def test_deletion_works_with_a_damaged_record_and_a_running_engine(harness, clus
 
 
 def test_deletion_spares_processes_that_only_have_the_lock_file_open(harness, folder, sleeper):
-    folder.record.unlink()
-    with folder.lock.open() as file, subprocess.Popen(["/bin/sleep", "60"], stdin=file) as reader:
-        holders = find_holders(folder.lock)
+    folder.node(0).record.unlink()
+    with folder.node(0).lock.open() as file, subprocess.Popen(["/bin/sleep", "60"], stdin=file) as reader:
+        holders = find_holders(folder.node(0).lock)
         harness.backend.delete(folder.cluster_id, fencing_token=6)
         reader_status = reader.poll()
         reader.kill()
@@ -341,7 +334,7 @@ def test_deletion_spares_processes_that_only_have_the_lock_file_open(harness, fo
 
 def test_stopping_and_deleting_leave_a_reused_pid_alone(harness, cluster, folder):
     reused = {**process_id_of(os.getpid()).to_record(), "start_time": 1}
-    folder.record.write_text(json.dumps({**launch_spec(folder, [])["record"], **reused}))
+    folder.node(0).record.write_text(json.dumps({**launch_spec(folder, [])["record"], **reused}))
 
     harness.backend.stop(cluster, cluster.node_ids, fencing_token=6)
     harness.backend.delete(cluster.cluster_id, fencing_token=7)
@@ -414,7 +407,7 @@ def test_reserved_disk_is_not_reserved_twice(harness, folder):
     damaged.path.mkdir()
     damaged.ports.write_text("{damaged")
     folder.ports.write_text(json.dumps({"first": 1, "disk_mib": 10**9}))
-    (folder.data / "segment").write_bytes(os.urandom(3 * 2**20))
+    (folder.node(0).data / "segment").write_bytes(os.urandom(3 * 2**20))
     cluster = harness.desired(size=replace(SMALL, disk_mib=1))
     own = harness.folder(cluster)
     own.path.mkdir()
@@ -515,7 +508,7 @@ def test_the_inventory_finds_processes_without_files_and_folders_without_process
     assert other.process.wait(5)
     harness.folder(removed).path.rename(harness.region.trash / f"{removed.cluster_id}.1")
     gone = harness.folder(harness.desired())
-    gone.lock.touch()
+    gone.node(0).lock.touch()
 
     found = {entry.cluster_id: entry for entry in harness.backend.inventory()}
     resources = harness.backend.list_resources(running.cluster_id)
@@ -569,7 +562,7 @@ def test_os_errors_become_retryable_errors(number, message):
 
 
 def test_the_error_for_a_damaged_record_names_the_file(harness, cluster, folder):
-    folder.record.write_text(json.dumps(process_id_of(os.getpid()).to_record()))
+    folder.node(0).record.write_text(json.dumps(process_id_of(os.getpid()).to_record()))
     with pytest.raises(RegionUnreachable, match=r"engine\.json"):
         harness.backend.observe(cluster)
 
@@ -597,7 +590,7 @@ def test_an_unmanaged_engine_keeps_running_and_keeps_its_reservations(harness, f
     folder.manifest.write_text(json.dumps({"name": "old", "release": "8.5.8"}))
     folder.ports.write_text(json.dumps({"first": harness.settings.ports.start}))
     launch(spec)
-    record = EngineRecord.read(folder)
+    record = EngineRecord.read(folder.node(0))
     cluster = harness.desired()
 
     with pytest.raises(NoCapacity, match="500 MiB free"):

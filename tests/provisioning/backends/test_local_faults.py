@@ -42,7 +42,7 @@ def is_killed_during_stop(harness, cluster, point):
 
 def test_an_interrupted_stop_is_finished_by_the_next_and_reports_no_crash(harness):
     cluster = harness.desired()
-    folder = harness.folder(cluster)
+    folder = harness.node(cluster)
     for point in count():
         engine = harness.start(cluster).process
         if not is_killed_during_stop(harness, cluster, point):
@@ -68,7 +68,7 @@ def test_an_unwritable_region_is_unreachable_and_its_engine_keeps_running(harnes
         harness.backend.stop(cluster, cluster.node_ids, fencing_token=harness.next_token())
 
     locks.rename(harness.region.locks)
-    assert find_running(harness.folder(cluster)) is not None
+    assert find_running(harness.node(cluster)) is not None
 
 
 def test_a_missing_store_is_a_permanent_error_and_a_hanging_one_is_temporary(harness):

@@ -35,7 +35,7 @@ def test_the_watch_reports_when_a_node_serves_hangs_and_recovers(harness, cluste
 
     node = harness.start(cluster).process
     with follow(harness.backend) as changes:
-        await_change(changes, cluster.cluster_id, lambda: harness.folder(cluster).status.exists() and is_available())
+        await_change(changes, cluster.cluster_id, lambda: harness.node(cluster).status.exists() and is_available())
         node.signal(signal.SIGSTOP)
         await_change(changes, cluster.cluster_id, lambda: not is_available())
         assert "is not responding" in harness.backend.observe(cluster).waits_for
@@ -46,7 +46,7 @@ def test_the_watch_reports_when_a_node_serves_hangs_and_recovers(harness, cluste
 def test_observe_uses_the_status_saved_by_the_watch(harness, cluster, monkeypatch):
     monkeypatch.setattr(status, "FRESH_SECONDS", 600)
     harness.start(cluster)
-    folder = harness.folder(cluster)
+    folder = harness.node(cluster)
     with follow(harness.backend) as changes:
         await_change(
             changes, cluster.cluster_id, lambda: folder.status.exists() and harness.backend.observe(cluster).available
@@ -87,7 +87,7 @@ def test_a_node_enforces_the_memory_limit_of_its_size(harness, cluster):
     [("2", "a later release wrote its data.", False), ("?", "its data is damaged.", True)],
 )
 def test_unreadable_data_is_reported(harness, cluster, content, cause, is_damaged):
-    data = harness.folder(cluster).data
+    data = harness.node(cluster).data
     data.mkdir(parents=True)
     (data / "format").write_text(content)
     harness.start(cluster)

@@ -1,0 +1,65 @@
+"""A node's settings, as environment variables. A command line would show its secrets to every user of the machine."""
+
+from __future__ import annotations
+
+from provisioning.backends.engine.node import restore_from
+from provisioning.backends.engine.store import BackupStore
+from provisioning.backends.local.layout import ClusterFolder, RegionFolder
+from provisioning.backends.local.ports import LOOPBACK, ClusterPorts
+from provisioning.backends.local.secret import read_secret
+from provisioning.backends.local.settings import LocalSettings
+from provisioning.backends.local.tls import KeyPairFiles
+from provisioning.spec import DesiredCluster
+
+
+def build_environment(
+    desired: DesiredCluster, cluster: ClusterFolder, node_id: int, ports: ClusterPorts, settings: LocalSettings
+) -> dict[str, str]:
+    """Return a node's whole environment. Nothing is inherited, so it has no secret of the control plane."""
+    node, files = cluster.node(node_id), KeyPairFiles(cluster.tls)
+    values: dict[str, object] = {
+        "DATA": node.data,
+        "LISTEN": f"{LOOPBACK}:{ports.grpc}",
+        "ADVERTISE": f"{settings.address}:{ports.grpc}",
+        "MANAGEMENT": f"unix:{node.management_socket}",
+        "TLS_CERTIFICATE": files.chain,
+        "TLS_KEY": files.key,
+        "TOKEN_KEYS": RegionFolder(settings.region_home).keys,
+        "MEMORY_LIMIT": desired.size.memory_mib,
+        "AUDIENCE": desired.audience,
+        "DATA_EPOCH": desired.data.timeline,
+        "RESTORE_FROM": restore_from(desired.data),
+        "REQUIRE_DATA": "yes" if desired.requires_data else "no",
+    }
+    if desired.size.partitions > 1:
+        values["PARTITIONS"] = desired.size.partitions
+    if desired.size.replication_factor > 1:
+        values |= _replication_values(desired, cluster, node_id, ports)
+    if settings.store is not None:
+        values |= _store_values(desired, settings.store)
+    return {"LANG": "C.UTF-8", **{f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in values.items()}}
+
+
+def _replication_values(
+    desired: DesiredCluster, cluster: ClusterFolder, node_id: int, ports: ClusterPorts
+) -> dict[str, object]:
+    log_nodes = range(desired.size.replication_factor)
+    return {
+        "NODE_ID": node_id,
+        "LOG_SERVERS": ",".join(f"{LOOPBACK}:{ports.log_server(log_node)}" for log_node in log_nodes),
+        "LOG_ROUTES": ",".join(f"{LOOPBACK}:{ports.log_route(log_node)}" for log_node in log_nodes),
+        "CLUSTER_SECRET": read_secret(cluster),
+        "SHARE_PORT": "yes",
+    }
+
+
+def _store_values(desired: DesiredCluster, store: BackupStore) -> dict[str, object]:
+    return {
+        "BACKUP_ENDPOINT": store.endpoint,
+        "BACKUP_REGION": store.region,
+        "BACKUP_BUCKET": store.bucket,
+        "BACKUP_ADDRESSING": "path" if store.path_style else "host",
+        "BACKUP_PREFIX": desired.cluster_id,
+        "BACKUP_ACCESS_KEY": store.access_key,
+        "BACKUP_SECRET_KEY": store.secret_key,
+    }

@@ -1,0 +1,105 @@
+"""Assign ports to a cluster, which keeps them for its lifetime, and check that they are free."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterable
+from dataclasses import dataclass
+from itertools import islice
+from math import ceil
+from pathlib import Path
+from typing import Any
+
+from provisioning.backends.local.files import read_json
+from provisioning.backends.local.layout import PORTS_PER_BLOCK, PortBlock, RegionFolder
+from provisioning.errors import NoCapacity, PortTaken
+
+LOOPBACK = "127.0.0.1"
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterPorts:
+    """A cluster's blocks of ports. Clients use the first port, and each log server of a replicated log the next two."""
+
+    blocks: tuple[PortBlock, ...]
+
+    @property
+    def grpc(self) -> int:
+        return self.blocks[0].grpc
+
+    @property
+    def all(self) -> list[int]:
+        return [port for block in self.blocks for port in block.all]
+
+    def log_server(self, node_id: int) -> int:
+        """Return the port at which nodes reach this node's log server."""
+        return self.all[1 + 2 * node_id]
+
+    def log_route(self, node_id: int) -> int:
+        """Return the port at which the other log servers reach this node's."""
+        return self.all[2 + 2 * node_id]
+
+    def to_record(self) -> dict[str, Any]:
+        first, *others = (block.first for block in self.blocks)
+        return {"first": first, "log_blocks": others} if others else {"first": first}
+
+
+def read_ports(path: Path) -> ClusterPorts | None:
+    """Return a cluster's ports, or None if none are assigned yet."""
+    content = read_json(path)
+    if content.get("first") is None:
+        return None
+    return ClusterPorts(tuple(PortBlock(int(first)) for first in (content["first"], *content.get("log_blocks", ()))))
+
+
+def complete_ports(assigned: ClusterPorts | None, replicas: int, region: RegionFolder, allowed: range) -> ClusterPorts:
+    """Return the assigned ports, with as many free blocks added as the cluster lacks. Reserves nothing.
+
+    A cluster that has moved from a former engine has only its client port so far.
+
+    Raises:
+        NoCapacity: the region's range has too few free blocks.
+    """
+    blocks = assigned.blocks if assigned else ()
+    missing = ceil((1 + 2 * replicas) / PORTS_PER_BLOCK) - len(blocks)
+    if missing <= 0:
+        return ClusterPorts(blocks)
+    taken = {
+        block for path in region.state_files("ports.json") if (ports := read_ports(path)) for block in ports.blocks
+    }
+    candidates = map(PortBlock, range(allowed.start, allowed.stop - PORTS_PER_BLOCK + 1, PORTS_PER_BLOCK))
+    free = tuple(islice((block for block in candidates if block not in taken and _is_free(block)), missing))
+    if len(free) < missing:
+        raise NoCapacity(
+            f"Not enough ports: this engine needs {missing * PORTS_PER_BLOCK} from the region's range "
+            f"{allowed.start}-{allowed.stop - 1}, in blocks of {PORTS_PER_BLOCK}. Delete another cluster, or set "
+            "FLOWPLANE_ENGINE_PORTS to a larger range.",
+            resource="ports",
+        )
+    return ClusterPorts(blocks + free)
+
+
+def require_free(ports: Iterable[int]) -> None:
+    """Raise `PortTaken` if a program listens on one of a cluster's ports."""
+    for port in ports:
+        if not _can_bind(port):
+            raise PortTaken(
+                f"Port {port} belongs to this cluster but is used by another program. The engine keeps the port "
+                "because clients or its nodes rely on it. Stop the other program, and the engine starts automatically.",
+                port=port,
+            )
+
+
+def _is_free(block: PortBlock) -> bool:
+    return all(map(_can_bind, block.all))
+
+
+def _can_bind(port: int) -> bool:
+    with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
+        # Otherwise lingering connections of an engine that just exited would look like a listener.
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            probe.bind((LOOPBACK, port))
+        except OSError:
+            return False
+    return True
