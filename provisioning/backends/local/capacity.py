@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
@@ -41,7 +41,8 @@ def check_capacity(
         PortTaken: another program uses one of the cluster's ports.
     """
     _require_memory(len(starting) * desired.size.memory_mib, region, settings.memory_budget_mib)
-    _require_disk(desired, cluster, region)
+    # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
+    _require_disk(desired, {*cluster.nodes(), *starting}, region)
     replicas = desired.size.replication_factor
     ports = complete_ports(read_ports(cluster.ports), replicas, region, settings.ports)
     if any(find_running(node) for node in cluster.nodes()):
@@ -59,7 +60,7 @@ def check_capacity_for_move(desired: DesiredCluster, region: RegionFolder, setti
     freed_mib = sum(mib for mib, _ in _memory_reservations(region, within=former.path))
     needed_mib = desired.size.nodes * desired.size.memory_mib
     _require_memory(needed_mib, region, settings.memory_budget_mib, freed_mib=freed_mib)
-    _require_disk(desired, successor, region)
+    _require_disk(desired, map(successor.node, desired.node_ids), region)
     # The new engine inherits one block of ports. A replicated log needs more.
     if (inherited := read_ports(successor.ports) or read_ports(former.ports)) is not None:
         complete_ports(inherited, desired.size.replication_factor, region, settings.ports)
@@ -93,10 +94,10 @@ def _memory_reservations(region: RegionFolder, *, within: Path | None = None) ->
                 yield int(record["memory_mib"]), process
 
 
-def _require_disk(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolder) -> None:
-    unused_mib = sum(_unused_mib(desired.size.disk_mib, cluster.node(node_id).data) for node_id in desired.node_ids)
+def _require_disk(desired: DesiredCluster, nodes: Iterable[NodeFolder], region: RegionFolder) -> None:
+    unused_mib = sum(_unused_mib(desired.size.disk_mib, node.data) for node in nodes)
     needed_mib = unused_mib + DISK_WATERMARK_MIB
-    reserved_mib = sum(_disk_reservations(region, exclude=cluster.cluster_id))
+    reserved_mib = sum(_disk_reservations(region, exclude=desired.cluster_id))
     free_mib = shutil.disk_usage(region.engines).free // BYTES_PER_MIB
     if free_mib < needed_mib + reserved_mib:
         raise NoCapacity(

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from common.errors import Permanent, Temporary
+from provisioning import layouts
 from provisioning.backends.engine.node import restore_from
 from provisioning.backends.engine.tls import load_authority
 from provisioning.backends.local import capacity
@@ -33,8 +34,6 @@ from provisioning.spec import DesiredCluster
 LAUNCHER = Path(__file__).with_name("launch.py")
 # An exiting process releases its locks a few milliseconds later.
 LOCK_RELEASE_SECONDS = 1.0
-# These releases ignore the settings for partitions and nodes.
-SINGLE_NODE_RELEASES = "1.0."
 
 
 @dataclass(frozen=True, slots=True)
@@ -181,14 +180,9 @@ def _holding_lock(node: NodeFolder) -> Iterator[None]:
 
 
 def require_supported_layout(desired: DesiredCluster) -> None:
-    """Raise `Permanent` if the nodes would each run an engine of their own instead of the desired one."""
-    size = desired.size
-    if size.nodes > 1 and size.replication_factor == 1:
-        raise Permanent("A cluster without replicas has exactly one node. An operator must correct its size.")
-    if desired.release.version.startswith(SINGLE_NODE_RELEASES) and (size.nodes > 1 or size.partitions > 1):
-        raise Permanent(
-            f"The engine release {desired.release.version} runs only one node with one partition. Choose a later one."
-        )
+    """Raise `Permanent` if the release cannot run the size. An operator may have edited either since the request."""
+    if reason := layouts.refusal_reason(desired.size, desired.release.version):
+        raise Permanent(reason)
 
 
 def write_manifest(desired: DesiredCluster, cluster: ClusterFolder) -> None:

@@ -148,9 +148,9 @@ def test_a_layout_that_the_release_cannot_run_is_rejected(harness, version, size
     backend = harness.with_settings(releases={version: Path("/bin/true")})
     cluster = harness.desired(size=size, release=DesiredRelease(version))
 
-    with pytest.raises(Permanent, match="one node"):
+    with pytest.raises(Permanent, match="only one node|several nodes needs"):
         backend.check_move(cluster)
-    with pytest.raises(Permanent, match="one node"):
+    with pytest.raises(Permanent, match="only one node|several nodes needs"):
         backend.start(cluster, cluster.node_ids, fencing_token=1)
     assert not backend.observe(cluster).exists
 
@@ -186,6 +186,20 @@ def test_every_node_reserves_memory_and_disk_and_a_restart_needs_only_its_own(ha
     monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
     with pytest.raises(NoCapacity, match=f"Another {3 * THREE_NODES.disk_mib} MiB are reserved"):
         harness.start(harness.desired())
+
+
+def test_a_node_restarts_while_further_nodes_do_not_fit(harness, running, monkeypatch):
+    free_mib = DISK_WATERMARK_MIB + 4 * THREE_NODES.disk_mib
+    usage = shutil.disk_usage(harness.region.engines)._replace(free=free_mib * 2**20)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
+    grown = replace(running, size=FIVE_NODES)
+    kill(harness, running, 1)
+
+    with pytest.raises(NoCapacity, match="Not enough disk space"):
+        harness.backend.start(grown, [3, 4], fencing_token=harness.next_token())
+    harness.backend.start(grown, [1], fencing_token=harness.next_token())
+
+    assert running_ids(harness, grown) == [0, 1, 2]
 
 
 def test_a_taken_port_of_one_node_holds_back_all_that_start(harness, running):
