@@ -148,9 +148,9 @@ def test_a_layout_that_the_release_cannot_run_is_rejected(harness, version, size
     backend = harness.with_settings(releases={version: Path("/bin/true")})
     cluster = harness.desired(size=size, release=DesiredRelease(version))
 
-    with pytest.raises(Permanent, match="only one node|several nodes needs"):
+    with pytest.raises(Permanent, match=r"only one node|several nodes needs"):
         backend.check_move(cluster)
-    with pytest.raises(Permanent, match="only one node|several nodes needs"):
+    with pytest.raises(Permanent, match=r"only one node|several nodes needs"):
         backend.start(cluster, cluster.node_ids, fencing_token=1)
     assert not backend.observe(cluster).exists
 
