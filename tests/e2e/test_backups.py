@@ -3,82 +3,20 @@
 import os
 import shutil
 import signal
-from contextlib import contextmanager
-from pathlib import Path
 
 import psutil
 import pytest
 
 from embedded.http_client import wait_for
 from embedded.processes import processes_inside
-from embedded.store import BUCKET
-from tests.provisioning.backends.tokens import EngineClient
+from tests.e2e.clusters import LATER_RELEASES, running_cluster, steps_of
 
 pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
 
 
-class Cluster:
-    """A customer's cluster, with a stock client that keeps its address and token throughout."""
-
-    def __init__(self, stack, customer, cluster_id, client):
-        self.customer, self.id, self._client = customer, cluster_id, client
-        self.path = f"/clusters/{cluster_id}"
-        self.data = stack.home.region / "local/engines" / cluster_id / "data"
-        self.stored = stack.home.store / "data" / BUCKET / cluster_id
-
-    @property
-    def client(self):
-        self._client.await_ready()
-        return self._client
-
-    def request(self, change, **body):
-        return self.customer.api("POST", f"{self.path}/{change}", body)
-
-    def change(self, change, **body):
-        operation = self.customer.wait_for_operation(self.request(change, **body))
-        assert operation["state"] == "succeeded", operation
-        return operation
-
-    def fail(self, change, **body):
-        error = self.customer.wait_for_operation(self.request(change, **body))["error"]
-        return f"{error['code']}: {error['message']}"
-
-    def healthy(self):
-        """Wait for the operations that follow a failure, and return the healthy cluster."""
-        for operation in self.customer.api("GET", f"{self.path}/operations")["items"]:
-            self.customer.wait_for_operation(operation)
-        return self.customer.wait_for_phase(self.id, "healthy")
-
-    def backups(self):
-        return self.customer.api("GET", f"{self.path}/backups")["items"]
-
-    def back_up(self):
-        self.change("backups")
-        return self.backups()[0]["id"]
-
-
-@contextmanager
-def running_cluster(stack, customer, **overrides):
-    created = customer.create_cluster(channel="next", **overrides)
-    cluster_id = created["cluster"]["id"]
-    try:
-        assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
-        variables = customer.create_credential(cluster_id)
-        roots = Path(variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"])
-        with EngineClient(variables["ZEEBE_ADDRESS"], roots, stack.access_token(variables)) as client:
-            yield Cluster(stack, customer, cluster_id, client)
-    finally:
-        customer.wait_for_operation(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
-
-
 @pytest.fixture(scope="module")
 def customer(stack):
-    script = (
-        "from provisioning.models import Channel\n"
-        "for version in ('1.1.1', '1.1.2'):\n"
-        "    Channel.objects.get(pk='next').releases.create(version=version, upgrades_from=['1.1.0'])"
-    )
-    stack.manage("owner", "shell", "-c", script)
+    stack.manage("owner", "shell", "-c", LATER_RELEASES)
     return stack.customer()
 
 
@@ -89,10 +27,6 @@ def cluster(stack, customer):
         cluster.client.deploy()
         cluster.client.create(1, 2)
         yield cluster
-
-
-def steps_of(operation):
-    return [step["kind"] for step in operation["steps"]]
 
 
 def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cluster):

@@ -116,6 +116,23 @@ class EngineClient:
         """Complete all instances, and return their numbers."""
         return self._handle_jobs("CompleteJob")
 
+    def activate(self, *, seconds: int) -> list[tuple[int, int]]:
+        """Activate jobs for a short time, and return the number and the key of their instances."""
+        batches = self._call(
+            "ActivateJobs",
+            type="work",
+            worker="test",
+            timeout=seconds * 1000,
+            maxJobsToActivate=10_000,
+            requestTimeout=-1,
+        )
+        return [
+            (json.loads(job.variables)["number"], job.processInstanceKey) for batch in batches for job in batch.jobs
+        ]
+
+    def topology(self) -> Any:
+        return self._call("Topology")
+
     def _handle_jobs(self, method: str, **fields: Any) -> set[int]:
         batches = self._call(
             "ActivateJobs", type="work", worker="test", timeout=600_000, maxJobsToActivate=1000, requestTimeout=-1

@@ -1,0 +1,211 @@
+"""One cluster of three nodes under load, through the REST API. The tests run in order, and the last deletes it."""
+
+import shutil
+import signal
+from contextlib import ExitStack
+from pathlib import Path
+
+import psutil
+import pytest
+
+from embedded.http_client import wait_for
+from embedded.processes import processes_inside
+from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.local.client import node_of
+from provisioning.backends.local.ports import read_ports, require_free
+from provisioning.backends.local.record import EngineRecord, find_running
+from provisioning.backends.local.secret import read_secret
+from provisioning.enums import StepKind
+from tests.e2e import canaries
+from tests.e2e.clusters import LATER_RELEASES, running_cluster, steps_of
+from tests.e2e.stack import TIMEOUT_SECONDS
+from tests.provisioning.backends.ledger import Ledger, retried
+from tests.provisioning.backends.tokens import EngineClient
+
+pytestmark = [pytest.mark.stack, pytest.mark.engine, pytest.mark.timeout(900)]
+
+MORE_MEMORY = """
+from provisioning.models import Size
+Size.objects.create(
+    slug="resilient-768", name="More memory", nodes=3, partitions=3, replication_factor=3, memory_mib=768, disk_mib=1024
+)
+"""
+
+
+@pytest.fixture(scope="module")
+def ledger():
+    return Ledger()
+
+
+@pytest.fixture(scope="module")
+def lifetime():
+    """Closing it deletes the cluster."""
+    with ExitStack() as cleanup:
+        yield cleanup
+
+
+@pytest.fixture(scope="module")
+def cluster(stack, ledger, lifetime):
+    stack.manage("owner", "shell", "-c", LATER_RELEASES + MORE_MEMORY)
+    cluster = lifetime.enter_context(running_cluster(stack, stack.customer(), plan_type="resilient"))
+    retried(cluster.client.deploy)
+    ledger.create(cluster.client, 6)
+    return cluster
+
+
+@pytest.fixture
+def engine(stack, cluster):
+    with connect(stack, cluster) as client:
+        yield client
+
+
+def connect(stack, cluster):
+    """Return a client with a new token, because the module may run for longer than a token is valid."""
+    roots = Path(cluster.variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"])
+    return EngineClient(cluster.variables["ZEEBE_ADDRESS"], roots, stack.access_token(cluster.variables))
+
+
+def processes_of(cluster):
+    """Return the running nodes by id."""
+    return {node.node_id: record.process for node in cluster.folder.nodes() if (record := find_running(node))}
+
+
+def await_replacement(cluster, node_id, process):
+    """Wait until another process of this node serves."""
+
+    def is_serving():
+        is_replaced = processes_of(cluster).get(node_id, process) != process
+        return (is_replaced and node_of(cluster.folder.node(node_id)).status() is NodeStatus.SERVING) or None
+
+    wait_for(is_serving, seconds=TIMEOUT_SECONDS, what="The node's replacement")
+    cluster.healthy()
+
+
+def await_nodes(engine, nodes):
+    wait_for(lambda: len(retried(engine.topology).brokers) == nodes or None, seconds=120, what="The topology")
+
+
+def roll(cluster, change, **body):
+    """Make a change that replaces every node, and assert that two of them were running at all times."""
+    before, operation, fewest = processes_of(cluster), cluster.request(change, **body), 3
+
+    def is_replaced():
+        nonlocal fewest
+        running = processes_of(cluster)
+        fewest = min(fewest, len(running))
+        return (len(running) == 3 and set(running.values()).isdisjoint(before.values())) or None
+
+    wait_for(is_replaced, seconds=2 * TIMEOUT_SECONDS, what="The replacement of all nodes")
+    operation = cluster.customer.wait_for_operation(operation)
+    assert (operation["state"], fewest >= 2) == ("succeeded", True), operation
+    return operation
+
+
+def test_three_nodes_serve_one_address_and_listen_only_on_their_loopback_ports(stack, cluster, engine):
+    await_nodes(engine, 3)
+    topology, ports = retried(engine.topology), read_ports(cluster.folder.ports)
+    nodes = [psutil.Process(process.pid) for process in processes_of(cluster).values()]
+    listening = [
+        connection.laddr
+        for node in nodes
+        for process in (node, *node.children())
+        for connection in process.net_connections()
+        if connection.status == psutil.CONN_LISTEN
+    ]
+
+    assert (topology.partitionsCount, topology.replicationFactor) == (3, 3)
+    assert {address.ip for address in listening} == {"127.0.0.1"}
+    assert sorted(address.port for address in listening) == sorted([ports.grpc] * 3 + ports.all[1:7])
+    assert engine.probe(None) == "UNAUTHENTICATED"
+
+
+def test_the_secret_is_in_no_database_log_or_command_line(stack, cluster):
+    def chunks():
+        yield from canaries.postgres_dump(stack)
+        yield from canaries.redis_keys(stack.home)
+        yield from canaries.control_plane_files(stack.home)
+        for log in cluster.folder.path.rglob("*.log"):
+            yield from canaries.files(log)
+        for process in processes_inside(cluster.folder.path):
+            yield f"the command line of {process.pid}", " ".join(process.command).encode()
+
+    assert canaries.find_canaries({"secret": read_secret(cluster.folder)}, chunks()) == []
+
+
+def test_the_others_serve_while_a_killed_node_is_down_and_it_is_restarted(stack, cluster, engine, ledger):
+    before = processes_of(cluster)
+    with ledger.under_load(engine):
+        with stack.without("worker", "clock"):
+            before[0].signal(signal.SIGKILL)
+            assert before[0].wait(60)
+            ledger.create(engine, 6)
+        await_replacement(cluster, 0, before[0])
+
+    assert [processes_of(cluster)[node_id] for node_id in (1, 2)] == [before[1], before[2]]
+
+
+def test_a_log_node_that_loses_its_data_rejoins(cluster, engine, ledger):
+    lost = processes_of(cluster)[1]
+    with ledger.under_load(engine):
+        data = cluster.folder.node(1).data
+        gone = data.rename(cluster.folder.path / "gone")
+        lost.signal(signal.SIGKILL)
+        await_replacement(cluster, 1, lost)
+    shutil.rmtree(gone)
+
+
+def test_it_grows_and_shrinks_without_restarting_a_node(cluster, engine, ledger):
+    before = processes_of(cluster)
+    with ledger.under_load(engine):
+        cluster.change("resize", plan_type="resilient-plus")
+        await_nodes(engine, 5)
+        cluster.change("resize", plan_type="resilient")
+        await_nodes(engine, 3)
+
+    assert processes_of(cluster) == before
+    assert [node.node_id for node in cluster.folder.nodes()] == [0, 1, 2]
+
+
+def test_a_resize_of_memory_replaces_one_node_at_a_time(cluster, engine, ledger):
+    with ledger.under_load(engine):
+        operation = roll(cluster, "resize", plan_type="resilient-768")
+
+    assert StepKind.ROLLING_RESTART in steps_of(operation)
+    for process in processes_of(cluster).values():
+        assert psutil.Process(process.pid).environ()["FLOWPLANE_ENGINE_MEMORY_LIMIT"] == "768"
+
+
+def test_an_upgrade_takes_a_backup_and_replaces_one_node_at_a_time(cluster, engine, ledger):
+    with ledger.under_load(engine):
+        roll(cluster, "upgrade", release="1.1.1")
+
+    (backup,) = cluster.backups()
+    assert (backup["reason"], backup["state"], backup["release"]) == ("before_upgrade", "completed", "1.1.0")
+    assert {EngineRecord.read(node).release for node in cluster.folder.nodes()} == {"1.1.1"}
+    assert cluster.healthy()["release"] == "1.1.1"
+
+
+def test_a_backup_is_restored_into_a_new_cluster_and_in_place(stack, cluster, engine, ledger):
+    backup, later = cluster.back_up(), ledger.copy()
+    later.create(engine, 6)
+    size, release = (cluster.healthy()[name] for name in ("plan_type", "release"))
+
+    with running_cluster(stack, cluster.customer, from_backup=backup, plan_type=size, release=release) as copy:
+        ledger.check(copy.client)
+    later.check(engine)
+
+    cluster.change("restore-backup", backup=backup)
+    ledger.create(engine, 3)
+    ledger.check(engine)
+    assert not any(node.keeps_previous for node in cluster.folder.nodes())
+
+
+def test_deletion_leaves_nothing(stack, cluster, lifetime):
+    ports = read_ports(cluster.folder.ports)
+
+    lifetime.close()
+
+    assert not list(processes_inside(cluster.folder.path))
+    assert stack.engines(cluster.id) == []
+    assert {path.parent.name for path in (stack.home.region / "local").glob(f"*/{cluster.id}*")} == {"guards"}
+    require_free(ports.all)
