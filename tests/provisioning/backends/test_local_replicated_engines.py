@@ -1,0 +1,127 @@
+"""Real nodes of one local cluster, through the planner: failed changes, rollbacks, damage and lost files."""
+
+import shutil
+from dataclasses import replace
+
+import pytest
+
+from provisioning.backends.local.secret import read_secret
+from provisioning.planner import DiscardPrevious, next_action
+from provisioning.spec import BackupRef, DesiredData, TaskState
+from tests.provisioning.backends.conftest import THREE_NODES, local_region
+from tests.provisioning.backends.contract import converge
+from tests.provisioning.backends.contract_harnesses import (
+    BROKEN,
+    LocalEngineHarness,
+    back_up,
+    client,
+    install_releases,
+    new_cluster,
+    reconcile_fully,
+    suspend,
+)
+from tests.provisioning.backends.ledger import Ledger, retried
+
+pytestmark = [pytest.mark.engine, pytest.mark.chaos, pytest.mark.timeout(900)]
+
+
+@pytest.fixture(scope="module")
+def harness(open_folder, region_ports, backup_store):
+    with local_region(open_folder, region_ports) as local:
+        yield LocalEngineHarness(replace(local, releases=install_releases(local.region_home), store=backup_store))
+
+
+@pytest.fixture
+def ledger():
+    return Ledger()
+
+
+@pytest.fixture
+def cluster(harness, ledger):
+    """Three nodes that have served, with waiting instances."""
+    with new_cluster(harness, size=THREE_NODES) as desired:
+        reconcile_fully(harness, desired)
+        with client(harness, desired) as engine:
+            retried(engine.deploy)
+            ledger.create(engine, 6)
+        yield replace(desired, requires_data=True)
+
+
+def reach(harness, desired, predicate):
+    return converge(harness.backend, desired, harness.next_token, predicate)
+
+
+def check(harness, desired, ledger):
+    """Assert that the cluster accepts new instances and has the earlier ones."""
+    with client(harness, desired) as engine:
+        ledger.create(engine, 3)
+        ledger.check(engine)
+
+
+def restoring(cluster, backup):
+    return replace(cluster, data=DesiredData(1, backup), requires_data=False)
+
+
+def test_a_failed_restore_restarts_nothing_and_a_finished_one_is_rolled_back(harness, cluster, ledger):
+    missing = restoring(cluster, BackupRef(cluster.cluster_id, 404))
+    failed = reach(harness, missing, lambda observed: observed.data is TaskState.FAILED)
+    assert "does not have this backup" in failed.data_detail
+    assert reconcile_fully(harness, cluster).restarts == 1
+
+    grown = replace(cluster, size=replace(THREE_NODES, nodes=4))
+    restored, at_backup = restoring(grown, back_up(harness, grown, 1)), ledger.copy()
+    check(harness, grown, ledger)
+    reach(harness, restored, lambda observed: next_action(restored, observed) == DiscardPrevious())
+    check(harness, restored, at_backup)
+
+    assert not reconcile_fully(harness, grown).keeps_previous
+    check(harness, grown, ledger)
+
+
+def test_a_release_that_never_starts_takes_down_one_node_only(harness, cluster, ledger):
+    broken = replace(cluster, release=replace(BROKEN, rolls_from=(cluster.release.version,)))
+    with client(harness, cluster) as engine, ledger.under_load(engine):
+        failed = reach(harness, broken, lambda observed: observed.restarts > 3 and observed.available)
+        ledger.create(engine, 3)
+        reconcile_fully(harness, cluster)
+
+    assert [node.release == BROKEN.version for node in failed.nodes].count(True) == 1
+
+
+def test_a_damaged_node_rejoins_once_its_data_is_deleted(harness, cluster, ledger):
+    suspend(harness, cluster)
+    (harness.node(cluster).data / "format").write_text("?")
+
+    damaged = reach(harness, cluster, lambda observed: observed.available and "damaged" in observed.last_exit)
+    check(harness, cluster, ledger)
+    harness.node(cluster).data.rename(harness.folder(cluster).path / "damaged")
+    reconcile_fully(harness, cluster)
+    # The refilled node is now needed for a majority.
+    harness.backend.stop(cluster, [1], fencing_token=harness.next_token())
+    assert harness.record(cluster, 1).process.wait(120)
+
+    assert damaged.damage == ""
+    check(harness, cluster, ledger)
+
+
+def test_a_suspended_cluster_resumes_without_its_secret_and_one_nodes_folder(harness, cluster, ledger):
+    folder = harness.folder(cluster)
+    secret = read_secret(folder)
+    assert suspend(harness, cluster).last_exit == ""
+    folder.secret.unlink()
+    shutil.rmtree(folder.node(2).path)
+
+    reconcile_fully(harness, cluster)
+
+    assert read_secret(folder) not in {"", secret}
+    check(harness, cluster, ledger)
+
+
+def test_a_backup_replaces_the_lost_data_of_all_nodes(harness, cluster, ledger):
+    restored = restoring(cluster, back_up(harness, cluster, 1))
+    suspend(harness, cluster)
+    shutil.rmtree(harness.folder(cluster).path)
+
+    reconcile_fully(harness, restored)
+
+    check(harness, restored, ledger)
