@@ -14,13 +14,12 @@ from dataclasses import replace
 
 import pytest
 
-from common.errors import Permanent
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.node import DAMAGE_MESSAGE
 from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.planner import DiscardPrevious, next_action
 from provisioning.spec import BackupRef, DesiredCluster, DesiredData, ObservedCluster, ReleaseState, TaskState
-from tests.provisioning.backends.conftest import THREE_NODES, local_region
+from tests.provisioning.backends.conftest import SMALL, local_region
 from tests.provisioning.backends.contract import await_change, await_observed, converge, follow, with_retries
 from tests.provisioning.backends.contract_harnesses import (
     BROKEN,
@@ -114,11 +113,18 @@ def test_stopping_or_deleting_a_missing_cluster_succeeds(harness: Harness) -> No
         assert with_retries(harness.backend.delete, desired.cluster_id, fencing_token=harness.next_token())
 
 
-def test_several_nodes_are_rejected_before_anything_is_created(harness: Harness) -> None:
-    desired = harness.desired(size=THREE_NODES)
-    with pytest.raises(Permanent, match="one node and one partition"):
-        with_retries(harness.backend.start, desired, desired.node_ids, fencing_token=harness.next_token())
-    assert not with_retries(harness.backend.observe, desired).exists
+def test_one_node_serves_several_partitions_and_restores_them(harness: Harness) -> None:
+    with new_cluster(harness, size=replace(SMALL, partitions=3)) as desired:
+        assert fill(harness, desired).healthy_partitions == 3
+        with client(harness, desired) as engine:
+            engine.create(3, 4, 5, 6)
+            backup = back_up(harness, desired, 1)
+            engine.create(7)
+            assert (engine.topology().clusterSize, engine.topology().partitionsCount) == (1, 3)
+
+        restored = replace(desired, data=DesiredData(1, backup))
+        assert reconcile_fully(harness, restored).healthy_partitions == 3
+        assert waiting(harness, restored) == {1, 2, 3, 4, 5, 6}
 
 
 def test_an_engine_outlives_its_starter_is_listed_and_is_fully_deleted(
