@@ -8,7 +8,6 @@ from dataclasses import dataclass, replace
 from provisioning.backends.engine.node import (
     DAMAGE_MESSAGE,
     DAMAGED_EXIT,
-    NodeReport,
     NodeStatus,
     explain_failed_restore,
 )
@@ -26,6 +25,7 @@ DATA_MISSING = (
 NODE_DATA_MISSING = "Its data is missing. It is restarted, and copies the data from the other nodes."
 # Only the node that was asked for a backup knows its progress, so it is always the same one.
 BACKUP_NODE = 0
+_SHORTAGES = frozenset({NodeStatus.DISK_LOW, NodeStatus.MEMORY_LOW, NodeStatus.MEMORY_FULL})
 # A restore is in the first of these states that one of the nodes is in.
 _RESTORE_ORDER = (TaskState.FAILED, TaskState.ABSENT, TaskState.RUNNING, TaskState.DONE)
 
@@ -115,7 +115,7 @@ def _observe_node(
     if (stopping_seconds := record.stopping_seconds(folder)) is not None:
         node = replace(node, running=True, stopping=True, stopping_seconds=stopping_seconds)
         return _NodeState(node, waits_for=NodeStatus.STOPPING.message, last_exit=record.last_exit)
-    state = _observe_running(node, *find_report(folder, record.process), last_exit=record.last_exit)
+    state = _observe_running(node, desired, folder, record)
     # A node keeps writing to its open files after they have been deleted.
     if not folder.has_data:
         state = _as_lost(state, can_rejoin=cluster.has_data(desired.size.replication_factor))
@@ -141,13 +141,19 @@ def _observe_exited(
     )
 
 
-def _observe_running(node: ObservedNode, report: NodeReport, age_seconds: float, *, last_exit: str) -> _NodeState:
+def _observe_running(
+    node: ObservedNode, desired: DesiredCluster, folder: NodeFolder, record: EngineRecord
+) -> _NodeState:
+    report, age_seconds = find_report(folder, record.process)
+    is_healthy = report.status is NodeStatus.SERVING
+    # A node reports leaders even while it rejects commands itself. One that is only short of resources still forwards.
+    takes_clients = is_healthy or (desired.size.replication_factor > 1 and report.status in _SHORTAGES)
     responds = report.status not in {NodeStatus.NO_RESPONSE, NodeStatus.STOPPING}
     return _NodeState(
-        replace(node, running=True, responds=responds, healthy=report.status is NodeStatus.SERVING),
-        healthy_partitions=report.healthy_partitions if responds else 0,
+        replace(node, running=True, responds=responds, healthy=is_healthy),
+        healthy_partitions=report.healthy_partitions if takes_clients else 0,
         waits_for=report.status.message,
-        last_exit=last_exit,
+        last_exit=record.last_exit,
         age_seconds=age_seconds,
     )
 

@@ -84,7 +84,7 @@ def test_a_node_enforces_the_memory_limit_of_its_size(harness, cluster):
 
 @pytest.mark.parametrize(
     ("content", "cause", "is_damaged"),
-    [("2", "a later release wrote its data.", False), ("?", "its data is damaged.", True)],
+    [("99", "a later release wrote its data.", False), ("?", "its data is damaged.", True)],
 )
 def test_unreadable_data_is_reported(harness, cluster, content, cause, is_damaged):
     data = harness.node(cluster).data

@@ -338,6 +338,25 @@ def test_a_cluster_is_available_if_one_node_sees_all_partitions_healthy(harness,
     assert fully.waits_for.startswith("Node 1: A node cannot reach a majority")
 
 
+@pytest.mark.parametrize(
+    ("size", "state", "is_available"),
+    [
+        (replace(SMALL, partitions=3), NodeStatus.SERVING, True),
+        (replace(SMALL, partitions=3), NodeStatus.DISK_LOW, False),
+        (replace(SMALL, partitions=3), NodeStatus.STARTING, False),
+        (THREE_NODES, NodeStatus.MEMORY_LOW, True),
+        (THREE_NODES, NodeStatus.DISK_FULL, False),
+        (THREE_NODES, NodeStatus.STARTING, False),
+    ],
+)
+def test_partitions_count_only_through_a_node_that_takes_clients(harness, report, size, state, is_available):
+    cluster = harness.desired(size=size)
+    harness.start(cluster)
+    report(cluster, 0, state)
+
+    assert harness.backend.observe(cluster).available is is_available
+
+
 def test_the_watch_reports_the_exit_of_any_node(harness, running):
     process = harness.record(running, 2).process
     with follow(harness.backend, running.cluster_id, lambda: process.signal(signal.SIGKILL)) as changes:
