@@ -5,10 +5,15 @@ from dataclasses import replace
 
 import pytest
 
+from provisioning.backends.engine.client import RequestTimeouts
+from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.local.client import node_of
 from provisioning.backends.local.secret import read_secret
+from provisioning.backends.local.stopping import kill_node
+from provisioning.errors import RegionUnreachable
 from provisioning.planner import DiscardPrevious, next_action
 from provisioning.spec import BackupRef, DesiredData, TaskState
-from tests.provisioning.backends.conftest import THREE_NODES, local_region
+from tests.provisioning.backends.conftest import THREE_NODES, local_region, wait_until
 from tests.provisioning.backends.contract import converge
 from tests.provisioning.backends.contract_harnesses import (
     BROKEN,
@@ -56,6 +61,10 @@ def check(harness, desired, ledger):
     with client(harness, desired) as engine:
         ledger.create(engine, 3)
         ledger.check(engine)
+
+
+def get_status(node):
+    return node_of(node).client.request("GET", "status", timeouts=RequestTimeouts(connect=10, read=60)).content
 
 
 def restoring(cluster, backup):
@@ -114,6 +123,27 @@ def test_a_suspended_cluster_resumes_without_its_secret_and_one_nodes_folder(har
     reconcile_fully(harness, cluster)
 
     assert read_secret(folder) not in {"", secret}
+    check(harness, cluster, ledger)
+
+
+def test_after_two_nodes_lost_their_data_an_operator_continues_from_the_third(harness, cluster, ledger):
+    folder = harness.folder(cluster)
+    wait_until(lambda: len({get_status(node)["position"] for node in folder.nodes()}) == 1)
+    for node in folder.nodes()[1:]:
+        kill_node(node)
+        shutil.rmtree(node.data)
+    with pytest.raises(RegionUnreachable, match="data is missing"):
+        harness.start(cluster)
+
+    folder.node(1).data.mkdir()
+    folder.node(1).data_marker.touch()
+
+    def is_salvaged(observed):
+        if NodeStatus.LOG_LOST_RECORDS.message in observed.waits_for:
+            node_of(folder.node(0)).client.request("POST", "salvage", timeouts=RequestTimeouts(connect=10, read=60))
+        return next_action(cluster, observed) is None
+
+    reach(harness, cluster, is_salvaged)
     check(harness, cluster, ledger)
 
 
