@@ -47,7 +47,7 @@ def lifetime():
 @pytest.fixture(scope="module")
 def cluster(stack, ledger, lifetime):
     stack.manage("owner", "shell", "-c", LATER_RELEASES + MORE_MEMORY)
-    cluster = lifetime.enter_context(running_cluster(stack, stack.customer(), plan_type="resilient"))
+    cluster = lifetime.enter_context(running_cluster(stack, stack.customer(), **with_size("resilient")))
     retried(cluster.client.deploy)
     ledger.create(cluster.client, 6)
     return cluster
@@ -57,6 +57,10 @@ def cluster(stack, ledger, lifetime):
 def engine(stack, cluster):
     with connect(stack, cluster) as client:
         yield client
+
+
+def with_size(slug):
+    return {"plan_type": slug}
 
 
 def connect(stack, cluster):
@@ -157,9 +161,9 @@ def test_a_log_node_that_loses_its_data_rejoins(cluster, engine, ledger):
 def test_it_grows_and_shrinks_without_restarting_a_node(cluster, engine, ledger):
     before = processes_of(cluster)
     with ledger.under_load(engine):
-        cluster.change("resize", plan_type="resilient-plus")
+        cluster.change("resize", **with_size("resilient-plus"))
         await_nodes(engine, 5)
-        cluster.change("resize", plan_type="resilient")
+        cluster.change("resize", **with_size("resilient"))
         await_nodes(engine, 3)
 
     assert processes_of(cluster) == before
@@ -168,7 +172,7 @@ def test_it_grows_and_shrinks_without_restarting_a_node(cluster, engine, ledger)
 
 def test_a_resize_of_memory_replaces_one_node_at_a_time(cluster, engine, ledger):
     with ledger.under_load(engine):
-        operation = roll(cluster, "resize", plan_type="resilient-768")
+        operation = roll(cluster, "resize", **with_size("resilient-768"))
 
     assert StepKind.ROLLING_RESTART in steps_of(operation)
     for process in processes_of(cluster).values():
@@ -190,7 +194,7 @@ def test_a_backup_is_restored_into_a_new_cluster_and_in_place(stack, cluster, en
     later.create(engine, 6)
     size, release = (cluster.healthy()[name] for name in ("plan_type", "release"))
 
-    with running_cluster(stack, cluster.customer, from_backup=backup, plan_type=size, release=release) as copy:
+    with running_cluster(stack, cluster.customer, from_backup=backup, **with_size(size), release=release) as copy:
         ledger.check(copy.client)
     later.check(engine)
 
