@@ -34,7 +34,7 @@ def test_links_lead_to_a_file_and_heading(name):
 
 
 def test_pages_that_code_and_charts_name_exist():
-    sources = [name for name in FILES if not name.startswith("tests/") and not name.endswith((".png", ".md"))]
+    sources = [name for name in FILES if not name.startswith("tests/") and not name.endswith((".png", ".md", ".xz"))]
     named = {
         link for name in sources for link in re.findall(r"docs/[\w/-]+\.md(?:#[\w-]+)?", (ROOT / name).read_text())
     }
