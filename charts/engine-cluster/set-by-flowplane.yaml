@@ -2,14 +2,20 @@
 # Edit the file in charts/engine-cluster; `python -m tests.charts.shared` copies it.
 backupStore.basePath: ""
 cluster: {}
+clusterSecret.existingSecret: ""
+clusterSecret.value: ""
 dataEpoch: null
 digest: null
 managedBy: flowplane
 namespace.create: false
+quota.inUse: null
 release.version: null
 replicas: null
 requireData: null
 restoreFrom: null
+size.brokers: 1
+size.partitions: 1
+size.replicationFactor: 1
 tls.certificate: null
 tls.existingSecret: ""
 tls.key: null

@@ -31,11 +31,12 @@ image:
   pullSecrets: []
 
 size:
-  # Each must be 1: multiple nodes (`brokers`) or partitions are not supported yet.
+  # Nodes, each a pod with a volume. Exactly 1 without replication, otherwise at least replicationFactor.
   brokers: 1
+  # 1 to 32 partitions, and 1, 3 or 5 copies of the log. Both are fixed at the first start; above 1 they need release 1.1.
   partitions: 1
   replicationFactor: 1
-  # The pod's memory, as request and limit. The node may use (memoryMiB - 64) / 2; log server and snapshots need the rest.
+  # A pod's memory, as request and limit. The node may use (memoryMiB - 64) / 2; log server and snapshots need the rest.
   memoryMiB: 640
   # Disk space for data. The volume is 2 x diskMiB + 512, to fit rollback data and a reserve. It cannot be changed
   # later, because a StatefulSet's claim templates are immutable.
@@ -49,12 +50,15 @@ resources:
     cpu: ""
 
 quota:
-  # Extra namespace quota beyond the engine's size: for an injected sidecar, or to expand the claim manually.
+  # Extra namespace quota for each pod, beyond its size: for an injected sidecar, or to expand the claim manually.
   extraCpuMillis: 0
   extraMemoryMiB: 0
   extraDiskMiB: 0
+  # The size of existing pods and volumes, if `size` is now smaller. Without it, the pods that still have the previous
+  # size fill the quota, and a replaced pod cannot be created.
+  inUse: {cpuMillis: 0, memoryMiB: 0, volumeMiB: 0}
 
-# Number of pods. Defaults to `size.brokers`. 0 suspends the cluster and keeps its volume.
+# Number of pods. Defaults to `size.brokers`. 0 suspends the cluster and keeps its volumes.
 replicas: null
 
 # The data timeline, as a string. "0" is the cluster's original data, and each restore adds one.
@@ -63,7 +67,7 @@ dataEpoch: "0"
 restoreFrom: ""
 # Set this once the engine has served. An empty volume is then an error, instead of a fresh start or another restore.
 requireData: false
-# Any text. Changing it restarts the pod according to updateStrategy. New backupStore keys need such a restart.
+# Any text. Changing it restarts the pods according to updateStrategy. New backupStore keys need such a restart.
 digest: ""
 
 tls:
@@ -73,6 +77,14 @@ tls:
   secretKeys: {certificate: tls.crt, key: tls.key}
   certificate: ""
   key: ""
+
+clusterSecret:
+  # With replication: at least 32 characters that authenticate and encrypt the traffic between this cluster's nodes. Name
+  # an existing Secret and its entry, or give the value. With neither, `helm install` generates one, and upgrades keep
+  # it. `helm template` cannot see that one, so tools that apply its output need existingSecret.
+  existingSecret: ""
+  key: secret
+  value: ""
 
 tokenKeys:
   # Public keys that verify access tokens: a JSON Web Key Set (RS256 or ES256), with an optional list of accepted
@@ -107,6 +119,9 @@ scheduling:
   tolerations: []
   priorityClassName: ""
   affinity: {}
+  # With replication, puts the nodes on different machines: required, preferred or none. It is added to `affinity`.
+  antiAffinity: preferred
+  # With replication, the log servers prefer different zones, unless a constraint here has the zone as its topologyKey.
   # Without a labelSelector a constraint selects this engine. To spread different engines over zones, use affinity.
   topologySpreadConstraints: []
 
@@ -211,7 +226,7 @@ monitoring:
     interval: 30s
     labels: {}
 
-# RollingUpdate: Kubernetes replaces the pod after a change. OnDelete: a change waits until the pod is deleted.
+# RollingUpdate: Kubernetes replaces one pod at a time after a change. OnDelete: a change waits until a pod is deleted.
 updateStrategy: RollingUpdate
 
 namespace:

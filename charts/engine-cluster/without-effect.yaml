@@ -11,5 +11,4 @@
 - release.mainClass
 - release.servesRest
 - restore
-- scheduling.antiAffinity
 - size.heapMiB

@@ -101,9 +101,11 @@ BALANCER = {
 # Ids like those that OpenShift assigns. No image has such an account.
 ARBITRARY_USER = {"runAsUser": 1000680000, "runAsGroup": 0, "fsGroup": 1000680000}
 SCRAPER = [{"namespaceSelector": {}, "podSelector": {"matchLabels": {"app": "prometheus"}}}]
+REPLICATED = minimal(size={"brokers": 5, "partitions": 3, "replicationFactor": 3}, clusterSecret={"value": "s" * 32})
 
 # The golden files of these cases store only the diff against MINIMAL's output.
 VARIANTS: dict[str, Values] = {
+    "replicated": REPLICATED,
     "suspended": minimal(replicas=0),
     "retained": minimal(storage={"retained": {"claims": 3, "mebibytes": 13824}}),
     "edge-tls-route": minimal(edge={"kind": "tlsRoute", "tlsRoute": ROUTE}),
@@ -193,7 +195,7 @@ def golden_texts(helm: str) -> Iterator[tuple[Path, str]]:
     plain = render(helm, MINIMAL)
     for name, values in VARIANTS.items():
         yield GOLDEN / f"{name}.diff", to_diff(plain, render(helm, values))
-    first, *others = (entry for entry in SIZES if entry.nodes == entry.partitions == 1)
+    first, *others = SIZES
     for entry in others:
         yield GOLDEN_SIZES / f"{entry.slug}.diff", to_diff(render_size(helm, first), render_size(helm, entry))
     yield GOLDEN_SIZES / f"{first.slug}.yaml", to_text(render_size(helm, first))

@@ -165,6 +165,8 @@ def test_services_and_policies_select_the_pod(objects: list[Object]) -> None:
         if obj["kind"] == "Service":
             assert obj["spec"]["selector"].items() <= labels
             assert {port["targetPort"] for port in obj["spec"]["ports"]} <= ports
+        if obj["kind"] == "PodDisruptionBudget":
+            assert obj["spec"]["selector"]["matchLabels"].items() <= labels
         if obj["kind"] == "NetworkPolicy":
             assert obj["spec"]["podSelector"].get("matchLabels", {}).items() <= labels
 
@@ -307,9 +309,17 @@ REFUSED: list[tuple[Values, str]] = [
     ({"extraVolumeMounts": [{"name": "ca", "mountPath": "/ca"}]}, "there is no volume ca"),
     ({"nothing": 1}, "nothing"),
     ({"size": {"memoryMiB": 128}}, "/size/memoryMiB"),
-    ({"size": {"brokers": 3}}, "size.brokers: must be 1"),
-    ({"size": {"partitions": 3}}, "size.partitions: must be 1"),
-    ({"size": {"replicationFactor": 3}}, "size.replicationFactor: must be 1"),
+    ({"size": {"brokers": 3}}, "size.brokers: must be 1 without replication"),
+    ({"size": {"partitions": 33}}, "size.partitions: must be at most 32"),
+    ({"size": {"replicationFactor": 3}}, "size.brokers: must be at least 3"),
+    ({"size": {"brokers": 2, "replicationFactor": 2}}, "size.replicationFactor: must be 1, 3 or 5"),
+    ({"release": {"version": "1.0.0"}, "size": {"partitions": 2}}, "release.version: 1.0.0 runs only one node"),
+    ({"image": {"tag": "1.0.1"}, "size": {"brokers": 3, "replicationFactor": 3}}, "image.tag: 1.0.1 runs only one"),
+    ({"scheduling": {"antiAffinity": "always"}}, "/scheduling/antiAffinity"),
+    (
+        {"extraEnv": [{"name": "FLOWPLANE_ENGINE_PARTITIONS", "value": "2"}]},
+        "chart sets FLOWPLANE_ENGINE_PARTITIONS",
+    ),
     ({"image": {"tag": "8.5.8"}}, "image.tag: 8.5.8 is a release of the former engine"),
     ({"replicas": 2}, "replicas: must be 0 or 1"),
     ({"release": {"version": "8.6.0"}}, "release.version: 8.6.0 is a release of the former engine"),

@@ -16,6 +16,11 @@
 -}}
 {{- with .Values.restoreFrom }}{{ $_ := set $settings "RESTORE_FROM" . }}{{ end -}}
 {{- if .Values.requireData }}{{ $_ := set $settings "REQUIRE_DATA" "yes" }}{{ end -}}
+{{- if gt (int .Values.size.partitions) 1 }}{{ $_ := set $settings "PARTITIONS" (int .Values.size.partitions) }}{{ end -}}
+{{- if include "engine-cluster.isReplicated" . -}}
+{{- $_ := set $settings "LOG_SERVERS" (include "engine-cluster.logAddresses" (dict "root" . "port" 4222)) -}}
+{{- $_ := set $settings "LOG_ROUTES" (include "engine-cluster.logAddresses" (dict "root" . "port" 6222)) -}}
+{{- end -}}
 {{- if $store.enabled -}}
 {{- $settings = merge $settings (dict
   "BACKUP_ENDPOINT" $store.endpoint
@@ -28,6 +33,19 @@
 {{- range $name, $value := $settings }}
 - name: FLOWPLANE_ENGINE_{{ $name }}
   value: {{ $value | quote }}
+{{- end }}
+{{- if include "engine-cluster.isReplicated" . }}
+{{- $secret := .Values.clusterSecret | default dict }}
+- name: FLOWPLANE_ENGINE_NODE_ID
+  valueFrom:
+    fieldRef:
+      apiVersion: v1
+      fieldPath: metadata.name
+- name: FLOWPLANE_ENGINE_CLUSTER_SECRET
+  valueFrom:
+    secretKeyRef:
+      name: {{ $secret.existingSecret | default "cluster-secret" | quote }}
+      key: {{ and $secret.existingSecret $secret.key | default "secret" | quote }}
 {{- end }}
 {{- if $store.enabled }}
 {{- $keys := and $store.existingSecret $store.secretKeys | default dict }}

@@ -7,7 +7,7 @@ app.kubernetes.io/managed-by: {{ .root.Values.managedBy | default .root.Release.
 flowplane.dev/cluster: {{ .root.Values.cluster.id | quote }}
 {{- end }}
 
-{{/* Selector labels for the engine's pod. They are immutable. */}}
+{{/* Selector labels for the engine's pods. They are immutable. */}}
 {{- define "engine-cluster.selector" -}}
 app.kubernetes.io/name: engine-cluster
 app.kubernetes.io/component: engine

@@ -4,9 +4,8 @@
 {{- if not .Values.image.repository -}}
 {{- fail "image.repository: is required and has no default. The chart's README.md says how to build the engine's image." -}}
 {{- end -}}
-{{- if gt (int .Values.replicas) 1 -}}
-{{- fail "replicas: must be 0 or 1. A second pod would be a separate engine behind the same address." -}}
-{{- end -}}
+{{- include "engine-cluster.validateLayout" . -}}
+{{- include "engine-cluster.protectLayout" . -}}
 {{- if not (or .Values.tls.existingSecret (and .Values.tls.certificate .Values.tls.key)) -}}
 {{- fail "tls: set existingSecret, or certificate and key. Tokens must not be sent unencrypted." -}}
 {{- end -}}

@@ -43,6 +43,25 @@ spec:
   policyTypes: [Egress]
   egress:
     {{- include "shared.dnsRules" .Values.networkPolicy | trim | nindent 4 }}
+{{- if include "engine-cluster.isReplicated" . }}
+{{- $pods := dict "podSelector" (dict "matchLabels" (include "engine-cluster.selector" . | fromYaml)) }}
+{{- $ports := list (dict "port" 4222 "protocol" "TCP") (dict "port" 6222 "protocol" "TCP") }}
+---
+# A peer without a namespaceSelector matches only pods in this namespace.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: log
+  namespace: {{ .Release.Namespace }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "network") | nindent 2 }}
+spec:
+  {{- toYaml $pods | nindent 2 }}
+  policyTypes: [Ingress, Egress]
+  ingress:
+    {{- toYaml (list (dict "from" (list $pods) "ports" $ports)) | nindent 4 }}
+  egress:
+    {{- toYaml (list (dict "to" (list $pods) "ports" $ports)) | nindent 4 }}
+{{- end }}
 {{- with .Values.networkPolicy.extraEgress }}
 ---
 apiVersion: networking.k8s.io/v1

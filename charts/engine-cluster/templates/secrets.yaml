@@ -25,3 +25,19 @@ data:
   access-key: {{ .Values.backupStore.accessKey | b64enc }}
   secret-key: {{ .Values.backupStore.secretKey | b64enc }}
 {{- end }}
+{{- $secret := .Values.clusterSecret | default dict }}
+{{- if and (include "engine-cluster.isReplicated" .) (not $secret.existingSecret) }}
+{{- $present := dig "data" "secret" "" (lookup "v1" "Secret" .Release.Namespace "cluster-secret") }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: cluster-secret
+  namespace: {{ .Release.Namespace }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "cluster-secret") | nindent 2 }}
+type: Opaque
+# A node that restarts with another secret cannot join the others.
+immutable: true
+data:
+  secret: {{ $secret.value | default "" | b64enc | default $present | default (randAlphaNum 48 | b64enc) | quote }}
+{{- end }}

@@ -1,5 +1,6 @@
 {{- $edge := .Values.edge -}}
-# Provides the pod's DNS name and the metrics endpoint, even while the engine is not ready.
+# Provides the pods' DNS names and the metrics endpoint, even while they are not ready: a node is only ready once it has
+# found the others.
 apiVersion: v1
 kind: Service
 metadata:
@@ -17,6 +18,16 @@ spec:
       port: 9600
       protocol: TCP
       targetPort: management
+    {{- if include "engine-cluster.isReplicated" . }}
+    - name: log
+      port: 4222
+      protocol: TCP
+      targetPort: log
+    - name: log-routes
+      port: 6222
+      protocol: TCP
+      targetPort: log-routes
+    {{- end }}
 ---
 # Clients connect here.
 apiVersion: v1

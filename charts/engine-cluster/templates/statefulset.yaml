@@ -3,16 +3,18 @@ kind: StatefulSet
 metadata:
   name: engine
   namespace: {{ .Release.Namespace }}
-  {{- include "engine-cluster.metadata" (dict "root" . "component" "engine") | nindent 2 }}
+  {{- $fixed := dict }}
+  {{- with include "engine-cluster.layout" . }}{{ $_ := set $fixed "flowplane.dev/layout" . }}{{ end }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "engine" "annotations" $fixed) | nindent 2 }}
 spec:
   serviceName: engines
   replicas: {{ include "engine-cluster.replicas" . }}
-  # With OrderedReady, a pod that is not ready would block the change that repairs it.
+  # With OrderedReady, a pod that is not ready would block the change that repairs it, and the nodes that it waits for.
   podManagementPolicy: Parallel
   revisionHistoryLimit: 3
   updateStrategy:
     type: {{ .Values.updateStrategy }}
-  # The volume outlives the pod and the StatefulSet; it is deleted with the namespace.
+  # A volume outlives its pod and the StatefulSet; it is deleted with the namespace.
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain
@@ -35,7 +37,7 @@ spec:
       terminationGracePeriodSeconds: 30
       {{- include "shared.podSecurityContext" (dict "root" .) | nindent 6 }}
       {{- include "shared.pullSecrets" . | indent 6 }}
-      {{- include "shared.scheduling" (dict "scheduling" (.Values.scheduling | default dict) "selector" (include "engine-cluster.selector" .)) | indent 6 }}
+      {{- include "engine-cluster.scheduling" . | indent 6 }}
       containers:
         - name: engine
           image: {{ include "engine-cluster.image" . | quote }}
@@ -48,6 +50,14 @@ spec:
             - name: management
               containerPort: 9600
               protocol: TCP
+            {{- if include "engine-cluster.isReplicated" . }}
+            - name: log
+              containerPort: 4222
+              protocol: TCP
+            - name: log-routes
+              containerPort: 6222
+              protocol: TCP
+            {{- end }}
           # No liveness probe: a node does not respond while it downloads a backup, and a restart would repeat that.
           readinessProbe:
             httpGet:

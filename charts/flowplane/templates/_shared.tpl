@@ -211,13 +211,8 @@ securityContext:
 {{- end -}}
 {{- end -}}
 {{- include "shared.validateCpuLimit" (dict "at" .at "limit" (($values.resources).limits).cpu "request" (($values.size).cpuMillis | default 200)) -}}
-{{- range $name := list "brokers" "partitions" "replicationFactor" -}}
-{{- if gt (int (get ($values.size | default dict) $name)) 1 -}}
-{{- fail (printf "%ssize.%s: must be 1. Multiple nodes or partitions are not supported yet." $.at $name) -}}
-{{- end -}}
-{{- end -}}
 {{- range $values.extraEnv -}}
-{{- if regexMatch "^FLOWPLANE_ENGINE_(DATA|DATA_EPOCH|RESTORE_FROM|REQUIRE_DATA|LISTEN|ADVERTISE|MANAGEMENT|TLS_.*|TOKEN_KEYS|AUDIENCE|MEMORY_LIMIT|BACKUP_.*)$" .name -}}
+{{- if regexMatch "^FLOWPLANE_ENGINE_(DATA|DATA_EPOCH|RESTORE_FROM|REQUIRE_DATA|LISTEN|ADVERTISE|MANAGEMENT|TLS_.*|TOKEN_KEYS|AUDIENCE|MEMORY_LIMIT|BACKUP_.*|PARTITIONS|NODE_ID|LOG_SERVERS|LOG_ROUTES|CLUSTER_SECRET)$" .name -}}
 {{- fail (printf "%sextraEnv: the chart sets %s. Use the chart's value for it." $.at .name) -}}
 {{- end -}}
 {{- end -}}

@@ -1,0 +1,104 @@
+{{/* "true" if the nodes replicate their log, otherwise empty. An engine that does not has exactly one node. */}}
+{{- define "engine-cluster.isReplicated" -}}
+{{- if gt (int .Values.size.replicationFactor) 1 }}true{{ end -}}
+{{- end }}
+
+{{/* What is fixed when the data is created. Empty for one node with one partition. */}}
+{{- define "engine-cluster.layout" -}}
+{{- if or (include "engine-cluster.isReplicated" .) (gt (int .Values.size.partitions) 1) -}}
+partitions={{ int .Values.size.partitions }},replicationFactor={{ int .Values.size.replicationFactor }}
+{{- end -}}
+{{- end }}
+
+{{/* The names of the pods that run a log server, as a JSON list. */}}
+{{- define "engine-cluster.logPods" -}}
+{{- $pods := list -}}
+{{- range until (int .Values.size.replicationFactor) }}{{ $pods = append $pods (printf "engine-%d" .) }}{{ end -}}
+{{ toJson $pods }}
+{{- end }}
+
+{{/* The addresses of all log servers with this `port`, separated by commas. */}}
+{{- define "engine-cluster.logAddresses" -}}
+{{- $addresses := list -}}
+{{- range include "engine-cluster.logPods" .root | fromJsonArray -}}
+{{- $addresses = append $addresses (printf "%s.engines.%s.svc:%d" . $.root.Release.Namespace $.port) -}}
+{{- end -}}
+{{ join "," $addresses }}
+{{- end }}
+
+{{/* `scheduling` as fields of a pod, with the rules that keep the nodes of a replicated cluster apart. */}}
+{{- define "engine-cluster.scheduling" -}}
+{{- $scheduling := deepCopy (.Values.scheduling | default dict) -}}
+{{- $selector := include "engine-cluster.selector" . -}}
+{{- if include "engine-cluster.isReplicated" . -}}
+{{- $pods := dict "matchLabels" (fromYaml $selector) -}}
+{{- $mode := $scheduling.antiAffinity | default "preferred" -}}
+{{- if ne $mode "none" -}}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $pods -}}
+{{- $affinity := $scheduling.affinity | default dict -}}
+{{- $apart := $affinity.podAntiAffinity | default dict -}}
+{{- $field := print $mode "DuringSchedulingIgnoredDuringExecution" -}}
+{{- $rule := ternary $term (dict "weight" 100 "podAffinityTerm" $term) (eq $mode "required") -}}
+{{- $_ := set $apart $field (append (get $apart $field | default list) $rule) -}}
+{{- $_ := set $scheduling "affinity" (set $affinity "podAntiAffinity" $apart) -}}
+{{- end -}}
+{{- $zone := "topology.kubernetes.io/zone" -}}
+{{- $constraints := $scheduling.topologySpreadConstraints | default list -}}
+{{- $keys := list -}}
+{{- range $constraints }}{{ $keys = append $keys .topologyKey }}{{ end -}}
+{{- if not (has $zone $keys) -}}
+{{- /* Only log servers count: five pods can be spread evenly while one zone has two of the three log servers. */ -}}
+{{- $names := dict "key" "statefulset.kubernetes.io/pod-name" "operator" "In" "values" (include "engine-cluster.logPods" . | fromJsonArray) -}}
+{{- $logPods := merge (dict "matchExpressions" (list $names)) $pods -}}
+{{- $spread := dict "topologyKey" $zone "maxSkew" 1 "whenUnsatisfiable" "ScheduleAnyway" "labelSelector" $logPods -}}
+{{- $_ := set $scheduling "topologySpreadConstraints" (append $constraints $spread) -}}
+{{- end -}}
+{{- end -}}
+{{- include "shared.scheduling" (dict "scheduling" $scheduling "selector" $selector) -}}
+{{- end }}
+
+{{/* Rejects layouts that the engine cannot run. */}}
+{{- define "engine-cluster.validateLayout" -}}
+{{- $nodes := int .Values.size.brokers -}}
+{{- $copies := int .Values.size.replicationFactor -}}
+{{- if not (has $copies (list 1 3 5)) -}}
+{{- fail "size.replicationFactor: must be 1, 3 or 5. A write needs a majority, so an even number tolerates no further failure." -}}
+{{- end -}}
+{{- if gt (int .Values.size.partitions) 32 -}}
+{{- fail "size.partitions: must be at most 32." -}}
+{{- end -}}
+{{- if lt $nodes $copies -}}
+{{- fail (printf "size.brokers: must be at least %d, because each copy of the log needs its own node." $copies) -}}
+{{- end -}}
+{{- if and (eq $copies 1) (gt $nodes 1) -}}
+{{- fail "size.brokers: must be 1 without replication. Set size.replicationFactor to 3 for several nodes." -}}
+{{- end -}}
+{{- if and (eq $copies 1) (gt (int .Values.replicas) 1) -}}
+{{- fail "replicas: must be 0 or 1 without replication. A second pod would be a separate engine behind the same address." -}}
+{{- end -}}
+{{- if include "engine-cluster.layout" . -}}
+{{- range $name, $version := dict "release.version" .Values.release.version "image.tag" .Values.image.tag -}}
+{{- if regexMatch "^v?1\\.0\\.[0-9]" ($version | default "") -}}
+{{- fail (printf "%s: %s runs only one node with one partition, and would ignore this layout. Use 1.1.0 or later." $name $version) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- with (.Values.clusterSecret).value -}}
+{{- /* Not in the schema, whose error would repeat the secret. */ -}}
+{{- if lt (len .) 32 }}{{ fail "clusterSecret.value: must have at least 32 characters." }}{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Rejects upgrades after which clients could reach two different engines. `lookup` finds nothing under `helm template`. */}}
+{{- define "engine-cluster.protectLayout" -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "engine" -}}
+{{- $layout := dig "metadata" "annotations" "flowplane.dev/layout" "" . -}}
+{{- if ne $layout (include "engine-cluster.layout" $) -}}
+{{- fail (printf "size: this cluster was created with %s, which cannot be changed. Nothing was changed. Restore a backup into a new cluster with the same number of partitions." ($layout | default "partitions=1,replicationFactor=1")) -}}
+{{- end -}}
+{{- $timeline := dig "spec" "template" "metadata" "annotations" "flowplane.dev/data-epoch" "0" . -}}
+{{- if and (include "engine-cluster.isReplicated" $) (ne $timeline $.Values.dataEpoch) (dig "status" "replicas" 0 .) -}}
+{{- fail "dataEpoch: all nodes must stop before it changes. Nothing was changed. Set replicas=0 first, and wait until the pods are gone." -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
