@@ -18,6 +18,9 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [list, watch, create, patch, update, delete]
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list, watch, create, patch, update, delete]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -38,9 +41,6 @@ rules:
     verbs: [list, delete]
   - apiGroups: [batch]
     resources: [jobs]
-    verbs: [list, delete]
-  - apiGroups: [policy]
-    resources: [poddisruptionbudgets]
     verbs: [list, delete]
   # Needed only if the region's values enable them: ingresses (edge "ingress"), tlsroutes of gateway.networking.k8s.io
   # (edge "tlsRoute"), servicemonitors of monitoring.coreos.com. Omit those that the region does not use.

@@ -301,11 +301,11 @@ def test_selectors_match_their_pods(objects: list[Object]) -> None:
 # The permissions that the Kubernetes backend's calls need, listed separately so that an unused grant fails a test.
 READ_BY_WATCH = {
     "namespaces", "pods", "persistentvolumeclaims", "serviceaccounts", "resourcequotas", "limitranges",
-    "networkpolicies", "secrets", "configmaps", "services", "statefulsets",
+    "networkpolicies", "secrets", "configmaps", "services", "statefulsets", "poddisruptionbudgets",
 }  # fmt: skip
 APPLIED = READ_BY_WATCH - {"namespaces", "pods", "persistentvolumeclaims"}
-REPLACED = {"resourcequotas", "limitranges", "networkpolicies"}
-FORMER_ENGINE_RESOURCES = {"deployments", "jobs", "poddisruptionbudgets"}
+REPLACED = {"resourcequotas", "limitranges", "networkpolicies", "poddisruptionbudgets"}
+FORMER_ENGINE_RESOURCES = {"deployments", "jobs"}
 USED_PERMISSIONS = {
     **{key: {"list", "create", "patch", "delete"} for key in APPLIED},
     **{key: {"list", "create", "patch", "update", "delete"} for key in REPLACED},
@@ -473,6 +473,8 @@ REFUSED: list[tuple[Values, str]] = [
     ({"region": {"values": {"edge": {"kind": "route"}}}}, "/region/values/edge/kind"),
     ({"region": {"values": {"edge": {"kind": "tlsRoute"}}}}, "region.values.edge.tlsRoute: set gateway"),
     ({"region": {"values": {"namespace": {"create": True}}}}, "region.values.namespace.create: Flowplane sets"),
+    ({"region": {"values": {"size": {"brokers": 3}}}}, "region.values.size.brokers: Flowplane sets"),
+    ({"region": {"values": {"clusterSecret": {"existingSecret": "all"}}}}, "existingSecret: Flowplane sets"),
     ({"region": {"values": {"replicas": 0}}}, "region.values.replicas: Flowplane sets"),
     (
         {"backupStore": {"enabled": True, "endpoint": "https://s", "bucket": "b"}, "networkPolicy": {"enabled": False}},

@@ -37,15 +37,15 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [list, create, patch, update, delete]
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list, create, patch, update, delete]
   # Only former engines have these; they are deleted when the owner stops one.
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [list, delete]
   - apiGroups: [batch]
     resources: [jobs]
-    verbs: [list, delete]
-  - apiGroups: [policy]
-    resources: [poddisruptionbudgets]
     verbs: [list, delete]
   {{- if eq $edge "ingress" }}
   - apiGroups: [networking.k8s.io]
@@ -77,6 +77,9 @@ rules:
     verbs: [list, watch]
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
+    verbs: [list, watch]
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
     verbs: [list, watch]
   {{- if eq $edge "ingress" }}
   - apiGroups: [networking.k8s.io]

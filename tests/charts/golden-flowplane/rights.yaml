@@ -83,6 +83,16 @@ rules:
   - update
   - delete
 - apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
+  verbs:
+  - list
+  - create
+  - patch
+  - update
+  - delete
+- apiGroups:
   - apps
   resources:
   - deployments
@@ -93,13 +103,6 @@ rules:
   - batch
   resources:
   - jobs
-  verbs:
-  - list
-  - delete
-- apiGroups:
-  - policy
-  resources:
-  - poddisruptionbudgets
   verbs:
   - list
   - delete
@@ -140,6 +143,13 @@ rules:
   - networking.k8s.io
   resources:
   - networkpolicies
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
   verbs:
   - list
   - watch
