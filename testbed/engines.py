@@ -17,7 +17,8 @@ PORT = 9600
 RESPONSES = {
     "/healthz": {"alive": True},
     "/readyz": {"ready": True},
-    "/status": {"state": "serving", "reason": "", "keeps_previous": False},
+    # The layout is not known here. Flowplane counts no more partitions than a cluster has.
+    "/status": {"state": "serving", "reason": "", "keeps_previous": False, "healthy_partitions": 32},
 }
 
 

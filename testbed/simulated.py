@@ -23,6 +23,7 @@ TAINT = "kwok.x-k8s.io/node"
 # Pod spec fields that schedule a pod on a simulated node.
 SCHEDULING = {"nodeSelector": LABEL, "tolerations": [{"key": TAINT, "operator": "Exists"}]}
 NETWORK = str(ipaddress.ip_interface(SIMULATED_NETWORK).network)
+ZONES = 3
 SIZE = {"cpu": "64", "memory": "512Gi", "pods": "1000"}
 
 
@@ -47,12 +48,13 @@ def start(plane: Plane, nodes: int) -> None:
         route = ["ip", "route", "replace", "local", NETWORK, "dev", "lo"]
         run(route, purpose="Routing simulated pod addresses", cwd=plane.folder)
         names = [f"simulated-{number}" for number in range(nodes)]
-        plane.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": [_node(name) for name in names]}))
+        objects = [_node(name, zone=f"zone-{number % ZONES}") for number, name in enumerate(names)]
+        plane.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
         ready = ("wait", "--for=condition=Ready", "--timeout=5s", *(f"node/{name}" for name in names))
         plane.wait_for("the simulated nodes are ready", *ready, seconds=60)
 
 
-def _node(name: str) -> dict[str, object]:
+def _node(name: str, zone: str) -> dict[str, object]:
     return {
         "apiVersion": "v1",
         "kind": "Node",
@@ -64,6 +66,7 @@ def _node(name: str) -> dict[str, object]:
                 "kubernetes.io/arch": "amd64",
                 "kubernetes.io/os": "linux",
                 "kubernetes.io/hostname": name,
+                "topology.kubernetes.io/zone": zone,
             },
         },
         "spec": {"taints": [{"key": TAINT, "value": "fake", "effect": "NoSchedule"}]},
