@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import logging
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
@@ -26,6 +25,7 @@ from provisioning.backends.kubernetes.kinds import (
     labels,
     meta,
     name_in,
+    secret_entry,
 )
 from provisioning.backends.kubernetes.names import (
     ENGINE,
@@ -58,8 +58,7 @@ def ensure_secrets(api: Api, fenced: FencedNamespace, desired: DesiredCluster, a
 
 def key_pair_in(secret: Object | None) -> KeyPair:
     """Return the key pair in a Secret, or an empty pair if it has none."""
-    data = (secret or {}).get("data") or {}
-    return KeyPair(_decode(data.get("tls.crt")), _decode(data.get("tls.key")))
+    return KeyPair(secret_entry(secret, "tls.crt"), secret_entry(secret, "tls.key"))
 
 
 def finalize(rendered: Iterable[Object], workload: Workload, *, starts: int) -> tuple[Object, ...]:
@@ -230,13 +229,6 @@ def _with_metadata(rendered: Object, **overrides: Any) -> Object:
     if "annotations" in overrides:
         metadata["annotations"] = {**annotations_in(rendered), **overrides["annotations"]}
     return {**rendered, "metadata": metadata}
-
-
-def _decode(content: Any) -> bytes:
-    try:
-        return base64.b64decode(content or "")
-    except (ValueError, TypeError):
-        return b""
 
 
 def without_version(finalized: Object) -> Mapping[str, Any]:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import nullcontext, suppress
+from dataclasses import replace
 from functools import cached_property, partial
-from typing import Any, NoReturn
+from typing import Any
 from uuid import UUID
 
 from common.errors import Permanent, Temporary
@@ -14,25 +16,48 @@ from provisioning.backends.engine.store import StoreClient
 from provisioning.backends.engine.tls import Authority, load_authority
 from provisioning.backends.kubernetes import apply, copies, fence, system
 from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.charts import Charts, RenderInput
+from provisioning.backends.kubernetes.charts import Charts
+from provisioning.backends.kubernetes.cluster_secret import ensure_cluster_secret, lost_secret_error
 from provisioning.backends.kubernetes.connection import connect
+from provisioning.backends.kubernetes.drift import key_of
 from provisioning.backends.kubernetes.errors import ObjectChanged
 from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.former import KubernetesFormerEngines
 from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
-from provisioning.backends.kubernetes.kinds import NAMESPACE, POD, STATEFUL_SET, Object, kinds_in, unused_kinds_in
+from provisioning.backends.kubernetes.kinds import (
+    CLAIM,
+    NAMESPACE,
+    POD,
+    SECRET,
+    STATEFUL_SET,
+    Object,
+    kinds_in,
+    meta,
+    name_in,
+    unused_kinds_in,
+)
+from provisioning.backends.kubernetes.layout import require_possible_layout
 from provisioning.backends.kubernetes.manifest import encode_manifest
-from provisioning.backends.kubernetes.names import ENGINE, ENGINE_POD, FORMER_STOPPED, MANIFEST, REMOVING, namespace_of
+from provisioning.backends.kubernetes.names import (
+    CLUSTER_SECRET,
+    ENGINE,
+    FORMER_STOPPED,
+    MANIFEST,
+    REMOVING,
+    namespace_of,
+)
 from provisioning.backends.kubernetes.namespaces import extra_metadata
 from provisioning.backends.kubernetes.node_client import PodProxyClient
+from provisioning.backends.kubernetes.node_states import BACKUP_NODE
 from provisioning.backends.kubernetes.observer import ClusterObserver
+from provisioning.backends.kubernetes.pods import Pod
 from provisioning.backends.kubernetes.preflight import check_region
 from provisioning.backends.kubernetes.repair_limit import RepairLimit
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.throttle import Throttle
 from provisioning.backends.kubernetes.watch import ALWAYS_WATCHED, KubernetesWatch
 from provisioning.backends.kubernetes.workload import Workload, read_workload
-from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster
+from provisioning.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster
 
 
 class KubernetesBackend:
@@ -78,12 +103,13 @@ class KubernetesBackend:
             Permanent: the region has no image, or the size or the region's values are refused.
         """
         self._settings.require_image()
-        if desired.size.nodes > 1 or desired.size.partitions > 1:
-            _refuse_multi_node()
-        self._charts.render_placeholders(RenderInput(desired))
+        require_possible_layout(desired)
+        self._charts.render_placeholders(Workload().render_input(desired, desired.size.nodes))
 
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`. Applies all objects, but never restarts a running pod, even an outdated one.
+
+        A StatefulSet has no gaps, so every desired node is started.
 
         Raises:
             NoCapacity: an object exceeds a quota in the region.
@@ -94,11 +120,13 @@ class KubernetesBackend:
         self.check_move(desired)
         fenced = self._acquire_or_create(desired, fencing_token)
         if fenced.is_new:
-            self._apply_all(desired, fenced, Workload(), starts=1)
+            self._apply_all(desired, fenced, Workload(), starts=1, replicas=desired.size.nodes)
             return
         workload = read_workload(self._api, desired.cluster_id)
         is_start = not workload.replicas
-        finalized = self._apply_all(desired, fenced, workload, starts=max(workload.starts + is_start, 1))
+        replicas = max(workload.replicas_to_keep(desired), desired.size.nodes)
+        starts = max(workload.starts + is_start, 1)
+        finalized = self._apply_all(desired, fenced, workload, starts=starts, replicas=replicas)
         if workload.stateful_set is None and FORMER_STOPPED in fenced.annotations:
             apply.prune(self._api, fenced, kinds_in(self._settings.values), finalized)
         apply.prune(self._api, fenced, unused_kinds_in(self._settings.values), finalized, skip_unavailable=True)
@@ -126,13 +154,16 @@ class KubernetesBackend:
         apply.prune(self._api, fenced, unused_kinds_in(self._settings.values), finalized, skip_unavailable=True)
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
-        """See `ClusterBackend`. Scales the StatefulSet to zero.
+        """See `ClusterBackend`. Scales the StatefulSet to zero, unless the other nodes can keep serving.
+
+        In that case it deletes these pods, and the StatefulSet replaces them at once with the desired configuration.
 
         The kubelet kills a pod that does not exit in time. A pod on an unreachable machine is not force deleted: two
         engines on one volume would be worse than none.
         """
         fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, _desired_annotations(desired))
-        if fenced is None or not tuple(nodes):
+        node_ids = frozenset(nodes)
+        if fenced is None or not node_ids:
             return
 
         def scale_down(version: str) -> None:
@@ -140,15 +171,32 @@ class KubernetesBackend:
             self._api.merge(STATEFUL_SET, fenced.namespace, ENGINE, change)
 
         workload = read_workload(self._api, desired.cluster_id)
-        if workload.replicas:
+        named = [pod for node_id, pod in workload.staying_pods.items() if node_id in node_ids]
+        if _is_rolling_stop(desired, workload, node_ids):
+            if named:
+                self._apply_all(desired, fenced, workload, starts=max(workload.starts, 1))
+                self._delete_pods(fenced, named)
+        elif workload.replicas:
             apply.retry_on_conflict(self._api, fenced, workload.version, scale_down)
-        elif workload.stateful_set is None and workload.pod is not None:
-            # The StatefulSet was deleted manually, so nothing else would stop the pod.
-            self._delete_pod(fenced, workload.pod.uid)
+        elif workload.stateful_set is None:
+            # The StatefulSet was deleted manually, so nothing else would stop the pods.
+            self._delete_pods(fenced, workload.pods.values())
 
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
-        """See `ClusterBackend`."""
-        _refuse_multi_node()
+        """See `ClusterBackend`. Desired nodes are left alone. A deleted claim stays until its pod is gone."""
+        surplus = set(nodes) - set(desired.node_ids)
+        fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, _desired_annotations(desired))
+        if fenced is None or not surplus:
+            return
+        workload = read_workload(self._api, desired.cluster_id)
+        if workload.replicas > desired.size.nodes:
+            self._apply_all(desired, fenced, workload, starts=workload.starts, replicas=desired.size.nodes)
+        elif workload.stateful_set is None:
+            self._delete_pods(fenced, [pod for node_id, pod in workload.pods.items() if node_id in surplus])
+        for node_id, claim in workload.node_claims.items():
+            if node_id in surplus and not meta(claim).get("deletionTimestamp"):
+                fence.require_held(self._api, fenced)
+                self._api.delete(CLAIM, fenced.namespace, name_in(claim), uid=str(meta(claim)["uid"]))
 
     def back_up(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`.
@@ -159,30 +207,33 @@ class KubernetesBackend:
         """
         assert desired.backup is not None
         self._require_store()
-        self._node(self._acquire(desired, fencing_token)).back_up(desired.backup)
+        self._node(self._acquire(desired, fencing_token), BACKUP_NODE).back_up(desired.backup)
 
     def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`. Raises the same errors as `back_up`.
 
-        A running node downloads the backup next to its current data. A pod whose download failed at startup is
+        Each running node downloads the backup next to its current data. A pod whose download failed at startup is
         replaced.
         """
         self._require_store()
         fenced = self._acquire(desired, fencing_token)
         workload = read_workload(self._api, desired.cluster_id)
-        pod = workload.live_pod
-        if pod is None:
-            return
-        if not pod.has_data(desired.data):
-            self._node(fenced).restore(desired.data)
-        elif explain_failed_restore(pod.exit_status):
+        for node_id, pod in workload.running_pods.items():
+            if not pod.has_data(desired.data):
+                # A node that is not serving may refuse. It then fetches the backup when it is restarted.
+                with nullcontext() if pod.is_ready else suppress(Temporary):
+                    self._node(fenced, node_id).restore(desired.data)
+        pods = workload.live_pods.values()
+        if failed := [pod for pod in pods if pod.has_data(desired.data) and explain_failed_restore(pod.exit_status)]:
             # The store's settings may have been corrected, and the kubelet would wait for up to five minutes.
-            self._apply_all(desired, fenced, workload, starts=workload.starts + pod.restarts + 1)
-            self._delete_pod(fenced, pod.uid)
+            self._apply_all(desired, fenced, workload, starts=workload.starts + sum(pod.restarts + 1 for pod in failed))
+            self._delete_pods(fenced, failed)
 
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
-        self._node(self._acquire(desired, fencing_token)).delete_previous()
+        fenced = self._acquire(desired, fencing_token)
+        for node_id in desired.node_ids:
+            self._node(fenced, node_id).delete_previous()
 
     def delete(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """See `ClusterBackend`. Deletes the namespace with all its contents, and never strips finalizers.
@@ -247,24 +298,42 @@ class KubernetesBackend:
     def _authority(self) -> Authority:
         return load_authority(self._settings.ca_cert, self._settings.ca_key)
 
-    def _node(self, fenced: FencedNamespace) -> Node:
-        return Node(PodProxyClient(self._api, fenced.namespace))
+    def _node(self, fenced: FencedNamespace, node_id: int) -> Node:
+        return Node(PodProxyClient(self._api, fenced.namespace, node_id))
 
     def _apply_all(
-        self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload, *, starts: int
+        self,
+        desired: DesiredCluster,
+        fenced: FencedNamespace,
+        workload: Workload,
+        *,
+        starts: int,
+        replicas: int | None = None,
     ) -> tuple[Object, ...]:
-        """Apply all objects of a running cluster, and return them."""
+        """Apply all objects of a running cluster, and return them. By default the number of pods stays the same.
+
+        Raises:
+            Permanent: the cluster secret is lost. All other objects have been applied.
+        """
         secrets = apply.ensure_secrets(self._api, fenced, desired, self._authority)
-        rendered = self._charts.render(workload.render_input(desired), secrets)
+        is_replicated = desired.size.replication_factor > 1
+        if is_replicated:
+            secrets = replace(secrets, cluster_secret=ensure_cluster_secret(self._api, fenced, workload))
+        rendered = self._charts.render(workload.render_input(desired, replicas), secrets)
         copied = copies.read_copies(self._api, self._settings, desired.cluster_id, rendered)
         copies.delete_retyped(self._api, desired.cluster_id, copied)
         finalized = (*copied, *apply.finalize(rendered, workload, starts=starts))
+        if is_replicated and not secrets.cluster_secret:
+            others = (obj for obj in finalized if key_of(obj) != (SECRET.name, CLUSTER_SECRET))
+            apply.apply_objects(self._api, fenced, others)
+            raise lost_secret_error()
         apply.apply_objects(self._api, fenced, finalized)
         return finalized
 
-    def _delete_pod(self, fenced: FencedNamespace, uid: str) -> None:
-        fence.require_held(self._api, fenced)
-        self._api.delete(POD, fenced.namespace, ENGINE_POD, uid=uid)
+    def _delete_pods(self, fenced: FencedNamespace, pods: Iterable[Pod]) -> None:
+        for pod in pods:
+            fence.require_held(self._api, fenced)
+            self._api.delete(POD, fenced.namespace, name_in(pod.raw), uid=pod.uid)
 
     def _acquire(self, desired: DesiredCluster, fencing_token: int) -> FencedNamespace:
         fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, _desired_annotations(desired))
@@ -309,5 +378,17 @@ def _require_not_terminating(fenced: FencedNamespace) -> None:
         raise Temporary("Waiting for the cluster's previous namespace to be deleted.", retry_after_seconds=2.0)
 
 
-def _refuse_multi_node() -> NoReturn:
-    raise Permanent("Engines on Kubernetes have one node and one partition each.")
+def _is_rolling_stop(desired: DesiredCluster, workload: Workload, node_ids: frozenset[int]) -> bool:
+    """Return whether these nodes can be replaced while the others keep running.
+
+    The ids alone do not tell: a pod may have appeared since the planner chose to stop all that it saw.
+    """
+    staying = workload.staying_pods
+    return (
+        desired.lifecycle is Lifecycle.RUNNING
+        and not workload.is_stopped
+        and bool(workload.live_pods.keys() - node_ids)
+        and desired.size.replication_factor > 1
+        and len(staying.keys() & node_ids) <= desired.size.replication_factor // 2
+        and all(pod.has_data(desired.data) for pod in workload.live_pods.values())
+    )

@@ -12,7 +12,7 @@ import re
 import subprocess
 from collections import OrderedDict
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from hashlib import sha256
 from pathlib import Path
 from threading import Lock
@@ -54,14 +54,16 @@ PRIVATE_KEY = "-----BEGIN PRIVATE KEY-----\nplaceholder"
 KEYS = '{"keys": [], "of": "placeholder"}'
 ACCESS_KEY = "placeholder-access-key"
 STORE_SECRET = "placeholder-store-secret"  # noqa: S105
+SHARED_SECRET = "placeholder-secret-that-the-nodes-share"  # noqa: S105
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterSecrets:
-    """A cluster's TLS key pair and token keys, substituted after Helm has run."""
+    """A cluster's TLS key pair, token keys and cluster secret, substituted after Helm has run."""
 
     pair: KeyPair
     jwks: str
+    cluster_secret: str = field(default="", repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,12 +74,14 @@ class RenderInput:
         replicas: the number of pods to run.
         retained_mib: the sizes of a former engine's claims, which the quota must allow for.
         requires_data: treat an empty volume as data loss.
+        in_use: the chart's `quota.inUse`: the largest resources of the existing pods and volumes.
     """
 
     desired: DesiredCluster
     replicas: int = 1
     retained_mib: tuple[int, ...] = ()
     requires_data: bool = False
+    in_use: Mapping[str, int] = field(default_factory=dict)
 
 
 class Charts:
@@ -129,8 +133,20 @@ class Charts:
             "backupStore": self._store_values(),
             "managedBy": MANAGER,
         }
-        # Only the reconciler may restart an engine: the template also changes while it serves.
-        return _merge(values, {**self._settings.values, "updateStrategy": "OnDelete"})
+        # A region's values may spell out the chart's defaults for these, which must not replace the cluster's own.
+        fixed = {
+            "size": {
+                # The quota follows the pods, so that a new number of nodes is no drift before the planner acts on it.
+                "brokers": max(inputs.replicas, desired.size.replication_factor),
+                "partitions": desired.size.partitions,
+                "replicationFactor": desired.size.replication_factor,
+            },
+            "clusterSecret": {"existingSecret": "", "value": SHARED_SECRET},
+            "quota": {"inUse": dict(inputs.in_use)},
+            # Only the reconciler may restart an engine: the template also changes while it serves.
+            "updateStrategy": "OnDelete",
+        }
+        return _merge(values, _merge(self._settings.values, fixed))
 
     def _store_values(self) -> dict[str, Any]:
         store = self._settings.store
@@ -157,6 +173,7 @@ class Charts:
             CERTIFICATE: secrets.pair.chain.decode(),
             PRIVATE_KEY: secrets.pair.key.decode(),
             KEYS: secrets.jwks,
+            SHARED_SECRET: secrets.cluster_secret,
             ACCESS_KEY: store.access_key if store else "",
             STORE_SECRET: store.secret_key if store else "",
         }

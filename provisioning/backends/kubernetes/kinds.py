@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -42,23 +43,24 @@ SECRET = Kind("Secret", "secrets", "v1")
 CONFIG_MAP = Kind("ConfigMap", "configmaps", "v1")
 SERVICE = Kind("Service", "services", "v1")
 STATEFUL_SET = Kind("StatefulSet", "statefulsets", "apps/v1")
+DISRUPTION_BUDGET = Kind("PodDisruptionBudget", "poddisruptionbudgets", "policy/v1")
 INGRESS = Kind("Ingress", "ingresses", "networking.k8s.io/v1")
 TLS_ROUTE = Kind("TLSRoute", "tlsroutes", "gateway.networking.k8s.io/v1")
 SERVICE_MONITOR = Kind("ServiceMonitor", "servicemonitors", "monitoring.coreos.com/v1")
 # Only former engines have these.
 JOB = Kind("Job", "jobs", "batch/v1")
-DISRUPTION_BUDGET = Kind("PodDisruptionBudget", "poddisruptionbudgets", "policy/v1")
 DEPLOYMENT = Kind("Deployment", "deployments", "apps/v1")
 
 # The kinds that every cluster has, in apply order. A pod's dependencies come first.
 OWNED = (SERVICE_ACCOUNT, QUOTA, LIMITS, NETWORK_POLICY, SECRET, CONFIG_MAP, SERVICE, STATEFUL_SET)
 # Any added field changes what a policy object means: a narrower pod selector leaves other pods unprotected. These kinds
 # are therefore compared in full and replaced.
-POLICY_KINDS = frozenset({QUOTA.name, LIMITS.name, NETWORK_POLICY.name})
+POLICY_KINDS = frozenset({QUOTA.name, LIMITS.name, NETWORK_POLICY.name, DISRUPTION_BUDGET.name})
 # The kinds that a region's values can enable.
 OPTIONAL = (INGRESS, TLS_ROUTE, SERVICE_MONITOR)
-_ORDER = {kind.name: number for number, kind in enumerate((*OWNED, *OPTIONAL))}
-_BY_NAME = {kind.name: kind for kind in (NAMESPACE, *OWNED, *OPTIONAL)}
+# Only replicated clusters have a budget. It comes first, so that none of their pods runs without it.
+_ORDER = {kind.name: number for number, kind in enumerate((DISRUPTION_BUDGET, *OWNED, *OPTIONAL))}
+_BY_NAME = {kind.name: kind for kind in (NAMESPACE, DISRUPTION_BUDGET, *OWNED, *OPTIONAL)}
 
 
 def kind_of(rendered: Object) -> Kind:
@@ -72,8 +74,8 @@ def kind_of(rendered: Object) -> Kind:
 
 
 def kinds_in(values: Mapping[str, Any]) -> tuple[Kind, ...]:
-    """Return the kinds that a region's clusters have, given its chart values."""
-    return (*OWNED, *(kind for kind, is_enabled in _optional_in(values).items() if is_enabled))
+    """Return the kinds that a region's clusters can have, given its chart values."""
+    return (*OWNED, DISRUPTION_BUDGET, *(kind for kind, is_enabled in _optional_in(values).items() if is_enabled))
 
 
 def unused_kinds_in(values: Mapping[str, Any]) -> tuple[Kind, ...]:
@@ -103,6 +105,14 @@ def meta(obj: Object) -> Mapping[str, Any]:
 
 def name_in(obj: Object) -> str:
     return str(meta(obj).get("name", ""))
+
+
+def secret_entry(secret: Object | None, key: str) -> bytes:
+    """Return an entry of a Secret, or nothing if it is missing or unreadable."""
+    try:
+        return base64.b64decode(((secret or {}).get("data") or {}).get(key) or "")
+    except (ValueError, TypeError):
+        return b""
 
 
 def labels(obj: Object) -> Mapping[str, str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from uuid import UUID
 
@@ -34,9 +35,10 @@ RESTORE_FROM = "flowplane.dev/restore-from"
 KEYS_DIGEST = "flowplane.dev/keys-digest"
 
 ENGINE = "engine"
-ENGINE_POD = "engine-0"
+CLAIM_PREFIX = "data-"
 ENGINE_CLAIM = "data-engine-0"
 GATEWAY = "gateway"
+CLUSTER_SECRET = "cluster-secret"  # noqa: S105
 TLS = "engine-tls"
 TOKEN_KEYS = "token-keys"  # noqa: S105
 REGION_RECORD = "register"
@@ -46,6 +48,16 @@ MANAGEMENT_PORT = 9600
 
 def namespace_of(cluster_id: UUID) -> str:
     return f"{_PREFIX}{cluster_id}"
+
+
+def pod_of(node_id: int) -> str:
+    return f"{ENGINE}-{node_id}"
+
+
+def node_of(obj: Object, prefix: str = "") -> int | None:
+    """Return the id of the node that a pod belongs to, or with `CLAIM_PREFIX` a claim. None for any other name."""
+    found = re.fullmatch(f"{prefix}{ENGINE}-(0|[1-9][0-9]*)", name_in(obj))
+    return int(found[1]) if found else None
 
 
 def cluster_of(obj: Object) -> UUID | None:

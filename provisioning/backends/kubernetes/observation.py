@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, DAMAGED_EXIT, NodeStatus, explain_failed_restore
 from provisioning.backends.kubernetes.kinds import Object, meta
-from provisioning.backends.kubernetes.pods import STARTING_MESSAGE, format_message, parse_time
+from provisioning.backends.kubernetes.node_states import BACKUP_NODE, NodeState
+from provisioning.backends.kubernetes.pods import STARTING_MESSAGE, Pod, format_message, parse_time
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.spec import DesiredCluster, Endpoint, ObservedCluster, ObservedNode, ReleaseState, TaskState
@@ -18,8 +20,10 @@ TRUST_READINESS_SECONDS = 30.0
 SERVICE_EDGES = {"nodePort": "nodePort", "loadBalancer": "port"}
 # A start takes a few seconds, and several times that on a busy machine.
 LATE_SECONDS = 30.0
-# Namespace, StatefulSet, pods, claims, node status, and one list per kind. A test checks this count.
+# Namespace, StatefulSet, pods, claims, node status, and one list per kind, for a single node. A test checks this count.
 OBSERVE_REQUESTS = 13
+# The least advanced download stands for the cluster. One that has not begun must be requested while others run.
+_FETCH_ORDER = (TaskState.FAILED, TaskState.ABSENT, TaskState.RUNNING, TaskState.DONE)
 _UNIX_EPOCH = datetime.fromtimestamp(0, UTC)
 # The conditions that Kubernetes sets to True when a namespace's deletion is blocked.
 _BLOCKING_CONDITIONS = (
@@ -36,21 +40,16 @@ class ObservedObjects:
     """The objects and node state that were read for one cluster.
 
     Attributes:
-        status, keeps_previous: as reported by the node.
-        fetch: the state of the download, if the node runs on other data than desired.
+        nodes: what the running nodes have answered, by id.
         drift: a description of the first drifted object, or "" if there is none or drift was not checked.
-        backup: the state of the requested backup.
         service: the gateway Service, in regions where clients connect to its ports.
     """
 
     namespace: Object | None = None
     workload: Workload = field(default_factory=Workload)
     warnings: tuple[Object, ...] = ()
-    status: NodeStatus = NodeStatus.NO_RESPONSE
-    keeps_previous: bool = False
-    fetch: tuple[TaskState, str] = (TaskState.DONE, "")
+    nodes: Mapping[int, NodeState] = field(default_factory=dict)
     drift: str = ""
-    backup: tuple[TaskState, str] = (TaskState.ABSENT, "")
     service: Object | None = None
     now: datetime = _UNIX_EPOCH
 
@@ -63,7 +62,8 @@ class Observation:
         self._objects = objects
         self._settings = settings
         self._workload = objects.workload
-        self._pod = objects.workload.live_pod
+        self._pods = objects.workload.live_pods
+        self._is_replicated = desired.size.replication_factor > 1
 
     def report(self) -> ObservedCluster:
         """Return the observed state for the planner."""
@@ -71,115 +71,154 @@ class Observation:
         absent = ObservedCluster(release=ReleaseState.FAILED if missing else ReleaseState.READY, release_detail=missing)
         if self._objects.namespace is None:
             return absent
-        pod, node = self._workload.pod, self._observe_node()
-        (data, data_detail), (backup, backup_detail) = self._data, self._objects.backup
+        pods = self._workload.pods
+        (data, data_detail), (backup, backup_detail) = self._data, self._state(BACKUP_NODE).backup
+        exits = (self._about(node_id, pod.explain_termination()) for node_id, pod in pods.items())
+        healthy_partitions = max(map(self._count_healthy_partitions, self._pods), default=0)
         return replace(
             absent,
             exists=True,
-            nodes=(node,) if pod or self._workload.has_claim else (),
+            nodes=tuple(map(self._observe_node, sorted({*pods, *self._workload.node_claims}))),
             drift=self._objects.drift,
-            available=node.healthy,
-            healthy_partitions=int(node.healthy),
+            available=healthy_partitions == self._desired.size.partitions,
+            healthy_partitions=healthy_partitions,
             data=data,
             data_detail=data_detail,
             backup=backup,
             backup_detail=backup_detail,
             keeps_previous=self._keeps_previous,
-            damage=DAMAGE_MESSAGE if pod and pod.exit_status == DAMAGED_EXIT else "",
+            damage=DAMAGE_MESSAGE if self._is_damaged else "",
             waits_for=self._waits_for() or data_detail or backup_detail,
-            observe_requests=OBSERVE_REQUESTS,
+            # Each further node is asked for its status, and a replicated cluster's budget is one more kind.
+            observe_requests=OBSERVE_REQUESTS + (self._desired.size.nodes if self._is_replicated else 0),
             endpoint=self._endpoint(),
-            restarts=self._workload.starts + (pod.restarts if pod else 0),
-            failed_starts=pod.restarts + 1 if pod and pod.exit_status else 0,
-            last_exit=pod.explain_termination() if pod else "",
+            restarts=self._workload.starts + sum(pod.restarts for pod in pods.values()),
+            failed_starts=max((pod.restarts + 1 for pod in pods.values() if pod.exit_status), default=0),
+            last_exit=next(filter(None, exits), ""),
         )
 
     @property
     def is_steady(self) -> bool:
-        """Whether the pod is ready and matches the desired state, so that drift should be checked."""
-        return self._pod is not None and self._pod.is_ready and self._is_pod_current
+        """Whether the pods are ready and match the desired state, so that drift should be checked."""
+        return self._are_pods_current and all(pod.is_ready for pod in self._workload.staying_pods.values())
 
     @property
     def is_late(self) -> bool:
-        """Whether the pod matches the desired state but is slow to become ready. An object may be missing."""
-        if self._pod is None or self._pod.is_ready:
-            return False
-        return self._is_pod_current and self._age(self._pod.raw) > LATE_SECONDS
+        """Whether the pods match the desired state but one is slow to become ready. An object may be missing."""
+        unready = (pod for pod in self._workload.staying_pods.values() if not pod.is_ready)
+        return self._are_pods_current and any(self._age(pod.raw) > LATE_SECONDS for pod in unready)
 
     @property
     def needs_warnings(self) -> bool:
         """Whether a start has stalled for long enough to look for the cause in warning events."""
         if self._workload.stateful_set is None or not self._workload.replicas:
             return False
-        if self._pod is None:
+        if any(node_id not in self._pods for node_id in self._expected_nodes):
             return self._age(self._workload.stateful_set) > 5
-        return self._waits_for() == STARTING_MESSAGE and self._age(self._pod.raw) > 10
+        waiting = (pod for pod in self._workload.staying_pods.values() if not pod.is_engine_up)
+        return any(pod.explain_wait() == STARTING_MESSAGE and self._age(pod.raw) > 10 for pod in waiting)
 
     @property
-    def _is_pod_current(self) -> bool:
-        """Whether the pod was started with the desired configuration and data.
+    def _expected_nodes(self) -> range:
+        """The desired nodes for which the StatefulSet should have created a pod."""
+        return range(min(self._workload.replicas, self._desired.size.nodes))
 
-        A repair writes the pod template. A change must not reach the template before the planner restarts the node.
+    @property
+    def _are_pods_current(self) -> bool:
+        """Whether there are pods, and all were started with the desired configuration and data.
+
+        A repair writes the pod template. A change must not reach the template before the planner restarts a node.
         """
-        pod, desired = self._pod, self._desired
-        return pod is not None and not pod.is_stopping and pod.digest == desired.digest and pod.has_data(desired.data)
+        pods, desired = self._workload.staying_pods.values(), self._desired
+        return bool(pods) and all(pod.digest == desired.digest and pod.has_data(desired.data) for pod in pods)
 
-    @property
-    def _status(self) -> NodeStatus:
-        if self._pod is None:
-            return NodeStatus.NO_RESPONSE
-        if self._pod.is_stopping:
+    def _state(self, node_id: int) -> NodeState:
+        return self._objects.nodes.get(node_id, NodeState())
+
+    def _status(self, node_id: int) -> NodeStatus:
+        pod, status = self._pods[node_id], self._state(node_id).report.status
+        if pod.is_stopping:
             return NodeStatus.STOPPING
-        if (
-            self._objects.status is NodeStatus.NO_RESPONSE
-            and self._pod.ready_seconds(self._objects.now) >= TRUST_READINESS_SECONDS
-        ):
+        if status is NodeStatus.NO_RESPONSE and pod.ready_seconds(self._objects.now) >= TRUST_READINESS_SECONDS:
             return NodeStatus.SERVING
-        return self._objects.status
+        return status
 
-    def _observe_node(self) -> ObservedNode:
-        started = self._pod or self._workload.template
+    def _is_healthy(self, node_id: int) -> bool:
+        return self._pods[node_id].is_ready and self._status(node_id) is NodeStatus.SERVING
+
+    def _count_healthy_partitions(self, node_id: int) -> int:
+        """Return how many partitions accept commands through this node. Clients reach only ready pods."""
+        report, partitions = self._state(node_id).report, self._desired.size.partitions
+        if report.status is NodeStatus.NO_RESPONSE:
+            return partitions if self._is_healthy(node_id) else 0
+        is_counted = self._pods[node_id].is_ready if self._is_replicated else self._is_healthy(node_id)
+        return min(report.healthy_partitions, partitions) if is_counted else 0
+
+    def _observe_node(self, node_id: int) -> ObservedNode:
+        pod = self._pods.get(node_id)
+        started = pod or self._workload.template
         has_desired_data = not started.raw or started.has_data(self._desired.data)
-        node = ObservedNode(0, digest=started.digest, release=started.release, has_desired_data=has_desired_data)
-        if self._pod is None:
+        node = ObservedNode(node_id, digest=started.digest, release=started.release, has_desired_data=has_desired_data)
+        if pod is None:
             return node
         return replace(
             node,
             running=True,
-            stopping=self._pod.is_stopping,
-            stopping_seconds=self._pod.stopping_seconds(self._objects.now),
-            responds=self._status not in {NodeStatus.NO_RESPONSE, NodeStatus.STOPPING},
-            healthy=self._pod.is_ready and self._status is NodeStatus.SERVING,
+            stopping=pod.is_stopping,
+            stopping_seconds=pod.stopping_seconds(self._objects.now),
+            responds=self._status(node_id) not in {NodeStatus.NO_RESPONSE, NodeStatus.STOPPING},
+            healthy=self._is_healthy(node_id),
         )
 
     @property
     def _data(self) -> tuple[TaskState, str]:
-        pod = self._pod
-        if pod and pod.has_data(self._desired.data) and (failure := explain_failed_restore(pod.exit_status)):
-            return TaskState.FAILED, failure
-        return self._objects.fetch
+        for pod in self._pods.values():
+            if pod.has_data(self._desired.data) and (failure := explain_failed_restore(pod.exit_status)):
+                return TaskState.FAILED, failure
+        fetches = (state.fetch for state in self._objects.nodes.values())
+        return min(fetches, key=lambda fetch: _FETCH_ORDER.index(fetch[0]), default=(TaskState.DONE, ""))
+
+    @property
+    def _is_damaged(self) -> bool:
+        """Whether most copies of the log are unreadable. Fewer can be replaced from the others, without a backup."""
+        copies = self._desired.size.replication_factor
+        pods = self._workload.pods.items()
+        return sum(pod.exit_status == DAMAGED_EXIT for node_id, pod in pods if node_id < copies) > copies // 2
 
     @property
     def _keeps_previous(self) -> bool:
-        """Whether rollback data is kept.
+        """Whether any node keeps rollback data.
 
-        A release that fails to start cannot report this, but it never opens data without keeping a copy. If this were
-        False, the reconciler would not stop such a pod for a rollback.
+        A single node's release that fails to start cannot report this, but it never opens data without keeping a copy.
+        If this were False, the reconciler would not stop such a pod for a rollback.
         """
-        pod = self._pod
-        is_other_down = pod is not None and not pod.is_ready and pod.release != self._desired.release.version
-        return self._objects.keeps_previous or is_other_down
+        version = self._desired.release.version
+        is_other_down = any(not pod.is_ready and pod.release != version for pod in self._pods.values())
+        is_reported = any(state.report.keeps_previous for state in self._objects.nodes.values())
+        return is_reported or (is_other_down and not self._is_replicated)
 
     def _waits_for(self) -> str:
-        namespace, pod = self._objects.namespace or {}, self._pod
+        namespace = self._objects.namespace or {}
         if meta(namespace).get("deletionTimestamp"):
             return _explain_terminating(namespace)
+        # A node whose process is not running comes first, because the others may be waiting for it.
+        node_ids = sorted({*self._expected_nodes, *self._pods}, key=lambda found: (found in self._objects.nodes, found))
+        messages = (self._about(node_id, self._explain_node(node_id, self._pods.get(node_id))) for node_id in node_ids)
+        return next(filter(None, messages), "")
+
+    def _explain_node(self, node_id: int, pod: Pod | None) -> str:
         if pod is None:
-            return self._add_warning("The engine is not running.") if self._workload.replicas else ""
+            return self._add_warning("The engine is not running.")
         if pod.is_engine_up or pod.is_stopping:
-            return self._status.message or ("" if pod.is_ready else "The engine is waiting for its readiness probe.")
+            waiting = "" if pod.is_ready else "The engine is waiting for its readiness probe."
+            return self._status(node_id).message or waiting
+        if pod.exit_status == DAMAGED_EXIT and self._is_replicated and not self._is_damaged:
+            return "Its data is damaged. An operator can delete its claim and pod; it then copies from the other nodes."
         message = pod.explain_wait()
         return self._add_warning(message) if message == STARTING_MESSAGE else message
+
+    def _about(self, node_id: int, message: str) -> str:
+        return f"Node {node_id}: {message}" if message and self._is_replicated else message
 
     def _add_warning(self, message: str) -> str:
         """Append the latest Kubernetes warning, if any, to a message."""

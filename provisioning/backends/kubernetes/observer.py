@@ -1,6 +1,6 @@
 """Read a cluster's observed state with as few requests as possible.
 
-A cluster that is being deleted takes one request. A starting cluster takes four, plus one once its node is running. A
+A cluster that is being deleted takes one request. A starting cluster takes four, plus one for each running node. A
 steady cluster is also checked for drift, with one request per kind.
 """
 
@@ -12,11 +12,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from uuid import UUID
 
-from provisioning.backends.engine.node import Node, NodeStatus
 from provisioning.backends.engine.tls import Authority, is_reusable
 from provisioning.backends.kubernetes import apply, copies, fence, system
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
+from provisioning.backends.kubernetes.cluster_secret import cluster_secret_in
 from provisioning.backends.kubernetes.drift import Key, first_difference, key_of
 from provisioning.backends.kubernetes.errors import explaining_unserved
 from provisioning.backends.kubernetes.kinds import (
@@ -34,6 +34,7 @@ from provisioning.backends.kubernetes.kinds import (
     name_in,
 )
 from provisioning.backends.kubernetes.names import (
+    CLUSTER_SECRET,
     GATEWAY,
     KEYS_DIGEST,
     MANAGED_BY,
@@ -44,7 +45,7 @@ from provisioning.backends.kubernetes.names import (
     selector_of,
 )
 from provisioning.backends.kubernetes.namespaces import extra_metadata
-from provisioning.backends.kubernetes.node_client import PodProxyClient
+from provisioning.backends.kubernetes.node_states import query_nodes
 from provisioning.backends.kubernetes.observation import SERVICE_EDGES, Observation, ObservedObjects
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import read_workload
@@ -100,7 +101,7 @@ class ClusterObserver:
         name = name_in(namespace)
         if initial.needs_warnings:
             objects = replace(objects, warnings=self.api.find(EVENT, name, fields="type=Warning").items)
-        objects = _query_node(PodProxyClient(self.api, name), desired, objects)
+        objects = replace(objects, nodes=query_nodes(self.api, name, desired, objects.workload))
         is_terminating = bool(meta(namespace).get("deletionTimestamp"))
         if desired.lifecycle is Lifecycle.RUNNING and not is_terminating and self._is_drift_check_due(desired, initial):
             objects = replace(objects, drift=self._find_drift(desired, objects, name))
@@ -142,7 +143,8 @@ class ClusterObserver:
         document = str(((keys or {}).get("data") or {}).get("certs", ""))
         if keys is None or annotations_in(keys).get(KEYS_DIGEST) != system.digest_of(document):
             return "the token keys differ from the published ones"
-        rendered = self.charts.render(inputs, ClusterSecrets(pair, document))
+        shared = cluster_secret_in(live.get((SECRET.name, CLUSTER_SECRET)))
+        rendered = self.charts.render(inputs, ClusterSecrets(pair, document, shared))
         finalized = apply.finalize(rendered, workload, starts=workload.starts)
         copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
         drift = first_difference((*copied, *map(apply.without_version, finalized)), live)
@@ -157,22 +159,3 @@ class ClusterObserver:
             for obj in items
             if labels(obj).get(MANAGED_BY) == MANAGER and not meta(obj).get("ownerReferences")
         }
-
-
-def _query_node(client: PodProxyClient, desired: DesiredCluster, objects: ObservedObjects) -> ObservedObjects:
-    """Add the state that the node reports, if its process is running."""
-    pod = objects.workload.live_pod
-    if pod is None or pod.is_stopping or not pod.is_engine_up:
-        return objects
-    report = Node(client).report()
-    objects = replace(objects, status=report.status, keeps_previous=report.keeps_previous)
-    if not pod.is_ready and report.status in {NodeStatus.NO_RESPONSE, NodeStatus.STARTING}:
-        # The node is not serving and may be about to exit again. Its replacement fetches the desired data at startup.
-        return objects
-    if not pod.has_data(desired.data):
-        # A lost response must not cause a serving node to be stopped before the backup is known to be good.
-        node = Node(replace(client, must_respond=pod.is_ready))
-        objects = replace(objects, fetch=node.restore_state(desired.data))
-    if desired.backup is not None:
-        objects = replace(objects, backup=Node(client).backup_state(desired.backup))
-    return objects

@@ -5,7 +5,7 @@ Only the exit status of a container is read. Its log and termination message may
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
@@ -54,12 +54,17 @@ class Pod:
     @property
     def requires_data(self) -> bool:
         """Whether its node refuses an empty volume."""
-        containers = (self.raw.get("spec") or {}).get("containers") or ()
         return any(
             variable["name"] == "FLOWPLANE_ENGINE_REQUIRE_DATA"
-            for container in containers
+            for container in self._containers
             for variable in container.get("env", ())
         )
+
+    @property
+    def requests(self) -> Mapping[str, str]:
+        """The resources that the engine's container requests."""
+        container: Object = next((found for found in self._containers if found.get("name") == ENGINE), {})
+        return (container.get("resources") or {}).get("requests") or {}
 
     @property
     def is_finished(self) -> bool:
@@ -146,6 +151,10 @@ class Pod:
         if termination := self.explain_termination():
             return f"{termination} The region will restart it after a delay."
         return STARTING_MESSAGE
+
+    @property
+    def _containers(self) -> Sequence[Object]:
+        return (self.raw.get("spec") or {}).get("containers") or ()
 
     @property
     def _status(self) -> Mapping[str, Any]:

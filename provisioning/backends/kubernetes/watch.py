@@ -21,7 +21,16 @@ from uuid import UUID
 from common.errors import Permanent, Temporary
 from provisioning.backends.kubernetes.api import WATCH_IDLE_SECONDS, WATCH_SECONDS, Api
 from provisioning.backends.kubernetes.errors import VersionExpired
-from provisioning.backends.kubernetes.kinds import CLAIM, NAMESPACE, POD, Kind, Object, annotations_in, meta
+from provisioning.backends.kubernetes.kinds import (
+    CLAIM,
+    DISRUPTION_BUDGET,
+    NAMESPACE,
+    POD,
+    Kind,
+    Object,
+    annotations_in,
+    meta,
+)
 from provisioning.backends.kubernetes.names import CLUSTER, FENCING_TOKEN, REMOVING, cluster_of
 from provisioning.errors import RegionUnreachable
 
@@ -46,6 +55,7 @@ class Reflector:
     Attributes:
         terminating: the clusters whose namespace is being deleted, shared by all reflectors of a watch. Only events on
             the namespace itself are reported for these clusters.
+        is_abandoned: the region does not allow this watch, and the others continue without it.
     """
 
     api: Api
@@ -53,6 +63,7 @@ class Reflector:
     changes: queue.SimpleQueue[UUID | BaseException]
     terminating: set[UUID]
     last_contact_at: float = -math.inf
+    is_abandoned: bool = False
     _known: dict[str, tuple[str, UUID]] = field(default_factory=dict)
     _version: str = ""
 
@@ -61,7 +72,12 @@ class Reflector:
         try:
             self._follow(stopped)
         except BaseException as error:  # noqa: BLE001 - error boundary: a failed reflector must stop the watch
-            self.changes.put(error)
+            if self.kind is DISRUPTION_BUDGET and isinstance(error, Permanent):
+                # A role written for single nodes lacks this permission. Periodic checks still find a changed budget.
+                logger.warning("%s are not watched: %s", self.kind.plural, error.message)
+                self.is_abandoned = True
+            else:
+                self.changes.put(error)
 
     def _follow(self, stopped: threading.Event) -> None:
         pause = RETRY_SECONDS
@@ -180,7 +196,8 @@ class KubernetesWatch:
     def ages_seconds(self) -> Mapping[str, float]:
         """The time since each reflector's last contact with the region. Infinite until its first list."""
         now = time.monotonic()
-        return {reflector.kind.plural: now - reflector.last_contact_at for reflector in self._reflectors}
+        active = (reflector for reflector in self._reflectors if not reflector.is_abandoned)
+        return {reflector.kind.plural: now - reflector.last_contact_at for reflector in active}
 
     @property
     def age_seconds(self) -> float:

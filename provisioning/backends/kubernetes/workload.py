@@ -1,35 +1,40 @@
-"""A cluster's workload: its StatefulSet, pod and claims."""
+"""A cluster's workload: its StatefulSet, pods and claims."""
 
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from decimal import Decimal
 from uuid import UUID
 
 from kubernetes.utils import parse_quantity
 
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import RenderInput
-from provisioning.backends.kubernetes.kinds import CLAIM, POD, STATEFUL_SET, Object, annotations_in, meta, name_in
+from provisioning.backends.kubernetes.kinds import CLAIM, POD, STATEFUL_SET, Object, annotations_in, meta
 from provisioning.backends.kubernetes.names import (
+    CLAIM_PREFIX,
     ENGINE,
-    ENGINE_CLAIM,
-    ENGINE_POD,
     STARTS,
     is_former_claim,
     namespace_of,
+    node_of,
     selector_of,
 )
 from provisioning.backends.kubernetes.pods import Pod
 from provisioning.spec import DesiredCluster, DesiredData
 
+_MEBIBYTE = Decimal(2**20)
+_MILLICORE = Decimal("0.001")
+
 
 @dataclass(frozen=True, slots=True)
 class Workload:
-    """The objects that observing or changing a cluster depends on."""
+    """The objects that observing or changing a cluster depends on. `pods` are by node id."""
 
     stateful_set: Object | None = None
-    pod: Pod | None = None
+    pods: Mapping[int, Pod] = field(default_factory=dict)
     claims: tuple[Object, ...] = ()
 
     @property
@@ -51,31 +56,54 @@ class Workload:
         return int(annotations_in(self.stateful_set or {}).get(STARTS, 0))
 
     @property
-    def live_pod(self) -> Pod | None:
-        """The pod, unless it is in a terminal phase. A pod in a crash loop counts as live."""
-        return None if self.pod is None or self.pod.is_finished else self.pod
+    def live_pods(self) -> Mapping[int, Pod]:
+        """The pods that are not in a terminal phase. A pod in a crash loop counts as live."""
+        return {node_id: pod for node_id, pod in self.pods.items() if not pod.is_finished}
+
+    @property
+    def staying_pods(self) -> Mapping[int, Pod]:
+        """The live pods that are not being deleted."""
+        return {node_id: pod for node_id, pod in self.live_pods.items() if not pod.is_stopping}
+
+    @property
+    def running_pods(self) -> Mapping[int, Pod]:
+        """The staying pods whose node's process is running, and may therefore answer."""
+        return {node_id: pod for node_id, pod in self.staying_pods.items() if pod.is_engine_up}
 
     @property
     def is_stopped(self) -> bool:
-        """Whether the engine is stopped or stopping. Its pod outlasts a stop, and may outlive a deleted StatefulSet."""
-        if self.stateful_set is not None:
-            return not self.replicas
-        return self.live_pod is None or self.live_pod.is_stopping
+        """Whether the engine is stopped or stopping. Its pods outlast a stop, and may outlive a deleted StatefulSet."""
+        return not (self.replicas if self.stateful_set is not None else self.staying_pods)
 
     @property
-    def has_claim(self) -> bool:
-        return any(name_in(claim) == ENGINE_CLAIM for claim in self.claims)
+    def node_claims(self) -> Mapping[int, Object]:
+        """The claims of this engine's nodes, by node id."""
+        return {node_id: claim for claim in self.claims if (node_id := node_of(claim, CLAIM_PREFIX)) is not None}
 
     @property
     def retained_mib(self) -> tuple[int, ...]:
         """The size of each claim that a former engine has left."""
-        sizes = [claim["spec"]["resources"]["requests"]["storage"] for claim in self.claims if is_former_claim(claim)]
-        return tuple(math.ceil(parse_quantity(size) / 2**20) for size in sizes)  # type: ignore[no-untyped-call]
+        return tuple(_size_mib(claim) for claim in self.claims if is_former_claim(claim))
 
-    def render_input(self, desired: DesiredCluster) -> RenderInput:
-        """Return the input for rendering this cluster's objects while it runs."""
-        requires_data = desired.requires_data or self._has_served(desired.data)
-        return RenderInput(desired, retained_mib=self.retained_mib, requires_data=requires_data)
+    def replicas_to_keep(self, desired: DesiredCluster) -> int:
+        """Return the number of pods that neither starts nor stops a node. The planner decides when to do either.
+
+        A number that was raised manually is lowered again, unless the additional pods exist.
+        """
+        if desired.size.replication_factor == 1:
+            return 1
+        existing = max(self.staying_pods, default=-1) + 1
+        return existing if self.stateful_set is None else min(self.replicas, max(desired.size.nodes, existing))
+
+    def render_input(self, desired: DesiredCluster, replicas: int | None = None) -> RenderInput:
+        """Return the input for rendering this cluster's objects while it runs, by default with its current pods."""
+        return RenderInput(
+            desired,
+            self.replicas_to_keep(desired) if replicas is None else replicas,
+            retained_mib=self.retained_mib,
+            requires_data=desired.requires_data or self._has_served(desired.data),
+            in_use=self._in_use() if desired.size.replication_factor > 1 else {},
+        )
 
     def has_unrecorded_data(self, desired: DesiredCluster) -> bool:
         """Return whether the engine has served its data, but the pod template does not say so yet."""
@@ -87,8 +115,17 @@ class Workload:
         If so, a pod on a new volume must not start empty or restore again. The first ready pod makes the template show
         up as drift, and the repair stores the fact in the template.
         """
-        is_serving = self.pod is not None and self.pod.is_ready and self.pod.has_data(data)
+        is_serving = any(pod.is_ready and pod.has_data(data) for pod in self.pods.values())
         return is_serving or (self.template.requires_data and self.template.has_data(data))
+
+    def _in_use(self) -> Mapping[str, int]:
+        """Return the largest resources in use. A smaller size reaches one pod at a time, and never the volumes."""
+        requests = [pod.requests for pod in self.live_pods.values()]
+        return {
+            "cpuMillis": max((_in_units(asked.get("cpu", "0"), _MILLICORE) for asked in requests), default=0),
+            "memoryMiB": max((_in_units(asked.get("memory", "0"), _MEBIBYTE) for asked in requests), default=0),
+            "volumeMiB": max(map(_size_mib, self._spec.get("volumeClaimTemplates") or ()), default=0),
+        }
 
     @property
     def _spec(self) -> Object:
@@ -104,4 +141,14 @@ def read_workload(api: Api, cluster_id: UUID) -> Workload:
     stateful_set = api.get(STATEFUL_SET, namespace, ENGINE)
     pods = api.find(POD, namespace, selector=selector).items
     claims = api.find(CLAIM, namespace, selector=selector).items
-    return Workload(stateful_set, next((Pod(pod) for pod in pods if name_in(pod) == ENGINE_POD), None), claims)
+    by_node = {node_id: Pod(pod) for pod in pods if (node_id := node_of(pod)) is not None}
+    return Workload(stateful_set, dict(sorted(by_node.items())), claims)
+
+
+def _size_mib(claim: Object) -> int:
+    return _in_units(claim["spec"]["resources"]["requests"]["storage"], _MEBIBYTE)
+
+
+def _in_units(quantity: str, unit: Decimal) -> int:
+    amount: Decimal = parse_quantity(quantity)  # type: ignore[no-untyped-call]
+    return math.ceil(amount / unit)

@@ -17,12 +17,13 @@ from provisioning.backends.kubernetes.names import FENCING_TOKEN
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import read_workload
 from provisioning.errors import Fenced
+from provisioning.planner import Action, Wait, next_action
 from provisioning.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle, ObservedCluster
 from testbed.engine_image import REPOSITORY
 from testbed.simulated import SCHEDULING
 from tests.kubernetes import Kubernetes, Namespace
 from tests.provisioning.backends.conftest import make_authority, served_store
-from tests.provisioning.backends.contract import await_observed, is_healthy, with_retries
+from tests.provisioning.backends.contract import await_observed, converge, is_healthy, with_retries
 from tests.provisioning.backends.tokens import Issuer
 
 CHECKOUT = Path(__file__).resolve().parents[3]
@@ -41,6 +42,7 @@ subjects: [{kind: ServiceAccount, name: flowplane-region, namespace: kube-system
 """
 EDGE = [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "flowplane-edge"}}}]
 SMALL = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
+REPLICATED = replace(SMALL, nodes=3, partitions=3, replication_factor=3)
 FIRST = DesiredRelease("1.1.0")
 NEXT = DesiredRelease("1.1.1")
 # This image does not exist and is never pulled: simulated nodes run nothing.
@@ -98,6 +100,19 @@ class KubernetesHarness:
             with suppress(Fenced):
                 with_retries(self.another_backend().repair, desired, fencing_token=int(annotations[FENCING_TOKEN]))
 
+    def record_actions(self, desired: DesiredCluster) -> list[Action]:
+        """Reconcile until no action is left, and return the actions without waits and repetitions."""
+        actions: list[Action] = []
+
+        def record(observed: ObservedCluster) -> bool:
+            action = next_action(desired, observed)
+            if action is not None and not isinstance(action, Wait) and action not in actions[-1:]:
+                actions.append(action)
+            return action is None
+
+        converge(self.backend, desired, self.next_token, record)
+        return actions
+
     def namespace(self, desired: DesiredCluster) -> Namespace:
         """Return a kubectl wrapper for the cluster's namespace."""
         return self.cluster.inside(f"fp-{desired.cluster_id}")
@@ -111,6 +126,10 @@ class KubernetesHarness:
         """Return the engine pods' UIDs, so that recreated pods can be detected."""
         pods = self.namespace(desired).get("pod", "-l", "app.kubernetes.io/component=engine")["items"]
         return sorted(pod["metadata"]["uid"] for pod in pods)
+
+
+def with_nodes(desired: DesiredCluster, nodes: int) -> DesiredCluster:
+    return replace(desired, size=replace(desired.size, nodes=nodes))
 
 
 def limited_account(cluster: Kubernetes, folder: Path) -> Path:

@@ -26,7 +26,7 @@ from provisioning.backends.kubernetes.errors import (
     VersionExpired,
     error_from_response,
 )
-from provisioning.backends.kubernetes.kinds import CONFIG_MAP, NAMESPACE, POD, Kind
+from provisioning.backends.kubernetes.kinds import CONFIG_MAP, DISRUPTION_BUDGET, NAMESPACE, POD, Kind
 from provisioning.backends.kubernetes.repair_limit import MAX_REPAIRS, RETRY_SECONDS, WINDOW_SECONDS, RepairLimit
 from provisioning.backends.kubernetes.settings import RequestBudget
 from provisioning.backends.kubernetes.system import TokenKeys
@@ -406,6 +406,16 @@ def test_reflector_failure_stops_the_watch(tmp_path: Path) -> None:
         with pytest.raises(RuntimeError, match="reflector"):
             next(changes)
     assert threading.active_count() < threads + 50
+
+
+def test_a_role_that_may_not_watch_budgets_does_not_stop_the_watch(tmp_path: Path) -> None:
+    with scripted(list_reply("5"), Reply(403, {"message": 'is forbidden: User "us" cannot watch'})) as server:
+        watch = KubernetesWatch(client_of(kubeconfig(tmp_path, server.port)), (DISRUPTION_BUDGET,), lambda _: None)
+        (reflector,) = watch._reflectors
+        reflector.run(threading.Event())
+
+    assert reflector.changes.empty()
+    assert watch.ages_seconds == {}
 
 
 def test_objects_in_a_terminating_namespace_are_not_reported(tmp_path: Path) -> None:

@@ -24,7 +24,7 @@ from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.errors import ReleaseUnavailable
 from provisioning.models import Region
 from provisioning.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle
-from tests.provisioning.backends.kubernetes_harness import IMAGE, NEXT, SMALL
+from tests.provisioning.backends.kubernetes_harness import IMAGE, NEXT, REPLICATED, SMALL
 
 CLUSTER_ID = UUID("5d3b1c9e-6c4f-4f5e-9d2b-0f6f8f1f2a3b")
 DESIRED = DesiredCluster(CLUSTER_ID, 1, Lifecycle.RUNNING, NEXT, SMALL, "a/1", "a.region.example")
@@ -36,7 +36,13 @@ def charts(**values: Any) -> Charts:
 
 def test_region_values_take_precedence() -> None:
     values = charts(size={"cpuMillis": 50, "diskMiB": 9}).values(RenderInput(DESIRED))
-    assert values["size"] == {"memoryMiB": SMALL.memory_mib, "diskMiB": 9, "cpuMillis": 50}
+    assert values["size"].items() >= {"memoryMiB": SMALL.memory_mib, "diskMiB": 9, "cpuMillis": 50}.items()
+
+
+def test_defaults_in_a_regions_values_change_neither_layout_nor_secret() -> None:
+    inputs = RenderInput(replace(DESIRED, size=REPLICATED), 3)
+    spelled_out = charts(size={"brokers": 1, "partitions": 1, "replicationFactor": 1}, clusterSecret={"value": ""})
+    assert spelled_out.values(inputs) == charts().values(inputs)
 
 
 def test_a_region_cannot_let_kubernetes_restart_engines() -> None:

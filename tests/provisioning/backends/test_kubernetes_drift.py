@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from provisioning.backends.kubernetes.drift import diff_object, diff_value, first_difference, key_of
-from provisioning.backends.kubernetes.kinds import OWNED, kinds_in
+from provisioning.backends.kubernetes.kinds import DISRUPTION_BUDGET, OWNED, kinds_in
 
 SERVICE = {
     "apiVersion": "v1",
@@ -113,4 +113,4 @@ def test_missing_changed_and_extra_objects_are_named() -> None:
     ],
 )
 def test_region_values_determine_the_kinds(values: dict[str, Any], more: list[str]) -> None:
-    assert [kind.path() for kind in kinds_in(values)[len(OWNED) :]] == more
+    assert [kind.path() for kind in kinds_in(values) if kind not in (*OWNED, DISRUPTION_BUDGET)] == more

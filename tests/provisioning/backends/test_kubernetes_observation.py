@@ -11,11 +11,10 @@ from uuid import UUID
 import pytest
 
 from common.errors import Temporary
-from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeStatus, restore_from
+from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus, restore_from
 from provisioning.backends.kubernetes.drift import first_difference
-from provisioning.backends.kubernetes.node_client import PodProxyClient
+from provisioning.backends.kubernetes.node_states import NodeState, query_nodes
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
-from provisioning.backends.kubernetes.observer import _query_node
 from provisioning.backends.kubernetes.pods import Pod, format_message
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
@@ -87,8 +86,10 @@ def ready(desired: DesiredCluster = DESIRED, since: float = 60) -> dict[str, Any
 
 def objects_of(pod: dict[str, Any] | None = None, **parts: Any) -> ObservedObjects:
     claims = parts.pop("claims", ({"metadata": {"name": "data-engine-0"}},))
-    cluster_workload = Workload(parts.pop("stateful_set", workload()), Pod(pod) if pod else None, claims)
-    return ObservedObjects(parts.pop("namespace", namespace()), cluster_workload, now=NOW, **parts)
+    cluster_workload = Workload(parts.pop("stateful_set", workload()), {0: Pod(pod)} if pod else {}, claims)
+    report = NodeReport(parts.pop("status", NodeStatus.NO_RESPONSE), parts.pop("keeps_previous", False), 1)
+    nodes = {0: NodeState(report, parts.pop("fetch", (TaskState.DONE, "")))}
+    return ObservedObjects(parts.pop("namespace", namespace()), cluster_workload, nodes=nodes, now=NOW, **parts)
 
 
 def observe(desired: DesiredCluster = DESIRED, **parts: Any) -> ObservedCluster:
@@ -339,10 +340,11 @@ def test_a_node_serves_until_it_has_fetched_the_backup(state: TaskState, action:
 
 def test_lost_response_does_not_stop_a_serving_node_for_a_restore(tmp_path: Path) -> None:
     with scripted(Reply(503, {"kind": "Status"})) as server:
-        client = PodProxyClient(client_of(kubeconfig(tmp_path, server.port)), "ns")
+        api = client_of(kubeconfig(tmp_path, server.port))
         with pytest.raises(Temporary, match="is not responding"):
-            _query_node(client, RESTORED, objects_of(ready()))
-        assert _query_node(client, RESTORED, objects_of(exited(6, state="running"))).fetch == (TaskState.DONE, "")
+            query_nodes(api, "ns", RESTORED, objects_of(ready()).workload)
+        restarted = objects_of(exited(6, state="running")).workload
+        assert query_nodes(api, "ns", RESTORED, restarted)[0].fetch == (TaskState.DONE, "")
 
 
 def exited(code: int, desired: DesiredCluster = DESIRED, state: str = "waiting") -> dict[str, Any]:

@@ -1,0 +1,62 @@
+"""Ask a cluster's nodes for their state, through the API server."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, replace
+
+from provisioning.backends.engine.node import Node, NodeReport, NodeStatus
+from provisioning.backends.kubernetes.api import Api
+from provisioning.backends.kubernetes.node_client import PodProxyClient
+from provisioning.backends.kubernetes.pods import Pod
+from provisioning.backends.kubernetes.workload import Workload
+from provisioning.spec import DesiredCluster, TaskState
+
+# Only the node that was asked for a backup knows its progress.
+BACKUP_NODE = 0
+_NOT_SERVING = frozenset({NodeStatus.NO_RESPONSE, NodeStatus.STARTING, NodeStatus.LOG_UNAVAILABLE})
+_NO_REPORT = NodeReport(NodeStatus.NO_RESPONSE)
+
+
+@dataclass(frozen=True, slots=True)
+class NodeState:
+    """What one node has answered.
+
+    Attributes:
+        fetch: the state of the download, if the node runs on other data than desired.
+        backup: the state of the requested backup.
+    """
+
+    report: NodeReport = _NO_REPORT
+    fetch: tuple[TaskState, str] = (TaskState.DONE, "")
+    backup: tuple[TaskState, str] = (TaskState.ABSENT, "")
+
+
+def query_nodes(api: Api, namespace: str, desired: DesiredCluster, workload: Workload) -> dict[int, NodeState]:
+    """Return the state of each node whose process is running.
+
+    The nodes are asked concurrently. One after another, the timeouts of unreachable ones could outlast the lease.
+    """
+    pods = workload.running_pods
+
+    def query(node_id: int) -> NodeState:
+        return _query_node(PodProxyClient(api, namespace, node_id), desired, pods[node_id])
+
+    if len(pods) <= 1:
+        return {node_id: query(node_id) for node_id in pods}
+    with ThreadPoolExecutor(len(pods), thread_name_prefix="node-query") as pool:
+        return dict(zip(pods, pool.map(query, pods), strict=True))
+
+
+def _query_node(client: PodProxyClient, desired: DesiredCluster, pod: Pod) -> NodeState:
+    state = NodeState(Node(client).report())
+    if not pod.is_ready and state.report.status in _NOT_SERVING:
+        # The node is not serving and may be about to exit again. Its replacement fetches the desired data at startup.
+        return state
+    if not pod.has_data(desired.data):
+        # A lost response must not cause a serving node to be stopped before the backup is known to be good.
+        node = Node(replace(client, must_respond=pod.is_ready))
+        state = replace(state, fetch=node.restore_state(desired.data))
+    if desired.backup is not None and client.node_id == BACKUP_NODE:
+        state = replace(state, backup=Node(client).backup_state(desired.backup))
+    return state

@@ -1,0 +1,124 @@
+"""Deriving the observed state of a cluster of several nodes, and the number of pods that it keeps."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from common.errors import Permanent
+from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus
+from provisioning.backends.kubernetes.layout import require_possible_layout
+from provisioning.backends.kubernetes.node_states import NodeState
+from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
+from provisioning.backends.kubernetes.pods import Pod
+from provisioning.backends.kubernetes.workload import Workload
+from provisioning.planner import RetireNodes, next_action
+from provisioning.spec import DesiredCluster, DesiredRelease, ObservedCluster, TaskState
+from tests.provisioning.backends import test_kubernetes_observation as single
+from tests.provisioning.backends.kubernetes_harness import REPLICATED
+
+DESIRED = replace(single.DESIRED, size=REPLICATED)
+SERVING = NodeState(NodeReport(NodeStatus.SERVING, healthy_partitions=3))
+READY = single.ready(DESIRED)
+Raw = dict[str, Any]
+
+
+def workload_of(*pods: Raw, replicas: int = 3, claims: int = 3) -> Workload:
+    named = tuple({"metadata": {"name": f"data-engine-{node_id}"}} for node_id in range(claims))
+    return Workload(single.workload(replicas), dict(enumerate(map(Pod, pods))), named)
+
+
+def observation(workload: Workload, *states: NodeState, desired: DesiredCluster = DESIRED) -> Observation:
+    objects = ObservedObjects(single.namespace(), workload, nodes=dict(enumerate(states)), now=single.NOW)
+    return Observation(desired, objects, single.SETTINGS)
+
+
+def observe(*states: NodeState) -> ObservedCluster:
+    return observation(workload_of(READY, READY, READY), *states).report()
+
+
+def test_cluster_is_available_while_one_node_catches_up() -> None:
+    observed = observe(SERVING, NodeState(NodeReport(NodeStatus.STARTING)), SERVING)
+
+    assert (observed.available, observed.healthy_partitions) == (True, 3)
+    assert [node.healthy for node in observed.nodes] == [True, False, True]
+    assert observed.waits_for == f"Node 1: {NodeStatus.STARTING.message}"
+
+
+def test_cluster_is_unavailable_while_a_partition_has_no_leader() -> None:
+    observed = observe(*(NodeState(NodeReport(NodeStatus.SERVING, healthy_partitions=count)) for count in (1, 2, 0)))
+
+    assert (observed.available, observed.healthy_partitions) == (False, 2)
+
+
+def test_the_node_that_the_others_wait_for_is_named() -> None:
+    unscheduled = single.pod(DESIRED, conditions=[{"type": "PodScheduled", "status": "False", "message": "no room"}])
+    starting = NodeState(NodeReport(NodeStatus.STARTING))
+
+    observed = observation(workload_of(READY, unscheduled, unscheduled), starting).report()
+
+    assert observed.waits_for == "Node 1: The engine cannot be scheduled: no room."
+
+
+def test_only_a_damaged_majority_needs_a_backup() -> None:
+    damaged = single.exited(6, DESIRED)
+    one = observation(workload_of(READY, READY, damaged), SERVING, SERVING).report()
+
+    assert (one.damage, one.available) == ("", True)
+    assert one.waits_for.startswith("Node 2: Its data is damaged. An operator can delete its claim")
+    assert observation(workload_of(READY, damaged, damaged), SERVING).report().damage == DAMAGE_MESSAGE
+
+
+@pytest.mark.parametrize(
+    ("states", "expected"),
+    [("done done done", "done"), ("done running done", "running"), ("running done absent", "absent"),
+     ("absent failed running", "failed")],
+)  # fmt: skip
+def test_a_restore_is_as_far_as_its_slowest_node(states: str, expected: str) -> None:
+    assert observe(*(replace(SERVING, fetch=(TaskState(state), "")) for state in states.split())).data == expected
+
+
+def test_rollback_data_on_any_node_counts() -> None:
+    keeping = NodeState(replace(SERVING.report, keeps_previous=True))
+
+    assert observe(SERVING, SERVING, keeping).keeps_previous
+    assert not observe(SERVING, SERVING, SERVING).keeps_previous
+
+
+def test_a_claim_without_a_pod_is_retired() -> None:
+    observed = observation(workload_of(READY, READY, READY, claims=5), SERVING, SERVING, SERVING).report()
+
+    assert next_action(DESIRED, observed) == RetireNodes((3, 4))
+
+
+def test_drift_is_not_checked_while_any_pod_is_outdated() -> None:
+    assert observation(workload_of(READY, READY, READY)).is_steady
+    assert not observation(workload_of(single.ready(replace(DESIRED, audience="old")), READY, READY)).is_steady
+
+
+@pytest.mark.parametrize(
+    ("nodes", "replicas", "pods", "kept"),
+    [(3, 3, 2, 3), (5, 3, 3, 3), (3, 5, 5, 5), (3, 9, 3, 3), (3, 0, 3, 0)],
+    ids=["a pod is being replaced", "before growing", "before shrinking", "raised manually", "stopping"],
+)
+def test_a_repair_neither_starts_nor_stops_a_node(nodes: int, replicas: int, pods: int, kept: int) -> None:
+    desired = replace(DESIRED, size=replace(REPLICATED, nodes=nodes))
+
+    assert workload_of(*[READY] * pods, replicas=replicas).replicas_to_keep(desired) == kept
+
+
+@pytest.mark.parametrize(("nodes", "partitions", "copies"), [(2, 1, 1), (2, 1, 2), (2, 3, 3), (1, 33, 1), (7, 1, 7)])
+def test_impossible_layouts_are_refused(nodes: int, partitions: int, copies: int) -> None:
+    size = replace(REPLICATED, nodes=nodes, partitions=partitions, replication_factor=copies)
+    with pytest.raises(Permanent, match="cannot run this cluster's size"):
+        require_possible_layout(replace(DESIRED, size=size))
+
+
+def test_release_1_0_runs_only_one_node_with_one_partition() -> None:
+    old = replace(single.DESIRED, release=DesiredRelease("1.0.0"))
+    require_possible_layout(old)
+    for size in (REPLICATED, replace(old.size, partitions=2)):
+        with pytest.raises(Permanent, match=r"Choose release 1\.1\.0 or later"):
+            require_possible_layout(replace(old, size=size))
