@@ -10,6 +10,7 @@ from typing import Any
 from uuid import UUID
 
 from common.errors import Permanent, Temporary
+from provisioning import layouts
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.node import Node, explain_failed_restore
 from provisioning.backends.engine.store import StoreClient
@@ -36,7 +37,6 @@ from provisioning.backends.kubernetes.kinds import (
     name_in,
     unused_kinds_in,
 )
-from provisioning.backends.kubernetes.layout import require_possible_layout
 from provisioning.backends.kubernetes.manifest import encode_manifest
 from provisioning.backends.kubernetes.names import (
     CLUSTER_SECRET,
@@ -103,13 +103,14 @@ class KubernetesBackend:
             Permanent: the region has no image, or the size or the region's values are refused.
         """
         self._settings.require_image()
-        require_possible_layout(desired)
+        if reason := layouts.refusal_reason(desired.size, desired.release.version):
+            raise Permanent(reason)
         self._charts.render_placeholders(Workload().render_input(desired, desired.size.nodes))
 
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`. Applies all objects, but never restarts a running pod, even an outdated one.
 
-        A StatefulSet has no gaps, so every desired node is started.
+        A StatefulSet has no gaps, so any missing node with a lower id is started too.
 
         Raises:
             NoCapacity: an object exceeds a quota in the region.
@@ -119,12 +120,13 @@ class KubernetesBackend:
         # Check first, so that a refusal does not leave an empty namespace behind.
         self.check_move(desired)
         fenced = self._acquire_or_create(desired, fencing_token)
+        needed = max(nodes, default=0) + 1
         if fenced.is_new:
-            self._apply_all(desired, fenced, Workload(), starts=1, replicas=desired.size.nodes)
+            self._apply_all(desired, fenced, Workload(), starts=1, replicas=needed)
             return
         workload = read_workload(self._api, desired.cluster_id)
         is_start = not workload.replicas
-        replicas = max(workload.replicas_to_keep(desired), desired.size.nodes)
+        replicas = max(workload.replicas_to_keep(desired), needed)
         starts = max(workload.starts + is_start, 1)
         finalized = self._apply_all(desired, fenced, workload, starts=starts, replicas=replicas)
         if workload.stateful_set is None and FORMER_STOPPED in fenced.annotations:

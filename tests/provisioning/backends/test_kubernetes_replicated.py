@@ -11,7 +11,7 @@ import pytest
 
 from common.errors import Permanent
 from provisioning.planner import RepairDrift, RetireNodes, StartEngine, StopEngine
-from provisioning.spec import BackupRef, DesiredCluster, DesiredData
+from provisioning.spec import BackupRef, DesiredCluster, DesiredData, DesiredRelease
 from tests.kubernetes import KubectlError, Kubernetes, eventually
 from tests.provisioning.backends.contract import await_change, await_observed, follow, is_healthy, with_retries
 from tests.provisioning.backends.contract_harnesses import new_cluster, reconcile_fully, suspend
@@ -45,6 +45,16 @@ def secret_of(harness: KubernetesHarness, cluster: DesiredCluster) -> str:
 
 def claims_of(harness: KubernetesHarness, cluster: DesiredCluster) -> list[str]:
     return [claim["metadata"]["name"] for claim in harness.namespace(cluster).get("pvc")["items"]]
+
+
+def test_what_the_engine_cannot_run_is_refused_before_anything_is_created(harness: KubernetesHarness) -> None:
+    for desired, message in (
+        (harness.desired(size=replace(REPLICATED, nodes=2)), "cannot exceed the number of nodes"),
+        (harness.desired(size=REPLICATED, release=DesiredRelease("1.0.0")), "runs only one node"),
+    ):
+        with pytest.raises(Permanent, match=message):
+            harness.backend.start(desired, desired.node_ids, fencing_token=harness.next_token())
+        assert not with_retries(harness.backend.observe, desired).exists
 
 
 def test_nodes_run_in_different_zones(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
@@ -127,6 +137,7 @@ def test_nodes_are_added_and_retired_without_restarting_the_others(
     before, claims, larger = harness.pod_uids(cluster), claims_of(harness, cluster), with_nodes(cluster, 5)
 
     with_retries(harness.backend.repair, larger, fencing_token=harness.next_token())
+    with_retries(harness.backend.start, larger, [1], fencing_token=harness.next_token())
     assert harness.namespace(cluster).get("statefulset/engine")["spec"]["replicas"] == 3
     assert harness.record_actions(larger)[0] == StartEngine((3, 4))
     with_retries(harness.backend.repair, cluster, fencing_token=harness.next_token())

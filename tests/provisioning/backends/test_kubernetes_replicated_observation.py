@@ -7,15 +7,13 @@ from typing import Any
 
 import pytest
 
-from common.errors import Permanent
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus
-from provisioning.backends.kubernetes.layout import require_possible_layout
 from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
 from provisioning.backends.kubernetes.pods import Pod
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.planner import RetireNodes, next_action
-from provisioning.spec import DesiredCluster, DesiredRelease, ObservedCluster, TaskState
+from provisioning.spec import DesiredCluster, ObservedCluster, TaskState
 from tests.provisioning.backends import test_kubernetes_observation as single
 from tests.provisioning.backends.kubernetes_harness import REPLICATED
 
@@ -107,18 +105,3 @@ def test_a_repair_neither_starts_nor_stops_a_node(nodes: int, replicas: int, pod
     desired = replace(DESIRED, size=replace(REPLICATED, nodes=nodes))
 
     assert workload_of(*[READY] * pods, replicas=replicas).replicas_to_keep(desired) == kept
-
-
-@pytest.mark.parametrize(("nodes", "partitions", "copies"), [(2, 1, 1), (2, 1, 2), (2, 3, 3), (1, 33, 1), (7, 1, 7)])
-def test_impossible_layouts_are_refused(nodes: int, partitions: int, copies: int) -> None:
-    size = replace(REPLICATED, nodes=nodes, partitions=partitions, replication_factor=copies)
-    with pytest.raises(Permanent, match="cannot run this cluster's size"):
-        require_possible_layout(replace(DESIRED, size=size))
-
-
-def test_release_1_0_runs_only_one_node_with_one_partition() -> None:
-    old = replace(single.DESIRED, release=DesiredRelease("1.0.0"))
-    require_possible_layout(old)
-    for size in (REPLICATED, replace(old.size, partitions=2)):
-        with pytest.raises(Permanent, match=r"Choose release 1\.1\.0 or later"):
-            require_possible_layout(replace(old, size=size))
