@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 
 import grpc
 import pytest
+from django.conf import settings
 
 from testbed.images import TOOLS
 from tests.charts.cases import Values, get_object, render
@@ -16,6 +17,7 @@ from tests.charts.installations import NEW, OLD, POD, Installation, prepare_inst
 from tests.kubernetes import KubectlError, Kubernetes, eventually
 from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.backends.kubernetes_harness import node_address
+from tests.provisioning.backends.kubernetes_load import RetryingClient
 from tests.provisioning.backends.tokens import Issuer
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.timeout(600)]
@@ -156,3 +158,36 @@ def test_an_upgrade_does_not_remove_a_former_engine(installation: Installation, 
     installation.wait()
     retained = namespace.get("pvc/data-broker-0")
     assert (retained["spec"], retained["metadata"].get("deletionTimestamp")) == (claim["spec"], None)
+
+
+@pytest.mark.chaos
+@pytest.mark.timeout(1500)
+def test_three_nodes_are_upgraded_and_restored(installation: Installation, store: Values) -> None:
+    size = {"brokers": 3, "partitions": 3, "replicationFactor": 3, "cpuMillis": 50}
+    installation.values.update(size=size, backupStore=store)
+    namespace, later = installation.namespace, {"release": {"version": NEW}}
+
+    def connect() -> RetryingClient:
+        return RetryingClient(installation.address, settings.CA_CERT_FILE, installation.token)
+
+    installation.apply()
+    installation.wait()
+    with connect() as engine:
+        engine.deploy()
+        engine.create(1, 2, 3)
+    installation.apply(**later)
+    installation.wait()
+    assert {pod["metadata"]["annotations"]["flowplane.dev/release"] for pod in namespace.get("pods")["items"]} == {NEW}
+    installation.manage("/backup?number=7", post=True)
+    assert eventually(lambda: installation.manage("/backup?number=7")["state"] == "done")
+    with connect() as engine:
+        engine.create(4)
+
+    installation.apply(**later, replicas=0)
+    assert eventually(lambda: not namespace.get("statefulset/engine")["status"]["replicas"])
+    installation.apply(**later, dataEpoch="1", restoreFrom=f"{installation.values['cluster']['id']}/7")
+    installation.wait()
+
+    restored = connect()
+    with restored:
+        assert eventually(lambda: restored.find_instances() == {1, 2, 3})

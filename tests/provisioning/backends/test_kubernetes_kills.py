@@ -70,6 +70,9 @@ SCENARIOS: dict[str, Callable[[Customer], Operation]] = {
     "upgrade cancelled": cancel_upgrade,
     "create": lambda customer: customer.create(),
     "revoke access": from_healthy(services.revoke_access),
+    "upgrade three nodes": from_healthy(services.upgrade_cluster, "resilient", release="1.1.1"),
+    "restore three nodes": restore_scenario("resilient"),
+    "remove two nodes": from_healthy(services.resize_cluster, "resilient-plus", size="resilient"),
 }
 # The expected state of a scenario's operation, if it does not succeed.
 EXPECTED_STATES = {ROLLED_BACK: OperationState.FAILED}

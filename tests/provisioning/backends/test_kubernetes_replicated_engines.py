@@ -12,9 +12,16 @@ import pytest
 from provisioning.planner import StopEngine
 from provisioning.spec import DesiredCluster, DesiredData
 from tests.kubernetes import Kubernetes, eventually
-from tests.provisioning.backends.contract import TIMEOUT_SECONDS, with_retries
-from tests.provisioning.backends.contract_harnesses import back_up, new_cluster, reconcile_fully
-from tests.provisioning.backends.kubernetes_harness import REPLICATED, KubernetesHarness, real_region, with_nodes
+from tests.provisioning.backends.contract import TIMEOUT_SECONDS, await_observed, converge, with_retries
+from tests.provisioning.backends.contract_harnesses import BROKEN, back_up, new_cluster, reconcile_fully, suspend
+from tests.provisioning.backends.kubernetes_harness import (
+    FIRST,
+    NEXT,
+    REPLICATED,
+    KubernetesHarness,
+    real_region,
+    with_nodes,
+)
 from tests.provisioning.backends.kubernetes_load import RetryingClient, steady_load
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.engine, pytest.mark.timeout(1500)]
@@ -108,3 +115,44 @@ def assert_log_ports_are_private(harness: KubernetesHarness, desired: DesiredClu
 
     assert eventually(lambda: set(namespace.in_pod("engine-0", *probe).split()) == LOG_PORTS)
     assert eventually(lambda: edge.in_pod("deployment/edge", *probe).split() == ["26500"])
+
+
+@pytest.mark.chaos
+def test_a_cluster_goes_to_another_release_and_back_under_load(harness: KubernetesHarness) -> None:
+    first = replace(FIRST, rolls_from=(NEXT.version, BROKEN.version))
+    with new_cluster(harness, size=REPLICATED, release=first) as desired, client(harness, desired) as engine:
+        reconcile_fully(harness, desired)
+        engine.deploy()
+        with steady_load(engine) as load:
+            broken = replace(desired, release=replace(BROKEN, rolls_from=(FIRST.version,)))
+            stuck = converge(harness.backend, broken, harness.next_token, lambda seen: "its image" in seen.waits_for)
+            assert [node.release for node in stuck.nodes] == [FIRST.version, FIRST.version, BROKEN.version]
+            load.await_progress()
+            for release in (first, replace(NEXT, rolls_from=(FIRST.version,)), first):
+                observed = reconcile_fully(harness, replace(desired, release=release))
+                assert {node.release for node in observed.nodes} == {release.version}
+                load.await_progress()
+        assert eventually(lambda: load.acknowledged <= engine.find_instances())
+
+
+@pytest.mark.chaos
+def test_a_cluster_recovers_from_a_deleted_secret_and_from_deleted_volumes(harness: KubernetesHarness) -> None:
+    with new_cluster(harness, size=REPLICATED) as desired:
+        namespace = harness.namespace(desired)
+        reconcile_fully(harness, desired)
+        with client(harness, desired) as engine:
+            engine.deploy()
+            engine.create(1, 2, 3)
+
+        namespace.kubectl("delete", "secret/cluster-secret")
+        suspend(harness, desired)
+        reconcile_fully(harness, desired)
+        backup = back_up(harness, desired, 1)
+
+        namespace.kubectl("delete", "pvc,pods", "--all")
+        lost = await_observed(harness.backend, desired, lambda seen: sum(node.responds for node in seen.nodes) == 3)
+        assert not lost.available
+        reconcile_fully(harness, replace(desired, data=DesiredData(1, backup)))
+
+        with client(harness, desired) as engine:
+            assert eventually(lambda: engine.find_instances() == {1, 2, 3})

@@ -9,7 +9,7 @@ from typing import Any
 
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.charts import Charts, RenderInput
-from provisioning.backends.kubernetes.kinds import INGRESS, OWNED
+from provisioning.backends.kubernetes.kinds import DISRUPTION_BUDGET, INGRESS, OWNED
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.planner import next_action
 from provisioning.spec import DesiredCluster, ObservedCluster
@@ -18,7 +18,7 @@ from tests.provisioning.backends.contract import await_observed, is_healthy, wit
 from tests.provisioning.backends.faults.proxy import Proxy
 from tests.provisioning.backends.kubernetes_harness import KubernetesHarness
 
-KINDS = ",".join((*(kind.plural for kind in (*OWNED, INGRESS)), "persistentvolumeclaims", "pods"))
+KINDS = ",".join((*(kind.plural for kind in (*OWNED, DISRUPTION_BUDGET, INGRESS)), "persistentvolumeclaims", "pods"))
 # Kubernetes adds these to every namespace.
 BUILT_IN_OBJECTS = ("ServiceAccount/default", "ConfigMap/kube-root-ca.crt")
 
@@ -71,7 +71,8 @@ class DirectRegion:
 
     def desired_names(self, desired: DesiredCluster) -> set[str]:
         """Return the names of all objects that a converged cluster has."""
-        return {*self.rendered(desired), "Pod/engine-0", "PersistentVolumeClaim/data-engine-0"}
+        kinds = ("Pod/engine", "PersistentVolumeClaim/data-engine")
+        return {*self.rendered(desired), *(f"{kind}-{node_id}" for kind in kinds for node_id in desired.node_ids)}
 
     def names(self, desired: DesiredCluster) -> set[str]:
         """Return the names of the objects that exist."""
